@@ -212,6 +212,8 @@ foreach(pair IN ITEMS "parse:options" "image:image_zone" "image:image_steering")
   add_fuzzer(planted_${source} ${name})
   target_sources(planted_${source} PRIVATE native/src/${source}.cc)
   target_compile_definitions(planted_${source} PRIVATE AZIMUTH_PLANTED_FAULT)
+  # The check that is left out may be the only caller of a function.
+  target_compile_options(planted_${source} PRIVATE -Wno-unused-function)
   set_target_properties(planted_${source} PROPERTIES EXCLUDE_FROM_ALL TRUE)
 endforeach()
 

@@ -12,7 +12,6 @@
  * nobody would notice after an update of the checkout. An installed package has the compiled command
  * line alone, since Node reads no types below node_modules.
  */
-import { spawn } from "node:child_process";
 import { closeSync, existsSync } from "node:fs";
 import * as module from "node:module";
 import { constants } from "node:os";
@@ -63,7 +62,9 @@ function packagedNode() {
   return candidates.find((path) => existsSync(path)) ?? null;
 }
 
-function startInstead(binary) {
+async function startInstead(binary) {
+  // Here alone, because it takes longer to import than the rest of this file.
+  const { spawn } = await import("node:child_process");
   const count = Number(process.env[HANDED] ?? 0);
   const handed = Array.from({ length: count }, (_, i) => 3 + i);
   const child = spawn(binary, [script, ...process.argv.slice(2)], {
@@ -147,5 +148,5 @@ if (newEnough()) {
 } else {
   const binary = process.env[MARK] === undefined ? packagedNode() : null;
   if (binary === null) fail(advice());
-  else startInstead(binary);
+  else await startInstead(binary);
 }

@@ -88,7 +88,7 @@ groups:
         expr: azimuth_prober_abstains > 0
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} reaches no endpoint over {{ $labels.family }}" }
+        annotations: { summary: "{{ $labels.instance }} does not judge endpoints over {{ $labels.family }}" }
       - alert: AzimuthQueriesDropped
         expr: sum without (worker) (rate(azimuth_dropped_total{reason="late"}[5m])) > 0
         labels: { severity: warning }
@@ -102,7 +102,7 @@ groups:
         expr: azimuth_cluster_has_leader == 0
         for: 1m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} reaches no majority of its cluster: run azimuth fleet" }
+        annotations: { summary: "{{ $labels.instance }} reaches no majority of its cluster, or no server that it follows: run azimuth fleet" }
       - alert: AzimuthClusterRevisionOld
         expr: azimuth_cluster_revision_in_force < azimuth_cluster_revision
         for: 5m

@@ -36,6 +36,27 @@ const REQUIRE =
 const MAP_SOURCE = "node_modules/world-atlas/land-110m.json";
 const LICENSES = "THIRD-PARTY-LICENSES.txt";
 
+/**
+ * Takes what the program needs of Node by `require`: an `import` looks at every name of a module, and so
+ * loads what stands behind some of them, in each thread anew.
+ */
+const requireBuiltins = {
+  name: "require-builtins",
+  setup({ onLoad }) {
+    onLoad({ filter: /\/(?:src|workers)\/.*\.ts$/ }, ({ path }) => {
+      const text = readFileSync(path, "utf8");
+      return { contents: text.replace(BUILTIN_IMPORT, requireInstead), loader: "ts" };
+    });
+  },
+};
+const BUILTIN_IMPORT = /^import \{([^}]*)\} from ("node:[^"]+");/gm;
+
+function requireInstead(_statement, list, from) {
+  const names = list.split(",").map((name) => name.trim());
+  const values = names.filter((name) => name !== "" && !name.startsWith("type "));
+  return `const { ${values.join(", ").replaceAll(" as ", ": ")} } = require(${from});`;
+}
+
 /** Writes the compiled program into `folder`; what was there before goes away. */
 export async function compile(folder = join(root, "dist")) {
   // What is left of deleted sources would go along.
@@ -52,6 +73,11 @@ export async function compile(folder = join(root, "dist")) {
     external: OUTSIDE,
     banner: { js: REQUIRE },
     metafile: true,
+    // Each thread reads its text and keeps it, at two bytes a character if one comment is not ASCII.
+    // Names stay, for stacks and profiles.
+    minifyWhitespace: true,
+    lineLimit: 160,
+    plugins: [requireBuiltins],
     platform: "node",
     format: "esm",
     target: `node${engines.node.replace(/[^\d.]/g, "")}`,

@@ -93,6 +93,7 @@ struct Known {
   const Part& steering;
   uint32_t endpoints;       // Where they begin,
   uint32_t endpoint_count;  // and how many there are.
+  uint32_t policy_count;
   std::span<uint64_t> groups;  // A bit for each row: a sound group begins there.
 
   uint32_t word(uint64_t at) const noexcept { return static_cast<uint32_t>(words[at]); }
@@ -130,7 +131,8 @@ bool is_row(const Known& known, uint64_t base) noexcept {
   if ((settings >> 16 & 0xff) > static_cast<uint32_t>(AllDown::Servfail)) return false;
   if (settings >> 24 > plan_entries_max) return false;
   const uint32_t state = known.word(base + offsetof(Plan, state) / 4);
-  if (state > static_cast<uint32_t>(PlanState::Recovering)) return false;
+  if ((state & 0xff) > static_cast<uint32_t>(PlanState::Recovering)) return false;
+  if (state >> 16 >= known.policy_count) return false;
   for (uint32_t i = 0; i < plan_entries_max; i += 1) {
     const uint32_t entry = known.word(base + sizeof(Plan) / 4 + i);
     if (entry == 0) continue;
@@ -192,7 +194,7 @@ Opened open_plans(const ImageMemory& memory, Ref root) noexcept {
   const uint32_t policy_count = field(directory, offsetof(Directory, policy_count));
   const uint32_t policies = field(steering, offsetof(Steering, policies));
   const Known known = {memory.plans, steering, field(steering, offsetof(Steering, endpoints)),
-                       field(steering, offsetof(Steering, endpoint_count)),
+                       field(steering, offsetof(Steering, endpoint_count)), policy_count,
                        memory.seen.subspan(seen_segment_words(memory.table.size()))};
   std::ranges::fill(known.groups, 0);
   const uint32_t plan_rows = field(directory, offsetof(Directory, plan_rows));

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "src/kernel.hh"
+#include "src/mix.hh"
 
 namespace azimuth {
 
@@ -12,6 +13,9 @@ namespace {
 
 // `Picked::kind` of all types but A and AAAA.
 constexpr uint32_t kind_other = 2;
+
+// Twin of STAGE_SALT.
+constexpr uint32_t stage_salt = 0x57a6ed00;
 
 // The region of a resolver in `leaf`, or that of this server if the policy prefers it (D4).
 uint32_t region_of_asker(const Policy& policy, uint32_t leaf) noexcept {
@@ -47,6 +51,51 @@ bool find_region(Kernel& k, const Policy& policy) noexcept {
   picked.leaf = locate(table, map, k.client);
   picked.region = region_of_asker(policy, picked.leaf);
   return false;
+}
+
+const Policy& policy_at(const Table& table, Ref steering, uint32_t number) noexcept {
+  const Ref policies = steering + table.segment<Steering>(steering).policies;
+  return table.at<Policy>(policies + number * static_cast<uint32_t>(sizeof(Policy)));
+}
+
+uint32_t sticky_bits(const Policy& policy, uint32_t family) noexcept {
+  return family == 4 ? policy.sticky_v4_bits : policy.sticky_v6_bits;
+}
+
+struct Way {
+  // The row lies in plan memory.
+  bool is_row = false;
+  // The client's subnet decided.
+  bool tailored = false;
+};
+
+// Finds region and row of the client for `picked.policy`.
+Way find_plan(Kernel& k, Ref steering) noexcept {
+  Picked& picked = k.picked;
+  const bool tailored = find_region(k, policy_at(k.table, steering, picked.policy));
+  const auto& directory = k.table.segment<Directory>(k.root);
+  picked.row = k.table.word(k.root + directory.plan_rows, picked.policy) + picked.region;
+  picked.plan_at = size_t{picked.row} * Plans::row_words;
+  return {picked.row < k.plans.rows() && picked.row < k.cursors.size(), tailored};
+}
+
+uint32_t state_of(const Kernel& k) noexcept {
+  return k.plans.word(k.picked.plan_at + offsetof(Plan, state) / 4);
+}
+
+// pick.ts D5: `stage` is the share and the policy of the row that was found.
+Way take_stage(Kernel& k, Ref steering, uint32_t stage, Way way) noexcept {
+  Picked& picked = k.picked;
+  const Policy& policy = policy_at(k.table, steering, picked.policy);
+  const uint32_t bits = sticky_bits(policy, k.client.family);
+  const uint32_t keyed = way.tailored ? bits + k.client.scope_base : 0;
+  const uint32_t key = client_key(k.client, bits, policy.hash_seed);
+  if (mix_hash(key ^ stage_salt) >> 24 < (stage & 0xff)) {
+    picked.policy = stage >> 8;
+    way = find_plan(k, steering);
+  }
+  picked.scope = std::max(picked.scope, keyed);
+  return way;
 }
 
 // Whether the plan has no group for any type.
@@ -111,23 +160,20 @@ Pick pick(Kernel& k, uint32_t local, uint32_t type) noexcept {
   const Ref steering = directory.steering;
   const auto& head = table.segment<Steering>(steering);
   picked.policy = table.word(k.found.zone + table.segment<Zone>(k.found.zone).policies, local);
-  const auto& policy = table.at<Policy>(
-      steering + head.policies + picked.policy * static_cast<uint32_t>(sizeof(Policy)));
-  const bool tailored = find_region(k, policy);
-
-  picked.row = table.word(k.root + directory.plan_rows, picked.policy) + picked.region;
-  if (picked.row >= k.plans.rows() || picked.row >= k.cursors.size()) {
+  Way way = find_plan(k, steering);
+  const uint32_t stage = way.is_row ? state_of(k) >> 8 : 0;
+  if (stage != 0) way = take_stage(k, steering, stage, way);
+  if (!way.is_row) {
     picked.all_down = 0;
     return Pick::servfail;
   }
-  picked.plan_at = size_t{picked.row} * Plans::row_words;
+  const Policy& policy = policy_at(table, steering, picked.policy);
   picked.ttl = k.plans.word(picked.plan_at + offsetof(Plan, ttl) / 4);
   const uint32_t settings = k.plans.word(picked.plan_at + offsetof(Plan, settings) / 4);
   picked.kind = type == type_a ? 0 : type == type_aaaa ? 1 : kind_other;
   picked.endpoint_count = head.endpoint_count;
   picked.all_down = 0;
-  const auto state = k.plans.word(picked.plan_at + offsetof(Plan, state) / 4);
-  const bool is_all_down = state == static_cast<uint32_t>(PlanState::AllDown);
+  const bool is_all_down = (state_of(k) & 0xff) == static_cast<uint32_t>(PlanState::AllDown);
   const auto rule = static_cast<AllDown>(settings >> 16 & 0xff);
   if (find_groups(k, settings >> 24) == 0) {
     // Without any endpoint for any type all are forced down: then the rule speaks, too.
@@ -141,10 +187,10 @@ Pick pick(Kernel& k, uint32_t local, uint32_t type) noexcept {
   }
   const uint32_t picker = settings & 0xff;
   const bool sticks = picker == static_cast<uint32_t>(Picker::Rendezvous);
-  const uint32_t sticky = k.client.family == 4 ? policy.sticky_v4_bits : policy.sticky_v6_bits;
+  const uint32_t sticky = sticky_bits(policy, k.client.family);
   const uint32_t key = sticks ? client_key(k.client, sticky, policy.hash_seed) : k.slot->random;
   choose(k, picker, settings >> 8 & 0xff, steering + head.endpoints, key);
-  if (tailored && sticks && picked.choices > 1) {
+  if (way.tailored && sticks && picked.choices > 1) {
     // Never wider than the key that decided, nor than the leaf (pick.ts D2).
     picked.scope = std::max(picked.scope, sticky + k.client.scope_base);
   }

@@ -275,6 +275,8 @@ AZIMUTH_INLINE Reason read_plan(Lane* lane) {
   const uint32_t settings = plan_word(plan + offsetof(Plan, settings) / 4);
   const uint32_t state = plan_word(plan + offsetof(Plan, state) / 4);
   const uint32_t first = plan_word(list + kind);
+  // Another policy answers some of the clients: the kernels behind the sockets know which.
+  if (state >> 8 != 0) return passed_steering;
   const bool is_all_down = state == static_cast<uint32_t>(PlanState::AllDown);
   const auto rule = static_cast<AllDown>(settings >> 16 & 0xff);
   if (is_all_down && rule == AllDown::Servfail) return passed_steering;

@@ -16,9 +16,13 @@
  *   D4  With `client: site`, a resolver that only a geographic database places, or nothing, is in the
  *       last region of the policy: that of this server. The operator's networks, AS numbers and list
  *       of resolvers go before it. The scope is 0, as for all that does not depend on the subnet.
+ *   D5  While a change of steering is staged, a row names the policy as it is to be. A hash of the
+ *       truncated client says who gets that: the same clients on every server, and those of a smaller
+ *       share are among those of a larger one. The scope covers that hash too.
  *
  * Twin: native/src/pick.cc. The pickers are in src/answer/choose.ts.
  */
+import { mixHash } from "../base/hash.ts";
 import { POLICY_TALLIES_AT } from "../layout/gen/counters.ts";
 import {
   ALL_DOWN_ALL,
@@ -59,6 +63,8 @@ import { findRecords } from "./records.ts";
 import type { Kernel } from "./scratch.ts";
 
 const FIRST_ENTRY = PLAN_SIZE >> 2;
+/** So that the share of clients has nothing to do with the endpoints that they pick. */
+const STAGE_SALT = 0x57a6ed00;
 /** `Picked.kind` of all types but A and AAAA. */
 const KIND_OTHER = 2;
 
@@ -85,21 +91,16 @@ export function pick(
   const policies = zone + table.u32[(zone + SEGMENT_SIZE + ZONE_POLICIES) >> 2]!;
   picked.policy = table.u32[(policies + local * 4) >> 2]!;
   const steering = table.u32[(k.root + SEGMENT_SIZE + DIRECTORY_STEERING) >> 2]!;
-  const policy =
-    steering +
-    table.u32[(steering + SEGMENT_SIZE + STEERING_POLICIES) >> 2]! +
-    picked.policy * POLICY_SIZE;
-  const tailored = findRegion(k, policy, address, addressAt, family);
-
-  const rows = k.root + table.u32[(k.root + SEGMENT_SIZE + DIRECTORY_PLAN_ROWS) >> 2]!;
-  picked.row = table.u32[(rows + picked.policy * 4) >> 2]! + picked.region;
-  const plan = picked.row * PLAN_ROW_WORDS;
-  picked.planAt = plan;
+  let tailored = findPlan(k, steering, address, addressAt, family);
+  const stage = k.plans[picked.planAt + (PLAN_STATE >> 2)]! >>> 8;
+  if (stage !== 0) tailored = takeStage(k, steering, stage, tailored, address, addressAt, family);
+  const policy = policyAt(table, steering, picked.policy);
+  const plan = picked.planAt;
   picked.ttl = k.plans[plan + (PLAN_TTL >> 2)]!;
   picked.kind = type === TYPE_A ? 0 : type === TYPE_AAAA ? 1 : KIND_OTHER;
   const settings = k.plans[plan + (PLAN_SETTINGS >> 2)]!;
   picked.allDown = 0;
-  const isAllDown = k.plans[plan + (PLAN_STATE >> 2)]! === PLAN_STATE_ALL_DOWN;
+  const isAllDown = (k.plans[plan + (PLAN_STATE >> 2)]! & 0xff) === PLAN_STATE_ALL_DOWN;
   const rule = (settings >> 16) & 0xff;
   if (findGroups(k, plan, settings >>> 24) === 0) {
     // Without any endpoint for any type all are forced down: then the rule speaks, too.
@@ -112,10 +113,7 @@ export function pick(
     if (rule !== ALL_DOWN_ALL) return rule === ALL_DOWN_SERVFAIL ? PICK_SERVFAIL : PICK_NONE;
   }
   const picker = settings & 0xff;
-  const sticky =
-    k.client.family === 4
-      ? table.u8[policy + POLICY_STICKY_V4_BITS]!
-      : table.u8[policy + POLICY_STICKY_V6_BITS]!;
+  const sticky = stickyBits(table, policy, k.client.family);
   const endpoints = steering + table.u32[(steering + SEGMENT_SIZE + STEERING_ENDPOINTS) >> 2]!;
   const seed = table.i32[(policy + POLICY_HASH_SEED) >> 2]!;
   const key = picker === PICKER_RENDEZVOUS ? clientKey(k.client, sticky, seed) : random;
@@ -126,6 +124,56 @@ export function pick(
     if (keyed > picked.scope) picked.scope = keyed;
   }
   return picked.kind < KIND_OTHER || keepAnswering(k, steering, type) ? PICK_OK : PICK_NONE;
+}
+
+function policyAt(table: TableViews, steering: number, number: number): number {
+  const policies = table.u32[(steering + SEGMENT_SIZE + STEERING_POLICIES) >> 2]!;
+  return steering + policies + number * POLICY_SIZE;
+}
+
+function stickyBits(table: TableViews, policy: number, family: number): number {
+  return table.u8[policy + (family === 4 ? POLICY_STICKY_V4_BITS : POLICY_STICKY_V6_BITS)]!;
+}
+
+/** Finds region and row of the client for `picked.policy`; true if its subnet decided. */
+function findPlan(
+  k: Kernel,
+  steering: number,
+  address: Uint8Array,
+  addressAt: number,
+  family: number,
+): boolean {
+  const { table, picked } = k;
+  const policy = policyAt(table, steering, picked.policy);
+  const tailored = findRegion(k, policy, address, addressAt, family);
+  const rows = k.root + table.u32[(k.root + SEGMENT_SIZE + DIRECTORY_PLAN_ROWS) >> 2]!;
+  picked.row = table.u32[(rows + picked.policy * 4) >> 2]! + picked.region;
+  picked.planAt = picked.row * PLAN_ROW_WORDS;
+  return tailored;
+}
+
+/** D5: `stage` is the share and the policy of the row that was found. */
+function takeStage(
+  k: Kernel,
+  steering: number,
+  stage: number,
+  tailored: boolean,
+  address: Uint8Array,
+  addressAt: number,
+  family: number,
+): boolean {
+  const { table, picked, client } = k;
+  const policy = policyAt(table, steering, picked.policy);
+  const bits = stickyBits(table, policy, client.family);
+  const keyed = tailored ? bits + client.scopeBase : 0;
+  const key = clientKey(client, bits, table.i32[(policy + POLICY_HASH_SEED) >> 2]!);
+  let isTailored = tailored;
+  if (mixHash(key ^ STAGE_SALT) >>> 24 < (stage & 0xff)) {
+    picked.policy = stage >>> 8;
+    isTailored = findPlan(k, steering, address, addressAt, family);
+  }
+  if (keyed > picked.scope) picked.scope = keyed;
+  return isTailored;
 }
 
 /**

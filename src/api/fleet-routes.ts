@@ -15,9 +15,12 @@ import type {
   FleetAnswers,
   FleetQuestion,
   FleetReply,
+  HistoryRow,
+  MoveWish,
+  RevisionDocument,
   RevisionFiles,
 } from "../fleet/documents.ts";
-import type { Revision } from "../fleet/revision.ts";
+import { busyText, STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../fleet/rollout.ts";
 import { idField } from "../resource/fields.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "./problem.ts";
 import { list, noQuery, one, type RouteRow, route } from "./route.ts";
@@ -40,14 +43,49 @@ const serverBody = z.strictObject({
   author,
 });
 
+const reason = z
+  .string()
+  .max(REASON_MAX)
+  .refine(isPlainText, "has control characters")
+  .default("")
+  .describe("Reason, which the history shows.");
+
+const stagedBody = z
+  .strictObject({
+    stages: z
+      .array(z.int().min(1).max(100))
+      .refine((stages) => stagesTrouble(stages) === "", STAGES_WANTED)
+      .optional()
+      .describe("Percentages of the clients in ascending order, such as `[5, 30, 100]`."),
+    stageSecs: z.int().min(1).max(STAGE_SECS_MAX).optional().describe("Seconds for each stage."),
+  })
+  .describe(
+    "Roll the revision out in stages. What is not given is in `node.cluster.rollout` of the server.",
+  );
+
+const moveBody = z.strictObject({
+  author,
+  reason,
+  percent: z
+    .int()
+    .min(1)
+    .max(100)
+    .optional()
+    .describe("Percentage of the clients. Without it, the next stage."),
+  after: z
+    .int()
+    .min(1)
+    .max(99)
+    .optional()
+    .describe(
+      "Percentage of the clients that you have seen. If another one has the revision now, nothing changes, and the status is 422.",
+    ),
+});
+
 const revisionBody = z.strictObject({
   author,
-  reason: z
-    .string()
-    .max(REASON_MAX)
-    .refine(isPlainText, "has control characters")
-    .default("")
-    .describe("Reason, which the history shows."),
+  reason,
+  staged: stagedBody.optional(),
   files: z
     .array(z.strictObject({ path: z.string().min(1).max(4096), digest }))
     .min(1)
@@ -69,6 +107,41 @@ const noMajority = one("Problem", "No majority of the servers can be reached, se
 const refused = one("Problem", "The request was refused, see `detail`.", 422);
 const serverParam = { server: "Name of the server." };
 const fileParam = { digest: "SHA-256 of the file, in hexadecimal." };
+
+const stagedRoutes: readonly RouteRow[] = [
+  route({
+    id: "getRollout",
+    method: "GET",
+    role: "read",
+    path: "/api/v1/rollout",
+    doc: "The revision that is rolled out in stages, or else the last one that was.",
+    query: noQuery,
+    replies: [one("Rollout", "The rollout; revision 0 if there was none."), noCluster],
+    handle: (view) => answer(view, { kind: "rollout" }, jsonReply),
+  }),
+  route({
+    id: "promoteRollout",
+    method: "POST",
+    role: "admin",
+    path: "/api/v1/rollout",
+    doc: "Gives the revision to more clients. At 100 percent it is in force.",
+    query: noQuery,
+    body: moveBody,
+    replies: [one("Rollout", "The servers have agreed."), noCluster, refused],
+    handle: (view, _, { caller }, { percent = null, ...given }) =>
+      moveRollout(view, caller, { percent, ...given }),
+  }),
+  route({
+    id: "abortRollout",
+    method: "DELETE",
+    role: "admin",
+    path: "/api/v1/rollout",
+    doc: "Withdraws the revision: all clients get the one in force.",
+    query: z.strictObject({ author, reason }),
+    replies: [one("Rollout", "The servers have agreed."), noCluster, refused],
+    handle: (view, given, { caller }) => moveRollout(view, caller, { percent: 0, ...given }),
+  }),
+];
 
 export const fleetRoutes: readonly RouteRow[] = [
   route({
@@ -137,6 +210,7 @@ export const fleetRoutes: readonly RouteRow[] = [
     replies: [
       one("Revision", "The new revision."),
       noCluster,
+      one("Problem", "Another revision is being rolled out, see `detail`.", 409),
       one("Problem", "There is a later revision than that of `If-Match`.", 412),
       noMajority,
     ],
@@ -200,6 +274,7 @@ export const fleetRoutes: readonly RouteRow[] = [
       return answer(view, question, doneReply, 422);
     },
   }),
+  ...stagedRoutes,
 ];
 
 /** What the cluster says, as a reply; `status` of what it refuses. */
@@ -233,8 +308,15 @@ function changeServer(
   return answer(view, { kind: "server", name, ...wish }, doneReply, 422);
 }
 
-function revisionOf({ number, atMs, author, reason }: Revision) {
-  return { number, at: new Date(atMs).toISOString(), author, reason };
+function moveRollout(view: ControlView, caller: string, wish: MoveWish): Promise<Reply> {
+  const author = authorOf(wish.author, caller);
+  return answer(view, { kind: "move", ...wish, author }, jsonReply, 422);
+}
+
+function revisionOf({ number, atMs, author, reason, rollout }: HistoryRow): RevisionDocument {
+  const about = { number, at: new Date(atMs).toISOString(), author, reason };
+  if (rollout === undefined) return about;
+  return { ...about, rollout: { percent: rollout.percent, why: rollout.why } };
 }
 
 function filesReply({ revision, files }: RevisionFiles): Reply {
@@ -261,7 +343,8 @@ async function createRevision(
   const make = (base: number): Promise<Reply> => {
     const files = body.files.map((one) => [one.path, one.digest] as const);
     const who = { author: authorOf(body.author, caller), reason: body.reason };
-    const wish = { kind: "change", base, ...who, files, contents: [] } as const;
+    const { staged } = body;
+    const wish = { kind: "change", base, ...who, files, contents: [], staged } as const;
     return answer(view, wish, (result) => resultReply(base, result));
   };
   if (given !== undefined) return make(Number(given));
@@ -274,6 +357,10 @@ function resultReply(base: number, result: ChangeResult): Reply {
   if (result.kind === "conflict") {
     const detail = `Revision ${result.current} was made meanwhile, and the change is for revision ${base}.`;
     return problemReply(412, detail);
+  }
+  if (result.kind === "busy") {
+    const { revision, percent } = result;
+    return problemReply(409, `${busyText(revision, percent)}.`);
   }
   const { revision } = result;
   return { ...jsonReply(revisionOf(revision)), headers: { etag: `"${revision.number}"` } };

@@ -1,12 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The schemas of a cluster and its revisions. */
 import * as z from "zod";
-import type { FilePartDocument, FleetDocument, RevisionDocument } from "../fleet/documents.ts";
+import type {
+  FilePartDocument,
+  FleetDocument,
+  RevisionDocument,
+  RolloutDocument,
+} from "../fleet/documents.ts";
+import { guardNames } from "../fleet/rollout-guard.ts";
 
 const text = z.string();
 const count = z.int().nonnegative();
 const time = z.string().describe("ISO 8601 in UTC.");
 const texts = z.array(text);
+const percent = z.int().min(0).max(100);
 
 export const fleetShape: z.ZodType<FleetDocument> = z.looseObject({
   name: text.describe("The server that was asked."),
@@ -25,6 +32,70 @@ export const fleetShape: z.ZodType<FleetDocument> = z.looseObject({
       reasons: texts.describe("Why it does not serve the latest revision."),
     }),
   ),
+  rollout: z
+    .looseObject({ revision: count, percent: percent.describe("Of the clients.") })
+    .nullish()
+    .describe("A revision that only a part of the clients gets."),
+  subscribers: z
+    .array(
+      z.looseObject({
+        name: text,
+        follows: text.describe("The server that it is connected to."),
+        revision: count.describe("The revision that it serves; 0 for none."),
+        since: time.describe("When it began to serve that."),
+        generation: text.describe("Of the last health of endpoints that it has accepted."),
+        reasons: texts.describe("Why it lacks something, or refuses it."),
+      }),
+    )
+    .optional()
+    .describe("Servers that follow the cluster."),
+  following: z
+    .looseObject({
+      server: text.nullable().describe("Null while it reaches none."),
+      generation: text.describe("Of the last health of endpoints that it has accepted."),
+      ageSecs: count.nullable().describe("How old that is; null if there is none."),
+      doubted: count.describe("Failures that it does not believe yet, and probes itself."),
+      refused: count.describe("Messages that it has refused since its start."),
+      refusal: text.describe("Why it refuses them now; empty if it does not."),
+    })
+    .optional()
+    .describe("Only of a server that follows a cluster."),
+});
+
+export const rolloutShape: z.ZodType<RolloutDocument> = z.looseObject({
+  revision: count.describe("0 if there was no rollout yet."),
+  author: text.describe("Of the revision."),
+  reason: text.describe("Of the revision."),
+  at: time.nullable(),
+  percent: percent.describe("Clients that get it. 100: it is in force. 0: it was withdrawn."),
+  since: time.nullable(),
+  movedBy: text.describe("Who decided on this share; empty for a server."),
+  why: text.describe("Reason for this share; empty if the stage before it was over."),
+  stages: z.array(percent),
+  stageSecs: count,
+  next: z
+    .looseObject({ percent, inSecs: count.describe("Seconds until the present stage is over.") })
+    .nullable()
+    .describe("The next stage, if there is one."),
+  policies: texts
+    .optional()
+    .describe(
+      "Policies that it changes, as soon as a server serves them. All else in it waits for the last stage.",
+    ),
+  obstacles: texts.describe("What the next stage waits for, in addition to the time."),
+  servers: z.array(
+    z.looseObject({
+      name: text,
+      percent: percent.describe("What the server gives to its clients."),
+      guards: z.array(
+        z.looseObject({
+          guard: z.enum(guardNames),
+          holds: z.boolean(),
+          text: text.describe("What was measured."),
+        }),
+      ),
+    }),
+  ),
 });
 
 export const revisionShape: z.ZodType<RevisionDocument> = z.looseObject({
@@ -32,6 +103,13 @@ export const revisionShape: z.ZodType<RevisionDocument> = z.looseObject({
   at: time.nullable(),
   author: text,
   reason: text,
+  rollout: z
+    .looseObject({
+      percent: percent.describe("Clients that got it. 100: all of them. 0: it was withdrawn."),
+      why: text,
+    })
+    .optional()
+    .describe("Only of a revision that is or was rolled out in stages."),
   files: z
     .array(z.looseObject({ path: text, digest: text.describe("SHA-256.") }))
     .optional()

@@ -36,7 +36,7 @@ import { latencySources } from "../control/documents.ts";
 import { roles } from "../control/roles.ts";
 import type { Problem } from "./problem.ts";
 import { databaseChangeShape, databaseShape } from "./schema-databases.ts";
-import { filePartShape, fleetShape, revisionShape } from "./schema-fleet.ts";
+import { filePartShape, fleetShape, revisionShape, rolloutShape } from "./schema-fleet.ts";
 import { upstreamShape } from "./schema-upstreams.ts";
 
 const text = z.string();
@@ -169,6 +169,12 @@ export const endpointShape: z.ZodType<EndpointStatus> = z.looseObject({
   status: text,
   probed: text.describe("Status according to the probes, regardless of forced states."),
   forced: forcedShape.nullable().describe("The forced state that applies to the endpoint."),
+  downFor: z
+    .array(z.looseObject({ region: text, servers: texts }))
+    .optional()
+    .describe(
+      "Regions for which it is down, though it serves others, and the servers that say so. `default` are all regions that no server names.",
+    ),
   delay: z
     .looseObject({
       phase: z
@@ -441,6 +447,10 @@ const steeringShape = z.looseObject({
           .optional()
           .describe("Policy that names the pool, if it is not the policy of the name."),
         leftOut: z.boolean().optional().describe("The policy leaves it out by `skip`."),
+        downHere: z
+          .boolean()
+          .optional()
+          .describe("It is down for the region of the client, though it serves others."),
       }),
     )
     .default([])
@@ -532,6 +542,7 @@ export const shapes = {
   Problem: problemShape,
   RecordSet: recordSetShape,
   Revision: revisionShape,
+  Rollout: rolloutShape,
   Selection: selectShape,
   Status: statusShape,
   Transition: transitionShape,
@@ -569,6 +580,7 @@ export const readers = {
   upgrade: reader(upgradeShape),
   fleet: reader(fleetShape),
   revision: reader(revisionShape),
+  rollout: reader(rolloutShape),
   revisions: reader(z.array(revisionShape)),
   filePart: reader(filePartShape),
 } as const;

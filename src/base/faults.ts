@@ -203,6 +203,11 @@ export const faults = {
     text: "the `certificate` and `key` of a load must be PEM files that match; until they do, the previous ones stay in use",
     see: "docs/load.md",
   },
+  CLUSTER_CERTIFICATE: {
+    severity: "error",
+    text: "`node.cluster` needs usable PEM files, and a valid certificate for `node.name`; until then, the previous ones stay in use",
+    see: "docs/cluster.md",
+  },
   CONFIG_MAP_NO_DEFAULT: {
     severity: "error",
     text: "a map must have a default location for clients that it cannot locate otherwise",

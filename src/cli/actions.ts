@@ -37,6 +37,7 @@ import type {
   FleetQuestion,
   FleetReply,
   RevisionDocument,
+  RolloutDocument,
 } from "../fleet/documents.ts";
 import type { FileDigest } from "../fleet/revision.ts";
 import type { ApiAddress } from "./client.ts";
@@ -177,6 +178,7 @@ export interface Readers {
   readonly forced: Reader<ForcedResult>;
   readonly fleet: Reader<FleetDocument>;
   readonly revision: Reader<RevisionDocument>;
+  readonly rollout: Reader<RolloutDocument>;
   readonly revisions: Reader<readonly RevisionDocument[]>;
   readonly filePart: Reader<FilePartDocument>;
   readonly databases: Reader<readonly DatabaseStatus[]>;

@@ -150,7 +150,9 @@ function sitesText({ sites }: Steering, colour: boolean): string {
     const health = `${number} ${site.status ?? "up"}`;
     const by = site.policy === undefined ? "" : `policy ${site.policy}`;
     const leftOut = site.leftOut === true ? "left out by skip" : "";
-    const marks = [by, leftOut, site.standby ? "standby" : "", site.otherRow ? "last resort" : ""];
+    const downHere = site.downHere === true ? "down for this region" : "";
+    const rest = [site.standby ? "standby" : "", site.otherRow ? "last resort" : ""];
+    const marks = [by, leftOut, downHere, ...rest];
     return [
       cell(serves ? "*" : living === 0 ? "-" : " ", serves ? "good" : "warn"),
       cell(site.pop ?? "all POPs", serves ? "bold" : "plain"),

@@ -10,6 +10,7 @@ import {
   type ChangeResult,
   type FleetQuestion,
   type FleetReply,
+  type HistoryRow,
   type RevisionDocument,
   type RevisionFiles,
 } from "../fleet/documents.ts";
@@ -64,7 +65,18 @@ async function answer(ask: Ask, question: FleetQuestion, readers: Readers): Prom
       return read(await ask("GET", "/api/v1/fleet"), readers.fleet);
     case "history": {
       const revisions = read(await ask("GET", "/api/v1/revisions"), readers.revisions);
-      return revisions.map(revisionOf);
+      return revisions.map(historyRowOf);
+    }
+    case "rollout":
+      return read(await ask("GET", "/api/v1/rollout"), readers.rollout);
+    case "move": {
+      const { percent, after, author, reason } = question;
+      const wish = { author, reason, ...(percent && { percent }), ...(after && { after }) };
+      const said =
+        percent === 0
+          ? await ask("DELETE", `/api/v1/rollout?${new URLSearchParams({ author, reason })}`)
+          : await ask("POST", "/api/v1/rollout", wish);
+      return read(said, readers.rollout);
     }
     case "files": {
       const path = `/api/v1/revisions/${question.revision ?? "latest"}`;
@@ -107,6 +119,10 @@ function revisionOf({ number, at, author, reason }: RevisionDocument): Revision 
   return { number, atMs: Date.parse(at ?? ""), author, reason, request: "", tree: "" };
 }
 
+function historyRowOf(document: RevisionDocument): HistoryRow {
+  return { ...revisionOf(document), rollout: document.rollout };
+}
+
 function filesOf(document: RevisionDocument): RevisionFiles {
   const files = (document.files ?? []).map(({ path, digest }) => [path, digest] as const);
   return { revision: document.number === 0 ? null : revisionOf(document), files };
@@ -134,10 +150,11 @@ async function sendFile(ask: Ask, octets: Uint8Array): Promise<void> {
 
 async function change(
   ask: Ask,
-  { base, author, reason, files }: Extract<FleetQuestion, { readonly kind: "change" }>,
+  { base, author, reason, files, staged }: Extract<FleetQuestion, { readonly kind: "change" }>,
   readers: Readers,
 ): Promise<ChangeResult> {
-  const body = { author, reason, files: files.map(([path, digest]) => ({ path, digest })) };
+  const rows = files.map(([path, digest]) => ({ path, digest }));
+  const body = { author, reason, files: rows, ...(staged && { staged }) };
   const said = await ask("POST", "/api/v1/revisions", body, { "if-match": `"${base}"` });
   if (said.kind === "problem" && said.status === 412) {
     const latest = read(await ask("GET", "/api/v1/revisions/latest"), readers.revision);

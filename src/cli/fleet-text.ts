@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Documents of a cluster as text for people. */
-import type { FleetDocument, FleetMember } from "../fleet/documents.ts";
-import type { Revision } from "../fleet/revision.ts";
+import type { FleetDocument, FleetMember, HistoryRow } from "../fleet/documents.ts";
 import type { DiffLine } from "../fleet/text-diff.ts";
+import { followingText, subscribersText } from "./follow-text.ts";
 import { type Cell, cell, paint, type Style, tableText } from "./table.ts";
 
 const ROLES: Readonly<Record<FleetMember["role"], Style>> = {
@@ -39,24 +39,45 @@ export function fleetText(fleet: FleetDocument, colour: boolean): string {
     ...members.flatMap(({ name, reasons }) => reasons.map((reason) => `${name}: ${reason}`)),
   ];
   const lines = notes.map((note) => `${paint(note, "bad", colour)}\n`).join("");
-  return `${tableText(columns, rows, colour)}${lines}`;
+  const { following } = fleet;
+  const table =
+    following === undefined
+      ? tableText(columns, rows, colour)
+      : followingText(fleet.name, following, revision);
+  return `${table}${lines}${rolloutLine(fleet)}${subscribersText(fleet, colour, timeText)}`;
 }
 
-export function historyText(revisions: readonly Revision[], colour: boolean): string {
+function rolloutLine({ rollout = null }: FleetDocument): string {
+  if (rollout === null) return "";
+  const { revision, percent } = rollout;
+  return `Revision ${revision} is in force for ${percent} % of the clients: see \`azimuth rollout\`.\n`;
+}
+
+export function historyText(revisions: readonly HistoryRow[], colour: boolean): string {
   if (revisions.length === 0) return "There is no revision yet.\n";
+  const hasRollouts = revisions.some(({ rollout }) => rollout !== undefined);
   const rows = revisions
     .toReversed()
-    .map(({ number, atMs, author, reason }): Cell[] => [
+    .map(({ number, atMs, author, reason, rollout }): Cell[] => [
       cell(number, "bold"),
       cell(timeText(new Date(atMs).toISOString())),
       cell(author),
       cell(reason),
+      ...(hasRollouts ? [rolloutCell(rollout)] : []),
     ]);
   const columns = [
     { heading: "REVISION", right: true } as const,
     ...[{ heading: "TIME" }, { heading: "AUTHOR" }, { heading: "REASON" }],
+    ...(hasRollouts ? [{ heading: "ROLLOUT" }] : []),
   ];
   return tableText(columns, rows, colour);
+}
+
+function rolloutCell(rollout: HistoryRow["rollout"]): Cell {
+  if (rollout === undefined) return cell("");
+  const { percent, why } = rollout;
+  if (percent > 0) return cell(`${percent} % of clients`, percent === 100 ? "good" : "warn");
+  return cell(`withdrawn${why === "" ? "" : `: ${why}`}`, "bad");
 }
 
 const SIGNS: Readonly<Record<DiffLine["sign"], Style>> = {
@@ -72,6 +93,6 @@ export function diffText(path: string, lines: readonly DiffLine[], colour: boole
 }
 
 /** To the second: `2026-12-20 09:10:11Z`. */
-function timeText(iso: string): string {
+export function timeText(iso: string): string {
   return `${iso.slice(0, 19).replace("T", " ")}Z`;
 }

@@ -21,21 +21,84 @@ export const fleetVerbs = [
         doc: "New configuration. Default: that of this server.",
       },
     ],
-    options: [yes, reason, dryRun, ...ofServer],
+    options: [
+      yes,
+      reason,
+      dryRun,
+      {
+        flags: "--staged",
+        doc: "Give it to a part of the clients first. `azimuth rollout` shows how it proceeds.",
+      },
+      {
+        flags: "--stages <percentages>",
+        doc: "Stages of --staged, such as 5,30,100. Default: node.cluster.rollout.",
+      },
+      {
+        flags: "--stage-time <duration>",
+        doc: "Time for each stage, such as 10m. Default: node.cluster.rollout.",
+      },
+      ...ofServer,
+    ],
     negative: refused,
     examples: [
       { line: "azimuth apply new.yaml --reason maintenance", doc: "change all servers" },
+      {
+        line: "azimuth apply new.yaml --staged --stages 5,30,100 --stage-time 10m",
+        doc: "change them for 5 % of the clients first",
+      },
       { line: "azimuth apply azimuth.yaml --yes", doc: "the same from a script" },
     ],
   },
   {
     name: "rollback",
     summary: "bring an earlier revision into force again",
-    doc: "Makes a new revision with the files of an earlier one.",
+    doc: "Makes a new revision with the files of an earlier one. A revision that is being rolled out is withdrawn first.",
     arguments: [{ name: "revision", required: true, doc: "Number of the revision." }],
     options: [yes, reason, dryRun, ...ofServer],
     negative: refused,
     examples: [{ line: "azimuth rollback 11", doc: "return to revision 11" }],
+  },
+  {
+    name: "rollout",
+    summary: "show the revision that is rolled out in stages",
+    doc: "Prints how many clients have it, when the next stage begins, and what the guards of each server measure. Without a rollout, prints how the last one ended.",
+    arguments: [],
+    options: ofServer,
+    negative: "the last revision was withdrawn",
+    examples: [{ line: "azimuth rollout", doc: "the present stage" }],
+  },
+  {
+    name: "rollout promote",
+    summary: "give the revision to more clients now",
+    doc: "Begins the next stage at once. The guards go on. With --after a command that is repeated, or that two people give, skips no stage.",
+    arguments: [],
+    options: [
+      {
+        flags: "--to <percentage>",
+        doc: "Percentage of the clients. 100 brings the revision into force. Default: the next stage.",
+      },
+      {
+        flags: "--after <percentage>",
+        doc: "Percentage that `azimuth rollout` has shown. If the rollout is elsewhere by now, nothing changes.",
+      },
+      reason,
+      ...ofServer,
+    ],
+    negative:
+      "there is no rollout, it is not where --after says, or no majority of the servers can be reached",
+    examples: [
+      { line: "azimuth rollout promote --after 5", doc: "begin the stage after that of 5 %" },
+      { line: "azimuth rollout promote --to 100", doc: "bring it into force now" },
+    ],
+  },
+  {
+    name: "rollout abort",
+    summary: "withdraw the revision that is rolled out",
+    doc: "All clients get the revision in force again.",
+    arguments: [],
+    options: [reason, ...ofServer],
+    negative: "there is no rollout, or no majority of the servers can be reached",
+    examples: [{ line: "azimuth rollout abort --reason weights", doc: "end the rollout" }],
   },
   {
     name: "history",
@@ -64,7 +127,7 @@ export const fleetVerbs = [
   {
     name: "fleet",
     summary: "show the servers of the cluster",
-    doc: "Prints which server leads, which can be reached, and which revision each has in force.",
+    doc: "Prints which server leads, which can be reached, and which revision each has in force. Then come the servers that follow the cluster. On one of those the command prints whom it follows, and how old its health of endpoints is.",
     arguments: [],
     options: ofServer,
     negative: "no change is possible, or a server does not serve the latest revision",

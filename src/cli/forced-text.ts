@@ -8,6 +8,7 @@
  * one for each machine. Policies with the same changes share a line too.
  */
 import type { EndpointStatus, ForcedResult, ForcedStatus } from "../control/documents.ts";
+import { downForText } from "../control/endpoint-status.ts";
 import { SERVER, sourceText } from "../control/forced.ts";
 import { loadLines, unknownLoadLines } from "./load-text.ts";
 import { countsCell, endpointsText, state } from "./status-text.ts";
@@ -185,12 +186,24 @@ function delayLines(endpoints: readonly EndpointStatus[], now: number, colour: b
   return `\n${tableText(headings, rows, colour)}`;
 }
 
+/** Endpoints that some regions do not get, under a heading; "" if there are none. */
+function downForLines(endpoints: readonly EndpointStatus[], colour: boolean): string {
+  const rows = endpoints.flatMap((one) => {
+    const text = downForText(one.downFor ?? []);
+    return text === "" ? [] : [[cell(one.endpoint, "bold"), cell(one.pop), cell(text, "warn")]];
+  });
+  if (rows.length === 0) return "";
+  const headings = ["BY REGION", "POP", "STATUS"].map((heading) => ({ heading }));
+  return `\n${tableText(headings, rows, colour)}`;
+}
+
 /** Every endpoint with its addresses, its load, and the forced states that some of them go by. */
 export function endpointsListText(endpoints: readonly EndpointStatus[], colour: boolean): string {
   const forced = endpoints.flatMap((one) => one.forced ?? []);
   const states = new Map(forced.map((one) => [one.subject, one]));
   return [
     endpointsText(endpoints, colour),
+    downForLines(endpoints, colour),
     loadLines(endpoints, colour),
     delayLines(endpoints, Date.now(), colour),
     forcedLines([...states.values()], Date.now(), colour),
@@ -250,8 +263,12 @@ function troubleText(endpoints: readonly EndpointStatus[], colour: boolean): str
   return `\n${tableText([{ heading: "SUBJECT" }, { heading: "STATUS" }], [...rows.values()], colour)}`;
 }
 
-/** Why these are not up: each reason of the probes once, the most frequent first, and the delay. */
+/**
+ * Why these are not up: for which regions, each reason of the probes once, the most frequent first, and
+ * the delay.
+ */
 function reasonsText(endpoints: readonly EndpointStatus[]): string {
+  const regions = [...new Set(endpoints.map(({ downFor = [] }) => downForText(downFor)))];
   const addresses = endpoints.flatMap((one) => one.addresses);
   const bad = addresses.filter(({ status, reason }) => status !== "up" && reason !== "");
   const reasons = [...Map.groupBy(bad, ({ reason }) => reason)]
@@ -262,7 +279,7 @@ function reasonsText(endpoints: readonly EndpointStatus[]): string {
   const last = delays.toSorted((a, b) => ((a.until ?? "9") < (b.until ?? "9") ? 1 : -1))[0];
   const more = reasons.length - REASONS_SHOWN;
   const shown = reasons.slice(0, REASONS_SHOWN).join("; ");
-  const parts = [more > 0 ? `${shown} and ${more} more` : shown];
+  const parts = [...regions, more > 0 ? `${shown} and ${more} more` : shown];
   if (last !== undefined) parts.push(delayText(last, Date.now()));
   return parts.filter((part) => part !== "").join("; ");
 }

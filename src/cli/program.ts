@@ -12,8 +12,7 @@
  */
 import { resolve } from "node:path";
 import { Command, Option } from "commander";
-import { Breach, unreachable } from "../base/assert.ts";
-import { reasonOf } from "../base/reason.ts";
+import { unreachable } from "../base/assert.ts";
 import type { ExplainQuery, ZoneAction } from "../control/documents.ts";
 import type { ForcedAction } from "../control/forced-order.ts";
 import { parseMoment } from "../resource/moment.ts";
@@ -21,9 +20,15 @@ import type { Actions } from "./actions.ts";
 import { completionScript, type Shell } from "./completion.ts";
 import { chooseConfig } from "./config-path.ts";
 import type { databaseVerbs } from "./database-verbs.ts";
-import type { fleetVerbs } from "./fleet-verbs.ts";
+import { reportFailure } from "./failure.ts";
 import { chooseRemote } from "./remote.ts";
 import { runAcmeAdd, runAcmeList, runAcmeRemove } from "./run-acme.ts";
+import {
+  type ClusterOptions,
+  type FleetVerbName,
+  runOnCluster,
+  stagesWish,
+} from "./run-cluster.ts";
 import {
   jsonText,
   runCheck,
@@ -39,14 +44,7 @@ import {
   runDatabaseChange,
   runDatabaseList,
 } from "./run-database.ts";
-import {
-  runApply,
-  runDiff,
-  runFleet,
-  runFleetServer,
-  runHistory,
-  runRollback,
-} from "./run-fleet.ts";
+import { runApply } from "./run-fleet.ts";
 import { runEndpoints, runForced } from "./run-forced.ts";
 import {
   runAudit,
@@ -85,7 +83,7 @@ import {
 import { checks } from "./words.ts";
 
 /** All options of all verbs, as commander hands them over. */
-interface Options {
+interface Options extends ClusterOptions {
   readonly config?: string;
   readonly socket?: string;
   readonly json?: boolean;
@@ -99,9 +97,7 @@ interface Options {
   readonly strict?: true;
   readonly all?: true;
   readonly for?: string;
-  readonly reason?: string;
   readonly force?: true;
-  readonly dryRun?: true;
   readonly zones?: string;
   readonly queries?: string;
   readonly load?: string;
@@ -112,7 +108,6 @@ interface Options {
   readonly tokenFile?: string;
   readonly ca?: string;
   readonly at?: string;
-  readonly yes?: true;
   readonly wait?: string;
 }
 
@@ -134,7 +129,6 @@ type ServerVerbName = Exclude<
   | FleetVerbName
   | DatabaseVerbName
 >;
-type FleetVerbName = (typeof fleetVerbs)[number]["name"];
 type DatabaseVerbName = (typeof databaseVerbs)[number]["name"];
 
 /** One call of a verb, after parsing. */
@@ -270,16 +264,7 @@ async function carryOut(call: Call): Promise<Outcome> {
   try {
     return await perform(call);
   } catch (error) {
-    const { terminal } = call.context;
-    const { code, path, dest, stack } = error as NodeJS.ErrnoException & { dest?: string };
-    if (typeof code === "string" && !(error instanceof Breach)) {
-      const where = dest ?? path;
-      const reason = reasonOf(error);
-      terminal.err(`azimuth: ${printable(where === undefined ? reason : `${where}: ${reason}`)}\n`);
-      return exitCodes.NEGATIVE;
-    }
-    terminal.err(`azimuth: internal error; please report this\n${stack ?? String(error)}\n`);
-    return exitCodes.BREACH;
+    return reportFailure(error, call.context.terminal);
   }
 }
 
@@ -320,19 +305,15 @@ async function perform(call: Call): Promise<Outcome> {
     case "apply":
       return apply(call);
     case "rollback":
-      return withServer(call, (server) => runRollback(server, Number(args[0]), options));
     case "diff":
-      return withServer(call, (server) =>
-        runDiff(server, Number(args[0]), args[1] === undefined ? null : Number(args[1])),
-      );
     case "history":
-      return withServer(call, runHistory);
+    case "rollout":
+    case "rollout promote":
+    case "rollout abort":
     case "fleet":
-      return withServer(call, runFleet);
     case "fleet add":
-      return withServer(call, (server) => runFleetServer(server, args[0]!, args[1] ?? ""));
     case "fleet remove":
-      return withServer(call, (server) => runFleetServer(server, args[0]!, null));
+      return withServer(call, (server) => runOnCluster(name, server, args, options));
     case "database list":
     case "database update":
     case "database put":
@@ -463,7 +444,9 @@ async function apply(call: Call): Promise<Outcome> {
   const { context, args, options } = call;
   const chosen = chooseConfig(context.terminal, args[0] ?? options.config, undefined);
   if ("error" in chosen) return { misuse: chosen.error };
-  return withServer(call, (server) => runApply(server, chosen.path, options));
+  const staged = stagesWish(options);
+  if (staged !== undefined && "misuse" in staged) return staged;
+  return withServer(call, (server) => runApply(server, chosen.path, options, staged));
 }
 
 /** Works on the files of this machine, or asks a server on another one. */

@@ -7,11 +7,19 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { hasError } from "../base/faults.ts";
-import type { FleetAnswers, FleetQuestion, RevisionFiles } from "../fleet/documents.ts";
+import type {
+  FleetAnswers,
+  FleetQuestion,
+  RevisionFiles,
+  RolloutDocument,
+  StagesWish,
+} from "../fleet/documents.ts";
 import type { FileDigest } from "../fleet/revision.ts";
+import { busyText } from "../fleet/rollout.ts";
 import { diffTexts } from "../fleet/text-diff.ts";
 import { askFleetRemote } from "./fleet-remote.ts";
 import { diffText, fleetText, historyText } from "./fleet-text.ts";
+import { NOT_STAGED, rolloutText } from "./rollout-text.ts";
 import { jsonText, tellFaults } from "./run-config.ts";
 import type { ServerContext } from "./run-server.ts";
 import { printable } from "./table.ts";
@@ -36,13 +44,17 @@ class Ended extends Error {
 /** The longest that a change is watched on its way into force. Milliseconds. */
 const WATCH_MS = 30_000;
 const LOOK_MS = 200;
+/** A running server that was added is connected by then. */
+const CONNECT_MS = 3000;
 /** Octets of a file whose difference is shown. */
 const SHOWN_MAX = 16 * 1024 * 1024;
 
+/** `staged`: only a part of the clients gets it at first. */
 export function runApply(
   context: ServerContext,
   config: string,
   options: ChangeOptions,
+  staged?: StagesWish,
 ): Promise<number> {
   return endWith(async () => {
     const { actions, terminal } = context;
@@ -56,7 +68,7 @@ export function runApply(
     }
     const contents = new Map(shared.files.map(({ digest, octets }) => [digest, octets]));
     const files = shared.files.map(({ path, digest }) => [path, digest] as const);
-    return propose(context, { files, contents, reason: "" }, options);
+    return propose(context, { files, contents, reason: "", staged, ends: null }, options);
   });
 }
 
@@ -68,7 +80,15 @@ export function runRollback(
   return endWith(async () => {
     const { files } = await ask(context, { kind: "files", revision });
     const reason = `return to revision ${revision}`;
-    return propose(context, { files, contents: new Map(), reason }, options);
+    const rollout = await ask(context, { kind: "rollout" });
+    const ends = rollout.percent > 0 && rollout.percent < 100 ? rollout : null;
+    if (ends?.revision === revision) {
+      context.terminal.err(
+        `azimuth: revision ${revision} is being rolled out. \`azimuth rollout promote --to 100\` gives it to all clients, \`azimuth rollout abort\` to none\n`,
+      );
+      return exitCodes.NEGATIVE;
+    }
+    return propose(context, { files, contents: new Map(), reason, ends }, options);
   });
 }
 
@@ -94,15 +114,15 @@ export function runFleetServer(
     const removed = address === null;
     const author = terminal.user();
     await ask(context, { kind: "server", name, address: address ?? "", removed, author });
-    const until = Date.now() + WATCH_MS;
+    const since = Date.now();
     for (;;) {
       const { members } = await ask(context, { kind: "fleet" });
       const role = members.find((one) => one.name === name)?.role ?? null;
       const isMember = role === "leader" || role === "follower" || role === "member";
       const isDone = removed ? role === null : isMember;
       // Nobody knows when it is started.
-      const isLate = role === "unreachable" && !removed;
-      if (!isDone && !isLate && Date.now() < until) {
+      const waitMs = role === "unreachable" && !removed ? CONNECT_MS : WATCH_MS;
+      if (!isDone && Date.now() < since + waitMs) {
         await pause(LOOK_MS);
         continue;
       }
@@ -126,7 +146,8 @@ export function runDiff(
   second: number | null,
 ): Promise<number> {
   return endWith(async () => {
-    const [from, to] = second === null ? [first - 1, first] : [first, second];
+    const [from, to] =
+      second === null ? [await revisionBefore(context, first), first] : [first, second];
     const filesOf = (revision: number): Promise<RevisionFiles> =>
       revision === 0
         ? Promise.resolve({ revision: null, files: [] })
@@ -138,35 +159,63 @@ export function runDiff(
   });
 }
 
+/** The one that this one has replaced: revisions that were withdrawn do not count. */
+async function revisionBefore(context: ServerContext, revision: number): Promise<number> {
+  const history = await ask(context, { kind: "history" });
+  const before = history.findLast(
+    ({ number, rollout }) => number < revision && (rollout?.percent ?? 100) === 100,
+  );
+  return before?.number ?? revision - 1;
+}
+
 type Files = RevisionFiles["files"];
+
+interface Proposal {
+  readonly files: Files;
+  readonly contents: ReadonlyMap<FileDigest, Uint8Array>;
+  readonly reason: string;
+  readonly staged?: StagesWish | undefined;
+  /** A rollout that has to end before. */
+  readonly ends: RolloutDocument | null;
+}
 
 /** Shows what would change, asks, and changes it. */
 async function propose(
   context: ServerContext,
-  next: {
-    readonly files: Files;
-    readonly contents: ReadonlyMap<FileDigest, Uint8Array>;
-    readonly reason: string;
-  },
+  next: Proposal,
   { yes, dryRun, reason = next.reason }: ChangeOptions,
 ): Promise<number> {
   const { terminal } = context;
   const before = await ask(context, { kind: "files", revision: null });
   const base = before.revision?.number ?? 0;
-  const { files, contents } = next;
+  const { files, contents, staged, ends } = next;
   const isChange = await showChanges(context, before.files, files, contents);
-  if (!isChange) {
+  if (ends !== null && !context.json) {
+    const { revision, percent } = ends;
+    terminal.out(`Revision ${revision}, which ${percent} % of the clients have, is withdrawn.\n`);
+  }
+  if (!isChange && ends === null) {
     if (context.json) terminal.out(jsonText({ revision: before.revision, changed: false }));
     else terminal.out(`Nothing changes: revision ${base} has the same files.\n`);
     return exitCodes.GOOD;
   }
   if (dryRun) return exitCodes.GOOD;
-  if (!yes && !(await isWanted(context))) return exitCodes.NEGATIVE;
+  if (!yes && !(await isWanted(context, staged !== undefined))) return exitCodes.NEGATIVE;
+  const author = terminal.user();
+  if (ends !== null) await ask(context, { kind: "move", percent: 0, author, reason });
+  if (!isChange) {
+    if (context.json) terminal.out(jsonText({ revision: before.revision, changed: false }));
+    else terminal.out(`Revision ${base} is in force for all clients.\n`);
+    return exitCodes.GOOD;
+  }
   const known = new Set(before.files.map(([, digest]) => digest));
   const fresh = [...contents].filter(([digest]) => !known.has(digest)).map(([, octets]) => octets);
-  const author = terminal.user();
-  const wish = { kind: "change", base, author, reason, files, contents: fresh } as const;
+  const wish = { kind: "change", base, author, reason, files, contents: fresh, staged } as const;
   const result = await ask(context, wish);
+  if (result.kind === "busy") {
+    terminal.err(`azimuth: ${busyText(result.revision, result.percent)}\n`);
+    return exitCodes.NEGATIVE;
+  }
   if (result.kind === "conflict") {
     terminal.err(
       `azimuth: revision ${result.current} was made meanwhile. \`azimuth diff ${base} ${result.current}\` shows it; then apply again\n`,
@@ -176,18 +225,19 @@ async function propose(
   const { number } = result.revision;
   if (context.json) terminal.out(jsonText({ revision: result.revision, changed: true }));
   else terminal.out(`Revision ${number} is agreed on.\n`);
-  return watch(context, number);
+  return staged === undefined ? watch(context, number) : watchFirstStage(context, number);
 }
 
-async function isWanted({ terminal }: ServerContext): Promise<boolean> {
-  const reply = await terminal.ask?.("Apply this to all servers? [y/N] ");
+async function isWanted({ terminal }: ServerContext, isStaged: boolean): Promise<boolean> {
+  const what = isStaged ? "Give this to some of the clients now?" : "Apply this to all servers?";
+  const reply = await terminal.ask?.(`${what} [y/N] `);
   if (reply === undefined)
     terminal.err("azimuth: there is no terminal to ask for confirmation; use --yes\n");
   return /^y(es)?$/i.test(reply?.trim() ?? "");
 }
 
 /** Follows a revision until every server that can be reached has loaded it. */
-async function watch(context: ServerContext, revision: number): Promise<number> {
+export async function watch(context: ServerContext, revision: number): Promise<number> {
   const { terminal } = context;
   const until = Date.now() + WATCH_MS;
   for (;;) {
@@ -207,6 +257,39 @@ async function watch(context: ServerContext, revision: number): Promise<number> 
       terminal.err(`azimuth: ${printable(`${name}: ${reasons.join("; ") || why}`)}\n`);
     }
     return late.some(({ reasons }) => reasons.length > 0) ? exitCodes.NEGATIVE : exitCodes.GOOD;
+  }
+}
+
+/** A server may refuse the revision, and so end its rollout at once. */
+async function watchFirstStage(context: ServerContext, revision: number): Promise<number> {
+  const { terminal } = context;
+  const rollout = await watchStage(context, revision);
+  if (rollout.revision === revision && rollout.percent === 0) {
+    terminal.err(`azimuth: ${rolloutText(rollout, false)}`);
+    return exitCodes.NEGATIVE;
+  }
+  for (const one of rollout.obstacles) terminal.err(`azimuth: ${printable(one)}\n`);
+  if (!context.json) {
+    const { percent, policies } = rollout;
+    terminal.out(`${percent} % of the clients get it now. \`azimuth rollout\` shows the rest.\n`);
+    if (policies?.length === 0) terminal.out(`${NOT_STAGED}\n`);
+  }
+  return exitCodes.GOOD;
+}
+
+/** Follows a rollout until every server that can be reached serves the present share. */
+export async function watchStage(
+  context: ServerContext,
+  revision: number,
+): Promise<RolloutDocument> {
+  const until = Date.now() + WATCH_MS;
+  for (;;) {
+    const rollout = await ask(context, { kind: "rollout" });
+    const { percent, servers } = rollout;
+    const isSame = rollout.revision === revision && percent > 0 && percent < 100;
+    const isAwaited = isSame && servers.some((one) => one.percent !== percent);
+    if (!isAwaited || Date.now() >= until) return rollout;
+    await pause(LOOK_MS);
   }
 }
 
@@ -239,7 +322,7 @@ async function showChanges(
 }
 
 /** Asks the cluster; ends the verb if there is no answer. */
-async function ask<K extends FleetQuestion["kind"]>(
+export async function ask<K extends FleetQuestion["kind"]>(
   { actions, terminal, socketPath, remote = null }: ServerContext,
   question: Extract<FleetQuestion, { readonly kind: K }>,
 ): Promise<FleetAnswers[K]> {
@@ -265,7 +348,7 @@ async function show<K extends "history" | "fleet">(
   });
 }
 
-async function endWith(run: () => Promise<number>): Promise<number> {
+export async function endWith(run: () => Promise<number>): Promise<number> {
   try {
     return await run();
   } catch (error) {

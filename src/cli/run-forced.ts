@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that show and change which endpoints are in service. */
+import { plainId } from "../base/staged-id.ts";
 import type { EndpointStatus } from "../control/documents.ts";
 import { type ForcedSubject, subjectText } from "../control/forced.ts";
 import { type ForcedAction, findSubject } from "../control/forced-order.ts";
@@ -44,7 +45,7 @@ export async function runEndpoints(
 
 function subjectsOf(endpoints: readonly EndpointStatus[]): readonly ForcedSubject[] {
   return (["pop", "pool", "endpoint"] as const).flatMap((scope) =>
-    [...new Set(endpoints.map((one) => one[scope]))].map((id) => ({ scope, id })),
+    [...new Set(endpoints.map((one) => plainId(one[scope])))].map((id) => ({ scope, id })),
   );
 }
 

@@ -58,7 +58,7 @@ export const helpHeadings: readonly (readonly [heading: string, commands: readon
     ["explain", "select", "endpoints", "drain", "undrain", "resume", "force"],
   ],
   ["Zones", ["zones", "zone", "acme"]],
-  ["Cluster", ["apply", "rollback", "history", "diff", "fleet"]],
+  ["Cluster", ["apply", "rollout", "rollback", "history", "diff", "fleet"]],
   ["Observe", ["status", "top", "transitions", "audit"]],
   ["Help", ["completion", "version"]],
 ];

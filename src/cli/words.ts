@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks of command-line arguments that several commands use. */
 import { InvalidArgumentError } from "commander";
+import { isStagedId } from "../base/staged-id.ts";
 import {
   DURATION_WORDS,
   isPlainText,
@@ -12,6 +13,7 @@ import {
 } from "../control/forced-order.ts";
 import { typeNumber } from "../dns/iana.ts";
 import { nameFromText } from "../dns/names.ts";
+import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../fleet/rollout.ts";
 import { parseAddress, parsePrefix } from "../geo/prefix.ts";
 import { parseMoment } from "../resource/moment.ts";
 import { completionShells, importSources } from "./verbs.ts";
@@ -45,15 +47,33 @@ export const checks: Readonly<Record<string, (text: string) => string>> = {
     "It must be a percentage, 0 to 100.",
   ),
   // Written as an id without a scope.
-  member: must((text) => parseSubject(text)?.scope === null, "It is not the name of a server."),
+  member: must(
+    (text) => parseSubject(text)?.scope === null && !isStagedId(text),
+    "It is not the name of a server.",
+  ),
   revision: must((text) => /^[1-9]\d{0,8}$/.test(text), "It must be the number of a revision."),
   other: must((text) => /^[1-9]\d{0,8}$/.test(text), "It must be the number of a revision."),
+  stages: must((text) => stagesTrouble(parseStages(text)) === "", `${STAGES_WANTED}.`),
+  stageTime: must(
+    (text) => (parseDuration(text) ?? Number.POSITIVE_INFINITY) <= STAGE_SECS_MAX * 1000,
+    "It must be a duration such as 90s, 10m or 2h, at most 30 days.",
+  ),
+  to: must(
+    (text) => /^[1-9]\d{0,2}$/.test(text) && Number(text) <= 100,
+    "It must be a percentage, 1 to 100.",
+  ),
+  after: must((text) => /^[1-9]\d?$/.test(text), "It must be a percentage, 1 to 99."),
   wait: must(
     (text) => /^[1-9]\d{0,3}$/.test(text) && Number(text) <= 3600,
     "It must be 1 to 3600.",
   ),
   limit: must((text) => /^[1-9]\d{0,8}$/.test(text), "It must be a positive number."),
 };
+
+/** `5,30,100`, also with percent signs. */
+export function parseStages(text: string): readonly number[] {
+  return text.split(",").map((one) => Number(one.trim().replace(/%$/, "") || Number.NaN));
+}
 
 function must(holds: (text: string) => boolean, message: string): (text: string) => string {
   return (text) => {

@@ -25,6 +25,7 @@ import { MessageChannel } from "node:worker_threads";
 import { type Fault, fault } from "../base/faults.ts";
 import { sha256 } from "../io/digest.ts";
 import { collectLater } from "../io/garbage.ts";
+import { inHaste } from "../io/haste.ts";
 import type { UpdateBase, ZoneUpdate } from "../io/transfer-link.ts";
 import type { Zone } from "../resource/types.ts";
 import { type Batch, batches, isMuch, textOf, type Wanted } from "./batches.ts";
@@ -35,6 +36,7 @@ import { createWorkLinks, type WorkLink } from "./shared-work.ts";
 import {
   compileQuick,
   type FileStamp,
+  QUICK_SIZE_MAX,
   stampOf,
   type ZoneBatch,
   type ZoneJob,
@@ -384,7 +386,9 @@ function compileOwn(
 ): readonly Wanted[] {
   if (size > sizeMax) return zones;
   for (const [i, zone] of zones.entries()) {
-    const result = compileQuick(jobOf(zone), sizeMax);
+    const compile = () => compileQuick(jobOf(zone), sizeMax);
+    // So much is compiled here only while there is no table, and clients wait for it.
+    const result = size > QUICK_SIZE_MAX ? inHaste(compile) : compile();
     if (result === null) return zones.slice(i);
     finish(zone, result);
   }

@@ -7,7 +7,7 @@
  * means every address that the machine has at start. The daemon binds each one separately, so that
  * a UDP answer is sent from the address that was queried (RFC 2181 §4).
  */
-import { parseAddress, printAddress } from "../geo/prefix.ts";
+import { parseAddress, parseLogged, printAddress } from "../geo/prefix.ts";
 
 export interface ListenAddress {
   readonly family: 4 | 6;
@@ -19,11 +19,17 @@ export interface ListenAddress {
   readonly every: boolean;
 }
 
-/** What an address means; a text says why it means nothing. `*:53` and `:53` are both families. */
-export function parseListen(text: string): readonly ListenAddress[] | string {
+/**
+ * What an address means; a text says why it means nothing. `*:53` and `:53` are both families.
+ * `usualPort` is for a text that has none.
+ */
+export function parseListen(text: string, usualPort = "PORT"): readonly ListenAddress[] | string {
   const match = /^(\[[^\]]*\]|[^:[\]]*):(\d{1,5})$/.exec(text);
   if (match === null) {
-    if (parseAddress(text) !== null) return `${text} has no port; write ${withPort(text)}`;
+    if (parseAddress(text) !== null) {
+      const host = text.includes(":") ? `[${text}]` : text;
+      return `${text} has no port; write ${host}:${usualPort}`;
+    }
     return `${JSON.stringify(text)} is not an address with a port, such as 192.0.2.1:53 or [::1]:53`;
   }
   const [, host = "", portText = ""] = match;
@@ -36,8 +42,9 @@ export function parseListen(text: string): readonly ListenAddress[] | string {
     ];
   }
   const isBracketed = host.startsWith("[");
-  const address = parseAddress(isBracketed ? host.slice(1, -1) : host);
-  if (address === null || isBracketed !== (address.family === 6)) {
+  // An IPv4 address that is written as an IPv6 one (::ffff:192.0.2.1) is reached over IPv4.
+  const address = parseLogged(isBracketed ? host.slice(1, -1) : host);
+  if (address === null || isBracketed !== host.includes(":")) {
     return `${JSON.stringify(host)} is not an IP address`;
   }
   const canonical = printAddress(address.octets);
@@ -45,14 +52,22 @@ export function parseListen(text: string): readonly ListenAddress[] | string {
   return [{ family: address.family, address: canonical, port, every }];
 }
 
-function withPort(address: string): string {
-  return address.includes(":") ? `[${address}]:53` : `${address}:53`;
+/** One address to listen on or to connect to; null for none. `*` is IPv6 and IPv4 by one socket. */
+export function lastAddress(text: string): ListenAddress | null {
+  const parsed = parseListen(text);
+  return typeof parsed === "string" ? null : (parsed.at(-1) ?? null);
 }
 
 /** 127.0.0.0/8 and ::1: reached by nobody outside of the machine. */
 export function isLoopback(listen: ListenAddress): boolean {
   if (listen.every) return false;
   return listen.family === 4 ? listen.address.startsWith("127.") : listen.address === "::1";
+}
+
+/** Whether a connection to `address` from this machine reaches its own port `listen`. */
+export function isSamePlace(listen: ListenAddress, address: ListenAddress): boolean {
+  if (listen.port !== address.port) return false;
+  return listen.every ? isLoopback(address) : listenText(listen) === listenText(address);
 }
 
 /** The text that `parseListen` reads. */

@@ -33,10 +33,11 @@ import type { DesiredState } from "../resource/types.ts";
 import { expandFolders } from "./folders.ts";
 import { decodeNode, type Machine, type NodeConfig } from "./node.ts";
 import { NO_ACCESS } from "./node-api.ts";
-import { CONFIG_SIZE_MAX, octetsDigest, readConfig } from "./read-text.ts";
+import { CONFIG_SIZE_MAX, readConfig } from "./read-text.ts";
 import { fileFields } from "./schema.ts";
 import { sharedSections, sharedStamp } from "./shared.ts";
 import { placeSite } from "./site.ts";
+import { octetsDigest } from "./text-digest.ts";
 import { FAULTS_MAX, parseYaml } from "./yaml.ts";
 
 export interface Loaded {
@@ -52,10 +53,12 @@ export interface Loaded {
 }
 
 export interface LoadOptions {
-  /** What `country: default` stands for: an absolute path. */
+  /** What `country: default` stands for: an absolute path. Read only where a map says so. */
   readonly defaultCountryFile: string;
   /** As a server reads it: with `node.cluster` the shared sections count, and not those of the file. */
   readonly served?: boolean;
+  /** The same with the revision in this folder, which is not in force. */
+  readonly stagedFolder?: string;
   /** For other servers, each of which has a place of its own (`node.location`). */
   readonly anywhere?: boolean;
   /** For tests; this machine unless given. */
@@ -105,9 +108,11 @@ export function loadConfigText(
   const cluster = node.node?.cluster ?? null;
   const isShared = options.served === true && cluster !== null;
   const stateFolder = node.node?.stateFolder ?? folder;
-  const sections = isShared ? sharedSections(stateFolder, { ...own, file, octets }, faults) : own;
+  const sections = isShared
+    ? sharedSections(stateFolder, { ...own, file, octets }, faults, options.stagedFolder)
+    : own;
   const { raw, placeOf } = sections;
-  if ((raw["zones"] ?? raw["zoneFolders"] ?? null) === null && !isOnlyNode(ownRaw, cluster)) {
+  if ((raw["zones"] ?? raw["zoneFolders"] ?? null) === null && !isOnlyNode(ownRaw)) {
     const detail =
       value === null ? "the file is empty" : "the file has neither zones nor zoneFolders";
     faults.push(fault("CONFIG_EMPTY", { file, line: 0, column: 0 }, detail));
@@ -116,7 +121,9 @@ export function loadConfigText(
   const { decoded, faults: shapeFaults } = decodeState(raw, {
     placeOf,
     resolvePath: sections.resolvePath,
-    defaultCountryFile: options.defaultCountryFile,
+    get defaultCountryFile() {
+      return options.defaultCountryFile;
+    },
     foundZones: folders.zones,
     zonesFolder: join(stateFolder, KEPT_ZONES_FOLDER),
     learnedFolder: stateFolder,
@@ -151,8 +158,9 @@ function learnFaults({ maps }: DesiredState, placeOf: PlaceOf): Fault[] {
   });
 }
 
-/** In a cluster the file of a machine needs no other section. */
-function isOnlyNode(raw: object, cluster: NodeConfig["cluster"]): boolean {
+/** In a cluster the file of a machine needs no other section, whatever is wrong with this one. */
+function isOnlyNode(raw: Readonly<Record<string, unknown>>): boolean {
+  const { cluster = null } = (raw["node"] ?? {}) as { readonly cluster?: unknown };
   return cluster !== null && Object.keys(raw).join() === "node";
 }
 
@@ -177,7 +185,10 @@ export function credentialFiles({
   node,
   state,
 }: {
-  readonly node: Pick<NodeConfig, "tls" | "edns" | "apiAccess" | "webhooks" | "otlp" | "databases">;
+  readonly node: Pick<
+    NodeConfig,
+    "tls" | "edns" | "apiAccess" | "webhooks" | "otlp" | "databases" | "cluster"
+  >;
   readonly state: Pick<DesiredState, "keys" | "probes" | "loads" | "remotes">;
 }): readonly string[] {
   const { certificate = "", key = "" } = node.tls.files ?? {};
@@ -189,6 +200,7 @@ export function credentialFiles({
     .add(clientCa);
   for (const { file } of tokens) files.add(file);
   files.add(node.otlp?.tokenFile ?? "");
+  for (const file of clusterFiles(node.cluster)) files.add(file);
   for (const { secretFile, ca } of node.webhooks ?? []) files.add(secretFile).add(ca);
   for (const { secretFile, ca } of node.databases ?? []) files.add(secretFile).add(ca);
   for (const { secretFile } of state.keys) files.add(secretFile);
@@ -199,6 +211,13 @@ export function credentialFiles({
   for (const { tls } of state.remotes) files.add(tls?.ca ?? "");
   files.delete("");
   return [...files];
+}
+
+function clusterFiles(cluster: NodeConfig["cluster"]): readonly string[] {
+  if (!cluster) return [];
+  if (!("etcd" in cluster)) return Object.values(cluster.files);
+  const { ca, certificate, key, passwordFile } = cluster.etcd;
+  return [ca, certificate, key, passwordFile, ...Object.values(cluster.publish?.files ?? {})];
 }
 
 function filesOf(

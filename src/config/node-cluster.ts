@@ -1,28 +1,44 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decodes the section `node.cluster` for the cluster thread. */
 import { type Fault, fault, type Place } from "../base/faults.ts";
+import type { RolloutPlan } from "../fleet/rollout.ts";
 import type { PlaceOf } from "../resource/place.ts";
-import { type ListenAddress, parseListen } from "./listen.ts";
+import { isSamePlace, type ListenAddress, lastAddress } from "./listen.ts";
+import { decodeFollow, type FollowCluster, ownAddressText, refuseTwice } from "./node-follow.ts";
 import type { NodeFields } from "./schema.ts";
 
 /** Plain data: passes between threads. */
-export type ClusterConfig = RaftCluster | EtcdCluster;
+export type ClusterConfig = RaftCluster | EtcdCluster | FollowCluster;
+
+/** Another server, and where it is reached. */
+export interface NamedAddress {
+  readonly name: string;
+  readonly address: ListenAddress;
+}
 
 /** Servers that agree among themselves. */
 export interface RaftCluster {
   readonly listen: ListenAddress;
   /** All of them, this one too, by name. */
-  readonly servers: readonly { readonly name: string; readonly address: ListenAddress }[];
+  readonly servers: readonly NamedAddress[];
   /** Absolute paths. */
   readonly files: { readonly certificate: string; readonly key: string; readonly ca: string };
   readonly profile: NodeFields["cluster"]["profile"];
   readonly verdicts: NodeFields["cluster"]["verdicts"];
+  /** Location paths; not given: all regions. */
+  readonly speaksFor?: readonly string[];
+  readonly rollout: RolloutPlan;
 }
 
 /** Servers that agree by way of an etcd. */
 export interface EtcdCluster {
   readonly etcd: EtcdConfig;
+  /** Where others may follow this server; null: nowhere. Missing in what a version without it has kept. */
+  readonly publish?: Pick<RaftCluster, "listen" | "files"> | null;
   readonly verdicts: NodeFields["cluster"]["verdicts"];
+  /** Location paths; not given: all regions. */
+  readonly speaksFor?: readonly string[];
+  readonly rollout: RolloutPlan;
 }
 
 export interface EtcdConfig {
@@ -45,11 +61,23 @@ export function decodeCluster(
   placeOf: PlaceOf,
   faults: Fault[],
 ): ClusterConfig | null {
-  const { certificate, key, ca, profile, verdicts } = cluster;
+  const { certificate, key, ca, profile, verdicts, speaksFor } = cluster;
+  const vote = { verdicts, ...(speaksFor && { speaksFor }) };
+  const rollout = planOf(cluster.rollout);
   const at = (...path: readonly string[]) => placeOf(["node", "cluster", ...path]);
+  if (speaksFor !== undefined && verdicts === "own") {
+    const detail = "with `verdicts: own` a server speaks for no region";
+    faults.push(fault("CONFIG_KEYS_EXCLUSIVE", at("speaksFor"), detail));
+  }
   const path = (one: string | undefined): string => (one === undefined ? "" : resolvePath(one));
+  if (Object.keys(cluster.follow).length > 0)
+    return decodeFollow({ cluster }, name, path, at, faults);
+  if (Object.keys(cluster.relays).length > 0) {
+    const detail = "relays pass on what the servers in `follow` sign: name those, too";
+    faults.push(fault("CONFIG_VALUE", at("relays"), detail));
+  }
   const servers = Object.entries(cluster.servers).flatMap(([id, text]) => {
-    const address = addressOf(text);
+    const address = lastAddress(text);
     return address === null ? [] : [{ name: id, address }];
   });
   const { endpoints, prefix: _, ...credentials } = cluster.etcd;
@@ -60,10 +88,13 @@ export function decodeCluster(
     if (servers.length > 0) {
       faults.push(fault("CONFIG_VALUE", at("servers"), "with etcd there are no `servers` here"));
     }
-    return { etcd: decodeEtcd(cluster.etcd, path, at, faults), verdicts };
+    const publish = decodePublish({ cluster }, path, at, faults);
+    return { etcd: decodeEtcd(cluster.etcd, path, at, faults), publish, ...vote, rollout };
   }
   if (servers.length === 0) {
-    const isMeant = [certificate, key, ca, cluster.listen].some((one) => one !== undefined);
+    const isMeant = [certificate, key, ca, cluster.listen, speaksFor].some(
+      (one) => one !== undefined,
+    );
     if (isMeant) faults.push(fault("CONFIG_KEY_MISSING", at(), "servers"));
     return null;
   }
@@ -75,18 +106,43 @@ export function decodeCluster(
     faults.push(fault("CONFIG_REFERENCE", at("servers"), detail));
     return null;
   }
+  const listen = lastAddress(cluster.listen ?? "") ?? own.address;
   for (const { name: id, address } of servers) {
+    if (id !== name && isSamePlace(listen, address)) {
+      faults.push(fault("CONFIG_REFERENCE", at("servers", id), ownAddressText(id, address)));
+    } else refuseTwice(servers, id, at("servers", id), faults);
     if (!address.every && address.port !== 0) continue;
     const detail = `${id} needs an address and a port that the others can reach`;
     faults.push(fault("CONFIG_LISTEN", at("servers", id), detail));
   }
   return {
-    listen: addressOf(cluster.listen ?? "") ?? own.address,
+    listen,
     servers,
     files: { certificate: path(certificate), key: path(key), ca: path(ca) },
     profile,
-    verdicts,
+    ...vote,
+    rollout,
   };
+}
+
+function planOf({ stages, stageSecs, ...limits }: NodeFields["cluster"]["rollout"]): RolloutPlan {
+  return { stages, stageMs: stageSecs * 1000, limits };
+}
+
+/** Where others may follow a server that agrees by way of an etcd. */
+function decodePublish(
+  { cluster }: Pick<NodeFields, "cluster">,
+  path: (one: string | undefined) => string,
+  at: (...path: readonly string[]) => Place,
+  faults: Fault[],
+): EtcdCluster["publish"] {
+  const listen = lastAddress(cluster.listen ?? "");
+  const { certificate, key, ca } = cluster;
+  const files = { certificate: path(certificate), key: path(key), ca: path(ca) };
+  const lacking = Object.entries(files).find(([, file]) => file === "");
+  if (listen === null) return null;
+  if (lacking !== undefined) faults.push(fault("CONFIG_KEY_MISSING", at(), lacking[0]));
+  return { listen, files };
 }
 
 function decodeEtcd(
@@ -111,10 +167,4 @@ function decodeEtcd(
     ...{ ca: path(ca), certificate: path(certificate), key: path(key) },
     ...{ user, passwordFile: path(passwordFile) },
   };
-}
-
-/** `*` is IPv6 and IPv4 by one socket. */
-function addressOf(text: string): ListenAddress | null {
-  const parsed = parseListen(text);
-  return typeof parsed === "string" ? null : (parsed.at(-1) ?? null);
 }

@@ -7,6 +7,7 @@
  */
 import { type Fault, fault } from "../base/faults.ts";
 import { type Prefix, parsePrefix } from "../geo/prefix.ts";
+import type { ControlTarget } from "../health/types.ts";
 import { WORKERS_MAX } from "../layout/limits.ts";
 import { check } from "../resource/issues.ts";
 import type { PlaceOf } from "../resource/place.ts";
@@ -64,6 +65,8 @@ export interface NodeConfig {
   readonly edns: EdnsConfig;
   /** Answers inside the system's kernel; without interfaces there are none. */
   readonly xdp: Readonly<NodeFields["xdp"]>;
+  /** Missing in what a version without them has kept. */
+  readonly controls?: readonly ControlTarget[];
   /** Null without a cluster; missing in what a version without it has kept. */
   readonly cluster?: ClusterConfig | null;
   /** Null if no address is announced; missing in what a version without it has kept. */
@@ -160,6 +163,10 @@ export function decodeNode(
     strategiesFolder: fields.strategies === undefined ? null : resolvePath(fields.strategies),
     edns: ednsOf(fields, name, resolvePath),
     xdp: fields.xdp,
+    // One that is listed twice would count twice.
+    controls: decodeListen(fields.controls, ["node", "controls"], new Set(), placeOf, faults).map(
+      ({ family, address, port }) => ({ family, address, port }),
+    ),
     cluster: decodeCluster(fields, name, resolvePath, placeOf, faults),
     anycast: decodeAnycast(fields, name, listen, resolvePath, placeOf, faults),
   };

@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the text of a configuration, and recognises one that was read before.
+ * Reads the text of a configuration.
  *
  * Apart from load.ts, because a start with an unchanged configuration parses nothing, and importing
  * the parsers would take longer than all the rest of it.
  */
-import { hash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 
 /** Octets of a configuration: 65,535 endpoints take about 5 MiB, and are read in some seconds. */
@@ -30,9 +29,4 @@ export function readConfig(path: string): Uint8Array {
   } finally {
     closeSync(fd);
   }
-}
-
-/** Equal for equal texts. */
-export function octetsDigest(octets: Uint8Array): string {
-  return hash("sha256", octets);
 }

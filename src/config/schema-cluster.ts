@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The schema of `node.cluster`: servers that share one configuration. */
 import * as z from "zod";
-import { idField, oneOf, pathField, text } from "../resource/fields.ts";
+import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../fleet/rollout.ts";
+import { decimal, idField, integer, oneOf, pathField, push, text } from "../resource/fields.ts";
+import { locationRefusal } from "../resource/location.ts";
 import { listenField } from "./schema-listen.ts";
 import { urlField } from "./schema-telemetry.ts";
 
@@ -31,6 +33,59 @@ const etcdFields = z
       "An etcd, version 3.4 or later, that keeps the shared configuration. It replaces `servers` and the certificates beside them.",
   });
 
+const placeField = z.string().check((context) => {
+  const refusal = locationRefusal(context.value);
+  if (refusal !== null) push(context, "CONFIG_LOCATION", `${context.value}: ${refusal}`);
+});
+
+const rolloutFields = z
+  .strictObject({
+    stages: z
+      .array(integer({ min: 1, max: 100, doc: "Percentage of the clients." }))
+      .refine((stages) => stagesTrouble(stages) === "", STAGES_WANTED)
+      .default([5, 30, 100])
+      .meta({
+        description:
+          "Percentages of the clients that get the new revision, in ascending order. If the last one is below 100, it stays until `azimuth rollout promote`.",
+        "x-type": "list of integers",
+      }),
+    stageSecs: integer({
+      min: 1,
+      max: STAGE_SECS_MAX,
+      unit: "seconds",
+      doc: "Time that each stage lasts at least.",
+    }).default(600),
+    successMinRatio: decimal({
+      min: 0,
+      max: 1,
+      doc: "Guard: share of passed probes of endpoints that only the new revision has, relative to the other endpoints. 0 disables it.",
+    }).default(0.9995),
+    latencyMaxRatio: decimal({
+      min: 1,
+      max: 1000,
+      doc: "Guard: P95 of the probe time of such endpoints, relative to the other endpoints at the same POP.",
+    }).default(1.5),
+    servfailMaxRatio: decimal({
+      min: 0,
+      max: 1,
+      doc: "Guard: share of SERVFAIL among all answers, in addition to the share before the rollout. 1 disables it.",
+    }).default(0.005),
+    loadMaxRatio: decimal({
+      min: 0,
+      max: 1000,
+      doc: "Guard: load of an endpoint, relative to its capacity. Endpoints that had more before the rollout do not count.",
+    }).default(1),
+  })
+  .meta({
+    description:
+      "How `azimuth apply --staged` rolls a revision out. The settings of the server that accepts the command apply.",
+  });
+const namedServers = (doc: string) =>
+  z
+    .record(idField, listenField("Address and port of the server."))
+    .default({})
+    .meta({ description: doc, "x-type": "mapping of names to address:port" });
+
 export const clusterFields = z
   .strictObject({
     servers: z
@@ -41,8 +96,14 @@ export const clusterFields = z
           "All servers of the cluster, including this one: `{ ns1: 192.0.2.1:5301, ns2: 198.51.100.1:5301 }`. Equal on all servers. The names are those in `node.name` and in the certificates. Without servers there is no cluster.",
         "x-type": "mapping of names to address:port",
       }),
+    follow: namedServers(
+      "Servers of a cluster whose configuration and health this server takes over: `{ ns1: 192.0.2.1:5301 }`. It only answers, and is no part of the cluster (docs/follow.md). The names are those in their certificates.",
+    ),
+    relays: namedServers(
+      "With `follow`: servers nearby that follow the same cluster and pass everything on. They are asked before those in `follow`.",
+    ),
     listen: listenField(
-      "Address on which this server listens for the others; its address in `servers` if not given.",
+      "Address on which this server listens for the others; its address in `servers` if not given. With `follow` it makes this server a relay.",
     ).optional(),
     certificate: pathField(
       "PEM file with the certificate of this server, for its name. Read again when it changes.",
@@ -56,9 +117,15 @@ export const clusterFields = z
       ["majority", "own"],
       "Who decides whether an endpoint is up: `majority` of the servers that can judge it, or each server by its `own` probes.",
     ).default("majority"),
+    speaksFor: z.array(placeField).min(1).max(64).optional().meta({
+      description:
+        "Regions whose clients go by the probe results of this server: `[EU]`, `[NA/US, NA/CA]`. All regions if not given. At least two servers have to speak for a region; otherwise the common status counts there.",
+      "x-type": "list of location paths",
+    }),
+    rollout: rolloutFields.prefault({}),
     profile: oneOf(
       ["lan", "wan"],
-      "How soon a leader is replaced: `lan` after 0.2 s, for servers within 10 ms of each other; `wan` after 2 s.",
+      "How soon a leader is replaced: `lan` after 0.4 s, for servers within 10 ms of each other; `wan` after 2 s.",
     ).default("lan"),
   })
   .meta({ description: "Servers that share one configuration (docs/cluster.md)." });

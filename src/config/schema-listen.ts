@@ -5,16 +5,16 @@ import { push } from "../resource/fields.ts";
 import { parseListen } from "./listen.ts";
 
 /** Where this server listens: `*` stands for all addresses, and port 0 for any free port. */
-export const listenField = (doc: string) => addressField(doc, false);
+export const listenField = (doc: string, usualPort?: string) => addressField(doc, false, usualPort);
 
 /** Where another program listens, so that `*` and port 0 make no sense. */
 export const reachableField = (doc: string) => addressField(doc, true);
 
-function addressField(doc: string, isReached: boolean) {
+function addressField(doc: string, isReached: boolean, usualPort?: string) {
   return z
     .string()
     .check((context) => {
-      const listen = parseListen(context.value);
+      const listen = parseListen(context.value, usualPort);
       if (typeof listen === "string") push(context, "CONFIG_LISTEN", listen);
       else if (isReached && (listen[0]?.every || listen[0]?.port === 0)) {
         push(context, "CONFIG_LISTEN", "not an address and port that can be reached");

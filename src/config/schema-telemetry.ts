@@ -5,7 +5,7 @@ import { idField, integer, oneOf, pathField, push } from "../resource/fields.ts"
 import { reachableField } from "./schema-listen.ts";
 
 /** What a webhook can be told of: kinds of transitions (src/telemetry/transitions.ts). */
-const webhookKinds = ["endpoint", "pop", "policy", "zone", "forced", "anycast"] as const;
+const webhookKinds = ["endpoint", "pop", "policy", "zone", "forced", "anycast", "rollout"] as const;
 
 /** An address of the web, without a password in it: the configuration is read by many. */
 export const urlField = (doc: string) =>

@@ -29,14 +29,14 @@ import { clusterFields } from "./schema-cluster.ts";
 import { databasesField } from "./schema-databases.ts";
 import { cookieFields, extendedErrorsField, identityFields } from "./schema-edns.ts";
 import { rateLimitFields } from "./schema-limits.ts";
-import { listenField } from "./schema-listen.ts";
+import { listenField, reachableField } from "./schema-listen.ts";
 import { dnstapFields, otlpFields, webhooksField } from "./schema-telemetry.ts";
 
 const apiField = z
   .string()
   .check((context) => {
     if (context.value === "off") return;
-    const listen = parseListen(context.value);
+    const listen = parseListen(context.value, "8443");
     if (typeof listen === "string") push(context, "CONFIG_LISTEN", listen);
   })
   .meta({
@@ -144,9 +144,9 @@ const udpFields = z
   })
   .meta({ description: "UDP sockets and their threads." });
 
-const listenList = (doc: string) =>
+const listenList = (doc: string, usualPort?: string) =>
   z
-    .array(listenField("Address and port."))
+    .array(listenField("Address and port.", usualPort))
     .max(256)
     .default([])
     .meta({ description: doc, "x-type": "list of address:port" });
@@ -157,8 +157,8 @@ const tlsFields = z
       "PEM file with the certificate, followed by its intermediate certificates. Read again when it changes.",
     ).optional(),
     key: pathField("PEM file with the private key, without a passphrase.").optional(),
-    listen: listenList("Addresses for DNS over TLS (RFC 7858), usually `*:853`."),
-    listenHttps: listenList("Addresses for DNS over HTTPS (RFC 8484), usually `*:443`."),
+    listen: listenList("Addresses for DNS over TLS (RFC 7858), usually `*:853`.", "853"),
+    listenHttps: listenList("Addresses for DNS over HTTPS (RFC 8484), usually `*:443`.", "443"),
     httpsPath: z
       .string()
       .max(255)
@@ -211,7 +211,7 @@ export const nodeFields = z
       doc: "Place of this server: the id of a POP, or a location path such as EU/DE. Policies with `client: site` need it, and probes measure the latency of its region.",
     }).optional(),
     listen: z
-      .array(listenField("Address and port."))
+      .array(listenField("Address and port.", "53"))
       .min(1)
       .max(256)
       .default(["127.0.0.1:53", "[::1]:53"])
@@ -275,6 +275,15 @@ export const nodeFields = z
       "Folder with strategies of your own: TypeScript or JavaScript files that score POPs.",
     ).optional(),
     databases: databasesField,
+    controls: z
+      .array(reachableField("Address and port that accepts connections."))
+      .max(16)
+      .default([])
+      .meta({
+        description:
+          'Addresses in other networks that this server always reaches while its own connection works: `["192.0.2.1:443", "[2001:db8::1]:443"]`. While half or more of an address family accept no connection, the server does not judge endpoints of that family.',
+        "x-type": "list of address:port",
+      }),
     cluster: clusterFields.prefault({}),
     anycast: anycastFields.prefault({}),
     watch: flag("Read changed files without a reload.").default(true),

@@ -12,6 +12,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { type Fault, fault, hasError } from "../base/faults.ts";
+import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { parseYaml } from "./yaml.ts";
@@ -19,6 +20,11 @@ import { parseYaml } from "./yaml.ts";
 /** Below the state folder. */
 export const SHARED_FOLDER = "cluster/config";
 export const SHARED_LOADED = "cluster/loaded";
+/** The same of the revision that is rolled out in stages. */
+export const STAGED_FOLDER = "cluster/staged";
+export const STAGED_LOADED = "cluster/staged-loaded";
+/** Which staged revision a part of the clients gets. */
+export const STAGE_FILE = "cluster/stage";
 
 /** The number of a revision, and its list of files. */
 export function loadedText(revision: number, tree: string): string {
@@ -44,25 +50,38 @@ export function sharedStamp(stateFolder: string): string {
   }
 }
 
-/** The sections in force: those of the latest revision, or of the machine's own file without any. */
+/**
+ * The sections in force: those of the latest revision, or of the machine's own file without any.
+ * `staged`: the folder of a revision that is read instead.
+ */
 export function sharedSections(
   stateFolder: string,
   own: Sections & { readonly file: string; readonly octets: Uint8Array },
   faults: Fault[],
+  staged = "",
 ): Sections {
-  if (sharedStamp(stateFolder) === "") return own;
-  const folder = join(stateFolder, SHARED_FOLDER);
-  const file = sharedFile(stateFolder);
-  const octets = readFileSync(file);
+  if (staged === "" && sharedStamp(stateFolder) === "") return own;
+  const folder = staged || join(stateFolder, SHARED_FOLDER);
+  const file = join(folder, "azimuth.yaml");
+  // The error is not that the file of this machine has no zones.
+  const nothing = { ...own, raw: { zones: {} } };
+  let octets: Uint8Array;
+  try {
+    octets = readFileSync(file);
+  } catch (error) {
+    faults.push(fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, reasonOf(error)));
+    return nothing;
+  }
   const { value, placeOf, faults: found } = parseYaml(file, octets);
   faults.push(...found);
+  if (hasError(found)) return nothing;
   const hasOthers = Object.keys(own.raw).some((key) => key !== "node");
-  if (hasOthers && withoutNode(textOf(own.octets)) !== textOf(octets)) {
+  if (staged === "" && hasOthers && withoutNode(textOf(own.octets)) !== textOf(octets)) {
     const detail = "the sections beside node are not those in force";
     faults.push(fault("CONFIG_SHARED", { file: own.file, line: 0, column: 0 }, detail));
   }
   return {
-    raw: hasError(found) ? {} : (value as Sections["raw"]),
+    raw: (value ?? {}) as Sections["raw"],
     placeOf: placesOf(own.placeOf, placeOf),
     resolvePath(path) {
       const shared = join(folder, path);

@@ -2,6 +2,7 @@
 /** Load balancing among sites as a part of planning: when it is computed, and what it changes. */
 import { planStates } from "../layout/plan.ts";
 import type { ScorerName } from "../resource/types.ts";
+import { absentAt, inTrouble, seenStrengths } from "../steer/absent.ts";
 import { BALANCE_STEP_MS, type Balance, balanceClients, balanceStepMs } from "../steer/balance.ts";
 import { leaseOfPlan } from "../steer/lease.ts";
 import { overlayShares, replaceLeft, type Sharing } from "../steer/overlay.ts";
@@ -137,10 +138,13 @@ export function shareRows(
   const rows = record.plans.map((plan, region) => {
     const sharing = moved.get(region);
     if (sharing === undefined || plan.state === planStates.ALL_DOWN) return plan;
-    const row = shareRow(plan, sharing, strengths);
-    const lease = leaseOfPlan(plan.asked ?? alone, row, strengths, now, overloadedSince);
+    const absent = absentAt(record.structure.regions[region]!, strengths, plan.despite);
+    const seen = seenStrengths(strengths, absent);
+    const row = shareRow(plan, sharing, seen);
+    const lease = leaseOfPlan(plan.asked ?? alone, row, seen, now, overloadedSince);
     nextChangeAt = Math.min(nextChangeAt, lease.nextChangeAt);
-    return { ...row, ...lease };
+    const next = { ...row, ...lease };
+    return plan.despite === undefined ? next : inTrouble(policy, next);
   });
   return { ...record, rows, moved, nextChangeAt };
 }

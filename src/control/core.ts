@@ -27,6 +27,8 @@
  *       beside those of a configuration whose steering is not published yet, or was refused.
  *   N11 A saved table follows verdicts as soon as N6 allows, and does not wait for what N2 waits for:
  *       its own steering is planned anew, on the regions of its own maps.
+ *   N12 Until each target of a start has an outcome, but no longer than N6 allows, those that are up
+ *       count as unknown like the others. Otherwise all clients would go to the first one.
  */
 
 import { unreachable } from "../base/assert.ts";
@@ -38,6 +40,8 @@ import { keepTracks, observeOutcome, type Track } from "../health/track.ts";
 import type { DesiredState, GeoMap, Zone } from "../resource/types.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import { countAnswers } from "./answers.ts";
+import { inheritStates } from "./delays.ts";
+import { recallTargets } from "./earlier.ts";
 import type { ControlEffect, TransitionNote } from "./effect.ts";
 import type {
   Configured,
@@ -52,6 +56,7 @@ import type {
   ZoneExpired,
   ZonesKnown,
 } from "./event.ts";
+import { follow, hearFollowed, probedHere } from "./following.ts";
 import { forcedTable, noteForced } from "./forced.ts";
 import { ageLoads, createLoadTable, reportLoads, wantLoads } from "./loads.ts";
 import { judgeAll, noteOverload, replan } from "./plan.ts";
@@ -67,6 +72,7 @@ import {
 } from "./publication.ts";
 import { noteRemovals } from "./removals.ts";
 import { type ControlCore, served, type ZoneRecord } from "./state.ts";
+import { wantMap, wantMaps } from "./wanted-maps.ts";
 import { createZoneTable, dropZone, isSameZone, putForwarded, putZone } from "./zone-table.ts";
 
 /** Between two publications while results keep coming. Milliseconds. */
@@ -91,8 +97,8 @@ export function createCore(): ControlCore {
     endpoints: indexEndpoints(NOTHING_DESIRED),
     targets: planTargets(NOTHING_DESIRED),
     tracks: new Map(),
-    vantages: null,
-    agreed: new Map(),
+    ...{ vantages: null, agreed: new Map(), places: [], following: null },
+    earlierPlaces: new Map(),
     loads: loadTable.facts,
     drains: loadTable.draining,
     loadTable,
@@ -105,11 +111,8 @@ export function createCore(): ControlCore {
     verdicts: [],
     forced: [],
     unixOffsetMs: 0,
-    returns: new Map(),
-    delays: new Map(),
-    ends: new Map(),
-    serving: null,
-    saved: null,
+    ...{ returns: new Map(), delays: new Map(), ends: new Map() },
+    ...{ serving: null, saved: null },
     probed: new Map(),
     zones: createZoneTable(),
     maps: new Map(),
@@ -125,13 +128,12 @@ export function createCore(): ControlCore {
     },
     steeringDirty: false,
     zonesDirty: false,
-    settleBy: null,
+    ...{ settleBy: null, firstRoundBy: null },
     policiesInForce: new Set(),
     publishing: null,
     publishedAt: Number.NEGATIVE_INFINITY,
     called: false,
-    refusal: [],
-    steeringRefusal: [],
+    ...{ refusal: [], steeringRefusal: [] },
   };
 }
 
@@ -157,6 +159,9 @@ export function step(core: ControlCore, event: ControlEvent): readonly ControlEf
       return onTick(core, event.now);
     case "vantages":
       core.vantages = event.vantages;
+      return onTick(core, event.now);
+    case "followed":
+      hearFollowed(core, event.followed);
       return onTick(core, event.now);
     case "answers-counted":
       core.answered = countAnswers(core, event.answers);
@@ -189,15 +194,18 @@ function onConfigured(core: ControlCore, event: Configured): readonly ControlEff
   const effects: ControlEffect[] = [];
   const before = core.desired;
   const isOther = before !== state && !isSameSteering(before, state);
-  const beliefs = takeWanted(core, state, isOther, now);
-  const saved = before === NOTHING_DESIRED ? event.saved : null;
+  const inherited = takeWanted(core, state, isOther, now);
+  const isFirst = before === NOTHING_DESIRED;
+  const beliefs = isFirst ? recallTargets(core, event.earlier ?? [], now) : inherited;
+  const saved = isFirst ? event.saved : null;
   if (saved) takeSaved(core, saved, !isSameSteering(saved.state, state));
   core.ends = event.ends ?? new Map();
   core.verdicts = [];
-  effects.push(probe(core, now, beliefs));
+  effects.push(probe(core, now, beliefs), ...follow(core, now));
   judgeAll(core, now);
-  if (event.tableInForce && before === NOTHING_DESIRED) {
-    core.settleBy = settleTime(core, now);
+  if (isFirst) core.firstRoundBy = settleTime(core, now);
+  if (event.tableInForce && isFirst) {
+    core.settleBy = core.firstRoundBy;
     core.policiesInForce = new Set(event.policiesInForce);
     core.revision = event.revisionInForce ?? 0;
   }
@@ -242,6 +250,8 @@ function takeWanted(
   }
   core.desired = state;
   core.endpoints = indexEndpoints(state);
+  core.delays = inheritStates(core.delays, core.endpoints);
+  core.returns = new Map(inheritStates(core.returns, core.endpoints));
   core.targets = next.plan;
   return new Map(beliefs);
 }
@@ -259,9 +269,7 @@ function probe(
   for (const [key, track] of kept) core.tracks.set(key, track);
   // What is wanted goes first: an endpoint has one load.
   wantLoads(core.loadTable, [core.desired, served(core).desired], now);
-  const all = [...core.loadTable.plan.targets.values()];
-  const loads = all.filter(({ load }) => load?.format !== "push");
-  return { kind: "probe", targets: [...core.probed.values(), ...loads] };
+  return { kind: "probe", targets: probedHere(core) };
 }
 
 /** A drain changes words of plans and no structure. */
@@ -269,37 +277,6 @@ function isSameSteering(before: DesiredState, state: DesiredState): boolean {
   if (before === NOTHING_DESIRED) return false;
   const parts = ["pops", "pools", "maps", "policies"] as const;
   return parts.every((part) => sameValue(before[part], state[part], "drain"));
-}
-
-/** Maps that are new, or made of other things than before. */
-function wantMaps(core: ControlCore): ControlEffect[] {
-  const { desired, maps } = core;
-  const effects: ControlEffect[] = [];
-  const ids = new Set(desired.maps.map((map) => map.id));
-  for (const id of [...maps.keys()]) if (!ids.has(id)) maps.delete(id);
-  for (const map of desired.maps) {
-    const key = JSON.stringify([
-      map,
-      desired.pops.map((pop) => [pop.id, pop.latitude, pop.longitude, pop.country]),
-    ]);
-    if (maps.get(map.id)?.key === key) continue;
-    effects.push(wantMap(core, map, key));
-  }
-  return effects;
-}
-
-function wantMap(core: ControlCore, map: GeoMap, key: string): ControlEffect {
-  const old = core.maps.get(map.id);
-  core.maps.set(map.id, {
-    key,
-    built: old?.built ?? null,
-    regions: old?.regions ?? [],
-    latencies: old?.latencies ?? new Map(),
-    faults: [],
-    compiling: true,
-    bare: false,
-  });
-  return { kind: "compile-map", map, pops: core.desired.pops };
 }
 
 /** Zones that are new or steered otherwise. What its file says is the shell's to notice. */
@@ -523,6 +500,8 @@ function onProbeReported(core: ControlCore, event: ProbeReported): readonly Cont
     const track = core.tracks.get(outcome.key);
     const rule = core.probed.get(outcome.key)?.probe;
     if (track === undefined || rule === undefined) continue;
+    // An answer to what was in doubt a moment ago.
+    if (core.following?.doubted.has(outcome.key) === false) continue;
     core.tracks.set(outcome.key, observeOutcome(track, outcome, rule));
   }
   return [];
@@ -578,13 +557,13 @@ function onPublicationDone(core: ControlCore, event: PublicationDone): readonly 
 
 /** Leases, verdicts, plans; and what waited for outcomes or for company. */
 function onTick(core: ControlCore, now: number): readonly ControlEffect[] {
+  const effects = follow(core, now);
   const notes = [...ageLoads(core.loadTable, now), ...judgeAll(core, now)];
   const isRefused = core.refusal.length > 0;
   const published = isRefused ? publishSaved(core, now) : publishIfReady(core, now);
-  if (published.length > 0) return [...noteEffect(notes), ...published];
+  if (published.length > 0) return [...effects, ...noteEffect(notes), ...published];
   const plans = replan(core, now);
   notes.push(...plans.notes);
-  const effects: ControlEffect[] = [];
   const { groups, rows } = plans;
   if (groups.length + rows.length > 0) effects.push({ kind: "write-plans", groups, rows });
   return [...effects, ...noteEffect(notes)];

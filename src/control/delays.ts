@@ -6,6 +6,7 @@
  * changes, so the code that saves it sees at once that there is nothing to write
  * (workers/control/kept-delays.ts).
  */
+import { plainId } from "../base/staged-id.ts";
 import { delayVerdict, type EndpointDelays, resumeDelays } from "../health/delay.ts";
 import type { EndpointVerdict } from "../health/verdict.ts";
 import type { EndpointIndex } from "../steer/endpoints.ts";
@@ -48,12 +49,30 @@ export function waitingOf(
   { endpoints, delays }: Pick<Judged, "endpoints" | "delays">,
   { scope, id }: ForcedSubject,
 ): readonly string[] {
-  const own = endpoints.endpoints.filter(
-    (one) => id === { endpoint: one.id, pool: one.pool, pop: one.pop.id, server: null }[scope],
-  );
+  // A command for an endpoint or a pool also holds for what a staged revision makes of it.
+  const own = endpoints.endpoints.filter((one) => {
+    const found = { endpoint: one.id, pool: one.pool, pop: one.pop.id, server: "" }[scope];
+    return id === found || id === plainId(found);
+  });
   const waits = ({ id: endpoint }: (typeof own)[number]): boolean =>
     Object.values(delays.get(endpoint) ?? {}).some(({ phase }) => phase === "waiting");
   return own.filter(waits).map((one) => one.id);
+}
+
+/**
+ * What is known of endpoints, by id, for those of another configuration: an endpoint of a staged revision
+ * goes on as the one in force, and that as the staged one when the revision comes into force.
+ */
+export function inheritStates<T>(
+  before: ReadonlyMap<string, T>,
+  { endpoints }: Pick<EndpointIndex, "endpoints">,
+): ReadonlyMap<string, T> {
+  const twins = new Map([...before].map(([id, state]) => [plainId(id), state]));
+  const added = endpoints.flatMap(({ id }): readonly (readonly [string, T])[] => {
+    const state = before.has(id) ? undefined : twins.get(plainId(id));
+    return state === undefined ? [] : [[id, state]];
+  });
+  return added.length === 0 ? before : new Map([...before, ...added]);
 }
 
 /** The same, but for `endpoints`, which wait no longer. */

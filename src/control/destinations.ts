@@ -10,6 +10,7 @@ import type { Region } from "../geo/types.ts";
 import { planStates } from "../layout/plan.ts";
 import { endpointFlags } from "../layout/table.ts";
 import type { Policy } from "../resource/types.ts";
+import { type Absent, absentAt, seenStrengths } from "../steer/absent.ts";
 import type { PolicyStructure } from "../steer/lines.ts";
 import type { RegionPlan } from "../steer/plans.ts";
 import type { Strength } from "../steer/strength.ts";
@@ -162,7 +163,14 @@ function reasonOf(
     // POPs that are equally near share by capacity, full or not.
     if (detail !== "") return { why: "load", detail };
   }
-  const passed = passedOver(structure, region, planned.strengths, row);
+  const absent = absentAt(regions[region]!, planned.strengths, row.despite);
+  const passed = passedOver(
+    structure,
+    region,
+    seenStrengths(planned.strengths, absent),
+    row,
+    absent,
+  );
   if (passed.length > 0) return { why: "failover", detail: passed.join("; ") };
   if (row.state === planStates.RECOVERING && pops.length > 1) {
     return { why: "recovering", detail: "" };
@@ -197,6 +205,7 @@ function passedOver(
   region: number,
   strengths: readonly Strength[],
   { entries, looked, gates }: RegionPlan,
+  absent: Absent | undefined,
 ): readonly string[] {
   const { groups } = structure;
   let open = structure.lines[structure.lineOf[region]!]!.families;
@@ -216,7 +225,8 @@ function passedOver(
     if (pop !== null || served === 0) open &= ~served;
     if (missing === 0) continue;
     const family = missing === families ? "" : `${familyOf(missing)} of `;
-    const state = stateOf(strengths[group]!, missing);
+    const here = absent?.has(group) === true ? " for these clients" : "";
+    const state = stateOf(strengths[group]!, missing) + here;
     passed.add(`${family}${pop?.id ?? `pool ${pool}`} is ${state}`);
   }
   const names = [...passed];

@@ -9,12 +9,14 @@
  * Times are ISO 8601 in UTC, addresses and networks as RFC 5952 prints them.
  */
 import type { ExplainedCandidate, ExplainedSteering } from "../answer/explain.ts";
+import type { EndpointCounts } from "./endpoint-status.ts";
 import type { ForcedOrder } from "./forced-order.ts";
 import type { Preview } from "./preview.ts";
 import type { Role } from "./roles.ts";
 import type { ThreadStatus } from "./thread-status.ts";
 import type { UpstreamStatus } from "./upstreams.ts";
 
+export type { EndpointCounts, EndpointStatus } from "./endpoint-status.ts";
 export type { ThreadStatus } from "./thread-status.ts";
 
 /** Header of a request over TCP: the control socket of the server that is meant, percent-encoded. */
@@ -169,57 +171,6 @@ export interface ForcedWish extends ForcedOrder {
 export type ForcedReply =
   | { readonly result: ForcedResult }
   | { readonly refusal: string; readonly reasons: readonly string[]; readonly unknown: boolean };
-
-export interface EndpointStatus {
-  readonly endpoint: string;
-  readonly pool: string;
-  readonly pop: string;
-  readonly status: string;
-  /** What the probes say, whatever is forced. */
-  readonly probed: string;
-  /** The forced state that it goes by; null if it goes by its probes. */
-  readonly forced: ForcedStatus | null;
-  /**
-   * Null if its pool has no delays, or none applies now. failing: down, and its POP keeps its clients until
-   * then. waiting: healthy again, and without clients until then; null: until `azimuth resume`.
-   */
-  readonly delay?: {
-    readonly phase: "failing" | "waiting";
-    readonly until: string | null;
-  } | null;
-  /** What it reports; null if it is not asked for its load. */
-  readonly load?: {
-    /** Null while it is unknown. */
-    readonly value: number | null;
-    /** What it can take; null while that is unknown. */
-    readonly capacity: number | null;
-    /** Why the last report was not accepted; "" if it was. A known load may have one. */
-    readonly reason: string;
-  } | null;
-  /** One row per address that is probed. */
-  readonly addresses: readonly {
-    readonly address: string;
-    readonly status: string;
-    readonly since: string | null;
-    readonly rttMs: number | null;
-    readonly reason: string;
-    /** End of the certificate that it showed last; null without TLS. */
-    readonly certificateExpiresAt: string | null;
-  }[];
-}
-
-/** How many endpoints there are, by status, and how many of them go by a forced state. */
-export interface EndpointCounts {
-  readonly total: number;
-  readonly up: number;
-  readonly degraded: number;
-  readonly down: number;
-  readonly unknown: number;
-  readonly draining: number;
-  readonly forced: number;
-  /** Healthy again after a failure, and without clients yet. */
-  readonly waiting?: number;
-}
 
 /** By which certificate the API is known. */
 export interface ApiCertificate {
@@ -554,6 +505,8 @@ export interface SteeringExplanation extends Omit<ExplainedSteering, "candidates
     readonly serves: boolean;
     /** It must not, because the policy leaves out the best POPs (`skip`). */
     readonly leftOut?: boolean;
+    /** It is down for this region, though it serves others. */
+    readonly downHere?: boolean;
   }[];
   /** Endpoints that are no candidates, the first hundred, and why. */
   readonly dropped: readonly { readonly endpoint: string; readonly why: string }[];

@@ -25,7 +25,7 @@ export interface RowContent {
 /** The plans of one policy, by region. */
 export interface PolicyPlans {
   readonly policy: string;
-  readonly rule: Omit<PlanRule, "tally">;
+  readonly rule: Omit<PlanRule, "tally" | "stage"> & Pick<Policy, "staged">;
   readonly rows: readonly RowContent[];
 }
 

@@ -11,6 +11,8 @@ import type { DesiredState } from "../resource/types.ts";
 import type { BuiltMap } from "../table/build-map.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
 import type { clientSources } from "./documents.ts";
+import type { EarlierTarget } from "./earlier.ts";
+import type { Followed } from "./following.ts";
 import type { SavedSteering } from "./state.ts";
 
 /** The operator's wishes changed: a whole, checked configuration. */
@@ -30,6 +32,8 @@ export interface Configured {
   readonly revisionInForce?: number;
   /** What that table steers by, if it is known. */
   readonly saved?: SavedSteering | null;
+  /** What a server before this one has remembered; only the first configuration takes it. */
+  readonly earlier?: readonly EarlierTarget[];
 }
 
 /** A zone was compiled, or could not be (`built` null: faults say why). */
@@ -103,6 +107,13 @@ export interface VantagesReported {
   readonly kind: "vantages";
   readonly now: number;
   readonly vantages: Vantages | null;
+}
+
+/** News from the cluster that this server follows; null: it has begun to follow one. */
+export interface FollowedNews {
+  readonly kind: "followed";
+  readonly now: number;
+  readonly followed: Followed | null;
 }
 
 export interface ProbeReported {
@@ -183,6 +194,7 @@ export type ControlEvent =
   | DelaysChanged
   | ProbeReported
   | VantagesReported
+  | FollowedNews
   | LoadReported
   | PublicationDone
   | AnswersCounted

@@ -5,6 +5,7 @@
  * Ambiguous or unknown ids are errors. An id that a POP and a pool share must be written `pop:fra`
  * or `pool:fra`. For an unknown id the most similar one is suggested, but not used.
  */
+import { isStagedId, plainId } from "../base/staged-id.ts";
 import type { ForcedState, Leaving } from "../health/verdict.ts";
 import { suggestionText } from "../resource/suggest.ts";
 import type { DesiredState } from "../resource/types.ts";
@@ -90,11 +91,14 @@ export function parseRate(text: string): number | null {
 const ID = "[A-Za-z0-9][A-Za-z0-9._-]{0,62}";
 const SUBJECT = new RegExp(`^(?:(?:(pop|pool):)?(${ID})|(?:endpoint:)?(${ID}/${ID}))$`);
 
-/** What the word itself says; `scope` is null if it can be a POP or a pool. Null if it is no subject. */
+/**
+ * What the word itself says; `scope` is null if it can be a POP or a pool. Null if it is no subject. A
+ * name of a staged revision means what it will be called: a command applies to both versions (forced.ts).
+ */
 export function parseSubject(
   text: string,
 ): { readonly scope: ForcedSubject["scope"] | null; readonly id: string } | null {
-  const found = SUBJECT.exec(text);
+  const found = SUBJECT.exec(plainId(text));
   if (found === null) return null;
   const [, scope, id, endpoint] = found;
   if (endpoint !== undefined) return { scope: "endpoint", id: endpoint };
@@ -130,8 +134,12 @@ export function findSubject(
 /** Of endpoints with the same last part so many are suggested. */
 const MACHINES_NAMED = 5;
 
-export function configuredSubjects({ pops, pools }: Pick<DesiredState, "pops" | "pools">) {
-  return [
+/** Those of a staged revision too, by the names that they will have. */
+export function configuredSubjects({
+  pops,
+  pools,
+}: Pick<DesiredState, "pops" | "pools">): readonly ForcedSubject[] {
+  const all = [
     ...pops.map(({ id }): ForcedSubject => ({ scope: "pop", id })),
     ...pools.map(({ id }): ForcedSubject => ({ scope: "pool", id })),
     ...pools.flatMap((pool) =>
@@ -141,6 +149,9 @@ export function configuredSubjects({ pops, pools }: Pick<DesiredState, "pops" | 
     ),
     SERVER,
   ];
+  if (!pools.some(({ id }) => isStagedId(id))) return all;
+  const plain = all.map((one) => (one === SERVER ? one : { ...one, id: plainId(one.id) }));
+  return [...new Map(plain.map((one) => [subjectText(one), one])).values()];
 }
 
 /** Who is draining goes on where it is: a new rate must not bring clients back. */

@@ -26,6 +26,8 @@
  *   X3  An endpoint that returns from draining or down counts as recovered at that moment: as after
  *       an outage, its clients return by the slow start of the policy and not all at once.
  */
+
+import { isStagedId, plainId } from "../base/staged-id.ts";
 import { timeText } from "../dns/fields-dnssec.ts";
 import type { EndpointVerdict, ForcedState, Leaving } from "../health/verdict.ts";
 import type { DesiredState } from "../resource/types.ts";
@@ -62,11 +64,18 @@ export function forcedTable(
 
 /** The state that decides for an endpoint; null if the probes do. The precedence of the head. */
 export function forcedFor(table: ForcedTable, { id, pool, pop }: IndexedEndpoint) {
-  const ofPool = table.get(subjectText({ scope: "pool", id: pool }));
+  const ofPool = stateOf(table, subjectText({ scope: "pool", id: pool }));
   const ofPop = table.get(subjectText({ scope: "pop", id: pop.id }));
-  const first = table.get(id) ?? ofPool ?? ofPop ?? null;
+  const first = stateOf(table, id) ?? ofPool ?? ofPop ?? null;
   if (first === null || first.state !== "draining" || first.source === "verb") return first;
   return [ofPool, ofPop].find((one) => one?.state === "down") ?? first;
+}
+
+/** A command for an endpoint or a pool also holds for what a staged revision makes of it. */
+function stateOf(table: ForcedTable, subject: string): ForcedState | undefined {
+  const own = table.get(subject);
+  const plain = isStagedId(subject) ? table.get(plainId(subject)) : undefined;
+  return plain === undefined || plain.source === "configuration" ? own : plain;
 }
 
 /** What `drain: true` stands for, by subject. */

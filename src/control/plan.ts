@@ -8,7 +8,7 @@
 import { type Fault, fault } from "../base/faults.ts";
 import { sameValue } from "../base/same-value.ts";
 import type { Region } from "../geo/types.ts";
-import { agreeOnTracks, targetList } from "../health/agree.ts";
+import { agreeOnTracks, speakersOf, targetList } from "../health/agree.ts";
 import { expireTrack, periodOf, type Track } from "../health/track.ts";
 import type { HealthStatus } from "../health/types.ts";
 import { type EndpointVerdict, judgeEndpoint, VERDICT_UNPROBED } from "../health/verdict.ts";
@@ -23,9 +23,10 @@ import { createPlanner, type RegionPlan } from "../steer/plans.ts";
 import { relieve } from "../steer/relief.ts";
 import { regionsOfPolicy } from "../steer/site-region.ts";
 import { type Strength, strengthOf } from "../steer/strength.ts";
-import type { PlanRule } from "../table/plans.ts";
+import { type PlanRule, STAGE_POLICIES_MAX } from "../table/plans.ts";
 import { balanceOf, reliefOf, shareRows } from "./balance.ts";
 import { delayVerdicts } from "./delays.ts";
+import { agreedBefore, forgetEarlierPlaces } from "./earlier.ts";
 import type {
   GroupChange,
   GroupContent,
@@ -33,7 +34,10 @@ import type {
   RowChange,
   TransitionNote,
 } from "./effect.ts";
+import { regionText } from "./endpoint-status.ts";
+import { agreeWithFollowed } from "./following.ts";
 import { forcedTable, forceVerdicts } from "./forced.ts";
+import { downForOf, judgePlaces } from "./places.ts";
 import {
   type ControlCore,
   type Judged,
@@ -45,7 +49,9 @@ import {
 
 /** Lets leases run out and judges every endpoint again; gives notes on those that turned. */
 export function judgeAll(core: ControlCore, now: number): readonly TransitionNote[] {
-  for (const [key, track] of core.tracks) {
+  // What a cluster has said holds until it says something else (W1 of following.ts).
+  const expiring = core.following === null ? core.tracks : [];
+  for (const [key, track] of expiring) {
     const expired: Track = expireTrack(track, now, periodOf(core.probed.get(key)!.probe));
     if (expired !== track) core.tracks.set(key, expired);
   }
@@ -57,12 +63,62 @@ export function judgeAll(core: ControlCore, now: number): readonly TransitionNot
   return [...judge(core.serving, core, tracks, now), ...wanted.filter(isOther)];
 }
 
+/** Whether a target has no outcome yet. */
+export function isAwaitingOutcomes({ tracks }: Pick<ControlCore, "tracks">): boolean {
+  for (const { status, abstained } of tracks.values()) {
+    if (status === "unknown" && !abstained) return true;
+  }
+  return false;
+}
+
+/** core.ts N12. */
+function isFirstRound(core: ControlCore, now: number): boolean {
+  if (core.firstRoundBy === null) return false;
+  if (now < core.firstRoundBy && isAwaitingOutcomes(core)) return true;
+  core.firstRoundBy = null;
+  return false;
+}
+
+/** What steering goes by. */
+function settledVerdicts(
+  core: ControlCore,
+  verdicts: readonly EndpointVerdict[],
+  now: number,
+): readonly EndpointVerdict[] {
+  if (!isFirstRound(core, now)) return verdicts;
+  const settle = <T>(status: T): T | "unknown" => (status === "up" ? "unknown" : status);
+  return verdicts.map((one) => {
+    // Nobody probes it, or an operator has decided.
+    if (one.upSince === undefined || one.forced !== null) return one;
+    return { ...one, status: settle(one.status), v4: settle(one.v4), v6: settle(one.v6) };
+  });
+}
+
 /** What is believed of targets, by all servers of a cluster together. */
 function tracksOfAll(core: ControlCore, now: number): ReadonlyMap<string, Track> {
   const { tracks, vantages } = core;
-  if (vantages === null) return tracks;
-  core.agreed = agreeOnTracks(targetList(core.probed), tracks, vantages, core.agreed, now);
-  return new Map([...core.agreed].map(([key, { track }]) => [key, track]));
+  if (vantages === null) {
+    agreeWithFollowed(core);
+    return tracks;
+  }
+  const list = targetList(core.probed);
+  const speakers = speakersOf(list, vantages);
+  const before = agreedBefore(core, speakers === null);
+  core.agreed = agreeOnTracks(list, tracks, vantages, before, now);
+  if (speakers !== null) {
+    core.places = speakers.map(({ place }) => place);
+    forgetEarlierPlaces(core);
+  }
+  return believedTracks(core);
+}
+
+/** What counts of the tracks: those that the servers have agreed on, or the own ones. */
+export function believedTracks({
+  agreed,
+  tracks,
+  vantages,
+}: Pick<ControlCore, "agreed" | "tracks" | "vantages">): ReadonlyMap<string, Track> {
+  return vantages === null ? tracks : new Map([...agreed].map(([key, { track }]) => [key, track]));
 }
 
 /** The same for the endpoints of one configuration. */
@@ -73,10 +129,11 @@ function judge(
   now: number,
 ): readonly TransitionNote[] {
   const before = of.verdicts;
-  of.byProbes = of.endpoints.endpoints.map(({ id }): EndpointVerdict => {
+  const common = of.endpoints.endpoints.map(({ id }): EndpointVerdict => {
     const targets = of.targets.endpoints.get(id);
     return targets === undefined ? VERDICT_UNPROBED : judgeEndpoint(targets, tracks);
   });
+  of.byProbes = judgePlaces(of, core.agreed, core.places, common);
   const forced = forcedTable(of.desired, core.forced, of.drains);
   const delayed = delayVerdicts(of.endpoints, of.byProbes, of.delays, forced, now);
   of.judged = delayed.judged;
@@ -87,14 +144,21 @@ function judge(
   const notes: TransitionNote[] = [];
   if (before.length !== after.length) return notes;
   of.endpoints.endpoints.forEach(({ id }, i) => {
-    const { status: from, lingers = 0 } = before[i]!;
-    const { status, reason, lingers: left = 0 } = after[i]!;
+    const { lingers = 0 } = before[i]!;
+    const { reason, lingers: left = 0 } = after[i]!;
+    const [from, status] = [statusText(before[i]!), statusText(after[i]!)];
     // Its clients leave later than it went down.
     const to = from === "down" && status === "down" && left < lingers ? "out of service" : status;
     if (from === to) return;
     notes.push({ subject: "endpoint", name: id, from, to, reason: reason || "probes pass" });
   });
   return notes.length === 0 ? notes : [...notes, ...notePops(of, before)];
+}
+
+/** `up`, `down for EU`. */
+function statusText(verdict: EndpointVerdict): string {
+  const regions = downForOf(verdict).map(({ region }) => regionText(region));
+  return regions.length === 0 ? verdict.status : `down for ${regions.join(", ")}`;
 }
 
 /** Says of each endpoint in service when its schedule ends. */
@@ -113,14 +177,22 @@ function withEnds(
 function notePops({ endpoints, verdicts }: Judged, before: Judged["verdicts"]): TransitionNote[] {
   const places = Map.groupBy(endpoints.endpoints.keys(), (i) => endpoints.endpoints[i]!.pop.id);
   return [...places].flatMap(([name, members]): TransitionNote[] => {
-    const from = popStatus(members.map((i) => before[i]!.status));
-    const statuses = members.map((i) => verdicts[i]!.status);
-    const to = popStatus(statuses);
+    const own = members.map((i) => verdicts[i]!);
+    const from = popText(members.map((i) => before[i]!));
+    const to = popText(own);
     if (from === to) return [];
-    const up = statuses.filter((status) => status === "up").length;
-    const reason = `${up} of ${members.length} endpoints are up`;
+    const up = own.filter(({ status }) => status === "up").length;
+    const counts = `${up} of ${members.length} endpoints are up`;
+    const reason = own.every(({ downFor }) => downFor !== undefined) ? own[0]!.reason : counts;
     return [{ subject: "pop", name, from, to, reason }];
   });
+}
+
+/** The status of a POP; if all its endpoints are down for the same regions, that. */
+function popText(endpoints: readonly EndpointVerdict[]): string {
+  const [text, ...others] = new Set(endpoints.map(statusText));
+  const isDivided = others.length === 0 && endpoints[0]!.downFor !== undefined;
+  return isDivided ? text! : popStatus(endpoints.map(({ status }) => status));
 }
 
 /** Up if all its endpoints are that are known, degraded if some are not, else what keeps them out. */
@@ -146,8 +218,12 @@ export function refusePlans({ desired, maps }: ControlCore): Fault | null {
     (sum, one) => sum + regionsOfPolicy(one, maps.get(one.map)!.regions).length,
     0,
   );
-  if (rows <= POLICY_REGIONS_MAX) return null;
-  const detail = `policies times regions make ${rows} plan rows, but the maximum is ${POLICY_REGIONS_MAX}`;
+  const { length } = desired.policies;
+  const isStaged = length > STAGE_POLICIES_MAX && desired.policies.some(({ staged }) => staged);
+  if (rows <= POLICY_REGIONS_MAX && !isStaged) return null;
+  const detail = isStaged
+    ? `${length} policies are too many for a staged revision, the maximum is ${STAGE_POLICIES_MAX}`
+    : `policies times regions make ${rows} plan rows, but the maximum is ${POLICY_REGIONS_MAX}`;
   return fault("TABLE_TOO_MANY", { file: "", line: 0, column: 0 }, detail);
 }
 
@@ -155,12 +231,13 @@ export function refusePlans({ desired, maps }: ControlCore): Fault | null {
 export function planAll(
   core: ControlCore,
   now: number,
-  { desired, endpoints, verdicts }: Judged = core,
+  { desired, endpoints, verdicts: judged }: Judged = core,
   regionsOf: (map: string) => readonly Region[] = (map) => core.maps.get(map)!.regions,
 ): NonNullable<Publishing["steering"]> {
   const table = createGroups(endpoints);
   const structures = structuresOf(desired.policies, regionsOf, table);
   const { groups } = table;
+  const verdicts = settledVerdicts(core, judged, now);
   const relief = core.loads.size === 0 ? null : relieve(groups, endpoints, core.loads, null);
   const strengths = groups.map((group) => strengthOf(group, endpoints, verdicts, now, relief));
   const { overloadedSince } = core;
@@ -241,7 +318,8 @@ function sameVerdict(a: EndpointVerdict | undefined, b: EndpointVerdict): boolea
     sameValue(a.leaving, b.leaving) &&
     a.recoveredAt === b.recoveredAt &&
     a.returnedAt === b.returnedAt &&
-    a.forced?.state === b.forced?.state
+    a.forced?.state === b.forced?.state &&
+    sameValue(a.downFor, b.downFor)
   );
 }
 
@@ -255,7 +333,7 @@ function restrengthen(
   now: number,
 ): { readonly groups: readonly GroupChange[]; readonly changed: Uint8Array } {
   const { endpoints, groups, strengths: before } = core.planned;
-  const verdicts = plannedVerdicts(core);
+  const verdicts = settledVerdicts(core, plannedVerdicts(core), now);
   const turned = verdicts.map((verdict, i) => !sameVerdict(core.planned.verdicts[i], verdict));
   const relief = reliefOf(core, now);
   const isRelieved = (i: number): boolean => relief?.[i] !== core.planned.relief?.[i];
@@ -269,7 +347,9 @@ function restrengthen(
     if (!isDue(group, old)) return old;
     const next = strengthOf(group, endpoints, verdicts, now, relief);
     const lives =
-      next.thin === old.thin && next.serves.every((flags, way) => flags === old.serves[way]);
+      next.thin === old.thin &&
+      next.serves.every((flags, way) => flags === old.serves[way]) &&
+      sameValue(next.absent, old.absent);
     changed[i] = lives ? CHANGED : CHANGED | LIVES_OTHERWISE;
     if (!sameShares(old, next)) changes.push({ group: i, shares: next.shares });
     return next;
@@ -431,10 +511,11 @@ export function answerRule({ picker, answers }: Policy): Pick<PlanRule, "picker"
 /** Every policy's plans in the form that the publisher writes. */
 export function policyPlans(policies: ReadonlyMap<string, PolicyRecord>): readonly PolicyPlans[] {
   return [...policies].map(([policy, { structure, rows }]) => {
-    const { allDown } = structure.policy;
+    const { allDown, staged } = structure.policy;
     const rule = {
       ...answerRule(structure.policy),
       allDown: allDownRules[allDown.toUpperCase() as keyof typeof allDownRules],
+      ...(staged && { staged }),
     };
     return { policy, rule, rows };
   });

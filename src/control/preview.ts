@@ -15,7 +15,7 @@ import { planStates } from "../layout/plan.ts";
 import { endpointFlags } from "../layout/table.ts";
 import { innerPolicies, reachOf } from "../resource/chain.ts";
 import type { EndpointIndex } from "../steer/endpoints.ts";
-import { planRegion, type RegionEntry, type RegionPlan } from "../steer/plans.ts";
+import { createPlanner, type RegionEntry, type RegionPlan } from "../steer/plans.ts";
 import { type Strength, strengthOf, ways } from "../steer/strength.ts";
 import { type Delays, delayVerdicts } from "./delays.ts";
 import { type ForcedTable, forcedTable, overlayForced } from "./forced.ts";
@@ -138,11 +138,15 @@ function compare(
   now: number,
 ) {
   const moves = new Map<string, Omit<Preview["moves"][number], "policy"> & { regions: string[] }>();
-  /** By what is left: rows of `match`. */
-  const left = new Map<string, Set<string>>();
+  /** By what is left: regions that lose. */
+  const left = new Map<string, number[]>();
+  const planners = [before, after].map((strengths) => ({
+    strengths,
+    planOf: createPlanner(structure, strengths, now),
+  }));
   structure.regions.forEach(({ name }, region) => {
-    const [old, next] = [before, after].map((strengths) => {
-      const plan = planRegion(structure, region, strengths, now);
+    const [old, next] = planners.map(({ strengths, planOf }) => {
+      const plan = planOf(region);
       const entries = answering(structure, plan);
       const level = serviceOf(plan, entries, strengths);
       const flags = entries.reduce((all, { families }) => all | families, 0);
@@ -151,8 +155,9 @@ function compare(
     });
     // Clients of a second name still have the first one, with the POP that is left out here.
     for (const words of next!.isSecond ? [] : leftWords(old!, next!)) {
-      const rows = left.get(words) ?? new Set();
-      left.set(words, rows.add(structure.lines[structure.lineOf[region]!]!.location));
+      const losing = left.get(words) ?? [];
+      left.set(words, losing);
+      losing.push(region);
     }
     const [from, to, fromPools, toPools] = [old!.pops, next!.pops, old!.pools, next!.pools];
     if (from.join() === to.join() && fromPools.join() === toPools.join()) return;
@@ -163,7 +168,7 @@ function compare(
   });
   const sorted = [...moves.values()].sort((a, b) => b.regions.length - a.regions.length);
   const losses = [...left].map(
-    ([words, rows]) => `with this change, ${clientsText([...rows], structure)} get ${words}`,
+    ([words, losing]) => `with this change, ${clientsText(losing, structure)} get ${words}`,
   );
   return { policy, losses, moves: sorted.map((move) => ({ policy, ...move })) };
 }
@@ -186,8 +191,17 @@ function leftWords(old: Served, next: Served): readonly string[] {
   );
 }
 
-/** Whose clients: `default` stands for those that no other row has. */
-function clientsText(rows: readonly string[], { policy }: PolicyRecord["structure"]): string {
+/** Whose clients, by rows of `match`: `default` stands for those that no other row has. */
+function clientsText(
+  losing: readonly number[],
+  { policy, regions, lines, lineOf }: PolicyRecord["structure"],
+): string {
+  const rowOf = (region: number): string => lines[lineOf[region]!]!.location;
+  const rows = [...new Set(losing.map(rowOf))];
+  // An endpoint may be down for some regions alone.
+  const isPart =
+    [...regions.keys()].filter((one) => rows.includes(rowOf(one))).length > losing.length;
+  if (isPart) return `the clients of ${losing.length} region${losing.length === 1 ? "" : "s"}`;
   if (rows.length === policy.match.length) return "all clients";
   const places = rows.filter((row) => row !== "default").join(", ");
   const others = rows.includes("default") ? ["all other clients (`match` row `default`)"] : [];

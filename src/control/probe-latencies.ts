@@ -29,13 +29,19 @@ export function probeLatencies(
 
 const NO_TARGETS = { v4: null, v6: null, whole: [] };
 
-/** Of this server and of those that share their probe results with it. */
+type Measured = Pick<ControlCore, "measured" | "vantages" | "following">;
+
+/** Of this server, of those that share their probe results with it, and of a cluster that it follows. */
 export function allProbeLatencies({
   measured,
   vantages,
-}: Pick<ControlCore, "measured" | "vantages">): readonly PlacedLatencies[] {
+  following,
+}: Measured): readonly PlacedLatencies[] {
   const others = vantages?.reports.map(({ latencies }) => latencies) ?? [];
-  return [measured.probes, ...others].filter((one) => one !== undefined && one !== null);
+  const followed = following?.latest?.beliefs.latencies ?? [];
+  return [measured.probes, ...others, ...followed].filter(
+    (one) => one !== undefined && one !== null,
+  );
 }
 
 /** Between a region and a POP; null if no server is there. */
@@ -57,7 +63,7 @@ function isBelow(path: string, other: string): boolean {
 
 /** For people. */
 export function probeDocuments(
-  core: Pick<ControlCore, "measured" | "vantages" | "desired">,
+  core: Measured & Pick<ControlCore, "desired">,
 ): readonly LatencyDocument[] {
   const all = allProbeLatencies(core);
   const places = new Set(all.map(({ location }) => location));

@@ -11,6 +11,7 @@ import type { ControlEffect, SteeringChange } from "./effect.ts";
 import type { PublicationDone } from "./event.ts";
 import {
   groupContents,
+  isAwaitingOutcomes,
   judgeAll,
   mapsComplete,
   planAll,
@@ -178,9 +179,7 @@ function settled(core: ControlCore, now: number): boolean {
     core.settleBy = null;
     return true;
   }
-  for (const track of core.tracks.values()) {
-    if (track.status === "unknown" && !track.abstained) return false;
-  }
+  if (isAwaitingOutcomes(core)) return false;
   core.settleBy = null;
   judgeAll(core, now);
   return true;

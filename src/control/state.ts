@@ -7,6 +7,7 @@ import type { Region } from "../geo/types.ts";
 import type { AgreedTrack, Vantages } from "../health/agree.ts";
 import type { EndpointDelays } from "../health/delay.ts";
 import type { LoadFact } from "../health/load.ts";
+import type { PlaceStatuses } from "../health/speakers.ts";
 import type { TargetPlan } from "../health/targets.ts";
 import type { Track } from "../health/track.ts";
 import type { ProbeTarget } from "../health/types.ts";
@@ -23,6 +24,7 @@ import type { BuiltMap } from "../table/build-map.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
 import type { AnswerCounts } from "./answers.ts";
 import type { LatenciesMeasured } from "./event.ts";
+import type { Following } from "./following.ts";
 import type { LoadTable } from "./loads.ts";
 import type { ZoneTable } from "./zone-table.ts";
 
@@ -159,6 +161,12 @@ export interface ControlCore extends Judged {
   vantages: Vantages | null;
   /** What all of them believe together; empty without others. */
   agreed: ReadonlyMap<string, AgreedTrack>;
+  /** For which servers speak, `default` too; none if all speak for all (src/health/speakers.ts). */
+  places: readonly string[];
+  /** What they believed before the start, by target, until this server can tell (earlier.ts). */
+  earlierPlaces: ReadonlyMap<string, PlaceStatuses>;
+  /** What a cluster believes that this server follows; null if it probes by itself. */
+  following: Following | null;
   /** By `pool/endpoint`: only endpoints whose load is known at the moment. In a server the map of `loadTable`. */
   loads: ReadonlyMap<string, LoadFact>;
   /** Written by the functions of loads.ts alone. */
@@ -187,6 +195,8 @@ export interface ControlCore extends Judged {
   zonesDirty: boolean;
   /** Until then plans wait for the first outcomes, because a good table serves; null: no wait. */
   settleBy: number | null;
+  /** Until then the first round of probes may last (core.ts N12); null: it is over. */
+  firstRoundBy: number | null;
   /** Policies that a zone may name without new steering. */
   policiesInForce: ReadonlySet<string>;
   /** What was asked to be published and is not reported yet; null if nothing is under way. */

@@ -15,6 +15,13 @@
  *       files that the others have.
  */
 import { type FileDigest, parseTree, type Revision, type Tree } from "./revision.ts";
+import {
+  beginRollout,
+  isRunning,
+  moveRollout,
+  type RolloutMove,
+  type RolloutPlan,
+} from "./rollout.ts";
 
 /** The data of an entry. */
 export type Command =
@@ -26,7 +33,14 @@ export type Command =
       readonly size: number;
       readonly data: Uint8Array;
     }
-  | ({ readonly kind: "change"; readonly base: number } & Omit<Revision, "number">)
+  | ({
+      readonly kind: "change";
+      readonly base: number;
+      /** Only a part of the clients gets it at first. */
+      readonly plan?: RolloutPlan | undefined;
+    } & Omit<Revision, "number" | "rollout">)
+  /** Gives the revision that is rolled out to another share of the clients. */
+  | ({ readonly kind: "rollout"; readonly request: string } & RolloutMove)
   /** Takes a server in, gives it another address, or removes it. */
   | ({ readonly kind: "server"; readonly request: string } & ServerChange)
   /** Forces something, or ends that (`state` null); `subject` null: everything that is forced. */
@@ -69,8 +83,10 @@ export interface SavedFleet {
 }
 
 export interface FleetState extends SavedFleet {
-  /** Files of the latest. */
+  /** Files of the revision in force. */
   tree: Tree;
+  /** Files of the revision that is rolled out in stages; none without one. */
+  staged: Tree;
   /** Files on their way, and the first entry that brought some of them. */
   readonly incoming: Map<FileDigest, { readonly octets: Uint8Array; got: number }>;
   incomingFrom: number;
@@ -92,6 +108,12 @@ export type Outcome =
     }
   | { readonly kind: "repeated"; readonly revision: Revision }
   | { readonly kind: "conflict"; readonly request: string; readonly current: number }
+  /** A rollout is under way (O1 of rollout.ts). */
+  | { readonly kind: "busy"; readonly request: string; readonly rolledOut: RolledOut }
+  /** The share of a rollout is another one. */
+  | { readonly kind: "moved"; readonly request: string }
+  /** The rollout has ended, or is at another step (O2 of rollout.ts). */
+  | { readonly kind: "late"; readonly request: string }
   /** Another change than that of a revision. */
   | { readonly kind: "done"; readonly request: string }
   /** Files are missing: a leader that lost its place took some of the parts with it. */
@@ -100,7 +122,8 @@ export type Outcome =
 export const NOTHING_SAVED: SavedFleet = { index: 0, revisions: [], servers: [], forced: [] };
 
 export function createFleetState(): FleetState {
-  return { ...NOTHING_SAVED, tree: new Map(), incoming: new Map(), incomingFrom: 0 };
+  const noFiles = { tree: new Map(), staged: new Map() };
+  return { ...NOTHING_SAVED, ...noFiles, incoming: new Map(), incomingFrom: 0 };
 }
 
 export function savedOf({ index, revisions, servers, forced }: FleetState): SavedFleet {
@@ -114,6 +137,14 @@ export function applyCommand(state: FleetState, index: number, command: Command)
     takePart(state, index, command);
     return null;
   }
+  if (command.kind === "rollout") {
+    const outcome = takeMove(state, command);
+    if (outcome.kind === "moved") {
+      state.index = index;
+      forgetIncoming(state);
+    }
+    return outcome;
+  }
   if (command.kind !== "change") {
     if (command.kind === "server") takeServer(state, command);
     else takeForced(state, command);
@@ -123,8 +154,10 @@ export function applyCommand(state: FleetState, index: number, command: Command)
   }
   const outcome = decide(state, command);
   if (outcome.kind !== "accepted") return outcome;
-  state.revisions = [...state.revisions, outcome.revision].slice(-REVISIONS_MAX);
-  state.tree = treeOf(outcome.files.get(command.tree)!)!;
+  state.revisions = keptOf([...state.revisions, outcome.revision]);
+  const tree = treeOf(outcome.files.get(command.tree)!)!;
+  if (outcome.revision.rollout === undefined) state.tree = tree;
+  else state.staged = tree;
   state.index = index;
   forgetIncoming(state);
   return outcome;
@@ -151,6 +184,28 @@ function takeForced(
     return subject !== null && one.subject !== subject && (until === null || until > atMs);
   });
   fleet.forced = subject === null || state === null ? left : [...left, { subject, state }];
+}
+
+function takeMove(
+  state: FleetState,
+  { kind: _, request, ...move }: Extract<Command, { kind: "rollout" }>,
+): Outcome {
+  const last = state.revisions.at(-1);
+  if (last?.rollout?.request === request) return { kind: "moved", request };
+  if (!isRunning(last?.rollout) || last.number !== move.revision) return { kind: "late", request };
+  if (last.rollout.step !== move.step) return { kind: "late", request };
+  const rollout = moveRollout(last.rollout, move, request);
+  state.revisions = [...state.revisions.slice(0, -1), { ...last, rollout }];
+  if (rollout.percent === 100) state.tree = state.staged;
+  if (!isRunning(rollout)) state.staged = new Map();
+  return { kind: "moved", request };
+}
+
+/** The latest ones, and always the one in force, however many were withdrawn after it. */
+function keptOf(revisions: readonly Revision[]): readonly Revision[] {
+  const current = currentRevision(revisions);
+  const first = revisions.findIndex((one) => one !== current);
+  return revisions.length > REVISIONS_MAX ? revisions.toSpliced(first, 1) : revisions;
 }
 
 function takePart(
@@ -182,10 +237,12 @@ function forgetIncoming(state: FleetState): void {
 }
 
 function decide(state: FleetState, command: Extract<Command, { kind: "change" }>): Outcome {
-  const { kind: _, base, ...rest } = command;
+  const { kind: _, base, plan, ...rest } = command;
   const { request } = rest;
   const known = state.revisions.findLast((one) => one.request === request);
   if (known !== undefined) return { kind: "repeated", revision: known };
+  const rolledOut = stagedRevision(state);
+  if (rolledOut !== null) return { kind: "busy", request, rolledOut };
   const current = currentNumber(state);
   if (base !== current) return { kind: "conflict", request, current };
   const files = new Map<FileDigest, Uint8Array>();
@@ -197,11 +254,28 @@ function decide(state: FleetState, command: Extract<Command, { kind: "change" }>
   const old = new Set(state.tree.values());
   const isThere = (digest: FileDigest): boolean => files.has(digest) || old.has(digest);
   if (tree === null || ![...tree.values()].every(isThere)) return { kind: "incomplete", request };
-  return { kind: "accepted", revision: { ...rest, number: current + 1 }, files };
+  const staged = plan && { rollout: beginRollout(plan, request, rest.atMs) };
+  // Also of revisions that were withdrawn none has the same number.
+  const number = (state.revisions.at(-1)?.number ?? 0) + 1;
+  const revision = { ...rest, number, ...staged };
+  return { kind: "accepted", revision, files };
+}
+
+export type RolledOut = Revision & Required<Pick<Revision, "rollout">>;
+
+/** The one in force: the last that all clients get, or got. */
+export function currentRevision(revisions: readonly Revision[]): Revision | undefined {
+  return revisions.findLast(({ rollout }) => (rollout?.percent ?? 100) === 100);
 }
 
 export function currentNumber({ revisions }: Pick<FleetState, "revisions">): number {
-  return revisions.at(-1)?.number ?? 0;
+  return currentRevision(revisions)?.number ?? 0;
+}
+
+/** The revision that only a part of the clients gets; null without a rollout. */
+export function stagedRevision({ revisions }: Pick<FleetState, "revisions">): RolledOut | null {
+  const last = revisions.at(-1);
+  return isRunning(last?.rollout) ? (last as RolledOut) : null;
 }
 
 function treeOf(text: Uint8Array): Tree | null {

@@ -5,6 +5,8 @@
  */
 import type { SharedForced } from "./changes.ts";
 import type { FileDigest, Revision } from "./revision.ts";
+import type { GuardResult } from "./rollout-guard.ts";
+import type { FollowingDocument, SubscriberDocument } from "./subscribers.ts";
 
 /** One server, as the one that was asked knows it. */
 export interface FleetMember {
@@ -32,12 +34,76 @@ export interface FleetDocument {
   /** Why changes are refused at the moment; "" if they are taken. */
   readonly trouble: string;
   readonly members: readonly FleetMember[];
+  /** A revision that only a part of the clients gets; null without one. */
+  readonly rollout?: { readonly revision: number; readonly percent: number } | null | undefined;
+  /** Servers that follow the cluster, as far as one of its servers can be asked; not given by others. */
+  readonly subscribers?: readonly SubscriberDocument[];
+  /** Whom this server follows; not given by a server of a cluster. */
+  readonly following?: FollowingDocument;
 }
 
 export interface RevisionFiles {
   readonly revision: Revision | null;
   /** Paths and digests. */
   readonly files: readonly (readonly [path: string, digest: FileDigest])[];
+}
+
+export interface RevisionRollout {
+  /** Of the clients; 100: it is or was in force, 0: it was withdrawn. */
+  readonly percent: number;
+  /** Why its share is what it is; "" if the stage before it was over. */
+  readonly why: string;
+}
+
+export type HistoryRow = Omit<Revision, "rollout"> & {
+  readonly rollout?: RevisionRollout | undefined;
+};
+
+/** The rollout that is under way, or else the last one; revision 0 if there was none. */
+export interface RolloutDocument {
+  readonly revision: number;
+  /** Of the revision. */
+  readonly author: string;
+  readonly reason: string;
+  /** ISO 8601. */
+  readonly at: string | null;
+  /** Of the clients; 100: all of them, 0: the revision was withdrawn. */
+  readonly percent: number;
+  readonly since: string | null;
+  /** Who decided on that share; "" for a server. */
+  readonly movedBy: string;
+  readonly why: string;
+  readonly stages: readonly number[];
+  readonly stageSecs: number;
+  /** Null if it has ended, or waits for an operator. */
+  readonly next: { readonly percent: number; readonly inSecs: number } | null;
+  /** That it changes: all else in it waits for the last stage. Not given as long as no server has said. */
+  readonly policies?: readonly string[] | undefined;
+  /** What the next stage waits for, in addition to the time. */
+  readonly obstacles: readonly string[];
+  /** Those that can be reached, while it is under way. */
+  readonly servers: readonly {
+    readonly name: string;
+    /** What it gives to its clients. */
+    readonly percent: number;
+    readonly guards: readonly GuardResult[];
+  }[];
+}
+
+/** Another share for the revision that is rolled out. */
+export interface MoveWish {
+  /** Of the clients; null: the next stage. 0 withdraws the revision. */
+  readonly percent: number | null;
+  /** What its author has seen: nothing changes if another share of the clients has the revision now. */
+  readonly after?: number | undefined;
+  readonly author: string;
+  readonly reason: string;
+}
+
+/** How a new revision is rolled out; what is not given is in node.cluster.rollout. */
+export interface StagesWish {
+  readonly stages?: readonly number[] | undefined;
+  readonly stageSecs?: number | undefined;
 }
 
 /** A revision as the API shows it; number 0 if there is none yet. */
@@ -47,6 +113,8 @@ export interface RevisionDocument {
   readonly at: string | null;
   readonly author: string;
   readonly reason: string;
+  /** Only of one that is or was rolled out in stages. */
+  readonly rollout?: RevisionRollout | undefined;
   /** Only if one revision was asked for. */
   readonly files?: readonly { readonly path: string; readonly digest: FileDigest }[] | undefined;
 }
@@ -58,12 +126,16 @@ export interface ChangeWish {
   readonly reason: string;
   readonly files: readonly (readonly [path: string, digest: FileDigest])[];
   readonly contents: readonly Uint8Array[];
+  /** Only a part of the clients gets it at first. */
+  readonly staged?: StagesWish | undefined;
 }
 
 /** Questions over the socket of the cluster. */
 export type FleetQuestion =
   | { readonly kind: "fleet" }
   | { readonly kind: "history" }
+  | { readonly kind: "rollout" }
+  | ({ readonly kind: "move" } & MoveWish)
   /** `revision` null: the latest one, confirmed by a majority. */
   | { readonly kind: "files"; readonly revision: number | null }
   | { readonly kind: "content"; readonly digests: readonly FileDigest[] }
@@ -109,12 +181,16 @@ export interface ServerWish {
 
 export type ChangeResult =
   | { readonly kind: "accepted"; readonly revision: Revision }
-  | { readonly kind: "conflict"; readonly current: number };
+  | { readonly kind: "conflict"; readonly current: number }
+  /** Another revision is being rolled out. */
+  | { readonly kind: "busy"; readonly revision: number; readonly percent: number };
 
 /** Answers by the kind of question. */
 export interface FleetAnswers {
   readonly fleet: FleetDocument;
-  readonly history: readonly Revision[];
+  readonly history: readonly HistoryRow[];
+  readonly rollout: RolloutDocument;
+  readonly move: RolloutDocument;
   readonly files: RevisionFiles;
   readonly content: readonly Uint8Array[];
   readonly change: ChangeResult;

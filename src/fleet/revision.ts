@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A revision of the shared configuration: its author, reason and files. */
 
+import type { Rollout } from "./rollout.ts";
+
 /** SHA-256 of a file, hexadecimal. */
 export type FileDigest = string;
 
@@ -15,6 +17,8 @@ export interface Revision {
   readonly request: string;
   /** Of the list of its files. */
   readonly tree: FileDigest;
+  /** Only of a revision that is or was rolled out in stages. */
+  readonly rollout?: Rollout;
 }
 
 /** Files by their paths below the folder of the configuration, which is itself one of them. */
@@ -22,6 +26,8 @@ export type Tree = ReadonlyMap<string, FileDigest>;
 
 /** In the state folder: where operators ask the cluster. */
 export const CLUSTER_SOCKET_NAME = "cluster.sock";
+/** Beside it: why the cluster thread has failed, until it works again. */
+export const CLUSTER_FAILURE_NAME = "cluster.failure";
 
 export const SHARED_CONFIG_NAME = "azimuth.yaml";
 

@@ -10,10 +10,17 @@
  *       network problem between one server and an endpoint moves no clients.
  *   G2  If only half of the servers or fewer can judge a target, the last common status stays: an
  *       isolated server knows too little to return an endpoint to service. It still takes out what
- *       its own probes find down, and returns it when they find it up.
+ *       its own probes find down, and returns it when they find it up. A failure that the others have
+ *       overruled before is no news, and takes nothing out when they fall silent.
  *   G3  Only reports about the same list of targets count, because targets are identified by their
  *       number in it.
+ *       Until the others have read a new configuration, the last common status stays where their votes
+ *       may decide.
+ *   G4  Regions with servers of their own may differ from the common status (speakers.ts). A server
+ *       that hears half of the others or fewer keeps what it knew of them.
  */
+import { sameValue } from "../base/same-value.ts";
+import { listSpeakers, type PlaceStatuses, placeStatuses, type Speakers } from "./speakers.ts";
 import type { Track } from "./track.ts";
 
 /** What one server believes: a letter for each target, in the order of their keys. */
@@ -24,6 +31,10 @@ export interface VantageReport {
   readonly statuses: string;
   /** Not given by a server that does not know its place. */
   readonly latencies?: PlacedLatencies;
+  /** Location paths of the regions that it speaks for; not given: all. */
+  readonly speaksFor?: readonly string[];
+  /** Who reports. Added by the server that receives it. */
+  readonly name?: string;
 }
 
 /** How long the probes of a server take. */
@@ -39,6 +50,9 @@ export interface Vantages {
   /** Servers of the cluster, this one too. */
   readonly servers: number;
   readonly reports: readonly VantageReport[];
+  /** Of this server, as in its own report. */
+  readonly name?: string;
+  readonly speaksFor?: readonly string[];
 }
 
 /** All targets, in their order. */
@@ -54,6 +68,8 @@ export interface AgreedTrack {
   readonly track: Track;
   /** What enough servers have said last; null if they never did. */
   readonly common: "up" | "down" | null;
+  /** Places that believe otherwise; not given: none. */
+  readonly places?: PlaceStatuses;
 }
 
 export function listTargets(keys: Iterable<string>): TargetList {
@@ -89,48 +105,93 @@ function voteOf(track: Track | undefined): "u" | "d" | "-" {
   return track.status === "up" ? "u" : "d";
 }
 
+/** Who speaks for which place; null if this server hears too few others to know (G4). */
+export function speakersOf({ digest }: TargetList, vantages: Vantages): readonly Speakers[] | null {
+  const reports = vantages.reports.filter((one) => one.digest === digest);
+  return isCutOff({ ...vantages, reports }) ? null : listSpeakers(vantages);
+}
+
+/** This server hears half of the others or fewer. */
+export function isCutOff({ servers, reports }: Vantages): boolean {
+  return (reports.length + 1) * 2 <= servers;
+}
+
 /** The tracks of all targets as the servers together see them. */
 export function agreeOnTracks(
-  { keys, digest }: TargetList,
+  list: TargetList,
   tracks: ReadonlyMap<string, Track>,
-  { servers, reports }: Vantages,
+  vantages: Vantages,
   before: ReadonlyMap<string, AgreedTrack>,
   now: number,
 ): ReadonlyMap<string, AgreedTrack> {
-  const others = reports.filter((one) => one.digest === digest).map(({ statuses }) => statuses);
+  const { servers, reports, name = "this server" } = vantages;
+  const names = [name, ...reports.map((one, i) => one.name ?? `server ${i + 2}`)];
+  const speakers = speakersOf(list, vantages);
+  const awaited = reports.filter(({ digest }) => digest !== list.digest).length;
   return new Map(
-    keys.flatMap((key, i): [string, AgreedTrack][] => {
+    list.keys.flatMap((key, i): [string, AgreedTrack][] => {
       const own = tracks.get(key);
       if (own === undefined) return [];
-      const votes = [voteOf(own), ...others.map((statuses) => statuses[i])];
+      // G3.
+      const others = reports.map((one) =>
+        one.digest === list.digest ? one.statuses[i] : undefined,
+      );
+      const votes = [voteOf(own), ...others];
       const up = votes.filter((one) => one === "u").length;
       const down = votes.filter((one) => one === "d").length;
       const last = before.get(key);
       const hasQuorum = (up + down) * 2 > servers;
-      const common = hasQuorum ? (down > up ? "down" : "up") : (last?.common ?? null);
+      const most = down > up ? "down" : "up";
+      const isOpen = down > up ? down <= up + awaited : up < down + awaited;
+      const common = hasQuorum && !isOpen ? most : (last?.common ?? (hasQuorum ? most : null));
       // G2.
-      const isOut = own.status === "down" && !hasQuorum;
+      const isOut = own.status === "down" && !own.abstained && !hasQuorum && !isOverruled(last);
       const status = isOut ? "down" : (common ?? own.status);
-      if (last?.own === own && last.track.status === status && last.common === common) {
-        return [[key, last]];
-      }
+      const places =
+        isOut || status === "unknown"
+          ? undefined
+          : speakers === null
+            ? last?.places
+            : placeStatuses(speakers, votes, names, status, last?.places);
+      const isSame = last?.own === own && last.track.status === status && last.common === common;
+      if (isSame && sameValue(last.places, places)) return [[key, last]];
       const reason = `${down} of ${up + down} servers see it down`;
-      return [[key, { own, common, track: turned(own, last?.track, status, reason, now) }]];
+      const track = turned(own, last, status, places, reason, now);
+      return [[key, { own, common, track, ...(places && { places }) }]];
     }),
   );
 }
 
+/** This server has found it down, and others have kept it in service. */
+function isOverruled(last: AgreedTrack | undefined): boolean {
+  return last?.own.fallen === true && livesSomewhere(last.track.status, last.places);
+}
+
+/** Some clients can use it. */
+function livesSomewhere(status: Track["status"], places: PlaceStatuses | undefined): boolean {
+  return status === "up" || Object.values(places ?? {}).some((one) => one.status === "up");
+}
+
 function turned(
   own: Track,
-  last: Track | undefined,
+  before: AgreedTrack | undefined,
   status: Track["status"],
+  places: PlaceStatuses | undefined,
   reason: string,
   now: number,
 ): Track {
+  const last = before?.track;
   const isTurned = last !== undefined && last.status !== status;
   const since = isTurned ? now : (last?.since ?? own.since);
-  const hasRecovered = isTurned && last.status === "down" && status === "up";
-  const recoveredAt = hasRecovered ? now : (last?.recoveredAt ?? own.recoveredAt);
+  // Before the first look, what is remembered of the time before the start (src/control/earlier.ts).
+  const from = last ?? (own.status === "unknown" ? own : undefined);
+  const wasAway = from?.status === "down" || (from?.status === "unknown" && from.fallen);
+  // Who was up for one region all the while has not been away.
+  const wasDown = wasAway && !livesSomewhere(from.status, before?.places);
+  const hasRecovered = wasDown && livesSomewhere(status, places);
+  // What this server alone has seen moves no clients when it is over, either.
+  const recoveredBefore = last === undefined ? own.recoveredAt : last.recoveredAt;
+  const recoveredAt = hasRecovered ? now : recoveredBefore;
   return {
     ...own,
     status,

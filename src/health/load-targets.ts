@@ -8,6 +8,7 @@
  * machine, however many addresses it has. Endpoints that lead to the same address and port share
  * it.
  */
+import { plainId } from "../base/staged-id.ts";
 import { addressFromText, addressText } from "../dns/address.ts";
 import { targetKey } from "./targets.ts";
 import type {
@@ -60,7 +61,7 @@ export function planLoads(configurations: readonly ProbedConfiguration[]): LoadP
 function sentBy(source: LoadSettings, id: string): ProbeTarget {
   const { format, load, capacity, tokenFile } = source;
   const query = { format, load, rate: false, capacity, tokenFile };
-  const key = JSON.stringify(["push", id, source.intervalMs]);
+  const key = JSON.stringify(["push", plainId(id), source.intervalMs]);
   return { key, probe: probeOf(source), address: "", port: 0, family: 4, load: query };
 }
 

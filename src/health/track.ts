@@ -12,6 +12,8 @@
  *       effect.
  *   K5  A provisional track, which has its status from before a change of the configuration
  *       (inherit.ts), is decided by its first outcome like a new one.
+ *   K6  While a living prober fails its control targets, statuses stay as they were: it knows that it
+ *       is cut off, and neither a healthy endpoint nor a dead one changes by that.
  *
  * The RTT is smoothed by the time that passed and not by the count of samples, so that a missed
  * round does not give old samples more weight:
@@ -81,8 +83,11 @@ export function newTrack(now: number): Track {
 /** Folds one round's outcome into a track. Outcomes older than the last one are ignored. */
 export function observeOutcome(track: Track, outcome: Outcome, rule: Thresholds): Track {
   if (track.seenAt !== null && outcome.at < track.seenAt) return track;
-  // The lease runs on: who is not asked for long is unknown (K3).
-  if (outcome.abstained === true) return { ...track, abstained: true, reason: outcome.reason };
+  if (outcome.abstained === true) {
+    // The lease runs on: who is not asked for long is unknown (K3). K6 is the exception.
+    const seenAt = outcome.holds === true && track.seenAt !== null ? outcome.at : track.seenAt;
+    return { ...track, abstained: true, reason: outcome.reason, seenAt };
+  }
   const seen = outcome.passed ? "up" : "down";
   const next: Track = {
     ...track,

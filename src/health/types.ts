@@ -64,6 +64,18 @@ export interface ProbeTarget {
   readonly load?: LoadQuery;
 }
 
+/** An address in another network, which a server with a healthy connection always reaches. */
+export type ControlTarget = Pick<ProbeTarget, "address" | "port" | "family">;
+
+/** How a control target was found last. */
+export interface ControlStatus {
+  /** `192.0.2.1:443` */
+  readonly address: string;
+  readonly family: ProbeTarget["family"];
+  readonly passed: boolean;
+  readonly reason: string;
+}
+
 /** What is read out of the answer of an endpoint that is asked for its load. */
 export interface LoadQuery {
   /** `push`: nobody asks, the endpoint sends it. */
@@ -128,6 +140,8 @@ export interface Outcome {
   readonly at: number;
   /** The prober could not ask: `reason` says why, and `passed` nothing. */
   readonly abstained?: boolean;
+  /** Then the last status holds until the prober can judge again; not given: it expires. */
+  readonly holds?: boolean;
   /** Of the endpoint's certificate, if it showed one. */
   readonly certificate?: CertificateDates | null;
 }
@@ -142,8 +156,10 @@ export interface ProberStats {
   readonly failures: number;
   /** Attempts that say nothing of the target, because the prober itself could not ask. */
   readonly abstained: number;
-  /** Address families that the prober abstains for (abstain.ts). */
+  /** Address families that it judges no endpoint of (abstain.ts, workers/prober/controls.ts). */
   readonly cutFamilies: readonly ProbeTarget["family"][];
+  /** Not given: there are none. */
+  readonly controls?: readonly ControlStatus[];
 }
 
 /** What the control thread gets of a prober. */

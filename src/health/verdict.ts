@@ -51,6 +51,14 @@ export interface Leaving {
   readonly ms: number;
 }
 
+/** What is the matter with an endpoint in the regions of one place (speakers.ts). */
+export interface PlaceDown {
+  /** endpointFlags in which it is down there, though it serves others. */
+  readonly families: number;
+  /** Those that say so; none: it is down by the common status. */
+  readonly servers: readonly string[];
+}
+
 export interface EndpointVerdict {
   readonly status: HealthStatus;
   /** Null if the endpoint has no address of the family. Draining: forced, or waiting (delay.ts). */
@@ -72,6 +80,8 @@ export interface EndpointVerdict {
   readonly returnMs?: number;
   /** endpointFlags in which it is down and has clients yet (delay.ts L1); not given: none. */
   readonly lingers?: number;
+  /** By place, all of them; not given: it is the same for all regions. */
+  readonly downFor?: Readonly<Record<string, PlaceDown>>;
   /** Why it is not up: the reason of the first target that is not; "" if all are. */
   readonly reason: string;
   /** The forced state that decides instead of the probes; null if they do. */

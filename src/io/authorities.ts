@@ -8,9 +8,9 @@
  */
 import { X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
-import tls, { createSecureContext, type SecureContext } from "node:tls";
+import type { SecureContext } from "node:tls";
 import { readRegular } from "./file.ts";
-import { PEM_SIZE_MAX } from "./tls-files.ts";
+import { PEM_SIZE_MAX, tls } from "./tls-files.ts";
 
 /** Gives the context for a file, "" for the authorities of the system; a text says why not. */
 export function createAuthorities(): (
@@ -34,7 +34,7 @@ export function createAuthorities(): (
 }
 
 function contextOf(ca: string): SecureContext | string {
-  return ca === "" ? createSecureContext(systemAuthorities()) : loadAuthorities(ca);
+  return ca === "" ? tls().createSecureContext(systemAuthorities()) : loadAuthorities(ca);
 }
 
 /** With a certificate of one's own. */
@@ -46,7 +46,7 @@ export function loadIdentity(ca: string, certificate: string, key: string): Secu
   const [own, secret, authorities] = read.map((one) => Buffer.from(one));
   try {
     const trusted = authorities === undefined ? systemAuthorities() : { ca: authorities };
-    return createSecureContext({ ...trusted, cert: own!, key: secret! });
+    return tls().createSecureContext({ ...trusted, cert: own!, key: secret! });
   } catch {
     return `${certificate} and ${key} are not a certificate and its key`;
   }
@@ -59,14 +59,14 @@ let system: { readonly ca?: string[] } | null = null;
  * by itself uses only its own. Read once in each thread, since that takes some 100 ms.
  */
 export function systemAuthorities(): { readonly ca?: string[] } {
-  system ??= readSystem(tls);
+  system ??= readSystem(tls());
   return system;
 }
 
 /** Node before 22.15, and 23 before 23.10, cannot list them: there its own must do. */
 export function readSystem({
   getCACertificates: list,
-}: Partial<Pick<typeof tls, "getCACertificates">>): { readonly ca?: string[] } {
+}: Partial<Pick<ReturnType<typeof tls>, "getCACertificates">>): { readonly ca?: string[] } {
   // Many are in both, and a system may list each of its own twice.
   return list === undefined ? {} : { ca: [...new Set([...list("default"), ...list("system")])] };
 }
@@ -78,7 +78,7 @@ export function loadAuthorities(ca: string): SecureContext | string {
   try {
     // Of a text without certificates a context would be made as well, and trust nobody.
     new X509Certificate(octets);
-    return createSecureContext({ ca: Buffer.from(octets) });
+    return tls().createSecureContext({ ca: Buffer.from(octets) });
   } catch {
     return `${ca} has no PEM certificate`;
   }

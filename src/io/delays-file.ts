@@ -6,10 +6,9 @@
  * Only endpoints that are out, waiting or failing have rows; the state of the others comes from the
  * first probes. An unreadable file does not prevent a start: its endpoints are then treated as new.
  */
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type Delay, delayPhases, delayWays, type EndpointDelays } from "../health/delay.ts";
-import { readRegular } from "./file.ts";
+import { readRows } from "./rows-file.ts";
 import { writePieces } from "./zone-file.ts";
 
 export const DELAYS_FILE_NAME = "delays.json";
@@ -37,25 +36,22 @@ export function writeDelays(stateFolder: string, text: string): void {
   writePieces(join(stateFolder, DELAYS_FILE_NAME), [new TextEncoder().encode(text)]);
 }
 
+export interface DelaysRead {
+  readonly delays: Delays;
+  readonly problem: string | null;
+  /** The file says something else, and is to be written again: else each start would meet the same. */
+  readonly isOther: boolean;
+}
+
 /** `now` on the clock of the result. If the system clock was set back, nothing begins in the future. */
-export function readDelays(
-  stateFolder: string,
-  offsetMs: number,
-  now: number,
-): { readonly delays: Delays; readonly problem: string | null } {
+export function readDelays(stateFolder: string, offsetMs: number, now: number): DelaysRead {
   const file = join(stateFolder, DELAYS_FILE_NAME);
   const delays = new Map<string, EndpointDelays>();
-  if (!existsSync(file)) return { delays, problem: null };
-  const octets = readRegular(file, SIZE_MAX);
-  if (typeof octets === "string") return { delays, problem: octets };
-  let rows: unknown;
-  try {
-    rows = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(octets)).endpoints;
-  } catch {
-    return { delays, problem: "the file is not complete JSON" };
-  }
-  if (!Array.isArray(rows)) return { delays, problem: "the file has no list of endpoints" };
+  const rows = readRows(file, "endpoints", SIZE_MAX);
+  if (rows === null) return { delays, problem: null, isOther: false };
+  if (typeof rows === "string") return { delays, problem: rows, isOther: true };
   let bad = 0;
+  let isAhead = false;
   for (const row of rows) {
     const { endpoint, way, phase, since } = (row ?? {}) as Record<string, unknown>;
     const at = typeof since === "string" ? Date.parse(since) - offsetMs : Number.NaN;
@@ -64,8 +60,10 @@ export function readDelays(
       bad += 1;
       continue;
     }
+    isAhead ||= at > now;
     const delay = { phase, since: Math.min(at, now), returnedAt: null } as Delay;
     delays.set(endpoint, { ...delays.get(endpoint), [way as string]: delay });
   }
-  return { delays, problem: bad === 0 ? null : `${bad} of ${rows.length} rows are not valid` };
+  const problem = bad === 0 ? null : `${bad} of ${rows.length} rows are not valid`;
+  return { delays, problem, isOther: bad > 0 || isAhead };
 }

@@ -27,14 +27,19 @@ export function encodeFrame(value: unknown): Buffer {
   return frame;
 }
 
+/** What is sent in one turn leaves in one piece: each costs both ends a system call and a TLS record. */
 export function sendFrame(socket: Duplex, value: unknown): void {
+  if (socket.writableCorked === 0) {
+    socket.cork();
+    process.nextTick(() => socket.uncork());
+  }
   socket.write(encodeFrame(value));
 }
 
 /**
  * Hands over each value that arrives; `sizeMax` octets at most. Whoever sends anything else is cut off.
  * An error that the receiver throws is his own. What comes again without a change is the same value: a
- * cluster at rest says the same 20 times in a second.
+ * cluster at rest repeats itself.
  */
 export function receiveFrames(
   socket: Duplex,

@@ -9,17 +9,21 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-let collect: (() => void) | null = null;
+/** The engine's own function; `last-resort` repeats until nothing more is found, and returns free pages. */
+type Collect = (options: { type: "major"; flavor: "last-resort" }) => void;
+
+let collect: Collect | null = null;
 
 /** Collects all garbage of this thread. */
 export function collectGarbage(): void {
   if (collect === null) {
     setFlagsFromString("--expose-gc");
-    collect = runInNewContext("gc") as () => void;
+    // The engine would mark an idle heap again 8 s after each collection, for up to 100 ms, and find
+    // nothing. On a shared processor that delays answers.
+    setFlagsFromString("--memory-reducer-gc-count=0");
+    collect = runInNewContext("gc") as Collect;
   }
-  collect();
-  // What the first one found is swept while nobody looks; the second waits for that.
-  collect();
+  collect({ type: "major", flavor: "last-resort" });
 }
 
 let later: NodeJS.Timeout | null = null;
@@ -33,8 +37,8 @@ export function collectLater(afterMs: number): void {
   }, afterMs).unref();
 }
 
-/** By then a thread has begun what it needs, and who only tried something out has left. Milliseconds. */
-const START_MS = 10_000;
+/** By then a thread has begun what it needs, and commands that only try something out have ended. Milliseconds. */
+const START_MS = 3000;
 
 /**
  * Gives back what the start of this thread left behind: modules that were read and compiled fill some

@@ -3,11 +3,10 @@
  * Keeps measured latencies over a restart: `latencies.json` in the state folder. It contains
  * regions and POPs, and no data about the clients that measured.
  */
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { clientSources } from "../control/documents.ts";
 import type { MeasuredLatency } from "../control/latencies.ts";
-import { readRegular } from "./file.ts";
+import { readRows } from "./rows-file.ts";
 import { writePieces } from "./zone-file.ts";
 
 export const LATENCIES_FILE_NAME = "latencies.json";
@@ -35,16 +34,9 @@ export function readLatencies(
   now: number,
 ): { readonly latencies: readonly MeasuredLatency[]; readonly problem: string | null } {
   const file = join(stateFolder, LATENCIES_FILE_NAME);
-  if (!existsSync(file)) return { latencies: [], problem: null };
-  const octets = readRegular(file, SIZE_MAX);
-  if (typeof octets === "string") return { latencies: [], problem: octets };
-  let rows: unknown;
-  try {
-    rows = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(octets)).latencies;
-  } catch {
-    return { latencies: [], problem: "the file is not complete JSON" };
-  }
-  if (!Array.isArray(rows)) return { latencies: [], problem: "the file has no list of latencies" };
+  const rows = readRows(file, "latencies", SIZE_MAX);
+  if (rows === null) return { latencies: [], problem: null };
+  if (typeof rows === "string") return { latencies: [], problem: rows };
   const latencies = rows.flatMap((row: unknown): MeasuredLatency[] => {
     const { map, region, pop, source, ms, at } = (row ?? {}) as Record<string, unknown>;
     const known = clientSources.find((one) => one === source);

@@ -275,8 +275,11 @@ function preparePlans(
     pops,
   );
   const fresh: FreshPlans = { groups: held, tally, policies: new Map() };
+  const numbers = new Map([...policies].sort(byPolicy).map((one, i) => [one.policy, i]));
   for (const one of policies) {
-    const rule = { ...one.rule, tally: tallyOf(tally, one.policy) };
+    const { staged, ...itself } = one.rule;
+    const stage = staged && { policy: numbers.get(staged.policy)!, share: staged.share };
+    const rule = { ...itself, tally: tallyOf(tally, one.policy), ...(stage && { stage }) };
     const present = p.held.get(one.policy);
     // Readers of the old table go on with its groups, whose endpoints have other numbers.
     const isSame =

@@ -19,7 +19,8 @@ import {
 import { EARLIER_LAYOUTS, migrateTable } from "../table/migrate.ts";
 import { sha256 } from "./digest.ts";
 import type { Memory } from "./memory.ts";
-import { clearTable, partsOf, SAVED_TABLE_NAME, type TableRead } from "./saved.ts";
+import { clearTable, partsOf, type TableRead } from "./saved.ts";
+import { SAVED_TABLE_NAME } from "./saved-name.ts";
 
 /** Octets that are read and hashed at once; four times as many take a tenth longer. */
 const READ_SIZE = 256 * 1024;

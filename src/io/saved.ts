@@ -5,17 +5,15 @@
  * save-table.ts writes the file and read-table.ts reads it. The main thread needs neither, and
  * loading their imports would delay the first answer. So this file is separate.
  */
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Fault } from "../base/faults.ts";
 import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../layout/gen/control.ts";
 import { type ImageHeader, planOctets } from "../table/image.ts";
 import { publishRoot } from "../table/publish.ts";
 import type { Memory } from "./memory.ts";
+import { SAVED_TABLE_NAME } from "./saved-name.ts";
 import { writeStale } from "./settings.ts";
-
-/** Name of the file in the state folder. */
-export const SAVED_TABLE_NAME = "table.azimuth";
 
 /** What came of the saved table. */
 export type TableRead =
@@ -47,10 +45,6 @@ export function clearTable(memory: Memory, header: ImageHeader): void {
   const { table, rows } = partsOf(memory, header);
   table.fill(0);
   rows.fill(0);
-}
-
-export function hasSavedTable(folder: string): boolean {
-  return existsSync(join(folder, SAVED_TABLE_NAME));
 }
 
 /** Removes the saved table, so that no start meets it again. */

@@ -4,8 +4,11 @@
  * failed. The reason never contains a part of the key.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
-import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
+import type { PeerCertificate, SecureContext, SecureContextOptions } from "node:tls";
 import { readRegular } from "./file.ts";
+
+/** Node's own TLS. Only who uses it waits until it is loaded, and no start does. */
+export const tls = () => process.getBuiltinModule("node:tls");
 
 export interface TlsFiles {
   /** PEM: the certificate, then those between it and the root. Absolute path. */
@@ -70,10 +73,24 @@ export function loadPem(
       ciphers: CIPHERS,
       honorCipherOrder: true,
     } as const;
-    const context = createSecureContext(options);
+    const context = tls().createSecureContext(options);
     const expiresAt = new Date(first.validTo);
     return { context, options, expiresAt, fingerprint: first.fingerprint256 };
   } catch (error) {
     return `${certificate} cannot be used: ${(error as NodeJS.ErrnoException).code ?? "unknown"}`;
   }
+}
+
+/**
+ * Whether TLS connections accept the certificate for `name`. `checkHost` of the certificate differs: it
+ * refuses fra_1.example.org for *.example.org, and accepts names with spaces.
+ */
+export function isCertificateFor(certificate: X509Certificate, name: string): boolean {
+  const shown = certificate.toLegacyObject() as PeerCertificate;
+  return tls().checkServerIdentity(name, shown) === undefined;
+}
+
+export function isValidNow({ validFrom, validTo }: X509Certificate): boolean {
+  const now = Date.now();
+  return Date.parse(validFrom) <= now && now <= Date.parse(validTo);
 }

@@ -46,7 +46,7 @@ export const plan = struct({
     u32("settings", "picker | answers << 8 | allDown << 16 | entries in use << 24."),
     u32(
       "state",
-      "Why it is as it is, for explanations: planStates. ALL_DOWN has its rule applied.",
+      "Why it is as it is: planStates. ALL_DOWN has its rule applied. | share << 8 | policy << 16: so many 256ths of the clients are answered by that policy instead.",
     ),
     u32(
       "tally",

@@ -66,7 +66,7 @@ function othersOf({ log, id }: Raft): readonly string[] {
 export function missLeader(raft: Raft, now: number): void {
   if (raft.role !== "follower" || raft.leader === "") return;
   raft.leader = "";
-  raft.electionAt = Math.min(raft.electionAt, now + raft.timing.electionMs * raft.random());
+  raft.electionAt = Math.min(raft.electionAt, now + raft.timing.spreadMs * raft.random());
 }
 
 /** Whether a leader that works would be replaced (E3). */

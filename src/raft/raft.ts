@@ -27,7 +27,7 @@ import {
   onVote,
   onVoteReply,
 } from "./election.ts";
-import { compactLog, createLog, lastIndex } from "./log.ts";
+import { compactLog, createLog, lastIndex, termAt } from "./log.ts";
 import {
   appendOwn,
   beat,
@@ -52,6 +52,7 @@ import type {
 } from "./types.ts";
 
 export { missLeader } from "./election.ts";
+export { forgetProgress } from "./replication.ts";
 
 /** What the disk has kept. */
 export interface RaftOptions {
@@ -196,6 +197,11 @@ export function proposeMembers(raft: Raft, members: Members, now: number): strin
 /** Asks up to where the state must be for a read; the answer is in `reads` of a Ready. */
 export function readIndex(raft: Raft, context: number, now: number): boolean {
   return beginRead(raft, context, now);
+}
+
+/** It leads, and has committed an entry of its own: so it knows all that was agreed on before. */
+export function leads({ role, log, commit, term }: Raft): boolean {
+  return role === "leader" && termAt(log, commit) === term;
 }
 
 /** Gives leadership to another voter, unless that takes longer than an election. */

@@ -66,6 +66,14 @@ function meetPeers(raft: Raft, now: number): void {
   }
 }
 
+/**
+ * These servers may have been restarted with less than they have acknowledged. Refusals below `match` count
+ * as late messages, so they would never get it again.
+ */
+export function forgetProgress(raft: Raft, isMeant: (id: NodeId) => boolean): void {
+  for (const [id, peer] of raft.peers) if (isMeant(id)) peer.match = 0;
+}
+
 /** Sends a heartbeat, with what there is to send, and steps down when no majority answers. */
 export function beat(raft: Raft, now: number): void {
   const { electionMs, heartbeatMs } = raft.timing;

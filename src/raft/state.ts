@@ -86,10 +86,10 @@ export function isVoter({ log, id }: Raft): boolean {
   return membersOf(log).voters.includes(id);
 }
 
-/** A new chance for the others first: up to twice `electionMs`. */
+/** A new chance for the others first. */
 export function delayElection(raft: Raft, now: number): void {
-  const { electionMs } = raft.timing;
-  raft.electionAt = now + electionMs * (1 + raft.random());
+  const { electionMs, spreadMs } = raft.timing;
+  raft.electionAt = now + electionMs + spreadMs * raft.random();
 }
 
 export function setTerm(raft: Raft, term: number, vote: NodeId): void {

@@ -81,8 +81,10 @@ export type MessageBody =
 
 /** Milliseconds. */
 export interface Timing {
-  /** Silence of a leader after which others may replace it; each waits up to twice as long. */
+  /** Silence of a leader after which others may replace it. */
   readonly electionMs: number;
+  /** Each waits a random part of this longer: otherwise they would compete for the same votes. */
+  readonly spreadMs: number;
   readonly heartbeatMs: number;
   /** A snapshot that was not acknowledged for so long is sent again. */
   readonly snapshotMs: number;

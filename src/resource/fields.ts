@@ -8,6 +8,9 @@
  *
  * A check of form (address, prefix, name) names its fault in `params.fault`; `issues.ts` reads it
  * from there.
+ *
+ * `.min()`, `.max()` and `.meta()` each copy a schema, and a start waits for hundreds of fields. So
+ * checks are given in one call, and metadata by `.register()`.
  */
 import * as z from "zod";
 import type { FaultKey } from "../base/faults.ts";
@@ -19,6 +22,10 @@ import { parseMoment } from "./moment.ts";
 import { suggestionText } from "./suggest.ts";
 import { timeZoneRefusal } from "./time-zone.ts";
 import { parseWeekly } from "./weekly.ts";
+
+// No schema of ours contains itself. To find that out by itself, zod would walk through all of them at
+// the first reading.
+z.config({ memoizer: { attach() {}, guard() {}, alloc: (_schema, _payload, empty) => empty } });
 
 /** Ids are the keys of the configuration; they stand in logs, metrics and paths of the API. */
 const ID_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
@@ -34,10 +41,11 @@ export function integer(row: { min: number; max: number; unit?: string; doc: str
   const unit = row.unit ?? "";
   return z
     .number()
-    .int()
-    .min(row.min)
-    .max(row.max)
-    .meta({ description: row.doc, ...(unit === "" ? {} : { "x-unit": unit }) });
+    .check(z.int(), z.gte(row.min), z.lte(row.max))
+    .register(z.globalRegistry, {
+      description: row.doc,
+      ...(unit === "" ? {} : { "x-unit": unit }),
+    });
 }
 
 /** A number within bounds, both inclusive. */
@@ -45,40 +53,42 @@ export function decimal(row: { min: number; max: number; unit?: string; doc: str
   const unit = row.unit ?? "";
   return z
     .number()
-    .min(row.min)
-    .max(row.max)
-    .meta({ description: row.doc, ...(unit === "" ? {} : { "x-unit": unit }) });
+    .check(z.gte(row.min), z.lte(row.max))
+    .register(z.globalRegistry, {
+      description: row.doc,
+      ...(unit === "" ? {} : { "x-unit": unit }),
+    });
 }
 
 /** Free text without line ends. */
 export function text(row: { max: number; doc: string }) {
   return z
     .string()
-    .min(1)
-    .max(row.max)
     .check(
+      z.minLength(1),
+      z.maxLength(row.max),
       form(
         "CONFIG_VALUE",
         (value) => !/[\u0000-\u001f\u007f]/.test(value),
         "control characters are not allowed",
       ),
     )
-    .meta({ description: row.doc, "x-type": "text" });
+    .register(z.globalRegistry, { description: row.doc, "x-type": "text" });
 }
 
 /** Text that may be empty: empty stands for "not said". */
 export function optionalText(row: { max: number; doc: string }) {
   return z
     .string()
-    .max(row.max)
     .check(
+      z.maxLength(row.max),
       form(
         "CONFIG_VALUE",
         (value) => !/[\u0000-\u001f\u007f]/.test(value),
         "control characters are not allowed",
       ),
     )
-    .meta({ description: row.doc, "x-type": "text" });
+    .register(z.globalRegistry, { description: row.doc, "x-type": "text" });
 }
 
 /** A host that may have a port; empty stands for "not said". */
@@ -88,15 +98,15 @@ export function hostField(doc: string) {
     .string()
     .max(255)
     .check(form("CONFIG_VALUE", right, "not a host, or host and port"))
-    .meta({ description: doc, "x-type": "host or host:port" });
+    .register(z.globalRegistry, { description: doc, "x-type": "host or host:port" });
 }
 
 export function oneOf<const T extends readonly [string, ...string[]]>(values: T, doc: string) {
-  return z.enum(values).meta({ description: doc });
+  return z.enum(values).register(z.globalRegistry, { description: doc });
 }
 
 export function flag(doc: string) {
-  return z.boolean().meta({ description: doc });
+  return z.boolean().register(z.globalRegistry, { description: doc });
 }
 
 /** A point in time. */
@@ -105,7 +115,7 @@ export function momentField(doc: string) {
   return z
     .string()
     .check(form("CONFIG_VALUE", (value) => parseMoment(value) !== null, wanted))
-    .meta({ description: doc, "x-type": "date, or date and time" });
+    .register(z.globalRegistry, { description: doc, "x-type": "date, or date and time" });
 }
 
 /** Times that come back every week. */
@@ -114,9 +124,10 @@ export function weeklyField(doc: string) {
     const spans = parseWeekly(context.value);
     if (typeof spans === "string") push(context, "CONFIG_VALUE", spans);
   });
-  return z
-    .union([spans, z.array(spans).min(1).max(20)])
-    .meta({ description: doc, "x-type": "days and times, or a list of them" });
+  return z.union([spans, z.array(spans).min(1).max(20)]).register(z.globalRegistry, {
+    description: doc,
+    "x-type": "days and times, or a list of them",
+  });
 }
 
 /** Days, such as holidays. */
@@ -125,7 +136,7 @@ export function datesField(doc: string) {
   const date = z.string().check(form("CONFIG_VALUE", isDate, "not a date such as 2026-12-31"));
   return z
     .union([date, z.array(date).min(1).max(400)])
-    .meta({ description: doc, "x-type": "date, or a list of them" });
+    .register(z.globalRegistry, { description: doc, "x-type": "date, or a list of them" });
 }
 
 export function timeZoneField(doc: string) {
@@ -135,18 +146,21 @@ export function timeZoneField(doc: string) {
       const refusal = timeZoneRefusal(context.value);
       if (refusal !== null) push(context, "CONFIG_VALUE", refusal);
     })
-    .meta({ description: doc, "x-type": "time zone" });
+    .register(z.globalRegistry, { description: doc, "x-type": "time zone" });
 }
 
 /** The id that a resource is created under. */
-export const idField = pattern(ID_PATTERN, ID_WANTED).meta({
+export const idField = pattern(ID_PATTERN, ID_WANTED).register(z.globalRegistry, {
   description: "Letters, digits, dot, hyphen and underscore; at most 63.",
   "x-type": "id",
 });
 
 /** The id of something else. */
 export function reference(doc: string) {
-  return z.string().min(1).max(255).meta({ description: doc, "x-type": "id" });
+  return z
+    .string()
+    .check(z.minLength(1), z.maxLength(255))
+    .register(z.globalRegistry, { description: doc, "x-type": "id" });
 }
 
 /** One id or a list of ids in order. */
@@ -154,7 +168,7 @@ export function referenceList(doc: string) {
   const id = reference("Id.");
   return z
     .union([id, z.array(id).min(1)])
-    .meta({ description: doc, "x-type": "id or list of ids" });
+    .register(z.globalRegistry, { description: doc, "x-type": "id or list of ids" });
 }
 
 export function addressField(family: 4 | 6 | 0, doc: string) {
@@ -166,7 +180,7 @@ export function addressField(family: 4 | 6 | 0, doc: string) {
   return z
     .string()
     .check(form("CONFIG_ADDRESS", right, `not an ${kind}`))
-    .meta({ description: doc, "x-type": kind });
+    .register(z.globalRegistry, { description: doc, "x-type": kind });
 }
 
 export const prefixField = z
@@ -175,14 +189,14 @@ export const prefixField = z
     const prefix = parsePrefix(context.value);
     if (typeof prefix === "string") push(context, "CONFIG_PREFIX", prefix);
   })
-  .meta({ description: "Network such as 192.0.2.0/24.", "x-type": "prefix" });
+  .register(z.globalRegistry, { description: "Network such as 192.0.2.0/24.", "x-type": "prefix" });
 
 /** A domain name in text form; absolute unless `origin` says otherwise. */
 export function nameField(doc: string) {
   return z
     .string()
     .check(form("CONFIG_NAME", (value) => nameFromText(value) !== null, "not a domain name"))
-    .meta({ description: doc, "x-type": "domain name" });
+    .register(z.globalRegistry, { description: doc, "x-type": "domain name" });
 }
 
 /** Types of one steered name, and types of records of one endpoint or POP: a node counts up to 255. */
@@ -195,7 +209,7 @@ export const recordTypeField = z
     const refusal = typeRefusal(context.value);
     if (refusal !== null) push(context, "CONFIG_VALUE", refusal);
   })
-  .meta({ description: "Record type such as TXT.", "x-type": "record type" });
+  .register(z.globalRegistry, { description: "Record type such as TXT.", "x-type": "record type" });
 
 /** Why a policy cannot answer this type; null if it can. */
 export function typeRefusal(text: string): string | null {
@@ -209,10 +223,12 @@ const TYPE_WORDS = RR_TYPES.map((row) => row.mnemonic);
 export function pathField(doc: string) {
   return z
     .string()
-    .min(1)
-    .max(4096)
-    .check(form("CONFIG_VALUE", (value) => !value.includes("\u0000"), "zero bytes are not allowed"))
-    .meta({ description: doc, "x-type": "path" });
+    .check(
+      z.minLength(1),
+      z.maxLength(4096),
+      form("CONFIG_VALUE", (value) => !value.includes("\u0000"), "zero bytes are not allowed"),
+    )
+    .register(z.globalRegistry, { description: doc, "x-type": "path" });
 }
 
 /** The part of zod's check context that is used here. */

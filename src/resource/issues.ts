@@ -25,6 +25,12 @@ export interface IssueContext {
   readonly placeOf: PlaceOf;
 }
 
+/**
+ * zod can compile a schema to code, which takes longer than to check a usual configuration without it.
+ */
+const COMPILE_AFTER = 1000;
+let checked = 0;
+
 /** Checks `raw`; the value with defaults filled in, or null and at least one fault. */
 export function check<S extends z.ZodType>(
   schema: S,
@@ -77,7 +83,8 @@ function parse<S extends z.ZodType>(
   schema: S,
   raw: unknown,
 ): { readonly result: z.ZodSafeParseResult<z.output<S>>; readonly read: unknown } {
-  const result = schema.safeParse(raw);
+  checked += 1;
+  const result = schema.safeParse(raw, { jitless: checked < COMPILE_AFTER });
   const alone = result.success ? [] : result.error.issues.flatMap((one) => listsAt(one, []));
   const paths = alone.filter((path) => ["string", "number"].includes(typeof valueAt(raw, path)));
   if (paths.length === 0) return { result, read: raw };
@@ -220,7 +227,7 @@ export function describe(value: unknown): string {
   if (value === null) return "empty";
   if (Array.isArray(value)) return "a list";
   if (typeof value === "object") return "a mapping";
-  const text = JSON.stringify(value) ?? String(value);
+  const text = typeof value === "string" ? JSON.stringify(value) : String(value);
   return text.length > 80 ? `${text.slice(0, 77)}…` : text;
 }
 

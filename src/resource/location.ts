@@ -33,6 +33,10 @@ export function locationRefusal(path: string): string | null {
   }
   if (second !== undefined && continentOf(second) !== first) {
     const upper = second.toUpperCase();
+    if (continentOf(upper) === first) {
+      const meant = [first, upper, ...rest].join("/");
+      return `countries are written in upper case; did you mean ${meant}?`;
+    }
     const country = meantCountry(second, { continent: first });
     const refusal = `${JSON.stringify(second)} is not an ISO 3166-1 country`;
     if (country === null) return refusal;

@@ -280,6 +280,8 @@ export interface Policy {
   readonly stickyV4Bits: number;
   readonly stickyV6Bits: number;
   readonly client: "ecs" | "resolver" | "site";
+  /** So many 256ths of the clients are answered by this policy instead (staged.ts). */
+  readonly staged?: { readonly policy: string; readonly share: number };
   /** Where this server is; given with `client: site`. */
   readonly site?: ServerPlace;
   readonly negativeTtlSecs: number;

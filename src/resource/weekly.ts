@@ -22,7 +22,7 @@ const DAY_MS = DAY_MINUTES * MINUTE_MS;
 
 /** The spans of a text, or what is wrong with it. */
 export function parseWeekly(text: string): readonly Span[] | string {
-  const found = /^\s*([a-z][a-z\s,–-]*?)?\s*(\d.*?)?\s*$/i.exec(text);
+  const found = /^\s*([a-z][a-z\s,\u2013-]*?)?\s*(\d.*?)?\s*$/i.exec(text);
   if (found === null || text.trim() === "") return `${text} is not like "Mon-Fri 18:00-23:00"`;
   const days = parseDays(found[1] ?? "daily");
   if (typeof days === "string") return days;
@@ -36,7 +36,7 @@ function parseDays(text: string): readonly number[] | string {
   const days = new Set<number>();
   for (const part of text.toLowerCase().split(",")) {
     const group = GROUPS[part.trim()];
-    const ends = part.split(/[-–]/).map((name) => dayOf(name.trim()));
+    const ends = part.split(/[-\u2013]/).map((name) => dayOf(name.trim()));
     const wrong = ends.find((one) => typeof one === "string");
     if (group === undefined && (wrong !== undefined || ends.length > 2)) {
       return String(wrong ?? `${part.trim()} is not a span of days such as Mon-Fri`);
@@ -58,7 +58,7 @@ function dayOf(name: string): number | string {
 }
 
 function parseTimes(text: string): Pick<Span, "from" | "until"> | string {
-  const found = /^(\d{1,2}):(\d{2})\s*[-–]\s*(\d{1,2}):(\d{2})$/.exec(text);
+  const found = /^(\d{1,2}):(\d{2})\s*[-\u2013]\s*(\d{1,2}):(\d{2})$/.exec(text);
   if (found === null) return `${text} is not a span of times: write it as 18:00-23:00`;
   const [fromHour, fromMinute, hour, minute] = found.slice(1).map(Number);
   const [from, until] = [fromHour! * 60 + fromMinute!, hour! * 60 + minute!];

@@ -5,6 +5,7 @@
  * Modules that a starting server does not need are imported only by the commands that use them,
  * because every import delays the first answer.
  */
+import { isIPv6 } from "node:net";
 import { dirname, resolve } from "node:path";
 import { CONTROL_SOCKET_NAME } from "../api/socket.ts";
 import { Breach } from "../base/assert.ts";
@@ -18,12 +19,14 @@ import type { UpgradeStatus } from "../control/documents.ts";
 import { defaultCountryFile } from "../io/default-country.ts";
 import { makeFolder } from "../io/folder.ts";
 import { collectAfterStart } from "../io/garbage.ts";
-import { hasSavedTable } from "../io/saved.ts";
+import { loadCurrentNative } from "../io/native-sources.ts";
+import { hasSavedTable } from "../io/saved-name.ts";
 import { trimRegularly } from "../io/spare-memory.ts";
 import { createLog } from "../telemetry/log.ts";
 import { untilReleased } from "./claim.ts";
-import { type Early, guessFolder } from "./early.ts";
+import { type Early } from "./early.ts";
 import { threadEntries } from "./entries.ts";
+import { guessFolder } from "./guess.ts";
 import type { Predecessor } from "./handover.ts";
 import { readLastGood } from "./last-good.ts";
 import type { LastGood } from "./messages.ts";
@@ -41,12 +44,18 @@ export type Start = Pick<DaemonOptions, "early" | "predecessor" | "onUpgrade">;
 export async function start(configFile: string, given: Start = {}): Promise<Daemon> {
   const file = resolve(configFile);
   const known = given.early?.unchanged(file) ?? null;
-  const read = known === null ? await readConfiguration(file) : { lastGood: known, isGood: true };
+  const reading =
+    known === null
+      ? readConfiguration(file, given.early)
+      : { node: known.node, lastGood: known, isGood: true };
+  // While another thread reads.
+  const log = createLog({ thread: "main" });
+  const read = await reading;
   await tellFaults(known?.faults ?? []);
   const { lastGood, isGood } = read;
-  const node = lastGood?.node ?? (await salvagedNode(file, configFile));
+  const node = read.node ?? (await salvagedNode(file, configFile));
   makeFolder(node.stateFolder, 0o700);
-  const log = createLog({ thread: "main", level: node.logLevel });
+  log.level = node.logLevel;
   if (!isGood && lastGood !== null) {
     log.error({ file }, "the configuration has errors; the last good one is used");
   } else if (!isGood) {
@@ -60,18 +69,33 @@ export async function start(configFile: string, given: Start = {}): Promise<Daem
   return daemon;
 }
 
+interface Reading {
+  /** Null if there is nothing that could be served. */
+  readonly node: NodeConfig | null;
+  /** Null if the control thread has read it, too. */
+  readonly lastGood: LastGood | null;
+  readonly isGood: boolean;
+}
+
 /** What the file says, or what was in force before it had errors. */
-async function readConfiguration(
-  file: string,
-): Promise<{ readonly lastGood: LastGood | null; readonly isGood: boolean }> {
+async function readConfiguration(file: string, early: Early | null = null): Promise<Reading> {
+  const reading = early?.read(file);
+  // Both take long at their first use, and there is time for them now. To listen needs the first.
+  isIPv6("::1");
+  loadCurrentNative();
+  const read = await reading;
+  if (read) {
+    await tellFaults(read.faults);
+    return read.node ? { node: read.node, lastGood: null, isGood: true } : lastReading(file);
+  }
   const { loadConfig } = await import("../config/load.ts");
   const options = { defaultCountryFile: defaultCountryFile(), served: true };
   const { value, faults } = loadConfig(file, options);
   await tellFaults(faults);
-  if (value === null) return { lastGood: lastGoodOf(file), isGood: false };
+  if (value === null) return lastReading(file);
   // What was read here needs no other reading by the control thread.
   const { placeOf: _, ...rest } = value;
-  return { lastGood: { ...rest, faults }, isGood: true };
+  return { node: rest.node, lastGood: { ...rest, faults }, isGood: true };
 }
 
 async function tellFaults(faults: readonly Fault[]): Promise<void> {
@@ -97,9 +121,10 @@ async function salvagedNode(file: string, written: string): Promise<NodeConfig> 
 }
 
 /** What was in force before the file had errors; a start is no stricter than a reload. */
-function lastGoodOf(file: string): LastGood | null {
+function lastReading(file: string): Reading {
   const folder = guessFolder(file);
-  return folder === null ? null : readLastGood(folder, file);
+  const lastGood = folder === null ? null : readLastGood(folder, file);
+  return { node: lastGood?.node ?? null, lastGood, isGood: false };
 }
 
 /**

@@ -2,17 +2,22 @@
 /**
  * Checks whether the files named in the configuration are usable, for `check` and at each reload.
  */
+import { X509Certificate } from "node:crypto";
 import { type Fault, fault } from "../base/faults.ts";
 import type { NodeConfig } from "../config/node.ts";
 import { NO_ACCESS } from "../config/node-api.ts";
+import type { EtcdConfig, RaftCluster } from "../config/node-cluster.ts";
 import { loadAuthorities, loadIdentity } from "../io/authorities.ts";
-import { loadTls } from "../io/tls-files.ts";
+import { isCertificateFor, isValidNow, type LoadedTls, loadTls } from "../io/tls-files.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { secretFaults } from "./keyring.ts";
 
 /** What is wrong with certificates and secrets. */
 export function fileFaults(loaded: {
-  readonly node: Pick<NodeConfig, "tls" | "edns" | "apiAccess" | "webhooks" | "otlp" | "databases">;
+  readonly node: Pick<
+    NodeConfig,
+    "name" | "tls" | "edns" | "apiAccess" | "webhooks" | "otlp" | "databases" | "cluster"
+  >;
   readonly state: Pick<DesiredState, "probes" | "loads" | "keys" | "remotes">;
 }): readonly Fault[] {
   const { node, state } = loaded;
@@ -23,6 +28,7 @@ export function fileFaults(loaded: {
     ...unusable("WEBHOOK_CA", new Set(node.webhooks?.map(({ ca }) => ca))),
     ...unusable("DATABASE_CA", new Set(node.databases?.map(({ ca }) => ca))),
     ...authorityFaults(state),
+    ...clusterFaults(node),
     ...secretFaults(loaded),
   ];
 }
@@ -58,8 +64,48 @@ export function authorityFaults({
   ];
 }
 
+/** Files by which servers of a cluster, those that follow one, and an etcd know this server. */
+function clusterFaults({ name, cluster }: Pick<NodeConfig, "name" | "cluster">): Fault[] {
+  if (!cluster) return [];
+  const files = "etcd" in cluster ? cluster.publish?.files : cluster.files;
+  return [
+    ...("etcd" in cluster ? etcdFaults(cluster.etcd) : []),
+    ...(files === undefined ? [] : identityFaults(name, files)),
+  ];
+}
+
+function identityFaults(name: string, { certificate, key, ca }: RaftCluster["files"]): Fault[] {
+  const loaded = loadTls({ certificate, key });
+  const detail = typeof loaded === "string" ? loaded : refusalOf(name, certificate, loaded);
+  const own = detail === null ? [] : [clusterFault(certificate, detail)];
+  return [...own, ...unusable("CLUSTER_CERTIFICATE", new Set([ca]))];
+}
+
+/** Why other servers refuse a certificate that can be read; null if they accept it. */
+function refusalOf(name: string, file: string, { options }: LoadedTls): string | null {
+  const own = new X509Certificate(options.cert as Buffer);
+  if (!isCertificateFor(own, name)) return `${file} is not for ${name} (node.name)`;
+  return isValidNow(own) ? null : `${file} is valid from ${own.validFrom} to ${own.validTo}`;
+}
+
+function etcdFaults({ ca, certificate, key }: EtcdConfig): Fault[] {
+  const loaded = certificate === "" ? null : loadTls({ certificate, key });
+  const own = typeof loaded === "string" ? [clusterFault(certificate, loaded)] : [];
+  return [...own, ...unusable("CLUSTER_CERTIFICATE", new Set([ca]))];
+}
+
+function clusterFault(file: string, detail: string): Fault {
+  return fault("CLUSTER_CERTIFICATE", { file, line: 0, column: 0 }, detail);
+}
+
 function unusable(
-  key: "API_CLIENT_CA" | "WEBHOOK_CA" | "DATABASE_CA" | "PROBE_CA" | "REMOTE_CA",
+  key:
+    | "API_CLIENT_CA"
+    | "CLUSTER_CERTIFICATE"
+    | "DATABASE_CA"
+    | "PROBE_CA"
+    | "REMOTE_CA"
+    | "WEBHOOK_CA",
   files: ReadonlySet<string>,
 ): Fault[] {
   return [...files].flatMap((file) => {

@@ -30,7 +30,7 @@ export async function claimAddresses(
     if (address.port === 0) continue;
     for (const transport of transports) {
       const tried = transport === "UDP" ? tryUdp(address) : tryTcp(address);
-      await tried.catch((error) => refuse(address, transport, error));
+      await tried.catch((error) => refuseAddress(address, transport, error));
     }
   }
 }
@@ -66,7 +66,12 @@ const REASONS: Readonly<Record<string, string>> = {
   EADDRNOTAVAIL: "this machine does not have the address",
 };
 
-function refuse({ host, port }: ListenAddress, transport: string, error: Error): never {
+/** Throws why an address cannot be had, in words for people. */
+export function refuseAddress(
+  { host, port }: ListenAddress,
+  transport: string,
+  error: Error,
+): never {
   const { code = "", message } = error as NodeJS.ErrnoException;
   const where = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
   const reason = REASONS[code] ?? message;

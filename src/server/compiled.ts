@@ -69,7 +69,9 @@ export function compileAll(
   if (read.value === null) return { compiled: null, faults: read.faults };
   const wanted = databases === undefined ? read.value : onlySteered(read.value);
   const loaded = allUp ? withoutProbes(wanted) : wanted;
-  const faults = [...read.faults, ...fileFaults(loaded)];
+  // The others have certificates of their own, and whoever changes them may read none of them.
+  const checked = anywhere ? { ...loaded, node: { ...loaded.node, cluster: null } } : loaded;
+  const faults = [...read.faults, ...fileFaults(checked)];
   const memory = createMemory(loaded.node.limits.tableMiB);
   const publisher = createPublisher(memory);
   const core = createCore();

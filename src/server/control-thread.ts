@@ -25,8 +25,9 @@ import {
   type SupervisedThreads,
 } from "./supervised-threads.ts";
 
-/** The control thread speaks four times a second; after this silence it hangs. Milliseconds. */
+/** The control thread speaks every five seconds; after this silence it hangs. Milliseconds. */
 const SILENCE_MS_MAX = 30_000;
+const LOOK_MS = 2000;
 
 export interface ControlThread {
   /** Says it to the control thread, if there is one at the moment. */
@@ -78,7 +79,7 @@ export function createControlThread(
   const send = (command: ControlCommand, transfer: readonly MessagePort[] = []): void =>
     control?.worker?.postMessage(command, [...transfer]);
 
-  const startProber = (): Worker => {
+  const startProber = (controls: NodeConfig["controls"]): Worker => {
     let port = forProber;
     forProber = null;
     if (port === null) {
@@ -87,7 +88,7 @@ export function createControlThread(
       if (control === null || control.worker === null) forControl = channel.port1;
       else send({ kind: "prober", port: channel.port1 }, [channel.port1]);
     }
-    const options = { workerData: { port }, transferList: [port], name: "prober" };
+    const options = { workerData: { port, controls }, transferList: [port], name: "prober" };
     const worker = new Worker(entries.prober, options);
     worker.on("message", () => void (prober && supervised.running(prober)));
     return worker;
@@ -126,7 +127,7 @@ export function createControlThread(
           isConfigured = true;
           lastGood = report.lastGood ?? lastGood;
         } else if (report.kind === "probes" && prober === null && !closed) {
-          prober = supervised.add("prober", startProber);
+          prober = supervised.add("prober", () => startProber(node.controls));
           supervised.run(prober);
         } else if (report.kind === "stopped") unsaved = report.unsaved;
         else passOn(report, handlers);
@@ -153,7 +154,7 @@ export function createControlThread(
       control = addControl(data, lastGood, spare);
       const first = supervised.run(control);
       const api = await firstMessage(first, apiOf);
-      watchdog = setInterval(look, 1000);
+      watchdog = setInterval(look, LOOK_MS);
       watchdog.unref();
       return api;
     },
@@ -178,9 +179,19 @@ function startWorker(entry: URL, data: ControlData, spare: Worker | null): Worke
 
 function passOn(report: ControlReport, handlers: ControlHandlers): void {
   if (report.kind === "transfers") handlers.onTransfers?.();
-  else if (report.kind === "loaded" || report.kind === "vantage") handlers.toCluster?.(report);
+  else if (isClusterNews(report)) handlers.toCluster?.(report);
   else if (report.kind === "upgrade") handlers.onUpgrade?.(report.order);
   else if (report.kind === "alive" && report.serving) handlers.onServing();
+}
+
+/** A record, so that the compiler asks for each new kind. */
+const clusterNews: Readonly<Record<ClusterNews["kind"], true>> = {
+  ...{ loaded: true, vantage: true, beliefs: true },
+  ...{ "stage-loaded": true, "stage-figures": true },
+};
+
+function isClusterNews(report: ControlReport): report is ClusterNews {
+  return report.kind in clusterNews;
 }
 
 /** Where the API listens, if that is what the thread says. */

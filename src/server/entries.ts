@@ -46,6 +46,38 @@ export function spareThread(entry: URL, name: string): Worker {
   return worker;
 }
 
+/** Threads that are started in advance, by name, each for whoever takes it first. */
+export interface Spares {
+  /** Starts it, unless that is done. */
+  start(name: SpareName): Worker;
+  take(name: string): Worker | null;
+  /** Ends those that nobody took. */
+  end(): void;
+}
+
+type SpareName = "control" | "udp-0";
+
+export function createSpares({ control, udp }: Entries): Spares {
+  const entries = { control, "udp-0": udp };
+  const spares = new Map<string, Worker>();
+  return {
+    start(name) {
+      const worker = spares.get(name) ?? spareThread(entries[name], name);
+      spares.set(name, worker);
+      return worker;
+    },
+    take(name) {
+      const worker = spares.get(name) ?? null;
+      spares.delete(name);
+      return worker;
+    },
+    end() {
+      for (const worker of spares.values()) void worker.terminate();
+      spares.clear();
+    },
+  };
+}
+
 /** Whether a spare thread can be given work: it may have died of what it imported. */
 export function isAlive(worker: Worker): boolean {
   return worker.threadId >= 0;

@@ -24,6 +24,7 @@ import { SETTINGS_FLAGS } from "../layout/gen/settings.ts";
 import { settingsFlags } from "../layout/settings.ts";
 import { printServer } from "../resource/server-address.ts";
 import type { Forwarding } from "../resource/types.ts";
+import { absentAt, seenStrengths } from "../steer/absent.ts";
 import { type ExplainedSite, explainSites } from "../steer/explain.ts";
 import { isScored } from "../steer/wishes.ts";
 import { readPlanTtl } from "../table/plans.ts";
@@ -185,9 +186,13 @@ function thoughts(core: ControlCore | null, steering: Steering) {
   const record = core.policies.get(steering.policy);
   const structure = record?.structure;
   const region = structure?.regions.findIndex((one) => one.name === steering.region) ?? -1;
-  const sites =
-    structure === undefined || region < 0 ? [] : explainSites(structure, region, strengths);
   const plan = record?.plans[region];
+  const place = structure?.regions[region];
+  const absent = place && absentAt(place, strengths);
+  const sites =
+    structure === undefined || region < 0
+      ? []
+      : explainSites(structure, region, seenStrengths(strengths, absent));
   // Scores have an order of their own.
   const left = plan === undefined || isScored(plan.by ?? structure!.policy) ? null : plan.left;
   const siteOf = new Map<string, ExplainedSite>();
@@ -224,6 +229,7 @@ function thoughts(core: ControlCore | null, steering: Steering) {
       ...latencies.get(site.pop ?? ""),
       serves: groups[group]!.endpoints.some((one) => isCandidate.has(endpoints.endpoints[one]!.id)),
       ...(left?.has(group) ? { leftOut: true } : {}),
+      ...(absent?.has(group) ? { downHere: true } : {}),
     })),
     dropped: dropped
       .sort(([, a], [, b]) => a.rank - b.rank)

@@ -15,11 +15,17 @@ import { withoutNode } from "../config/shared.ts";
 import { parseYaml } from "../config/yaml.ts";
 import { CHANGE_SIZE_MAX } from "../fleet/changes.ts";
 import type { FleetQuestion, FleetReply } from "../fleet/documents.ts";
-import { CLUSTER_SOCKET_NAME, isInside, SHARED_CONFIG_NAME } from "../fleet/revision.ts";
+import {
+  CLUSTER_FAILURE_NAME,
+  CLUSTER_SOCKET_NAME,
+  isInside,
+  SHARED_CONFIG_NAME,
+} from "../fleet/revision.ts";
 import { defaultCountryFile } from "../io/default-country.ts";
 import { readRegular } from "../io/file.ts";
 import { receiveFrames, sendFrame } from "../io/frames.ts";
 import { lookAhead } from "../zone/ahead.ts";
+import { serverIn } from "./claim.ts";
 
 /** One question, one answer. `controlSocket` lies in the same folder. */
 export function askFleet(controlSocket: string, question: FleetQuestion): Promise<FleetReply> {
@@ -28,7 +34,7 @@ export function askFleet(controlSocket: string, question: FleetQuestion): Promis
     const socket = connect(path);
     socket.on("error", (error: NodeJS.ErrnoException) => {
       const isMissing = error.code === "ENOENT" || error.code === "ECONNREFUSED";
-      const why = isMissing ? "no server with node.cluster runs there" : reasonOf(error);
+      const why = isMissing ? absenceIn(dirname(path)) : reasonOf(error);
       done({ kind: "unreachable", detail: `${path}: ${why}` });
     });
     socket.on("close", () => done({ kind: "unreachable", detail: `${path}: it has ended` }));
@@ -39,6 +45,14 @@ export function askFleet(controlSocket: string, question: FleetQuestion): Promis
       socket.destroy();
     });
   });
+}
+
+/** Why nobody listens in this state folder. */
+function absenceIn(folder: string): string {
+  const failure = readRegular(join(folder, CLUSTER_FAILURE_NAME));
+  return typeof failure === "string" || serverIn(folder) === null
+    ? "no server with node.cluster runs there"
+    : `the server takes no part in the cluster: ${textOf(failure)}`;
 }
 
 /** The shared part of a configuration, and the zone files that it names. */

@@ -6,7 +6,7 @@
  * another thread does that meanwhile. bin/azimuth.mjs calls `main`.
  */
 import type { Early } from "./early.ts";
-import { spareThread, threadEntries } from "./entries.ts";
+import { createSpares, threadEntries } from "./entries.ts";
 import type { Daemon } from "./supervisor.ts";
 
 /** Starts the server of `configFile`; rejects with a reason that people can read. */
@@ -26,16 +26,25 @@ export async function main(args: readonly string[]): Promise<number | undefined>
   const early = isEarly ? await begin(rest) : null;
   try {
     const { createActions } = await import("./actions.ts");
+    const actions = createActions(early);
+    if (verb === "serve") {
+      const { servePlainly } = await import("../cli/plain-serve.ts");
+      const code = await servePlainly(actions, rest);
+      if (code !== null) return code;
+    }
     const { runProgram } = await import("../cli/program.ts");
-    return await runProgram(createActions(early), args);
+    return await runProgram(actions, args);
   } finally {
     early?.end();
   }
 }
 
 async function begin(args: readonly string[]): Promise<Early> {
-  const { udp, control } = threadEntries();
-  const reader = spareThread(udp, "udp-0");
+  const spares = createSpares(threadEntries());
+  const { guessNode } = await import("./guess.ts");
+  const guess = guessNode(args);
+  // The one first for which the first answer will wait.
+  spares.start(guess === null || guess.hasTable ? "udp-0" : "control");
   const { beginEarly } = await import("./early.ts");
-  return beginEarly(args, reader, () => spareThread(control, "control"));
+  return beginEarly(guess, spares);
 }

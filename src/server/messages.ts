@@ -12,8 +12,11 @@ import type { Loaded } from "../config/load.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { ClusterConfig } from "../config/node-cluster.ts";
 import type { UpgradeStatus, UpgradeWish } from "../control/documents.ts";
+import type { Followed } from "../control/following.ts";
 import type { SharedForced } from "../fleet/changes.ts";
+import type { StageFigures } from "../fleet/rollout-guard.ts";
 import type { VantageReport, Vantages } from "../health/agree.ts";
+import type { Beliefs } from "../health/beliefs.ts";
 import type { SharedMemory } from "../io/memory.ts";
 import type { DataPlane, ReaderInfo, ThreadReport, XdpStatus } from "../io/threads.ts";
 
@@ -23,13 +26,28 @@ export interface LastGood extends Omit<Loaded, "placeOf"> {
   readonly faults?: readonly Fault[];
 }
 
+/** Main → a control thread without data: reads the configuration, and keeps what it says. */
+export interface ConfigurationOrder {
+  readonly kind: "read";
+  readonly configFile: string;
+}
+
+/** Its answer; `node` is null if the configuration has errors. */
+export interface ConfigurationRead {
+  readonly node: NodeConfig | null;
+  readonly faults: readonly Fault[];
+}
+
 /** What the control thread is started with. */
 export interface ControlData {
   readonly memory: SharedMemory;
   readonly configFile: string;
   /** Section `node` as the process was started with it; the port of the API is the bound one. */
   readonly node: NodeConfig;
-  /** What the main thread has read, or the octets of the last report (last-good.ts); null for none. */
+  /**
+   * What the main thread has read, or the octets of the last report (last-good.ts); null for none, and
+   * if this thread has read it by a ConfigurationOrder.
+   */
   readonly lastGood: LastGood | Uint8Array | null;
   readonly startedAtMs: number;
   /** False if the state folder could not be written at the start. */
@@ -64,6 +82,10 @@ export type ControlCommand =
   | { readonly kind: "shared-forced"; readonly list: readonly SharedForced[] }
   /** What the other servers believe of endpoints; null while nobody can tell. */
   | { readonly kind: "vantages"; readonly vantages: Vantages | null }
+  /** A revision for a part of the clients; null: there is none any more. */
+  | { readonly kind: "staged"; readonly staged: StagedRevision | null }
+  | RolloutMoved
+  | FollowedReport
   /** Metrics of the thread of the cluster, in shared memory. */
   | { readonly kind: "cluster-figures"; readonly figures: SharedArrayBuffer }
   /** The end of a new channel to the transfer thread (src/io/transfer-link.ts). */
@@ -80,7 +102,7 @@ export type ControlReport =
   | { readonly kind: "probes" }
   /** There is something for the transfer thread to do, and no such thread. */
   | { readonly kind: "transfers" }
-  /** Sent with every tick: the thread lives. */
+  /** The thread lives; sent at once when the first table is in force. */
   | { readonly kind: "alive"; readonly serving: boolean }
   /** Another program is to take over. */
   | { readonly kind: "upgrade"; readonly order: UpgradeOrder }
@@ -99,6 +121,25 @@ export interface RevisionLoaded {
   readonly reasons: readonly string[];
 }
 
+/** A revision that only a part of the clients gets yet. */
+export interface StagedRevision {
+  readonly revision: number;
+  /** Absolute; has its files, as `cluster/config` has those of the revision in force. */
+  readonly folder: string;
+  /** Part of the clients that get it, above 0 and below 1. */
+  readonly share: number;
+}
+
+/** A revision goes to another share of the clients; for the list of transitions. */
+export interface RolloutMoved {
+  readonly kind: "rollout-moved";
+  readonly revision: number;
+  /** Percent of the clients; 0: it was withdrawn. */
+  readonly from: number;
+  readonly to: number;
+  readonly reason: string;
+}
+
 /** What the thread of the cluster is started with. */
 export interface RaftData {
   readonly name: string;
@@ -115,10 +156,40 @@ export type ClusterNews =
   /** What came of a revision of the shared configuration. */
   | ({ readonly kind: "loaded" } & RevisionLoaded)
   /** What this server believes of endpoints; sent when that changes. */
-  | { readonly kind: "vantage"; readonly report: VantageReport };
+  | { readonly kind: "vantage"; readonly report: VantageReport }
+  /**
+   * What this server believes of endpoints after hearing the others; of one that follows a cluster, what it
+   * has taken over. Sent when that changes.
+   */
+  | ({ readonly kind: "beliefs" } & BeliefsReport)
+  /** What came of a staged revision: whether its part of the clients gets it here. */
+  | ({
+      readonly kind: "stage-loaded";
+      readonly share: number;
+      /** Those that it changes; clients get nothing else of it yet. */
+      readonly policies: readonly string[];
+    } & RevisionLoaded)
+  /** What this server measures for a staged revision; sent every few seconds while there is one. */
+  | { readonly kind: "stage-figures"; readonly figures: StageFigures };
+
+/** What the cluster believes that this server follows. Sent with each table, some in a second at most. */
+export interface FollowedReport extends Omit<Followed, "at"> {
+  readonly kind: "followed";
+  /** When it came: UNIX time in milliseconds. */
+  readonly unixMs: number;
+}
+
+export interface BeliefsReport {
+  readonly beliefs: Beliefs;
+  /** Of a server that follows: the revision of the table that it has taken over; 0 for none. */
+  readonly revision: number;
+  /** Failures of that table that it does not believe yet. */
+  readonly doubted: number;
+}
 
 /** Cluster → main. */
 export type RaftReport =
+  | FollowedReport
   /** `figures`: its metrics, which it goes on writing (workers/raft/figures.ts). */
   | { readonly kind: "ready"; readonly figures: SharedArrayBuffer }
   /** The files of this revision are in place. Also sent at the start. */
@@ -126,7 +197,11 @@ export type RaftReport =
   /** What is forced on all servers. Also sent at the start. */
   | { readonly kind: "forced"; readonly list: readonly SharedForced[] }
   /** What the other servers believe of endpoints; sent when that changes. */
-  | { readonly kind: "vantages"; readonly vantages: Vantages };
+  | { readonly kind: "vantages"; readonly vantages: Vantages }
+  /** A part of the clients gets this revision; null: there is none. Also sent at the start. */
+  | { readonly kind: "staged"; readonly staged: StagedRevision | null }
+  /** The share of a rollout has changed. */
+  | RolloutMoved;
 
 /** What the transfer thread is started with. */
 export interface TransferData {

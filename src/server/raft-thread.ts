@@ -6,8 +6,11 @@
  * control thread loads them. Each can restart without the other, and the latest revision is then
  * announced again.
  */
+import { rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { NodeConfig } from "../config/node.ts";
+import { CLUSTER_FAILURE_NAME } from "../fleet/revision.ts";
 import type { ClusterNews, ControlCommand, RaftCommand, RaftData, RaftReport } from "./messages.ts";
 import type { SupervisedThread, SupervisedThreads } from "./supervised-threads.ts";
 
@@ -25,7 +28,8 @@ export function createRaftThread(
   tellControl: (command: ControlCommand) => void,
 ): RaftThread {
   let post: SupervisedThread | null = null;
-  let vantage: ClusterNews | null = null;
+  /** The last of each kind, for a cluster thread to come. */
+  const news = new Map<ClusterNews["kind"], ClusterNews>();
   /** The last of each kind, for a control thread to come. */
   const last = new Map<ControlCommand["kind"], ControlCommand>();
   const tell = (command: ControlCommand): void => {
@@ -36,14 +40,17 @@ export function createRaftThread(
     const data: RaftData = { name, cluster: cluster!, stateFolder, logLevel };
     const worker = new Worker(entry, { workerData: data, name: "raft" });
     worker.on("message", (report: RaftReport) => {
-      if (report.kind === "revision" || report.kind === "vantages") tell(report);
+      if (report.kind === "rollout-moved") tellControl(report);
+      else if (isKept(report)) tell(report);
       else if (report.kind === "forced") tell({ kind: "shared-forced", list: report.list });
       else {
         supervised.running(post!);
-        if (vantage !== null) worker.postMessage(vantage);
+        noteFailure(stateFolder, null);
+        for (const one of news.values()) worker.postMessage(one satisfies RaftCommand);
         tell({ kind: "cluster-figures", figures: report.figures });
       }
     });
+    worker.on("error", (error) => noteFailure(stateFolder, error));
     // What the others believed then is not what they believe now.
     worker.on("exit", () => tell({ kind: "vantages", vantages: null }));
     return worker;
@@ -57,9 +64,29 @@ export function createRaftThread(
     controlIsUp() {
       for (const command of last.values()) tellControl(command);
     },
-    send(news) {
-      if (news.kind === "vantage") vantage = news;
-      post?.worker?.postMessage(news satisfies RaftCommand);
+    send(one) {
+      if (KEPT_NEWS.includes(one.kind)) news.set(one.kind, one);
+      post?.worker?.postMessage(one satisfies RaftCommand);
     },
   };
+}
+
+/** For commands, which find nobody at the socket of the cluster meanwhile. */
+function noteFailure(stateFolder: string, error: Error | null): void {
+  const file = join(stateFolder, CLUSTER_FAILURE_NAME);
+  try {
+    if (error === null) rmSync(file, { force: true });
+    else writeFileSync(file, error.message);
+  } catch {
+    // The disk may be the reason; the log has it too.
+  }
+}
+
+/** What a cluster thread to come has to hear. */
+const KEPT_NEWS: readonly ClusterNews["kind"][] = ["vantage", "beliefs", "stage-loaded"];
+
+type Kept = Extract<RaftReport, { readonly kind: "revision" | "vantages" | "staged" | "followed" }>;
+
+function isKept(report: RaftReport): report is Kept {
+  return ["revision", "vantages", "staged", "followed"].includes(report.kind);
 }

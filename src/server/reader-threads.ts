@@ -41,6 +41,8 @@ export interface ReaderThreads {
   readonly infos: readonly ReaderInfo[];
   /** Those and the others that have counters. */
   readonly counting: readonly ReaderInfo[];
+  /** Gives these readers their numbers before they are started. */
+  expect(names: readonly string[]): void;
   /** Gives a thread that is started elsewhere the next number of a reader. */
   reserve(name: string): number;
   /**
@@ -76,15 +78,15 @@ export function createReaderThreads(
   onTls: (thread: string, report: TlsReport) => void = () => {},
   inheritance: Inheritance | null = null,
 ): ReaderThreads {
-  const infos: ReaderInfo[] = [];
   const books = createSocketBooks();
-  const { counting, reserve } = createNumbers(memory, inheritance);
+  const { infos, counting, reserve, numberOf } = createNumbers(memory, inheritance);
   const tell = (name: string, order: ReaderOrder): void =>
     supervised.threads.get(name)?.postMessage(order);
   return {
     infos,
     counting,
     reserve,
+    expect: (names) => names.forEach(numberOf),
     sockets: books.sockets,
     receiving: books.receiving,
     reloadTls() {
@@ -94,8 +96,7 @@ export function createReaderThreads(
       if (infos.some(({ name }) => name === thread)) tell(thread, { kind: "count", words });
     },
     start(name, entry, listen, { stream = 0, spare = null, streams = () => NO_STREAMS } = {}) {
-      const reader = reserve(name);
-      infos.push({ name, reader });
+      const reader = numberOf(name);
       const book = books.open(name);
       let waiting = spare !== null && isAlive(spare) ? spare : null;
       const start = (): Worker => {
@@ -137,14 +138,24 @@ export function createReaderThreads(
 function createNumbers(
   memory: Memory,
   inheritance: Inheritance | null,
-): Pick<ReaderThreads, "counting" | "reserve"> {
+): Pick<ReaderThreads, "infos" | "counting" | "reserve"> & { numberOf(name: string): number } {
   const counting: ReaderInfo[] = [];
+  const infos: ReaderInfo[] = [];
+  const reserve = (name: string): number => {
+    const reader = counting.length;
+    counting.push({ name, reader });
+    inheritance?.count(name, counterBlock(memory.shared, reader));
+    return reader;
+  };
   return {
     counting,
-    reserve(name) {
-      const reader = counting.length;
-      counting.push({ name, reader });
-      inheritance?.count(name, counterBlock(memory.shared, reader));
+    infos,
+    reserve,
+    numberOf(name) {
+      const known = infos.find((one) => one.name === name);
+      if (known !== undefined) return known.reader;
+      const reader = reserve(name);
+      infos.push({ name, reader });
       return reader;
     },
   };

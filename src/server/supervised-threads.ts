@@ -54,6 +54,8 @@ export interface SupervisedThreads {
   finish(order: object, limitMs: number): Promise<void>;
   /** Asks all to stop, those of `first` before the others; who does not in time is ended. */
   stop(first: readonly string[]): Promise<void>;
+  /** For who would start a thread later, which would keep the process alive. */
+  throwIfStopping(): void;
   /** Ends all at once: for a start that failed. */
   terminate(): Promise<void>;
 }
@@ -116,6 +118,9 @@ export function createSupervisedThreads(
       const all = [...supervised.values()];
       await Promise.all(all.filter(isFirst).map((one) => stopOne(one)));
       await Promise.all(all.filter((one) => !isFirst(one)).map((one) => stopOne(one)));
+    },
+    throwIfStopping() {
+      if (state.stopping) throw new Error("the server is ending");
     },
     async terminate() {
       state.stopping = true;

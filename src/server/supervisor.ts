@@ -17,6 +17,7 @@
  *   M5  With a saved table a start is no stricter than a reload: errors of the configuration, and a
  *       state folder that cannot be written, are reported and do not end the start.
  */
+import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import type { Worker } from "node:worker_threads";
 import { CONTROL_SOCKET_NAME } from "../api/socket.ts";
 import { listenText } from "../config/listen.ts";
@@ -26,7 +27,8 @@ import type { Memory } from "../io/memory.ts";
 import type { LoadedNative } from "../io/native.ts";
 import { loadCurrentNative } from "../io/native-sources.ts";
 import { engineGivesWay } from "../io/priority.ts";
-import { hasSavedTable, publishTable, sweepSaved, type TableRead } from "../io/saved.ts";
+import { publishTable, sweepSaved, type TableRead } from "../io/saved.ts";
+import { hasSavedTable } from "../io/saved-name.ts";
 import type {
   BoundAddress,
   ListenAddress,
@@ -64,6 +66,13 @@ import type { Upgrader } from "./upgrade.ts";
 import { refuseSystem, usableNode } from "./usable.ts";
 import { version } from "./version.ts";
 import { createXdpThread, prepareXdp, type XdpGround } from "./xdp-thread.ts";
+
+/**
+ * Without a saved table there is nothing to answer at first, and to start all threads would take the
+ * processors from the one that makes the first table. They wait for it, but no longer than this.
+ * Milliseconds.
+ */
+const OTHERS_AFTER_MS = 1000;
 
 export interface Daemon {
   /** Bound addresses: those asked for, with ports that the system chose. */
@@ -219,14 +228,14 @@ async function startThreads(
   wanted: readonly ListenAddress[],
   { inheritance, claim, ...atStart }: Ground,
 ): Promise<Daemon> {
-  const { node, entries, log, early = null, predecessor = null, configFile, lastGood } = options;
+  const { node, log, early = null, predecessor = null, configFile, lastGood } = options;
   const { stateFolder, limits } = node;
   const startedAtMs = Date.now();
   const native = loadCurrentNative();
   const ground = prepareXdp(node, native);
   const loading =
     early?.take(stateFolder, limits.tableMiB) ??
-    beginLoading(stateFolder, limits.tableMiB, spareThread(entries.udp, "udp-0"), ground.seen);
+    beginLoading(stateFolder, limits.tableMiB, spareOf(options, "udp-0"), ground.seen);
   const { memory } = loading;
   const cookieSecret = secretOf(predecessor) ?? chanceSecret();
   const said = createNodeSettings(memory.settings, cookieSecret).apply(node);
@@ -240,29 +249,25 @@ async function startThreads(
     return createUpgrader(options, { ...threads, memory, claim, cookieSecret, api: () => api });
   });
   try {
-    const bound = await startReaders(options, wanted, loading, readers, inheritance);
-    inheritance?.closeRest();
-    const listen = bound.udp.map(addressText);
+    const { udp, others } = await startReaders(options, wanted, loading, threads, inheritance);
+    const listen = udp.map(addressText);
     const transferReader = readers.reserve("transfer");
     const xdpReader = node.xdp.interfaces.length === 0 ? null : readers.reserve("xdp");
     if (needsTransfer(lastGood?.state.zones ?? [])) transfer.need();
-    // Side by side: neither waits for the other, and nobody transfers before both are up.
-    const transferring = transfer.begin(transferReader);
+    // Side by side: none waits for another, and nobody transfers before all are up.
+    transfer.begin(transferReader);
     const given = {
-      memory: memory.shared,
-      configFile,
-      node,
-      startedAtMs,
-      dataPlane,
-      listen,
-      cookieSecret,
-      ...atStart,
-      isClaimed: claim.isTaken(),
-      readers: readers.infos,
-      transferReader,
-      xdpReader,
+      ...{ configFile, node, startedAtMs, dataPlane, listen, cookieSecret, ...atStart },
+      ...{ memory: memory.shared, isClaimed: claim.isTaken() },
+      ...{ readers: readers.infos, transferReader, xdpReader },
     };
-    [api] = await Promise.all([control.start(given, lastGood, early?.control()), transferring]);
+    const controlling = control.start(given, lastGood, early?.spare("control"));
+    const [apiAddresses, streams] = await Promise.all([controlling, others]);
+    // At a first start only the control thread knows whether it is needed.
+    await transfer.started();
+    api = apiAddresses;
+    inheritance?.closeRest();
+    const bound = { udp, ...streams };
     // What it passes must find somebody, so it comes last, and goes first.
     if (xdpReader !== null) xdp.start(xdpReader, bound.udp);
     raft.start();
@@ -339,16 +344,23 @@ function createThreads(
   return { supervised, control, readers, transfer, raft, xdp, serving, dataPlane };
 }
 
-type Bound = Pick<Daemon, "udp" | "tcp" | "tls" | "https" | "proxy">;
+interface StartedReaders {
+  readonly udp: readonly BoundAddress[];
+  /** What the others have bound, when they are up. */
+  readonly others: Promise<Pick<Daemon, "tcp" | "tls" | "https" | "proxy">>;
+}
 
-/** Starts the data plane, from the saved table if there is one; gives what it has bound. */
+/**
+ * Starts the data plane, from the saved table if there is one. Resolves when the first thread answers, and
+ * that table is verified or out of force; without one as soon as the ports are known.
+ */
 async function startReaders(
   options: DaemonOptions,
   wanted: readonly ListenAddress[],
   loading: Loading,
-  readers: ReaderThreads,
+  { readers, serving, supervised }: ReturnType<typeof createThreads>,
   inheritance: Inheritance | null,
-): Promise<Bound> {
+): Promise<StartedReaders> {
   const { udp: entry } = options.entries;
   const read = await loading.read;
   if (read.header !== null) publishTable(loading.memory, read.header);
@@ -358,21 +370,28 @@ async function startReaders(
   const reserved = inheritance === null ? await reservePorts(wanted) : null;
   let listening = reserved?.addresses ?? wanted;
   const chosen = (): readonly ListenAddress[] => listening;
-  const first = await readers
+  const first = readers
     .start("udp-0", entry, chosen, { spare: loading.reader })
     .finally(reserved?.releaseUdp);
+  const isNew = read.header === null && inheritance === null;
   // Behind them stand more sockets of the same, if there were more threads before.
-  const udp = first.addresses.slice(0, wanted.length);
+  const bound = isNew ? listening : (await first).addresses.slice(0, wanted.length);
+  const udp = bound.map(({ host, port }) => ({ host, port }));
   listening = wanted.map((address, i) => ({ ...address, port: udp[i]!.port }));
   const settled = inheritance === null ? settle(loading, read, options) : Promise.resolve();
-  // Its failure is met below, which may come later than the failure itself.
-  settled.catch(() => {});
-  const { addresses, streams } = await startOthers(options, chosen, readers).finally(
-    reserved?.releaseTcp,
-  );
+  const turn = isNew
+    ? first.then(() => Promise.race([serving, pause(OTHERS_AFTER_MS)]))
+    : nextTurn();
+  const others = startOthers(options, chosen, readers, turn.then(supervised.throwIfStopping))
+    .finally(reserved?.releaseTcp)
+    .then(({ addresses, streams }) => {
+      const { tls = [], https = [], proxy = [] } = streams ?? {};
+      return { tcp: addresses.slice(0, wanted.length), tls, https, proxy };
+    });
+  // Whoever waits for them meets their failure, which may come earlier.
+  others.catch(() => {});
   await settled;
-  const { tls = [], https = [], proxy = [] } = streams ?? {};
-  return { udp, tcp: addresses.slice(0, wanted.length), tls, https, proxy };
+  return { udp, others };
 }
 
 function addressText({ host, port }: BoundAddress): string {
@@ -386,23 +405,27 @@ function secretOf(predecessor: Predecessor | null): Uint8Array | null {
 
 /** Starts all readers but the first; gives what the last TCP thread bound. */
 async function startOthers(
-  { node, entries }: DaemonOptions,
+  options: DaemonOptions,
   chosen: () => readonly ListenAddress[],
   readers: ReaderThreads,
+  turn: Promise<unknown>,
 ): Promise<ReaderReady> {
+  const { node, entries } = options;
   const others = [
     ...namesOf("udp", 1, node.workers).map((one) => ({ ...one, entry: entries.udp })),
     ...namesOf("stream", 0, node.streamWorkers).map((one) => ({ ...one, entry: entries.stream })),
   ];
+  readers.expect(others.map(({ name }) => name));
+  await turn;
   // They come up side by side, and are given their work in turn.
-  const spares = others.map(({ name, entry }) => spareThread(entry, name));
+  const spares = others.map(({ name }) => spareOf(options, name));
   let last: ReaderReady = { kind: "ready", addresses: [] };
   let beside = streamsOf(node);
   try {
     for (const [i, { name, entry, number }] of others.entries()) {
       const streams = (): StreamSettings => beside;
-      const options = { stream: number, spare: spares[i]!, streams };
-      last = await readers.start(name, entry, chosen, options);
+      const given = { stream: number, spare: spares[i]!, streams };
+      last = await readers.start(name, entry, chosen, given);
       if (last.streams !== undefined) beside = onBoundPorts(beside, last.streams);
     }
   } catch (error) {
@@ -410,6 +433,13 @@ async function startOthers(
     throw error;
   }
   return last;
+}
+
+/** A thread that answers, without data: started in advance, or now. */
+function spareOf({ entries, early = null }: DaemonOptions, name: string): Worker {
+  return (
+    early?.spare(name) ?? spareThread(name.startsWith("udp") ? entries.udp : entries.stream, name)
+  );
 }
 
 /** Threads `kind`-N of the numbers from `from` to `count`. */

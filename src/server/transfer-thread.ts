@@ -24,11 +24,10 @@ import {
 } from "./supervised-threads.ts";
 
 export interface TransferThread {
-  /**
-   * From now on the thread may be started; `reader` is its number among the readers. If it is needed
-   * already, resolves when it takes requests, and rejects if it cannot be started.
-   */
-  begin(reader: number): Promise<void>;
+  /** From now on the thread may be started; `reader` is its number among the readers. */
+  begin(reader: number): void;
+  /** If it has been needed so far, resolves when it takes requests, and rejects if it cannot start. */
+  started(): Promise<unknown>;
   /** Starts the thread if there is none yet. */
   need(): void;
   /** The reader of that name takes messages now. */
@@ -50,14 +49,19 @@ export function createTransferThread(
 
   /** Null before `begin` and after the thread was started. */
   let run: (() => Worker) | null = null;
-  const start = (): Worker | null => {
-    const worker = run?.() ?? null;
+  let started: Promise<unknown> = Promise.resolve();
+  const start = (): void => {
+    if (run === null) return;
+    started = firstMessage(run(), (message) =>
+      (message as TransferMessage).kind === "ready" ? true : null,
+    );
+    // Only the start of the server waits for it; later failures lead to a restart of the thread.
+    started.catch(() => {});
     run = null;
-    return worker;
   };
 
   return {
-    async begin(reader) {
+    begin(reader) {
       const data: TransferData = {
         memory: memory.shared,
         reader,
@@ -83,12 +87,9 @@ export function createTransferThread(
         });
         return supervised.run(post);
       };
-      const first = needed || hasJournals(node.stateFolder) ? start() : null;
-      if (first === null) return;
-      await firstMessage(first, (message) =>
-        (message as TransferMessage).kind === "ready" ? true : null,
-      );
+      if (needed || hasJournals(node.stateFolder)) start();
     },
+    started: () => started,
     need() {
       needed = true;
       // Another process gets the state folder, and its own thread for it.

@@ -13,16 +13,26 @@
  *       would move clients without need.
  *   B3  Learned values are stored by name, so they survive a change of the configuration.
  */
+
 import { sameValue } from "../base/same-value.ts";
 import { PLAN_PART_ALL } from "../layout/limits.ts";
 import type { Policy } from "../resource/types.ts";
+import { absentAt } from "./absent.ts";
 import { createDemand, type Demand, observeLoad } from "./demand.ts";
 import { newWalk, nextRank, type PolicyStructure } from "./lines.ts";
 import { createMissed } from "./missed.ts";
 import { familiesOf, only, type Sharing, shareEntries } from "./overlay.ts";
 import { moveShares } from "./pace.ts";
 import { planRegion, type RegionEntry } from "./plans.ts";
-import { type BalanceInput, type Row, type Rows, rowAt, rowsOf, siteRanks } from "./rows.ts";
+import {
+  type BalanceInput,
+  type Row,
+  type Rows,
+  rowAt,
+  rowsOf,
+  siteRanks,
+  strengthsAt,
+} from "./rows.ts";
 import { kmTo, loadsOf, type SiteLoads } from "./sites.ts";
 import { leaveOutPops } from "./skips.ts";
 import { fillGroups, type Share } from "./spill.ts";
@@ -106,7 +116,11 @@ export function balanceClients(
     if (moveMaxRatio === undefined || present.length * wanted.length === 0) return wanted;
     const most = (moveMaxRatio * sinceMoveMs) / 60_000;
     const isLeftOut = createIsLeftOut(input, rows, loads, at);
-    const isAble = (site: number): boolean => loads.capacity[site]! > 0 && !isLeftOut(site);
+    const { despite } = policies[at.policy]!.plans[at.region]!;
+    const absent = absentAt(at.structure.regions[at.region]!, strengths, despite);
+    const isAbsent = (site: number) => absent?.has(rows.groupAt[at.policy]![site]!) === true;
+    const isAble = (site: number): boolean =>
+      loads.capacity[site]! > 0 && !isLeftOut(site) && !isAbsent(site);
     return moveShares(present, wanted, most, isAble);
   });
   const moved = movedOf(input, rows, loads, shares, old);
@@ -315,7 +329,8 @@ function insteadOf(
   /** By site. */
   shares: readonly Share[],
 ): readonly RegionEntry[] {
-  const { strengths, policies } = input;
+  const { policies } = input;
+  const strengths = strengthsAt(input, at);
   const { policy, region, structure, by } = at;
   const { families } = structure.lines[structure.lineOf[region]!]!;
   const all =

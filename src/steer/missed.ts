@@ -11,7 +11,7 @@
 import { PLAN_PART_ALL } from "../layout/limits.ts";
 import { allocators } from "./allocate.ts";
 import { largestShares } from "./overlay.ts";
-import { type BalanceInput, type Row, type Rows, rowAt, siteRanks } from "./rows.ts";
+import { type BalanceInput, type Row, type Rows, rowAt, siteRanks, strengthsAt } from "./rows.ts";
 import { loadsOf, type SiteLoads } from "./sites.ts";
 import type { Share } from "./spill.ts";
 import { type EndpointFact, type Strength, strengthOf } from "./strength.ts";
@@ -35,15 +35,16 @@ export function createMissed(
   rows: Rows,
 ): (row: number, shares: readonly Share[]) => readonly number[] {
   const { strengths } = input;
-  if (strengths.every(isWell)) return () => NONE;
+  if (strengths.every(isCalm)) return () => NONE;
   const well = asIfWell(input);
   const loads = idleLoads(well, rows);
-  const isSiteWell = (site: number): boolean => isWell(strengths[rows.sites.sites[site]!.group]!);
   return (row, shares) => {
     const at = rowAt(input, rows, row);
+    const seen = strengthsAt(input, at);
+    const isSiteWell = (site: number): boolean => isWell(seen[rows.sites.sites[site]!.group]!);
     const { structure, region } = at;
     const { own } = structure.lines[structure.lineOf[region]!]!;
-    if (own.every(({ whole }) => isWell(strengths[whole]!))) return NONE;
+    if (own.every(({ whole }) => isCalm(strengths[whole]!))) return NONE;
     if (isScored(at.by) && nearSites(well, rows, at).every(isSiteWell)) return NONE;
     const served = new Set(countingSites(shares));
     const missed: number[] = [];
@@ -65,11 +66,16 @@ function isWell({ troubled, weight, fullWeight }: Strength): boolean {
   return !troubled && weight === fullWeight;
 }
 
+/** For all regions. */
+function isCalm(strength: Strength): boolean {
+  return isWell(strength) && strength.absent === undefined;
+}
+
 function asIfWell(input: BalanceInput): BalanceInput {
   const { index, groups, strengths } = input;
   const facts = index.endpoints.map(() => WELL);
   const well = strengths.map((strength, group) =>
-    isWell(strength) ? strength : strengthOf(groups[group]!, index, facts, 0),
+    isCalm(strength) ? strength : strengthOf(groups[group]!, index, facts, 0),
   );
   return { ...input, strengths: well };
 }

@@ -28,6 +28,7 @@ import { mixHash } from "../base/hash.ts";
 import { PLAN_ENTRIES_MAX, PLAN_FAMILIES, PLAN_PART_ALL, SPREAD_MAX } from "../layout/limits.ts";
 import { planStates } from "../layout/plan.ts";
 import type { Policy } from "../resource/types.ts";
+import { isDivided, planWithout } from "./absent.ts";
 import { textHash } from "./endpoints.ts";
 import type { Section } from "./groups.ts";
 import { degradedTtl, leaseOfPlan } from "./lease.ts";
@@ -64,6 +65,8 @@ export interface RegionPlan {
   /** How many of the best POPs are left out, and the groups that they have here (skips.ts). */
   readonly skip?: number;
   readonly left?: ReadonlySet<number>;
+  /** endpointFlags that it has also from groups that are down for it (absent.ts A2); not given: none. */
+  readonly despite?: number;
 }
 
 /** A plan while it is made. */
@@ -99,7 +102,7 @@ export function createPlanner(
   overloadedSince: number | null = null,
 ): (region: number) => RegionPlan {
   const known = new Map<string | number, RegionPlan>();
-  return (region) => {
+  const planCommon = (region: number): RegionPlan => {
     const line = structure.lineOf[region]!;
     const [section] = structure.lines[line]!.own;
     const rank = section && nextRank(structure, region, section, newWalk());
@@ -111,6 +114,13 @@ export function createPlanner(
     // What was followed further depends on what else is near.
     if (plan.looked.length === rank.length && rank.length <= SPREAD_MAX) known.set(key, plan);
     return plan;
+  };
+  if (!isDivided(strengths)) return planCommon;
+  return (region) => {
+    const common = planCommon(region);
+    return planWithout(structure, region, strengths, common, (seen, left) =>
+      planRegion(structure, region, seen, now, overloadedSince, left),
+    );
   };
 }
 
@@ -158,7 +168,7 @@ export function planRegion(
 /** What was found on the way. */
 function foundBy({ structure, entries, looked, gates, first, asked, left }: Search) {
   const skip = first === null ? 0 : skipsOf(first);
-  const skipped = left.groups.size === 0 ? {} : { skip, left: left.groups };
+  const skipped = left.ranks.size === 0 ? {} : { skip, left: left.groups };
   const found = { entries, looked, gates, ...skipped };
   if (structure.named === undefined) return found;
   return { ...found, by: first?.by ?? structure.policy, asked: [...asked] };

@@ -6,6 +6,7 @@
  */
 import type { Region } from "../geo/types.ts";
 import type { Policy } from "../resource/types.ts";
+import { absentAt, seenStrengths } from "./absent.ts";
 import type { EndpointIndex } from "./endpoints.ts";
 import type { Group } from "./groups.ts";
 import { type PolicyStructure, ranksOf } from "./lines.ts";
@@ -99,6 +100,15 @@ export function rowAt({ policies }: BalanceInput, { first, policyOf }: Rows, row
   return { policy, region, structure, by, skip };
 }
 
+/** The strengths as the region of a row sees them. */
+export function strengthsAt(
+  { policies, strengths }: BalanceInput,
+  { policy, region, structure }: Pick<Row, "policy" | "region" | "structure">,
+): readonly Strength[] {
+  const { despite } = policies[policy]!.plans[region]!;
+  return seenStrengths(strengths, absentAt(structure.regions[region]!, strengths, despite));
+}
+
 /**
  * The sites that can serve a region in a family that its plan begins with, the nearest first; then
  * those of the next pool of its row.
@@ -106,19 +116,21 @@ export function rowAt({ policies }: BalanceInput, { first, policyOf }: Rows, row
 export function* siteRanks(
   input: BalanceInput,
   { sites }: Rows,
-  { policy, region, structure, by }: Row,
+  row: Row,
 ): Generator<readonly number[]> {
+  const { policy, region, structure, by } = row;
+  const strengths = strengthsAt(input, row);
   const { families, group: served } = input.policies[policy]!.plans[region]!.entries[0]!;
   // Who has no IPv6 can still take IPv4 clients.
   const isWhole = by.families === "together";
   const isAble = (group: number): boolean => {
-    const own = input.strengths[group]!.serves[ways.up]! & families;
+    const own = strengths[group]!.serves[ways.up]! & families;
     return isWhole ? own === families : own !== 0;
   };
   for (const section of structure.lines[structure.lineOf[region]!]!.own) {
     if (section.standby) continue;
     // Too little of it is up, and the plan has passed it over.
-    const isThin = input.strengths[section.whole]!.thin;
+    const isThin = strengths[section.whole]!.thin;
     if (isThin && section.pool !== input.groups[served]!.pool) continue;
     for (const rank of ranksOf(structure, region, section)) {
       const able = rank.filter(isAble).map((group) => sites.ofGroup[group]!);

@@ -42,6 +42,8 @@ export interface EndpointFact {
   readonly returnMs?: number;
   /** endpointFlags in which it is down and has clients yet, as long as its POP has no one better. */
   readonly lingers?: number;
+  /** By place: endpointFlags in which it is down there, though it serves others. Not given: nowhere. */
+  readonly downFor?: Readonly<Record<string, { readonly families: number }>>;
   /** What an operator has decided instead of the probes. */
   readonly forced: { readonly state: string } | null;
 }
@@ -90,6 +92,8 @@ export interface Strength {
   readonly endsAt: number;
   /** Until then the same facts give the same; infinity: forever. */
   readonly nextStepAt: number;
+  /** By place: endpointFlags in which it does not serve there (absent.ts). Not given: nowhere. */
+  readonly absent?: Readonly<Record<string, number>>;
 }
 
 /** `facts` and `relief` (relief.ts) by endpoint index. */
@@ -148,7 +152,38 @@ export function strengthOf(
   });
   const thin = upWeight < allWeight * (index.pools.get(group.pool)?.minUpRatio ?? 0);
   const totals = { thin, weight, fullWeight, nextStepAt, ...outlookOf(group, facts, clock) };
-  return { shares, serves, steady, ...totals };
+  const absent = absentOf(group, index, facts, shares);
+  return { shares, serves, steady, ...totals, ...(absent && { absent }) };
+}
+
+/**
+ * Families that more than half of a POP's endpoints cannot serve in a place, by their weight. Of a group of
+ * all POPs these are none, because its other POPs go on; that it is divided is said all the same.
+ */
+function absentOf(
+  { pop, endpoints }: Group,
+  index: EndpointIndex,
+  facts: readonly EndpointFact[],
+  shares: readonly MemberShare[],
+): Strength["absent"] {
+  const places = endpoints.flatMap((one) => Object.keys(facts[one]!.downFor ?? {}));
+  if (places.length === 0) return undefined;
+  return Object.fromEntries(
+    [...new Set(places)].sort().map((place) => {
+      let families = 0;
+      for (let flag = 1; pop !== null && flag < 2 ** PLAN_FAMILIES; flag *= 2) {
+        let balance = 0;
+        endpoints.forEach((one, i) => {
+          if ((shares[i]!.answers & flag) === 0) return;
+          const isDown = ((facts[one]!.downFor?.[place]?.families ?? 0) & flag) !== 0;
+          const weight = Math.max(1, index.endpoints[one]!.endpoint.weight);
+          balance += isDown ? weight : -weight;
+        });
+        if (balance > 0) families |= flag;
+      }
+      return [place, families];
+    }),
+  );
 }
 
 type Outlook = Pick<Strength, "troubled" | "leaving" | "recoveredBy" | "steadySince" | "endsAt">;
@@ -167,13 +202,18 @@ function outlookOf(
   for (const endpoint of endpoints) {
     const fact = facts[endpoint]!;
     const { status, returnMs = slowStartMs } = fact;
-    troubled ||= (status !== "up" && status !== "draining") || fact.suspect;
+    troubled ||= (status !== "up" && status !== "draining" && !isDivided(fact)) || fact.suspect;
     leaving ||= fact.leaving !== undefined;
     recoveredBy = Math.max(recoveredBy, rampEndsAt(fact.recoveredAt, now, returnMs));
     steadySince = Math.max(steadySince, fact.upSince ?? steadySince);
     endsAt = Math.min(endsAt, fact.endsAt ?? endsAt);
   }
   return { troubled, leaving, recoveredBy, steadySince, endsAt };
+}
+
+/** Only some regions are in trouble: the plans of the others need not know. */
+function isDivided({ status, v4, v6, downFor }: EndpointFact): boolean {
+  return downFor !== undefined && status === "degraded" && v4 !== "down" && v6 !== "down";
 }
 
 function betterWay(a: number, b: number): number {

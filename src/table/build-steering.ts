@@ -14,6 +14,7 @@
  */
 import { type Fault, type FaultKey, fault } from "../base/faults.ts";
 import { bad, good, type Result } from "../base/result.ts";
+import { plainId } from "../base/staged-id.ts";
 import { addressFromText } from "../dns/address.ts";
 import { typeNumber } from "../dns/iana.ts";
 import { lowerName, nameFromText } from "../dns/names.ts";
@@ -204,7 +205,7 @@ function putPolicy(
 ): void {
   put16(w, at + layout.POLICY_MAP, map);
   put16(w, at + layout.POLICY_FLAGS, CLIENT_FLAGS[one.client]);
-  put32(w, at + layout.POLICY_HASH_SEED, hashSeed(one.id, digest));
+  put32(w, at + layout.POLICY_HASH_SEED, hashSeed(plainId(one.id), digest));
   put32(w, at + layout.POLICY_REGION_COUNT, regionCount);
   put8(w, at + layout.POLICY_STICKY_V4_BITS, one.stickyV4Bits);
   put8(w, at + layout.POLICY_STICKY_V6_BITS, one.stickyV6Bits);
@@ -247,7 +248,7 @@ function putEndpoint(
   put16(w, at + layout.ENDPOINT_POP, pop);
   put16(w, at + layout.ENDPOINT_FLAGS, flags);
   put16(w, at + layout.ENDPOINT_WEIGHT, one.weight);
-  put32(w, at + layout.ENDPOINT_HASH_SEED, hashSeed(id, digest));
+  put32(w, at + layout.ENDPOINT_HASH_SEED, hashSeed(plainId(id), digest));
   put32(w, at + layout.ENDPOINT_NAME, putText(w, id));
 }
 

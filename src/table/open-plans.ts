@@ -27,6 +27,7 @@ interface Known {
   readonly endpoints: readonly number[];
   /** First rows of the groups that were found sound: each is looked at once. */
   readonly groups: Set<number>;
+  readonly policyCount: number;
 }
 
 /** The first thing that is wrong with the rows of a table that openTable has passed; null if nothing. */
@@ -42,7 +43,7 @@ export function openPlans(views: TableViews, root: number, words: Int32Array): F
   const endpoints = Array.from({ length: count }, (_, i) => {
     return views.u16[(first + i * layout.ENDPOINT_SIZE + layout.ENDPOINT_FLAGS) >> 1]!;
   });
-  const known: Known = { words, endpoints, groups: new Set() };
+  const known: Known = { words, endpoints, groups: new Set(), policyCount };
   for (let policy = 0; policy < policyCount; policy += 1) {
     const start = word(root + word(head + layout.DIRECTORY_PLAN_ROWS) + policy * 4);
     const rows = word(policies + policy * layout.POLICY_SIZE + layout.POLICY_REGION_COUNT);
@@ -65,7 +66,8 @@ function rowError(known: Known, base: number): string | null {
   if (((settings >>> 16) & 0xff) > ALL_DOWN_SERVFAIL) return "unknown all-down rule";
   if (settings >>> 24 > PLAN_ENTRIES_MAX) return `${settings >>> 24} entries`;
   const state = words[base + (plan.PLAN_STATE >> 2)]!;
-  if (state < 0 || state > PLAN_STATE_RECOVERING) return "unknown state";
+  if ((state & 0xff) > PLAN_STATE_RECOVERING) return "unknown state";
+  if (state >>> 16 >= known.policyCount) return "its stage refers to no policy";
   for (let i = 0; i < PLAN_ENTRIES_MAX; i += 1) {
     const entry = words[base + (plan.PLAN_SIZE >> 2) + i]!;
     if (entry === 0) continue;

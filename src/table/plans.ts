@@ -38,6 +38,10 @@ const STATE = at.PLAN_STATE >> 2;
 const TALLY = at.PLAN_TALLY >> 2;
 const ENTRIES = at.PLAN_SIZE >> 2;
 const PART_SHIFT = 25;
+const STAGE_SHARE_SHIFT = 8;
+const STAGE_POLICY_SHIFT = 16;
+/** Policies that a row can refer to. */
+export const STAGE_POLICIES_MAX = 0x10000;
 
 export interface Plans {
   readonly words: Int32Array;
@@ -60,6 +64,16 @@ export interface PlanRule {
   readonly allDown: number;
   /** Counter word of its answers from the first POP; 0 counts nothing. */
   readonly tally: number;
+  /** Some of the clients are answered by another policy; not given: none. */
+  readonly stage?: PlanStage;
+}
+
+/** Which clients another policy answers. */
+export interface PlanStage {
+  /** Its number in the table. */
+  readonly policy: number;
+  /** 256ths of the clients, 1..255. */
+  readonly share: number;
 }
 
 /** A group that serves a region. */
@@ -126,7 +140,7 @@ export function setPlan(
   const { own, shared } = arrange(content.entries);
   const count = shared.length === 0 ? 0 : PLAN_FAMILIES + shared.length;
   let changed = storeWord(words, base + TTL, wireWord(content.ttlSecs));
-  changed += storeWord(words, base + STATE, content.state);
+  changed += storeWord(words, base + STATE, content.state | stageBits(rule.stage));
   changed += storeWord(words, base + TALLY, rule.tally);
   const first = base + ENTRIES;
   shared.forEach((entry, i) => {
@@ -141,6 +155,13 @@ export function setPlan(
     changed += storeWord(words, first + i, 0);
   }
   return changed;
+}
+
+function stageBits(stage: PlanStage | undefined): number {
+  if (stage === undefined) return 0;
+  const { policy, share } = stage;
+  assert(policy < STAGE_POLICIES_MAX && share >= 1 && share <= 255, "stage of a plan");
+  return (policy << STAGE_POLICY_SHIFT) | (share << STAGE_SHARE_SHIFT);
 }
 
 /** The first group of each family in its own place, the others behind them. */
@@ -189,13 +210,16 @@ export function readPlan(words: Int32Array, row: number): PlanRow {
     const families = ((word >>> PLAN_ROW_BITS) & 7) | (merged.get(group)?.families ?? 0);
     merged.set(group, { group, families, part: word >>> PART_SHIFT });
   }
+  const state = load(STATE);
+  const share = (state >>> STAGE_SHARE_SHIFT) & 0xff;
   return {
     picker: settings & 0xff,
     answers: (settings >>> 8) & 0xff,
     allDown: (settings >>> 16) & 0xff,
     ttlSecs: readPlanTtl(words, row),
-    state: load(STATE),
+    state: state & 0xff,
     tally: load(TALLY),
+    ...(share === 0 ? {} : { stage: { policy: state >>> STAGE_POLICY_SHIFT, share } }),
     entries: [...merged.values()],
   };
 }

@@ -26,6 +26,7 @@ export type TransitionKind =
   | "load"
   | "forced"
   | "anycast"
+  | "rollout"
   | "worker"
   | "store"
   | "server";

@@ -36,6 +36,11 @@ const zones = [
     owners: [],
   },
   {
+    apex: "voice.example.",
+    text: `${HEAD}${lines(6, (i) => `_sip._udp SRV ${i} 1 5060 sip${i}.eu\nsip${i}.eu A 192.0.2.${i}`)}`,
+    owners: [],
+  },
+  {
     apex: "many.example.",
     text: `${HEAD}${lines(13, (i) => {
       const host = `${"abcdefghijklm"[i - 1]}.servers.other`;
@@ -48,6 +53,7 @@ const zones = [
 const questions = [
   { name: "www.sub.registry.example.", type: "A" },
   { name: "mail.example.", type: "MX" },
+  { name: "_sip._udp.voice.example.", type: "SRV" },
   { name: "nowhere.mail.example.", type: "A" },
   // Glue of thirteen servers needs EDNS everywhere.
   { name: "www.cut.many.example.", type: "A", large: true },

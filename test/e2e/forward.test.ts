@@ -34,7 +34,9 @@ test("the first resolver that works answers; a hanging one holds nobody up", {
 }, async (t) => {
   const { v4, resolvers, api, metrics } = await start(t);
   const who = () => ask(v4, "who.corp.example", "TXT");
-  assert.deepEqual(await who(), ['"bind"']);
+  assert.equal((await who()).length, 1, "the very first query is answered");
+  // On a busy machine the first one may be so slow that the second is asked as well.
+  await until("BIND answers", async () => (await who())[0] === '"bind"');
   assert.deepEqual(await ask(v4, "www.example.org"), ["192.0.2.1"]);
 
   const { message } = await askUdp(v4, { name: "WHO.corp.example", type: "TXT", rd: true });

@@ -146,6 +146,13 @@ test("a server of gdnsd, imported, gives every client the same", {
     });
   }
 
+  // A TTL grows while nothing changes, and the two servers have not begun at the same time.
+  await until("the TTLs have grown", async () => {
+    const ttls = [v4, theirs].map((server) => answer(server, "example.org.", "A", CLIENTS[0]));
+    const [mine, other] = await Promise.all(ttls);
+    return String(mine) === String(other);
+  });
+
   await t.test("addresses by the client's network", async () => {
     for (const name of BY_CLIENT) {
       for (const client of CLIENTS) {

@@ -8,6 +8,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, watch, writeFileSync } f
 import { type AddressInfo, createServer } from "node:net";
 import { basename } from "node:path";
 import { type TestContext, test } from "node:test";
+import type { EarlierTarget } from "../../src/control/earlier.ts";
 import { sha256 } from "../../src/io/digest.ts";
 import { DIRECTORY_ZONE_COUNT, SEGMENT_SIZE } from "../../src/layout/gen/table.ts";
 import { buildImageHeader, IMAGE_HEADER_SIZE, readImageHeader } from "../../src/table/image.ts";
@@ -21,6 +22,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask, askUdp } from "../support/daemon-client.ts";
+import { freePort } from "../support/ports.ts";
 import { receiveNotices, skipSystemd } from "../support/systemd.ts";
 import { runVerb } from "../support/verbs.ts";
 
@@ -101,6 +103,32 @@ test("answers come from the saved table before any zone is scanned, or if it is 
     assert.equal(zone.serial, 8);
     assert.deepEqual(await ask(server.v4, "a.example.net."), ["192.0.2.20"]);
   });
+});
+
+test("an endpoint that returned while no server was there gets its clients gradually", async (t) => {
+  const machine = createServer((socket) => socket.on("error", () => {}));
+  t.after(() => machine.close());
+  const port = await freePort();
+  const site = createSite(t, {
+    pops: { fra: { latitude: 50, longitude: 8 } },
+    probes: { web: { kind: "tcp", port, intervalMs: 1000, timeoutMs: 500 } },
+    pools: { web: { probes: ["web"], endpoints: { one: { pop: "fra", v4: "127.0.0.1" } } } },
+    maps: { world: { granularity: "continent", default: "EU" } },
+    policies: { www: { map: "world", pool: "web" } },
+    zones: { "example.org": { file: "example.org.zone", steer: { www: "www" } } },
+  });
+  site.write("example.org.zone", zoneText(1));
+  const remembers = (down: boolean): Promise<EarlierTarget> =>
+    until(`it is remembered as ${down ? "down" : "returning"}`, () => {
+      const { targets } = JSON.parse(readFileSync(site.path("state/health.json"), "utf8"));
+      return targets[0].down === down ? targets[0] : null;
+    });
+  const first = await startTestDaemon(site);
+  await remembers(true);
+  await first.stop();
+  await new Promise<void>((resolve) => machine.listen(port, "127.0.0.1", resolve));
+  await startTestDaemon(site);
+  assert.ok((await remembers(false)).recoveredAt !== null);
 });
 
 test("a table that is not whole is refused, and the zones are served", async (t) => {

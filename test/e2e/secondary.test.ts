@@ -9,7 +9,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { type TestContext, test } from "node:test";
 import { composeMessage } from "../../src/dns/compose.ts";
 import { Type } from "../../src/dns/iana.ts";
-import { SAVED_TABLE_NAME } from "../../src/io/saved.ts";
+import { SAVED_TABLE_NAME } from "../../src/io/saved-name.ts";
 import {
   createSite,
   startProcess,

@@ -14,7 +14,7 @@ import { Opcode, Rcode } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { signRequest, type TsigKey } from "../../src/dns/tsig.ts";
 import { type Publication, publish } from "../../src/io/publisher.ts";
-import { SAVED_TABLE_NAME } from "../../src/io/saved.ts";
+import { SAVED_TABLE_NAME } from "../../src/io/saved-name.ts";
 import type { WantedZone } from "../../src/io/transfer-link.ts";
 import { openUpdates, updatesPath } from "../../src/io/updates-file.ts";
 import { findZone, readZoneHeader } from "../../src/table/table-image.ts";

@@ -99,8 +99,10 @@ test("a first server that is gone for good is replaced by another one", {
   const removed = await verb("ns2", "fleet", "remove", "ns1");
   assert.equal(removed.code, 0, removed.err);
   cluster.start("ns4");
+  await cluster.until("ns4", () => true);
   const added = await verb("ns3", "fleet", "add", "ns4", cluster.address("ns4"));
   assert.equal(added.code, 0, added.err);
+  assert.match(added.out, /has everything/);
   await cluster.until("ns2", (fleet) => isWhole(fleet) && fleet.members.length === 3);
   await serves("ns4", 1);
   // It counts: any one of the three may go now.

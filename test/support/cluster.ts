@@ -2,6 +2,7 @@
 /** Real servers of one cluster, each a process with its own folder; for slow tests and for measurements. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
+import { hash } from "node:crypto";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -22,6 +23,8 @@ export interface ClusterOptions {
   readonly inside?: (name: string, command: readonly string[]) => readonly string[];
   /** Another state folder than the one beside the configuration. */
   readonly state?: (name: string) => string | undefined;
+  /** Further lines of the section `node`; those that begin with two spaces belong to `cluster`. */
+  readonly more?: (name: string) => readonly string[];
 }
 
 export interface Cluster {
@@ -34,7 +37,8 @@ export interface Cluster {
   pid(name: string): number;
   /** Makes certificate and key anew, for this server, and the file that all trust. */
   renewCertificate(name: string): void;
-  start(name: string): void;
+  /** `version`: the launcher of another one. */
+  start(name: string, version?: string): void;
   /** Resolves when the process has ended. */
   end(name: string, signal?: NodeJS.Signals): Promise<void>;
   signal(name: string, signal: NodeJS.Signals): void;
@@ -82,6 +86,7 @@ export async function createCluster(
       ...["api: off", "log: { level: warn }", `state: ${stateOf(name)}`, "cluster:"],
       ...[`  servers: { ${servers.join(", ")} }`, `  profile: ${profile}`],
       ...["  certificate: cert.pem", "  key: key.pem", "  ca: ../servers.pem"],
+      ...(options.more?.(name) ?? []),
     ];
     writeFileSync(config(name), `node:\n${lines.map((line) => `  ${line}\n`).join("")}`);
   }
@@ -94,8 +99,8 @@ export async function createCluster(
       pems.set(name, makeSelfSigned([name]));
       writePems(name);
     },
-    start(name) {
-      const command = [process.execPath, launcher, "serve", config(name)];
+    start(name, version = launcher) {
+      const command = [process.execPath, version, "serve", config(name)];
       const [program = "", ...args] = options.inside?.(name, command) ?? command;
       const child = spawn(program, args, { stdio: ["ignore", "ignore", "inherit"] });
       children.set(name, child);
@@ -132,6 +137,20 @@ export async function createCluster(
     },
   };
   return cluster;
+}
+
+/** Makes these files, by path, the revision after `base`; resolves when the servers have agreed. */
+export async function changeFiles(
+  cluster: Pick<Cluster, "ask">,
+  name: string,
+  base: number,
+  texts: Readonly<Record<string, string>>,
+): Promise<void> {
+  const contents = Object.values(texts).map((text) => Buffer.from(text));
+  const files = Object.keys(texts).map((path, i) => [path, hash("sha256", contents[i]!)] as const);
+  const wish = { kind: "change", base, author: "bench", reason: "", files, contents } as const;
+  const { kind } = await cluster.ask(name, wish);
+  assert.equal(kind, "accepted");
 }
 
 /** All servers take part, and changes are possible. */

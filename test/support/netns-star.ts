@@ -15,6 +15,8 @@ export interface Star {
   addAddress(name: string): string;
   /** The server reaches this address no more. */
   block(name: string, address: string): void;
+  /** And now it does again. */
+  unblock(name: string, address: string): void;
   cut(name: string): void;
   join(name: string): void;
 }
@@ -43,14 +45,18 @@ export function createStar(t: TestContext, names: readonly string[]): Star {
     ip("-n", of(name), "link", "set", "az", "up");
     ip("-n", of(name), "route", "add", "default", "via", `${net(name)}.1`);
   }
+  let added = 0;
   return {
     host: (name) => `${net(name)}.2`,
     inside: (name, command) => ["ip", "netns", "exec", of(name), ...command],
     addAddress(name) {
-      ip("-n", of(name), "address", "add", `${net(name)}.9/24`, "dev", "az");
-      return `${net(name)}.9`;
+      added += 1;
+      const address = `${net(name)}.${8 + added}`;
+      ip("-n", of(name), "address", "add", `${address}/24`, "dev", "az");
+      return address;
     },
     block: (name, address) => ip("-n", of(name), "route", "add", "unreachable", address),
+    unblock: (name, address) => ip("-n", of(name), "route", "del", "unreachable", address),
     cut: (name) => ip("-n", hub, "link", "set", near(name), "down"),
     join: (name) => ip("-n", hub, "link", "set", near(name), "up"),
   };

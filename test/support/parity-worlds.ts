@@ -198,6 +198,9 @@ const policies = [
     ],
   },
   { id: "target", match: [{ location: "default", pools: ["cdn"] }], negativeTtlSecs: 90 },
+  // Some clients get another policy: with another picker, and one that does not look at subnets.
+  { id: "staged", ...base, picker: "rendezvous", staged: { policy: "asked", share: 90 } },
+  { id: "unseen", ...base, picker: "all", staged: { policy: "blind", share: 200 } },
   {
     id: "near",
     order: "nearest",

@@ -9,7 +9,7 @@ import type { Raft } from "../../src/raft/state.ts";
 import type { Entry, HardState, Message, Ready } from "../../src/raft/types.ts";
 import type { RaftCore } from "./raft-world.ts";
 
-const TIMING = { electionMs: 100, heartbeatMs: 30, snapshotMs: 1000 };
+const TIMING = { electionMs: 100, spreadMs: 100, heartbeatMs: 30, snapshotMs: 1000 };
 
 /** Servers `a/1`, `b/1` …, whose messages lie in `mail` until they are passed on. */
 export function createTable(core: RaftCore, names: string) {

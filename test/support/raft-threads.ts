@@ -6,14 +6,29 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import type { EtcdConfig, RaftCluster } from "../../src/config/node-cluster.ts";
+import type { FollowCluster } from "../../src/config/node-follow.ts";
 import type { FleetAnswers, FleetQuestion } from "../../src/fleet/documents.ts";
+import type { RolloutPlan } from "../../src/fleet/rollout.ts";
 import { askFleet } from "../../src/server/fleet-client.ts";
-import type { ClusterNews, RaftCommand, RaftReport } from "../../src/server/messages.ts";
+import type { ClusterNews, RaftCommand, RaftData, RaftReport } from "../../src/server/messages.ts";
 import { runRaft } from "../../workers/raft/run.ts";
 import { runEtcd } from "../../workers/raft/run-etcd.ts";
+import { runFollow } from "../../workers/raft/run-follow.ts";
 import { newAuthority } from "./certificates.ts";
 import { until } from "./daemon.ts";
 import { freePort } from "./ports.ts";
+
+/** Of the servers; most tests name stages of their own. */
+const rollout: RolloutPlan = {
+  stages: [5, 30, 100],
+  stageMs: 600_000,
+  limits: {
+    successMinRatio: 0.9995,
+    latencyMaxRatio: 1.5,
+    servfailMaxRatio: 0.005,
+    loadMaxRatio: 1,
+  },
+};
 
 export interface RaftThreads {
   readonly names: readonly string[];
@@ -21,6 +36,8 @@ export interface RaftThreads {
   /** Where the others reach it. */
   address(name: string): string;
   start(name: string): void;
+  /** Starts it as a server that follows others; without relays it is one. */
+  follow(name: string, follow: readonly string[], relays?: readonly string[]): void;
   stop(name: string): Promise<void>;
   /** As the main thread does. */
   tell(name: string, news: ClusterNews): void;
@@ -36,6 +53,13 @@ export interface RaftThreads {
   /** What the thread has told the main thread. */
   readonly reports: ReadonlyMap<string, readonly RaftReport[]>;
 }
+
+/** Starts the work of a thread. */
+type Begin = (
+  data: Omit<RaftData, "cluster">,
+  post: (report: RaftReport) => void,
+  onCommand: (handle: (command: RaftCommand) => void) => void,
+) => Promise<void>;
 
 /**
  * `count` servers that found a cluster, and some that know of it and may be added. With `etcd` they
@@ -65,35 +89,56 @@ export async function createRaftThreads(
       writeFileSync(join(top, `${name}.${file}`), text);
     }
   }
+  const addressOf = (name: string) => addresses.find((one) => one.name === name)!.address;
+  const filesOf = (name: string) => {
+    const file = (what: string): string => join(top, `${name}.${what}`);
+    return { certificate: file("certificate"), key: file("key"), ca: file("ca") };
+  };
+  const run = (name: string, begin: Begin): void => {
+    const own: RaftReport[] = [];
+    reports.set(name, own);
+    const commands = new EventEmitter<{ command: [RaftCommand] }>();
+    const data = { name, stateFolder: folder(name), logLevel: "silent" } as const;
+    const post = (report: RaftReport): void => {
+      own.push(report);
+    };
+    const ended = begin(data, post, (handle) => void commands.on("command", handle));
+    running.set(name, { tell: (command) => commands.emit("command", command), ended });
+  };
   const threads: RaftThreads = {
     names,
     folder,
-    address: (name) => `127.0.0.1:${addresses.find((one) => one.name === name)!.address.port}`,
+    address: (name) => `127.0.0.1:${addressOf(name).port}`,
     reports,
     start(name) {
-      const file = (what: string): string => join(top, `${name}.${what}`);
       const cluster: RaftCluster = {
-        listen: addresses.find((one) => one.name === name)!.address,
+        listen: addressOf(name),
         servers: addresses.filter((one, i) => i < count || one.name === name),
-        files: { certificate: file("certificate"), key: file("key"), ca: file("ca") },
+        files: filesOf(name),
         // A test shares its processor with others.
         profile: "wan",
         verdicts: "majority",
+        rollout,
       };
-      const own: RaftReport[] = [];
-      reports.set(name, own);
-      const commands = new EventEmitter<{ command: [RaftCommand] }>();
-      const data = { name, stateFolder: folder(name), logLevel: "silent" } as const;
-      const post = (report: RaftReport): void => {
-        own.push(report);
-      };
-      const onCommand = (handle: (command: RaftCommand) => void) =>
-        void commands.on("command", handle);
-      const ended =
+      const publish = { listen: addressOf(name), files: filesOf(name) };
+      run(name, (data, ...ways) =>
         etcd === null
-          ? runRaft({ ...data, cluster }, post, onCommand)
-          : runEtcd({ ...data, cluster: { etcd, verdicts: "majority" } }, post, onCommand);
-      running.set(name, { tell: (command) => commands.emit("command", command), ended });
+          ? runRaft({ ...data, cluster }, ...ways)
+          : runEtcd(
+              { ...data, cluster: { etcd, publish, verdicts: "majority", rollout } },
+              ...ways,
+            ),
+      );
+    },
+    follow(name, follow, relays = []) {
+      const named = (names: readonly string[]) =>
+        addresses.filter((one) => names.includes(one.name));
+      const cluster: FollowCluster = {
+        ...{ follow: named(follow), relays: named(relays) },
+        listen: relays.length === 0 ? addressOf(name) : null,
+        ...{ files: filesOf(name), verdicts: "majority" },
+      };
+      run(name, (data, ...ways) => runFollow({ ...data, cluster }, ...ways));
     },
     async stop(name) {
       const thread = running.get(name);

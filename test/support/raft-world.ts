@@ -62,7 +62,7 @@ interface Server {
   wakeAt: number;
 }
 
-const TIMING = { electionMs: 100, heartbeatMs: 30, snapshotMs: 200 };
+const TIMING = { electionMs: 100, spreadMs: 100, heartbeatMs: 30, snapshotMs: 200 };
 const EMPTY: Saved = { index: 0, term: 0, members: { voters: [], learners: [] }, hash: 0 };
 /** Entries after which the state is saved and the log cut. */
 const SAVE_AFTER = 40;
@@ -259,6 +259,7 @@ function createWorld({ core, seed, servers: count, stormMs }: WorldOptions) {
     server.hash = hash;
     const kept = { hardState, snapshot, entries: rest };
     server.raft = core.createRaft({ id: server.id, timing: TIMING, random, ...kept, now });
+    for (const { raft } of servers) if (raft) core.forgetProgress(raft, (id) => id === server.id);
     drain(server);
   };
 

@@ -4,6 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { composeQuery } from "../../src/dns/compose.ts";
+import { Rcode } from "../../src/dns/iana.ts";
 import { askUdp } from "../../src/io/ask-udp.ts";
 import { until } from "./daemon.ts";
 import { findDaemon, stopDaemon } from "./peers.ts";
@@ -31,9 +32,11 @@ export async function startResolver(
   const args = { unbound: ["-d", "-c", config], bind: ["-g", "-c", config] };
   const child = spawn(findDaemon(DAEMONS[kind])!, args[kind], { stdio: "ignore" });
   const query = composeQuery({ name: "corp.example.", type: "SOA", rd: true });
-  await until(`${kind} answers`, () => {
+  await until(`${kind} answers`, async () => {
     if (child.exitCode !== null) throw new Error(`${kind} ended`);
-    return askUdp({ host: "127.0.0.1", port }, query, 500);
+    // BIND listens before it has loaded the zone.
+    const reply = await askUdp({ host: "127.0.0.1", port }, query, 500);
+    return reply !== null && (reply[3]! & 15) === Rcode.NOERROR;
   });
   return { child, stop: () => stopDaemon(child) };
 }
@@ -47,6 +50,7 @@ server:
   pidfile: ""
   interface: 127.0.0.1
   port: ${port}
+  outgoing-interface: 127.0.0.1
   use-syslog: no
   module-config: "iterator"
 auth-zone:
@@ -61,6 +65,8 @@ options {
   pid-file none;
   listen-on port ${port} { 127.0.0.1; };
   listen-on-v6 { none; };
+  query-source address 127.0.0.1;
+  query-source-v6 address ::1;
   recursion yes;
   dnssec-validation no;
 };

@@ -7,7 +7,8 @@ import { createMemory, type Memory } from "../../src/io/memory.ts";
 import { createPublisher, type Publisher, publish } from "../../src/io/publisher.ts";
 import { readTable } from "../../src/io/read-table.ts";
 import { saveTable } from "../../src/io/save-table.ts";
-import { publishTable, SAVED_TABLE_NAME } from "../../src/io/saved.ts";
+import { publishTable } from "../../src/io/saved.ts";
+import { SAVED_TABLE_NAME } from "../../src/io/saved-name.ts";
 import { verifyTable } from "../../src/io/verify-table.ts";
 
 /** A publisher of the zone example.org in `file`, at revision 9. */

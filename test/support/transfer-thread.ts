@@ -79,13 +79,14 @@ const NOBODY: Judge = () => null;
 export async function startTransferThread(
   t: TestContext,
   judge: Judge = NOBODY,
+  controlIsUp: Promise<unknown> = Promise.resolve(),
 ): Promise<TransferThread> {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-transfer-"));
   const memory = createMemory(256);
   const publisher = createPublisher(memory);
   const reports: TransferReport[] = [];
   const answers = new Map<number, Answer>();
-  const start = () => begin(folder, memory, reports, answers, judge);
+  const start = () => begin(folder, memory, reports, answers, { judge, controlIsUp });
   let running = await start();
   let revision = 0;
   let id = 0;
@@ -165,7 +166,7 @@ async function begin(
   memory: Memory,
   reports: TransferReport[],
   answers: Map<number, Answer>,
-  judge: Judge,
+  { judge, controlIsUp }: { judge: Judge; controlIsUp: Promise<unknown> },
 ): Promise<{ worker: Worker; reader: MessagePort; control: MessagePort }> {
   const data: TransferData = {
     memory: memory.shared,
@@ -180,7 +181,9 @@ async function begin(
     worker.once("error", reject);
   });
   const control = new MessageChannel();
-  worker.postMessage({ kind: "control", port: control.port2 }, [control.port2]);
+  void controlIsUp.then(() =>
+    worker.postMessage({ kind: "control", port: control.port2 }, [control.port2]),
+  );
   control.port1.on("message", (report: TransferReport) => {
     reports.push(report);
     if (report.kind === "base") {

@@ -18,11 +18,29 @@ import type { NodeConfig } from "../../src/config/node.ts";
 import { readConfig } from "../../src/config/read-text.ts";
 import { sharedPlaces } from "../../src/config/shared.ts";
 import { parseYaml } from "../../src/config/yaml.ts";
+import { defaultCountryFile } from "../../src/io/default-country.ts";
 import { type PlaceOf, placeNowhere } from "../../src/resource/place.ts";
-import type { LastGood } from "../../src/server/messages.ts";
+import type { ConfigurationRead, LastGood } from "../../src/server/messages.ts";
 
 /** Reads the file; the same value as before if its text is the same. */
 export type ConfigReader = () => Result<Loaded>;
+
+/** As a server reads it. To find the database takes longer than to read a file that does not need it. */
+export const AS_SERVED: LoadOptions = {
+  get defaultCountryFile() {
+    return defaultCountryFile();
+  },
+  served: true,
+};
+
+/** What the file says at the start, for this thread and for the main one; null with an error. */
+export function readFirst(configFile: string): {
+  readonly known: LastGood | null;
+  readonly answer: ConfigurationRead;
+} {
+  const { value, faults } = loadConfig(configFile, AS_SERVED);
+  return { known: value && { ...value, faults }, answer: { node: value?.node ?? null, faults } };
+}
 
 /** `known`: what another thread has read, or this one before it ended. */
 export function createConfigReader(
@@ -39,7 +57,7 @@ export function createConfigReader(
     if (last !== null && last.value.folders.length === 0 && isAsRead(file, last.value)) {
       return last;
     }
-    const read = loadConfig(file, { ...options, served: true });
+    const read = loadConfig(file, options);
     if (read.value !== null) last = { value: read.value, faults: read.faults };
     return read;
   };

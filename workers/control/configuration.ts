@@ -12,7 +12,6 @@ import type { Loaded } from "../../src/config/load.ts";
 import type { NodeConfig } from "../../src/config/node.ts";
 import { NOTHING_DESIRED } from "../../src/control/core.ts";
 import { refuseRemoval } from "../../src/control/removals.ts";
-import { defaultCountryFile } from "../../src/io/default-country.ts";
 import { applyPeriods } from "../../src/resource/periods.ts";
 import { type PlaceOf, placeNowhere } from "../../src/resource/place.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
@@ -22,7 +21,7 @@ import type { ControlData, LastGood } from "../../src/server/messages.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { TransitionRing } from "../../src/telemetry/transitions.ts";
 import type { Catalogs } from "./catalogs.ts";
-import { createConfigReader } from "./config-reader.ts";
+import { AS_SERVED, createConfigReader } from "./config-reader.ts";
 import { faultLine } from "./view.ts";
 
 export interface ConfigurationState {
@@ -64,8 +63,8 @@ export interface ConfigurationOptions {
   readonly transitions: Pick<TransitionRing, "record">;
   /** A saved table is served: a start without any good configuration is possible. */
   readonly servesSaved: boolean;
-  /** Brings `loaded` into force. `lastGood` is for the next thread, null if it has it. */
-  readonly onApply: (loaded: LastGood, lastGood: Uint8Array | null) => void;
+  /** Brings `loaded` into force. `keep` saves it, and gives it for the next thread; null if that has it. */
+  readonly onApply: (loaded: LastGood, keep: () => Uint8Array | null) => void;
 }
 
 const LAST_GOOD = "the last good one stays in use";
@@ -77,11 +76,7 @@ export const NEEDS_RESTART = "changes of section node take effect at the next st
 export function openConfiguration(options: ConfigurationOptions): Configuration {
   const { data, catalogs, log } = options;
   const before = lastGoodOf(data);
-  const read = createConfigReader(
-    data.configFile,
-    { defaultCountryFile: defaultCountryFile() },
-    before,
-  );
+  const read = createConfigReader(data.configFile, AS_SERVED, before);
   const { good, first, unasked } = chooseFirst(options, before, read());
   const firstRefused = first.value === null || unasked !== null;
   const loaded = good ?? nothingLoaded(data.node, data.configFile);
@@ -99,7 +94,8 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   const { desired, look } = createPeriods(wanted, () => apply());
   const apply = (): void => {
     state.isConfigured = true;
-    options.onApply(state.loaded, keep(state.loaded));
+    const { loaded } = state;
+    options.onApply(loaded, () => keep(loaded));
   };
   return {
     state,

@@ -8,6 +8,7 @@
  * free text with any number of values.
  */
 import { loadOf } from "../../src/control/loads.ts";
+import { downForOf } from "../../src/control/places.ts";
 import { type ControlCore, served } from "../../src/control/state.ts";
 import type { Track } from "../../src/health/track.ts";
 import { healthStatuses } from "../../src/health/types.ts";
@@ -40,6 +41,13 @@ export function endpointFamilies(core: ControlCore): readonly Family[] {
       "1 for an endpoint whose status an operator forces.",
       rows.flatMap(({ labels, verdict: { forced } }) =>
         forced === null ? [] : [{ labels: { ...labels, state: forced.state }, value: 1 }],
+      ),
+    ),
+    gauges(
+      "azimuth_endpoint_down_for_region",
+      "1 for a region whose name servers find the endpoint down, while it serves other regions.",
+      rows.flatMap(({ labels, verdict }) =>
+        downForOf(verdict).map(({ region }) => ({ labels: { ...labels, region }, value: 1 })),
       ),
     ),
     ...loadFamilies(

@@ -16,6 +16,7 @@
  */
 
 import { reasonOf } from "../../src/base/reason.ts";
+import { plainId } from "../../src/base/staged-id.ts";
 import { resumeEndpoints, waitingOf } from "../../src/control/delays.ts";
 import type { ForcedReply, ForcedStatus, ForcedWish } from "../../src/control/documents.ts";
 import {
@@ -401,7 +402,7 @@ export function forcedStatuses(
       until: timeText(
         one.source === "configuration" ? (scheduled.get(subject) ?? null) : one.until,
       ),
-      configured: configured.has(subject),
+      configured: configured.has(plainId(subject)),
       endpoints: counts.get(one) ?? 0,
       ...(one.shared === true ? { shared: true } : {}),
     }));

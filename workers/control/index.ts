@@ -14,7 +14,12 @@ import { beginPool } from "../../src/compile/pool.ts";
 import { collectAfterStart } from "../../src/io/garbage.ts";
 import { KNOWN_ZONES_NAME } from "../../src/io/known-zones.ts";
 import { giveWay, NICE_CONTROL } from "../../src/io/priority.ts";
-import type { ControlCommand, ControlData } from "../../src/server/messages.ts";
+import type {
+  ConfigurationOrder,
+  ControlCommand,
+  ControlData,
+  LastGood,
+} from "../../src/server/messages.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 
 const port = parentPort!;
@@ -45,11 +50,19 @@ port.close();
 /** What comes behind the data would be lost without a listener, so it waits here. */
 async function dataToCome(): Promise<ControlData> {
   const { promise, resolve } = Promise.withResolvers<ControlData>();
-  port.once("message", (given: ControlData) => {
-    port.on("message", (command: ControlCommand) => handle(command));
-    resolve(given);
+  const program = import("./run.ts");
+  let read: { readonly file: string; readonly known: LastGood | null } | null = null;
+  port.on("message", async (given: ConfigurationOrder | ControlData | ControlCommand) => {
+    if (!("kind" in given)) {
+      const known = read?.file === given.configFile ? read.known : null;
+      resolve({ ...given, lastGood: given.lastGood ?? known });
+    } else if (given.kind === "read") {
+      const { known, answer } = (await program).readFirst(given.configFile);
+      read = { file: given.configFile, known };
+      port.postMessage(answer);
+    } else handle(given);
   });
-  await import("./run.ts");
+  await program;
   return promise;
 }
 

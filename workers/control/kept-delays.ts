@@ -43,9 +43,9 @@ export function createKeptDelays(options: KeptDelaysOptions): KeptDelays {
   }
   if (kept.delays.size > 0) loop.feed({ kind: "delays", now: now(), delays: kept.delays });
 
-  let seen: Delays = served(loop.core).delays;
+  let seen: Delays | null = kept.isOther ? null : served(loop.core).delays;
   /** What the file says, in times of the monotonic clock: a clock that is set is no change. */
-  let written = delaysText(seen, 0);
+  let written = seen && delaysText(seen, 0);
   let writtenAt = Number.NEGATIVE_INFINITY;
   let failed = "";
 

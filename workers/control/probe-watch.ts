@@ -18,6 +18,8 @@ export interface ProbeWatch {
   /** The prober's report, once a second: looks at certificates as well. */
   report(stats: ProberStats): void;
   families(): readonly Family[];
+  /** Address families that are not judged because control targets fail. */
+  warnings(): readonly string[];
 }
 
 export interface ProbeWatchOptions {
@@ -55,9 +57,15 @@ export function createProbeWatch(options: ProbeWatchOptions): ProbeWatch {
       for (const family of [4, 6] as const) {
         const was = last?.cutFamilies.includes(family) ?? false;
         const is = stats.cutFamilies.includes(family);
-        const reason = is
-          ? "no target of this address family can be reached from this server"
-          : "a target answers again";
+        const failing = controlsText(is ? stats : last, family);
+        const [cut, back] =
+          failing === null
+            ? [
+                "no target of this address family can be reached from this server",
+                "a target answers",
+              ]
+            : [failing, "the control targets answer"];
+        const reason = is ? cut : `${back} again`;
         note(`ipv${family}`, wordOf(was), wordOf(is), reason);
       }
       last = stats;
@@ -72,7 +80,21 @@ export function createProbeWatch(options: ProbeWatchOptions): ProbeWatch {
       states = next;
     },
     families: () => proberFamilies(last),
+    warnings: () =>
+      ([4, 6] as const).flatMap((family) => {
+        const why = controlsText(last, family);
+        return why === null ? [] : [`endpoints are not judged over IPv${family}: ${why}`];
+      }),
   };
+}
+
+/** Which control targets fail; null if that is not why a family is not judged. */
+function controlsText(stats: ProberStats | null, family: ProbeTarget["family"]): string | null {
+  const own = (stats?.controls ?? []).filter((one) => one.family === family);
+  const failing = own.filter(({ passed }) => !passed);
+  if (failing.length === 0 || stats?.cutFamilies.includes(family) !== true) return null;
+  const names = failing.map(({ address }) => address).join(", ");
+  return `${failing.length} of ${own.length} control targets fail (${names})`;
 }
 
 function wordOf(abstains: boolean): string {
@@ -106,13 +128,21 @@ function proberFamilies(stats: ProberStats | null): readonly Family[] {
   const abstains = ([4, 6] as const).map((family) => {
     const value = stats?.cutFamilies.includes(family) ? 1 : 0;
     const help =
-      "1 while the prober reaches no target of the address family and therefore judges none.";
+      "1 while the prober judges no endpoint of the address family, because it reaches none, or fails its control targets.";
     return gauge("azimuth_prober_abstains", help, value, { family: `ipv${family}` });
   });
   const { probes = 0, failures = 0, abstained = 0, late = 0 } = stats ?? {};
   const results = { passed: probes - failures - abstained, failed: failures, abstained };
+  const controls = (stats?.controls ?? []).map(({ address, passed }) => ({
+    labels: { address },
+    value: passed ? 1 : 0,
+  }));
+  const help = "1 for a control target that accepts connections, 0 for one that does not.";
   return [
     ...abstains,
+    ...(controls.length === 0
+      ? []
+      : [{ name: "azimuth_control_target_up", help, type: "gauge", samples: controls } as const]),
     {
       name: "azimuth_probe_attempts_total",
       help: "Attempts of all probes, including retries, by result.",

@@ -8,7 +8,6 @@
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import type { MessagePort } from "node:worker_threads";
 import { KEPT_ZONES_FOLDER } from "../../src/config/load.ts";
 import {
   noUpgrade,
@@ -18,7 +17,7 @@ import {
 } from "../../src/control/documents.ts";
 import { type UpstreamStatus, upstreamStatuses } from "../../src/control/upstreams.ts";
 import { nameFromText } from "../../src/dns/names.ts";
-import type { LoadFigures, ProberReport } from "../../src/health/types.ts";
+import type { LoadFigures } from "../../src/health/types.ts";
 import { makeFolder } from "../../src/io/folder.ts";
 import { mapMemory } from "../../src/io/memory.ts";
 import { giveWay, NICE_CONTROL } from "../../src/io/priority.ts";
@@ -48,14 +47,11 @@ import { createCatalogs } from "./catalogs.ts";
 import { createChallengeService } from "./challenges.ts";
 import { createChangedFiles } from "./changed-files.ts";
 import { type ClusterService, createClusterService } from "./cluster.ts";
-import {
-  type Configuration,
-  type ConfigurationOptions,
-  openConfiguration,
-} from "./configuration.ts";
+import type { Configuration, ConfigurationOptions } from "./configuration.ts";
 import { createDatabases } from "./databases.ts";
 import { createForcedService, type ForcedServiceOptions } from "./forced-states.ts";
 import { createKeptDelays } from "./kept-delays.ts";
+import { createKeptHealth } from "./kept-health.ts";
 import {
   createKeptHistory,
   type EarlierHistory,
@@ -65,8 +61,10 @@ import {
 } from "./kept-history.ts";
 import { createKnownZones } from "./known-zones.ts";
 import { createLatencyService, type LatencyServiceOptions } from "./latencies.ts";
+import { createLifeSign } from "./life-sign.ts";
 import { createLoop, type Loop } from "./loop.ts";
 import { type OtlpService, openOtlp, tracedReloads } from "./otlp.ts";
+import { listenToProber } from "./probe-results.ts";
 import { createProbeWatch, type ProbeWatch } from "./probe-watch.ts";
 import { refusedFiles } from "./refused-files.ts";
 import { createReloads } from "./reloads.ts";
@@ -75,6 +73,7 @@ import { createRevisions } from "./revisions.ts";
 import { findSteering, statesOf } from "./saved-steering.ts";
 import { createSaver } from "./saver.ts";
 import { resultOf } from "./settled.ts";
+import { openWithStaged } from "./staged-revision.ts";
 import { createStrategies, type StrategiesOptions } from "./strategies.ts";
 import { createTicks } from "./ticks.ts";
 import { createControlTransfer, type TransferHandlers } from "./transfer.ts";
@@ -83,6 +82,8 @@ import { createView, faultLine } from "./view.ts";
 import { createWants } from "./wanted-transfers.ts";
 import { createWebhooks, type Webhooks } from "./webhooks.ts";
 import { createZoneActions } from "./zone-actions.ts";
+
+export { readFirst } from "./config-reader.ts";
 
 /** Also the longest that a verdict waits for its plan. Milliseconds. */
 const TICK_MS = 250;
@@ -142,6 +143,8 @@ export async function runControl(
   const { cluster, otlp, webhooks, transitions } = parts;
   const probeWatch = createProbeWatch({ core: loop.core, transitions, wallTime: Date.now });
   await Promise.race([parts.firstTable, pause(API_AFTER_MS)]);
+  const showLife = createLifeSign(memory.control, post);
+  showLife();
   const missing = [...data.missing];
   const ticks = createTicks();
   const tally = createAnswerCounter(data, loop);
@@ -150,14 +153,14 @@ export async function runControl(
   const history = keepHistory(data, parts, view.history);
   const api = await parts.api.open(view, parts.servesSaved ? noteMissing(parts, missing) : null);
   let prober = data.prober;
-  listenToProber(parts, prober, probeWatch);
+  listenToProber({ ...parts, now }, prober, probeWatch);
   ticks.start(TICK_MS, () => {
     tick(parts);
     revisions.tick();
     tally.look(now());
     view.look();
     history.tick();
-    post({ kind: "alive", serving: currentRoot(memory.control) !== 0 });
+    showLife();
   });
   otlp?.start(view.families);
   post({ kind: "ready", api: api.addresses });
@@ -170,7 +173,7 @@ export async function runControl(
       else if (command.kind === "xdp" || command.kind === "upgrade") note(reported, command);
       else if (command.kind === "prober") {
         prober = command.port;
-        listenToProber(parts, prober, probeWatch);
+        listenToProber({ ...parts, now }, prober, probeWatch);
       } else if (command.kind === "transfer") transfer.connect(command.port);
       else if (!cluster.take(command)) resolve();
     });
@@ -259,6 +262,7 @@ function tick(parts: Parts): void {
   parts.resolvers.tick();
   loop.feed({ kind: "tick", now: now() });
   delays.tick();
+  parts.health.tick();
   latencies.tick();
   cluster.tick();
   // A member that begins anew may have had nothing in the table whose end would be published.
@@ -282,7 +286,8 @@ function assemble(data: ControlData, entries: ThreadEntries, post: Post) {
   const servesSaved = root() !== 0;
   const { firstTable, onFirstTable } = awaitTable(servesSaved);
   const onApply: ConfigurationOptions["onApply"] = (...loaded) => apply(parts, post, ...loaded);
-  const opened = openConfiguration({ data, catalogs, log, transitions, servesSaved, onApply });
+  const wanted = { log, transitions, servesSaved, onApply, core: () => loop.core };
+  const { opened, onStaged } = openWithStaged(data, catalogs, wanted, post);
   const configuration = tracedReloads(opened, otlp);
   const lookAtCatalogs = (): void => {
     const { isConfigured, loaded } = configuration.state;
@@ -325,7 +330,7 @@ function assemble(data: ControlData, entries: ThreadEntries, post: Post) {
   });
   const helpers = openHelpers(data, entries, { loop, ...shared });
   const kept = openKept(node, { loop, stateFolder, ...shared });
-  const cluster = createClusterService({ node, loop, forced: kept.forced, now, post });
+  const cluster = createClusterService({ ...data, ...shared, ...kept, loop, post, onStaged });
   const acme = createChallengeService({ memory, transfer, stateFolder, log });
   const settings = createNodeSettings(memory.settings, data.cookieSecret);
   const actions = createZoneActions({ desired: configuration.desired, loop, transfer, now });
@@ -398,6 +403,7 @@ function openKept(
   return {
     anycast: createAnycastService(options),
     delays: createKeptDelays(options),
+    health: createKeptHealth(options),
     forced: createForcedService(options),
     latencies: createLatencyService(options),
     resolvers: createResolverService(options),
@@ -427,7 +433,12 @@ function wantedBy({ state, desired }: Parts["configuration"], log: Parts["log"])
 type EarlyParts = Omit<Parts, "lookAtCatalogs" | "servesSaved" | "firstTable">;
 
 /** Brings a configuration into force. */
-function apply(parts: EarlyParts, post: Post, loaded: LastGood, lastGood: Uint8Array | null): void {
+function apply(
+  parts: EarlyParts,
+  post: Post,
+  loaded: LastGood,
+  keep: () => Uint8Array | null,
+): void {
   const { catalogs, configuration, files, log, loop, memory, publisher, settings } = parts;
   const root = currentRoot(memory.control);
   // Members of a saved table's catalogs are wanted from the first moment.
@@ -446,8 +457,10 @@ function apply(parts: EarlyParts, post: Post, loaded: LastGood, lastGood: Uint8A
     policiesInForce: image.steering?.policyIndex.keys() ?? [],
     revisionInForce: image.revision,
     saved: parts.saved,
+    earlier: parts.health.earlier,
   });
-  post({ kind: "configured", lastGood });
+  // After a small zone, which is compiled at once.
+  setImmediate(() => post({ kind: "configured", lastGood: keep() }));
   parts.transfer.configured();
   parts.api.configured();
   parts.webhooks.configured(loaded.node.webhooks ?? []);
@@ -496,21 +509,6 @@ function checkReceivedZone(
 ): ReturnType<TransferHandlers["check"]> {
   const zone = configuration.desired().zones.find((one) => one.apex === apex);
   return zone === undefined ? null : loop.check(zone, text);
-}
-
-function listenToProber(
-  { loop, latencies }: Parts,
-  port: MessagePort,
-  probeWatch: ProbeWatch,
-): void {
-  loop.setProber(port);
-  port.on("message", (report: ProberReport) => {
-    if (report.kind === "stats") probeWatch.report(report);
-    else if (report.kind === "loads") {
-      loop.feed({ kind: "load-reported", now: now(), readings: report.readings });
-      latencies.reported(report.readings);
-    } else loop.feed({ kind: "probe-reported", now: now(), outcomes: report.outcomes });
-  });
 }
 
 /** What the API shows and carries out. */

@@ -17,7 +17,7 @@ import { reasonOf } from "../../src/base/reason.ts";
 import { keepTable } from "../../src/io/history.ts";
 import type { Publisher } from "../../src/io/publisher.ts";
 import { saveTable } from "../../src/io/save-table.ts";
-import { SAVED_TABLE_NAME } from "../../src/io/saved.ts";
+import { SAVED_TABLE_NAME } from "../../src/io/saved-name.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 
 /** From a change to its save, at least. Milliseconds. */

@@ -12,6 +12,8 @@
  *       service, but must not bring back what the others keep out. `force up` does that for one
  *       server.
  *   F3  If a subject has a state of this server and a common one, the later one applies.
+ *   F4  A server that follows a cluster decides for itself alone, as in F1 and F2, and names the
+ *       servers that decide for all.
  */
 import type { ForcedReply, ForcedWish } from "../../src/control/documents.ts";
 import { expireForced, SERVER, subjectText } from "../../src/control/forced.ts";
@@ -34,6 +36,8 @@ export interface SharedForcedOptions {
   readonly ask: ((question: FleetQuestion) => Promise<FleetReply>) | null;
   /** Of this server. */
   readonly name: string;
+  /** Servers of the cluster that this one only follows; none if it belongs to the cluster. */
+  readonly follows?: readonly string[];
   readonly unixNow?: () => number;
 }
 
@@ -69,7 +73,7 @@ function mergeForced(
 }
 
 async function orderShared(
-  { core, forced, name }: SharedForcedOptions,
+  { core, forced, name, follows = [] }: SharedForcedOptions,
   ask: (question: FleetQuestion) => Promise<FleetReply>,
   wish: ForcedWish,
 ): Promise<ForcedReply> {
@@ -79,8 +83,10 @@ async function orderShared(
     if ("refusal" in planned) return planned;
     const isOfAll = (one: ForcedState): boolean =>
       one.shared === true && isMeant(one, planned.result.subject);
-    const trouble = before.some(isOfAll) ? await troubleOf(ask) : "";
-    if (trouble !== "") return refuseEnd(trouble);
+    const isShared = before.some(isOfAll);
+    if (isShared && follows.length > 0) return refuseEnd(`end it on ${follows.join(" or ")}`);
+    const trouble = isShared ? await troubleOf(ask) : "";
+    if (trouble !== "") return refuseEnd(`they cannot agree on its end: ${trouble}`);
   }
   const reply = forced.order(wish);
   if ("refusal" in reply || core.forced === before) return reply;
@@ -90,16 +96,22 @@ async function orderShared(
   const state = core.forced.find((one) => subjectText(one) === subject) ?? null;
   const wasShared = before.some((one) => one.shared === true && isMeant(one, subject));
   if (state === null && !wasShared) return reply;
+  const countsHere = (warning: string): ForcedReply => {
+    const warnings = [...reply.result.warnings, `this counts on ${name} alone, because ${warning}`];
+    return { result: { ...reply.result, warnings, shared: false } };
+  };
+  if (follows.length > 0) {
+    const there = follows.join(" or ");
+    return countsHere(`it only follows the cluster. For all servers run the command on ${there}`);
+  }
   const all = subject === "all";
   const said = await ask({ kind: "forced", subject: all ? null : subject, state });
   if (said.kind === "answer") return { result: { ...reply.result, shared: true } };
   if (state === null) {
     forced.replace(before, "the cluster has not agreed");
-    return refuseEnd(said.detail);
+    return refuseEnd(`they cannot agree on its end: ${said.detail}`);
   }
-  const alone = `this counts on ${name} alone, because ${said.detail}. Repeat the command later for all servers`;
-  const warnings = [...reply.result.warnings, alone];
-  return { result: { ...reply.result, warnings, shared: false } };
+  return countsHere(`${said.detail}. Repeat the command later for all servers`);
 }
 
 const isMeant = (one: ForcedState, subject: string): boolean =>
@@ -110,8 +122,8 @@ async function troubleOf(ask: (question: FleetQuestion) => Promise<FleetReply>):
   return said.kind === "answer" ? (said.value as FleetDocument).trouble : said.detail;
 }
 
-/** F2. */
+/** F2, F4. */
 function refuseEnd(why: string): ForcedReply {
-  const refusal = `all servers of the cluster have this state, and they cannot agree on its end: ${why}. For this server alone, use \`azimuth force up\``;
+  const refusal = `all servers of the cluster have this state: ${why}. For this server alone, use \`azimuth force up\``;
   return { refusal, reasons: [], unknown: false };
 }

@@ -29,6 +29,7 @@ import type {
 } from "../../src/control/documents.ts";
 import { subjectText } from "../../src/control/forced.ts";
 import { loadOf } from "../../src/control/loads.ts";
+import { downForOf, placeWarnings } from "../../src/control/places.ts";
 import type { PopShare } from "../../src/control/shares.ts";
 import { type ControlCore, served, type ZoneRecord } from "../../src/control/state.ts";
 import type { UpstreamStatus } from "../../src/control/upstreams.ts";
@@ -292,10 +293,14 @@ function ready(input: ViewInput): Condition {
       reasons.push(`${name} is ${epoch - observed} epochs behind`);
     }
   }
-  for (const thread of input.threads()) {
-    if (thread.state === "restarting") reasons.push(`${thread.name} is being restarted`);
+  const lesser = [...warnings(input)];
+  for (const { name, state } of input.threads()) {
+    if (state !== "restarting") continue;
+    // Answers do not need the cluster, and its failure may be the same on all servers.
+    if (name === "raft") lesser.push("raft is being restarted: see azimuth fleet");
+    else reasons.push(`${name} is being restarted`);
   }
-  return { ...condition(reasons), warnings: warnings(input) };
+  return { ...condition(reasons), warnings: lesser };
 }
 
 /** What it serves is less or older than what was wanted, or would be lost: no reason to send clients away. */
@@ -310,6 +315,8 @@ function warnings(input: ViewInput): readonly string[] {
     ...(input.loop.core.refusal.length > 0 ? ["the last table could not be published"] : []),
     ...(unsaved === null ? [] : [`the table could not be saved: ${unsaved}`]),
     ...refusedFileWarnings(input.refusedFiles()),
+    ...input.probeWatch.warnings(),
+    ...placeWarnings(input.loop.core),
     ...input.databases.warnings(),
     ...input.missing,
     ...xdpWarnings(input.xdp()),
@@ -544,6 +551,7 @@ function endpoints(input: ViewInput): readonly EndpointStatus[] {
       status: verdicts[i]?.status ?? "unknown",
       probed: byProbes[i]?.status ?? "unknown",
       forced: by === null ? null : (forced.get(subjectText(by)) ?? null),
+      downFor: downForOf(verdicts[i] ?? {}),
       delay: by === null ? delayStatus(input, id, pool) : null,
       load: loadStatus(core, id),
       addresses: keys.map((key) => {

@@ -12,6 +12,7 @@
 import { networkInterfaces } from "node:os";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { hasTls } from "../../src/health/targets.ts";
+import type { ControlTarget } from "../../src/health/types.ts";
 import { createAuthorities } from "../../src/io/authorities.ts";
 import { collectAfterStart } from "../../src/io/garbage.ts";
 import { createTokens } from "../../src/io/token-file.ts";
@@ -25,6 +26,7 @@ export interface ProberData {
   readonly roundsPerSecMax?: number;
   /** Tells vantages apart: a hash of the node's id. */
   readonly seed?: number;
+  readonly controls?: readonly ControlTarget[];
 }
 
 const { port, ...bounds } = workerData as ProberData;

@@ -20,6 +20,7 @@
  *       failed on one, another attempt is made over a new connection.
  *   R5  Requests for load are rounds like others, and give a reading instead of an outcome. They are not
  *       counted as probes.
+ *   R6  While the control targets fail, no outcome counts (controls.ts).
  */
 import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../src/base/hash.ts";
 import {
@@ -41,8 +42,15 @@ import {
   takeDue,
 } from "../../src/health/schedule.ts";
 import { RETRY_GAP_MAX_MS } from "../../src/health/track.ts";
-import type { LoadReading, Outcome, ProberReport, ProbeTarget } from "../../src/health/types.ts";
+import type {
+  ControlTarget,
+  LoadReading,
+  Outcome,
+  ProberReport,
+  ProbeTarget,
+} from "../../src/health/types.ts";
 import type { ProbeResult } from "../../src/plugins/probe.ts";
+import { type Controls, createControls } from "./controls.ts";
 
 /** What the control thread sends. */
 export type ProberCommand =
@@ -59,6 +67,7 @@ export interface ProberOptions {
   readonly run: (target: ProbeTarget) => Promise<ProbeResult>;
   /** Whether an address is one of this machine. */
   readonly isOwn?: (address: string) => boolean;
+  readonly controls?: readonly ControlTarget[];
   readonly inFlightMax?: number;
   readonly roundsPerSecMax?: number;
   /** Tells vantages apart. */
@@ -88,6 +97,8 @@ interface State {
   readonly schedule: Schedule;
   readonly ways: Ways;
   readonly cancels: Set<() => void>;
+  /** Null without control targets. */
+  controls: Controls | null;
   stopped: boolean;
   outcomes: Outcome[];
   readings: LoadReading[];
@@ -106,6 +117,7 @@ export function createProber(options: ProberOptions): Prober {
     schedule: newSchedule(options.inFlightMax ?? IN_FLIGHT_MAX, options.seed ?? 0),
     ways: newWays(),
     cancels: new Set(),
+    controls: null,
     stopped: false,
     outcomes: [],
     readings: [],
@@ -116,6 +128,11 @@ export function createProber(options: ProberOptions): Prober {
     failures: 0,
     abstained: 0,
   };
+  const { controls: targets = [], run, now } = options;
+  if (targets.length > 0) {
+    const wait = (delayMs: number, fn: () => void): void => void later(state, delayMs, fn);
+    state.controls = createControls({ targets, run, now, later: wait });
+  }
   reportStats(state);
   return {
     setTargets(targets) {
@@ -155,14 +172,20 @@ function refill(state: State, now: number): void {
 }
 
 async function runRound(state: State, target: ProbeTarget): Promise<void> {
-  const { options, schedule, ways } = state;
+  const { options, schedule, ways, controls } = state;
+  const begunAt = options.now();
   let result: ProbeResult;
   let mark: AttemptMark;
+  /** Asked beside the retries, so that a failure is not reported later than without it. */
+  let reached: Promise<boolean> | undefined;
   for (let retry = 0; ; retry += 1) {
     mark = beginAttempt(ways, target, options.now());
     result = await options.run(target);
     if (state.stopped) return;
-    if (target.load === undefined) count(state, result);
+    if (target.load === undefined) {
+      count(state, result);
+      if (!result.passed) reached ??= controls?.reachesSince(target.family, begunAt);
+    }
     // An old connection hangs when the uplink of this machine goes, so its silence proves nothing.
     const isProof = result.passed || !(result.reused || result.abstained);
     if (isProof || result.noWayOut) endAttempt(ways, mark, result.noWayOut, options.now());
@@ -171,6 +194,9 @@ async function runRound(state: State, target: ProbeTarget): Promise<void> {
     const gapMs = retryGapMs(target.key, retry);
     await new Promise<void>((resume) => later(state, gapMs, resume));
   }
+  // The round is not over: it must not be taken for one that was skipped.
+  const isBlind = !result.passed && (await reached) === false;
+  if (state.stopped) return;
   finishRound(schedule, target.key);
   if (!schedule.slots.has(target.key)) return;
   const { passed, rttMs, certificate, figures = null } = result;
@@ -180,6 +206,12 @@ async function runRound(state: State, target: ProbeTarget): Promise<void> {
   }
   if (target.load !== undefined) {
     state.readings.push({ key: target.key, at, figures, reason: result.reason });
+    return;
+  }
+  if (isBlind || controls?.reaches(target.family) === false) {
+    const reason = "not judged, because this server fails its control targets";
+    const about = { key: target.key, passed, rttMs, reason, at };
+    state.outcomes.push({ ...about, abstained: true, holds: true });
     return;
   }
   const isCut = !result.abstained && result.noWayOut && !countsAgainst(ways, mark, at);
@@ -214,7 +246,13 @@ function reportStats(state: State): void {
     const { schedule, probes, failures, abstained } = state;
     const inFlight = schedule.running.size;
     const totals = { inFlight, late: schedule.late, probes, failures, abstained };
-    state.options.post({ kind: "stats", ...totals, cutFamilies: cutFamilies(state.ways) });
+    const { controls, ways } = state;
+    const isCut = cutFamilies(ways);
+    const families = ([4, 6] as const).filter(
+      (one) => isCut.includes(one) || controls?.reaches(one) === false,
+    );
+    const found = controls === null ? {} : { controls: controls.statuses() };
+    state.options.post({ kind: "stats", ...totals, cutFamilies: families, ...found });
     reportStats(state);
   });
 }

@@ -20,23 +20,40 @@ import {
   type RevisionFiles,
 } from "../../src/fleet/documents.ts";
 import { type FileDigest, parseTree, treeText } from "../../src/fleet/revision.ts";
+import { type RolloutMove, type RolloutPlan, stagesTrouble } from "../../src/fleet/rollout.ts";
 import type { Agreement } from "./agreement.ts";
-import { digestOf, type Store } from "./store.ts";
+import { digestOf } from "./files.ts";
+import type { Store } from "./store.ts";
 
 /** Octets of a part. */
 const PART_OCTETS = 64 * 1024;
 
+/** Questions that need to know the other servers. */
+type KindElsewhere = "fleet" | "server" | "rollout" | "move";
+
 export interface ChangeService {
-  answer(question: Exclude<FleetQuestion, { readonly kind: "fleet" | "server" }>): Promise<unknown>;
+  answer(question: Exclude<FleetQuestion, { readonly kind: KindElsewhere }>): Promise<unknown>;
+  /** Gives a revision to another share of the clients; false if that was changed meanwhile. */
+  moveRollout(move: RolloutMove): Promise<boolean>;
   /** Resolves when a majority has it, and this server has carried it out. */
   changeServer(change: ServerChange): Promise<void>;
 }
 
-export function createChangeService(store: Store, { confirmed, submit }: Agreement): ChangeService {
+/** `plan`: how revisions are rolled out in stages, unless a change says otherwise; null: there are no changes. */
+export function createChangeService(
+  store: Store,
+  { confirmed, submit }: Agreement,
+  plan: RolloutPlan | null,
+): ChangeService {
   const change = async (wish: ChangeWish): Promise<ChangeResult> => {
     const request = newRequest();
-    const found = await submit(await commandsFor(store, wish, request), request);
+    const commands = await commandsFor(store, wish, planFor(plan, wish), request);
+    const found = await submit(commands, request);
     if (found.kind === "conflict") return { kind: "conflict", current: found.current };
+    if (found.kind === "busy") {
+      const { number, rollout } = found.rolledOut;
+      return { kind: "busy", revision: number, percent: rollout.percent };
+    }
     assert(found.kind === "accepted" || found.kind === "repeated");
     return { kind: "accepted", revision: found.revision };
   };
@@ -45,6 +62,10 @@ export function createChangeService(store: Store, { confirmed, submit }: Agreeme
     async changeServer(change) {
       const request = newRequest();
       await submit([{ kind: "server", request, ...change }], request);
+    },
+    async moveRollout(move) {
+      const request = newRequest();
+      return (await submit([{ kind: "rollout", request, ...move }], request)).kind === "moved";
     },
     async answer(question) {
       switch (question.kind) {
@@ -89,6 +110,7 @@ const newRequest = (): string => randomBytes(8).toString("hex");
 async function commandsFor(
   store: Store,
   wish: ChangeWish,
+  plan: RolloutPlan | undefined,
   request: string,
 ): Promise<readonly Command[]> {
   const { base, author, reason } = wish;
@@ -106,7 +128,23 @@ async function commandsFor(
     for (const part of partsOf(digest, octets)) commands.push(part);
   }
   const who = { author, reason, atMs: Date.now(), request };
-  return [...commands, { kind: "change", base, tree: digestOf(list), ...who }];
+  const staged = plan && { plan };
+  return [...commands, { kind: "change", base, tree: digestOf(list), ...who, ...staged }];
+}
+
+/** Undefined for a change that all clients get at once. */
+function planFor(
+  defaults: RolloutPlan | null,
+  { base, staged }: ChangeWish,
+): RolloutPlan | undefined {
+  // What is undefined arrives as null.
+  if (defaults === null || (staged ?? null) === null) return undefined;
+  if (base === 0) throw new Error("the first revision cannot be rolled out in stages");
+  const stages = staged?.stages ?? defaults.stages;
+  const stageSecs = staged?.stageSecs ?? defaults.stageMs / 1000;
+  const trouble = stagesTrouble(stages);
+  if (trouble !== "") throw new Error(trouble);
+  return { ...defaults, stages, stageMs: stageSecs * 1000 };
 }
 
 function partsOf(digest: FileDigest, octets: Uint8Array): readonly Command[] {

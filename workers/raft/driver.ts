@@ -11,6 +11,7 @@ import { membersOf, snapshotAt } from "../../src/raft/log.ts";
 import { found, serverOf } from "../../src/raft/members.ts";
 import {
   compact,
+  forgetProgress,
   missLeader,
   persisted,
   propose,
@@ -29,6 +30,8 @@ import type { LogFile } from "./log-file.ts";
 export interface Driver {
   readonly raft: Raft;
   step(message: Message): void;
+  /** A server has opened a connection. */
+  called(name: string): void;
   /** The connection of a server has ended that had called. */
   left(name: string): void;
   /** The last entry that was carried out. */
@@ -119,14 +122,17 @@ export function createDriver(options: DriverOptions): Driver {
     if (isStopped || (timer !== null && timerAt <= at)) return;
     if (timer !== null) clearTimeout(timer);
     timerAt = at;
-    // What has arrived while this thread was held up comes first: it may be the leader that we wait for.
-    const isLeader = raft.role === "leader";
-    timer = setTimeout(isLeader ? wake : () => setImmediate(wake), Math.max(1, at - now()));
+    timer = setTimeout(wake, delayUntil(at, now()));
   };
   const wake = (): void => {
+    options.onLate(Math.max(0, now() - timerAt));
+    // What has arrived while this thread was held up comes first: it may be the leader that we wait for.
+    if (raft.role !== "leader" && now() >= wakeAt(raft)) setImmediate(act);
+    else act();
+  };
+  const act = (): void => {
     timer = null;
     if (isStopped) return;
-    options.onLate(Math.max(0, now() - timerAt));
     tick(raft, now());
     drain();
   };
@@ -147,14 +153,13 @@ export function createDriver(options: DriverOptions): Driver {
   drain();
 
   return {
-    raft,
-    applied: applier.applied,
-    leaderChanges: countLeaders,
+    ...{ raft, applied: applier.applied, leaderChanges: countLeaders },
     step(message) {
       if (isStopped) return;
       step(raft, message, now());
       drain();
     },
+    called: (name) => forgetProgress(raft, (id) => serverOf(id) === name),
     left(name) {
       if (isStopped || raft.leader === "" || serverOf(raft.leader) !== name) return;
       missLeader(raft, now());
@@ -193,6 +198,11 @@ export function createDriver(options: DriverOptions): Driver {
       await log.close();
     },
   };
+}
+
+/** Timers count whole milliseconds, and may end up to one early: the thread would wake twice. */
+function delayUntil(at: number, now: number): number {
+  return Math.max(1, Math.ceil(at - now) + 1);
 }
 
 /** Applies entries one after the other, beside all else. `onDone` is called after each batch. */

@@ -27,6 +27,8 @@ const BEAT_MS = 3000;
 const RETRY_MS = 1000;
 /** How often latencies are written that have changed, if nothing else has. Milliseconds. */
 const LATENCIES_MS = 60_000;
+/** The same while a revision is rolled out, whose guards look at new figures. */
+const STAGE_MS = 10_000;
 
 export interface EtcdSession {
   /** Why nothing can be changed; "" if all is well. */
@@ -196,21 +198,23 @@ function createBoard(name: string, shared: string) {
 function createPublisher({ client, status }: EtcdSessionOptions, key: string) {
   let lease = "";
   let last = "";
-  let lastLatencies = "";
-  let latenciesAt = 0;
+  let lastFigures = "";
+  let figuresAt = 0;
   let isWriting = false;
   const write = async (): Promise<void> => {
-    const { vantage, ...rest } = status();
+    const { vantage, stage = null, ...rest } = status();
     const { latencies = null, atMs: _, ...beliefs } = vantage ?? { atMs: 0 };
-    const text = JSON.stringify([lease, rest, beliefs]);
-    const other = JSON.stringify(latencies);
-    const isDue = other !== lastLatencies && performance.now() - latenciesAt > LATENCIES_MS;
+    const { figures = null, heldMs = 0, ...ofStage } = stage ?? {};
+    const text = JSON.stringify([lease, rest, beliefs, ofStage]);
+    const other = JSON.stringify([latencies, figures, heldMs]);
+    const everyMs = stage === null ? LATENCIES_MS : STAGE_MS;
+    const isDue = other !== lastFigures && performance.now() - figuresAt > everyMs;
     // T3.
     if (text === last && !isDue) return;
-    await client.change({ puts: [{ key, value: encode({ ...rest, vantage }), lease }] });
+    await client.change({ puts: [{ key, value: encode({ ...rest, vantage, stage }), lease }] });
     last = text;
-    lastLatencies = other;
-    latenciesAt = performance.now();
+    lastFigures = other;
+    figuresAt = performance.now();
   };
   return {
     async begin(by: string): Promise<void> {

@@ -43,6 +43,9 @@ const FILES_AT_ONCE = 32;
 const REQUEST_SIZE = 1024 * 1024;
 const OPERATIONS_MAX = 100;
 
+/** Outcomes with another state. */
+const CHANGES: ReadonlySet<Outcome["kind"]> = new Set(["accepted", "done", "moved"]);
+
 export interface EtcdState extends Agreement {
   /** Takes the value that etcd has; undefined if it has none. */
   take(found: EtcdKey | undefined): Promise<void>;
@@ -77,7 +80,8 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
     next: FleetState,
     fresh: Iterable<FileDigest>,
   ): Promise<boolean> => {
-    const isOneGone = next.revisions[0] !== store.state.revisions[0];
+    const trees = new Set(next.revisions.map(({ tree }) => tree));
+    const isOneGone = store.state.revisions.some(({ tree }) => !trees.has(tree));
     const wanted = replica.isCurrent() ? fresh : null;
     const removedPrefixes = await files.prepare(wanted, next.revisions, isOneGone);
     const puts = [{ key, value: encode(savedOf(next)) }];
@@ -97,7 +101,7 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
         for (;;) {
           const modified = await replica.catchUp();
           const { outcome, next } = decided(store.state, commands);
-          if (outcome.kind !== "accepted" && outcome.kind !== "done") return outcome;
+          if (!CHANGES.has(outcome.kind)) return outcome;
           const fresh = outcome.kind === "accepted" ? outcome.files : new Map();
           await eachOf([...fresh], ([digest, octets]) => store.keep(digest, octets), FILES_AT_ONCE);
           isSent = true;
@@ -141,6 +145,7 @@ function createReplica(
         FILES_AT_ONCE,
       );
       if (await store.show()) news.revision();
+      await news.staged();
       if (JSON.stringify(store.state.forced) !== forced) news.forced();
     });
   const take = async (found: EtcdKey | undefined): Promise<void> => {

@@ -37,6 +37,23 @@ const ROWS = {
     "azimuth_cluster_revision_in_force",
     "Revision of the configuration that this server serves; 0 for none.",
   ],
+  rolloutShare: [
+    "azimuth_cluster_rollout_share",
+    "Part of the clients that gets the revision that is rolled out in stages; 0 without a rollout.",
+  ],
+  withdrawn: [
+    "azimuth_cluster_rollouts_withdrawn_total",
+    "Revisions that were withdrawn before all clients got them, by a guard or an operator.",
+  ],
+  subscribers: ["azimuth_cluster_subscribers", "Servers that follow this one."],
+  stateAge: [
+    "azimuth_cluster_state_age_seconds",
+    "Age of the last table of health from the cluster that this server follows; 0 if it follows none.",
+  ],
+  refused: [
+    "azimuth_cluster_refused_total",
+    "Messages of the cluster that this server follows and that it has refused.",
+  ],
 } as const;
 
 export type Figures = Readonly<Record<keyof typeof ROWS, number>>;
@@ -48,7 +65,8 @@ const WORDS = DELAY + HISTOGRAM_WORDS;
 
 export interface FigureBoard {
   readonly shared: SharedArrayBuffer;
-  write(figures: Figures): void;
+  /** Others stay as they are. */
+  write(figures: Partial<Figures>): void;
   /** The disk has taken so long to confirm a write. Milliseconds. */
   synced(ms: number): void;
   /** The thread was woken so much later than it had asked for. Milliseconds. */
@@ -62,7 +80,7 @@ export function createFigureBoard(): FigureBoard {
     shared,
     write(figures) {
       NAMES.forEach((name, i) => {
-        words[i] = figures[name];
+        words[i] = figures[name] ?? words[i]!;
       });
     },
     synced: (ms) => addDurations(words, SYNC, ms, 1),

@@ -2,14 +2,16 @@
 /** The status that a server sends to the others, and the summary of all of them for operators. */
 
 import { listenText } from "../../src/config/listen.ts";
-import { currentNumber, type FleetState } from "../../src/fleet/changes.ts";
+import { currentNumber, type FleetState, stagedRevision } from "../../src/fleet/changes.ts";
 import type { FleetDocument, FleetMember } from "../../src/fleet/documents.ts";
+import type { StageStatus } from "../../src/fleet/rollout-progress.ts";
 import type { VantageReport } from "../../src/health/agree.ts";
 import { membersOf, termAt } from "../../src/raft/log.ts";
 import { serverOf } from "../../src/raft/members.ts";
 import type { Raft } from "../../src/raft/state.ts";
 import type { NodeId } from "../../src/raft/types.ts";
 import type { RevisionLoaded } from "../../src/server/messages.ts";
+import type { History } from "./history.ts";
 import type { ClusterServer } from "./servers.ts";
 
 /** What the control thread has made of revisions. */
@@ -19,6 +21,8 @@ export interface Served {
   readonly sinceMs: number;
   /** What is wrong with the one that was loaded last. */
   readonly reasons: readonly string[];
+  /** The number of that one; earlier versions do not give it. */
+  readonly loaded?: number;
 }
 
 /** After a revision was loaded, or refused. */
@@ -27,7 +31,7 @@ export function servedAfter(
   { revision, inForce, reasons }: Omit<RevisionLoaded, "kind">,
 ): Served {
   const isNew = inForce && revision !== served.revision;
-  return isNew ? { revision, sinceMs: Date.now(), reasons } : { ...served, reasons };
+  return { ...(isNew ? { revision, sinceMs: Date.now() } : served), reasons, loaded: revision };
 }
 
 export interface DatedVantage extends VantageReport {
@@ -41,6 +45,10 @@ export interface ServerStatus extends Served {
   readonly isMember: boolean;
   /** What it believes of endpoints; null as long as it has said nothing. */
   readonly vantage: DatedVantage | null;
+  /** What it makes of the revision that is rolled out in stages; null or not given without one. */
+  readonly stage?: StageStatus | null;
+  /** Not given by earlier versions. */
+  readonly history?: History;
 }
 
 export interface Known {
@@ -52,6 +60,10 @@ export interface Known {
   readonly own: ServerStatus;
   /** Of others that can be reached, by name. */
   readonly statuses: ReadonlyMap<string, ServerStatus>;
+  /** Those with the history of another cluster; they are not among `statuses`. */
+  readonly foreign: readonly string[];
+  /** The own log may lack what this server has confirmed. */
+  readonly isSuspect: boolean;
   /** Since when each other one can be reached, or cannot. */
   readonly since: ReadonlyMap<string, number>;
   /** Servers that do not take this one for one of theirs. */
@@ -65,13 +77,19 @@ export function fleetDocument(known: Known): FleetDocument {
   const leader = raft.leader === "" ? "" : serverOf(raft.leader);
   // It takes changes when the first entry of its own is committed.
   const isReady = leader !== "" && termAt(raft.log, raft.commit) === raft.term;
-  const trouble = isReady ? "" : troubleOf(known);
+  const trouble = isReady && !isOutsider(known) ? "" : troubleOf(known);
   const revision = currentNumber(state);
-  return { name, leader, term: raft.term, revision, trouble, members };
+  const rollout = rolloutOf(state);
+  return { name, leader, term: raft.term, revision, trouble, members, rollout };
+}
+
+export function rolloutOf(state: Pick<FleetState, "revisions">): FleetDocument["rollout"] {
+  const staged = stagedRevision(state);
+  return staged && { revision: staged.number, percent: staged.rollout.percent };
 }
 
 function raftMember(
-  { name, raft, own, statuses, since, startedAtMs }: Known,
+  { name, raft, own, state, statuses, foreign, since, startedAtMs }: Known,
   server: ClusterServer,
 ): FleetMember {
   const status = server.name === name ? own : (statuses.get(server.name) ?? null);
@@ -79,7 +97,9 @@ function raftMember(
   const about = { name: server.name, address: listenText(server.address) };
   const isVoter = status !== null && membersOf(raft.log).voters.includes(status.id);
   const role = raft.leader === status?.id ? "leader" : isVoter ? "follower" : "learner";
-  return memberOf(about, role, status, sinceMs);
+  const member = memberOf(about, role, status, sinceMs, currentNumber(state));
+  if (!foreign.includes(server.name)) return member;
+  return { ...member, reasons: [`its state folder is of another cluster than that of ${name}`] };
 }
 
 /** `status` null: it cannot be reached. */
@@ -88,13 +108,16 @@ export function memberOf(
   role: FleetMember["role"],
   status: Served | null,
   sinceMs: number | null,
+  latest: number,
 ): FleetMember {
   const since = sinceMs === null ? null : iso(sinceMs);
   if (status === null) {
     const nothing = { revision: 0, revisionSince: null, reasons: [] };
     return { ...about, since, role: "unreachable", ...nothing };
   }
-  const { revision, reasons } = status;
+  const { revision, loaded = latest } = status;
+  // Those of an earlier revision would be taken for a refusal of the one that corrects it.
+  const reasons = loaded < latest ? [] : status.reasons;
   const revisionSince = revision === 0 ? null : iso(status.sinceMs);
   return { ...about, since, role, revision, revisionSince, reasons };
 }
@@ -105,8 +128,33 @@ export function staysText(state: Pick<FleetState, "revisions">): string {
   return revision === 0 ? "" : `; revision ${revision} stays in use`;
 }
 
+/** Most servers have another history than this one. */
+export function isOutsider({ foreign, servers }: Known): boolean {
+  return foreign.length * 2 > servers.length;
+}
+
+/** Why this server cannot take part until an operator has decided which data counts; "" if it can. */
+export function historyTrouble(known: Known): string {
+  const { name, own, statuses, foreign, servers, raft } = known;
+  if (isOutsider(known)) {
+    return `the state folder of ${name} is of another cluster than that of ${foreign.toSorted().join(", ")}. To join them, stop ${name}, move the folder cluster out of its state folder, and start it again`;
+  }
+  if (known.isSuspect && raft.leader === "" && statuses.size + 1 < servers.length) {
+    return `the log of ${name} is a copy or has lost its end, and may lack changes that it has confirmed. It votes when it reaches all servers or a leader. If the others are gone for good, remove cluster/log/origin in its state folder`;
+  }
+  if (own.isMember) return "";
+  // The entries of a new log would be taken for those that the state has already.
+  const all = [[name, own] as const, ...statuses];
+  const isNew = all.length === servers.length && all.every(([, one]) => !one.isMember);
+  const old = all.filter(([, one]) => isNew && one.history?.hasState).map(([of]) => of);
+  if (old.length === 0) return "";
+  return `no server has a log, but there are revisions of an earlier cluster on ${old.sort().join(", ")}. Stop these, remove cluster/revisions in their state folders, start them, and apply your configuration`;
+}
+
 /** Why there is no leader, and what that means. */
-export function troubleOf(known: Omit<Known, "own">): string {
+export function troubleOf(known: Known): string {
+  const ofHistory = historyTrouble(known);
+  if (ofHistory !== "") return ofHistory;
   const { name, servers, raft, refusedBy, statuses, state } = known;
   const stays = staysText(state);
   if (refusedBy.size > 0 || !servers.some((one) => one.name === name)) {

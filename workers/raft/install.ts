@@ -3,8 +3,11 @@
  * Copies the state of another server if the own log is too old: first the list of revisions, then
  * each missing file in parts, so that heartbeats are not delayed.
  */
-import type { SavedFleet } from "../../src/fleet/changes.ts";
-import { inTurn, type Piece, type Store } from "./store.ts";
+import { CHANGE_SIZE_MAX, type SavedFleet } from "../../src/fleet/changes.ts";
+import type { FileDigest } from "../../src/fleet/revision.ts";
+import { hasDigest, type Piece } from "./files.ts";
+import type { PieceQuestion } from "./follow-frames.ts";
+import { inTurn, type Store } from "./store.ts";
 
 /** Octets. */
 export const PIECE_SIZE = 256 * 1024;
@@ -18,14 +21,7 @@ export async function installFrom(
   const saved = (await ask({ kind: "state" })) as SavedFleet;
   if (saved.index <= store.state.index) return;
   const fetch = async (digest: string): Promise<void> => {
-    if (store.has(digest)) return;
-    let octets = new Uint8Array(0);
-    for (let at = 0; at === 0 || at < octets.length; at += PIECE_SIZE) {
-      const { size, data } = (await ask({ kind: "piece", digest, at })) as Piece;
-      if (at === 0) octets = new Uint8Array(size);
-      octets.set(data, at);
-    }
-    await store.keep(digest, octets);
+    if (!store.has(digest)) await store.keep(digest, await fetchFile(digest, ask));
   };
   // K1 of store.ts: those that are here have all their files.
   const present = new Set(store.state.revisions.map(({ tree }) => tree));
@@ -35,4 +31,22 @@ export async function installFrom(
     await inTurn([...new Set((await store.treeOf(revision)).values())], fetch, atOnce);
   }
   await store.install(saved);
+}
+
+/** Rejects if the file that arrives has another digest. */
+export async function fetchFile(
+  digest: FileDigest,
+  ask: (question: PieceQuestion) => Promise<unknown>,
+): Promise<Uint8Array> {
+  let octets = new Uint8Array(0);
+  for (let at = 0; at === 0 || at < octets.length; at += PIECE_SIZE) {
+    const { size, data } = (await ask({ kind: "piece", digest, at })) as Piece;
+    if (at === 0) {
+      if (!(size >= 0 && size <= CHANGE_SIZE_MAX)) throw new Error(`a file of ${size} bytes`);
+      octets = new Uint8Array(size);
+    }
+    octets.set(data, at);
+  }
+  if (!(await hasDigest(octets, digest))) throw new Error(`the file ${digest} came damaged`);
+  return octets;
 }

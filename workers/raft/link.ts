@@ -6,6 +6,8 @@
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
 import { encodeFrame, receiveFrames, sendFrame } from "../../src/io/frames.ts";
 import type { Message } from "../../src/raft/types.ts";
+import type { FollowHello } from "./follow-frames.ts";
+import { everySecond } from "./pulse.ts";
 import type { ClusterServer } from "./servers.ts";
 
 /** What servers send each other. */
@@ -19,6 +21,8 @@ export type Frame =
       readonly value: unknown;
       readonly error: string;
     }
+  /** The caller belongs to no cluster, and follows this one (subscribers.ts). */
+  | FollowHello
   /** The caller is no server of this cluster, or is one no more. */
   | { readonly kind: "stranger" };
 
@@ -30,7 +34,6 @@ export const FRAME_MAX = 16 * 1024 * 1024;
 export const SILENCE_MS = 5000;
 /** Octets that may wait in a connection before messages are dropped; they are sent again anyway. */
 const WAITING_MAX = 4 * 1024 * 1024;
-export const LOOK_MS = 1000;
 const AGAIN_MS = { min: 100, max: 2000 } as const;
 /** Codes for which Node.js recommends options of its own. */
 const UNTRUSTED = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/;
@@ -39,6 +42,8 @@ export interface Link {
   readonly server: ClusterServer;
   ask(question: unknown): Promise<unknown>;
   send(message: Message): void;
+  /** Does not wait for the next try: that server has called, so it can be reached. */
+  callNow(): void;
   close(): void;
 }
 
@@ -74,7 +79,7 @@ export function watchSilence(socket: TLSSocket): () => boolean {
 export function createLink(server: ClusterServer, options: LinkOptions): Link {
   const { name, address } = server;
   const { context, onStatus, onRefused } = options;
-  const waiting = new Map<number, Pick<PromiseWithResolvers<unknown>, "resolve" | "reject">>();
+  const waiting: Questions = new Map();
   let calling: TLSSocket | null = null;
   /** The same when it can be used. */
   let socket: TLSSocket | null = null;
@@ -110,6 +115,7 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
     );
   };
   const call = (): void => {
+    timer = null;
     let own: TLSSocket;
     try {
       const { address: host, port } = address;
@@ -121,7 +127,7 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
       return;
     }
     calling = own;
-    let pulse: NodeJS.Timeout | null = null;
+    let stopLooking = (): void => {};
     own.setNoDelay(true);
     own.setTimeout(SILENCE_MS, () => own.destroy());
     own.on("secureConnect", () => {
@@ -131,14 +137,11 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
       sendFrame(own, { kind: "hello", protocol: PROTOCOL, name: options.name } satisfies Frame);
       look();
       const isSilent = watchSilence(own);
-      pulse = setInterval(() => (isSilent() ? own.destroy() : look()), LOOK_MS);
+      stopLooking = everySecond(() => (isSilent() ? own.destroy() : look()));
     });
-    own.on("error", (error) => {
-      const text = certificateTrouble(error);
-      if (text !== "") tell(text);
-    });
+    own.on("error", (error) => tell(certificateTrouble(error)));
     own.on("close", () => {
-      if (pulse !== null) clearInterval(pulse);
+      stopLooking();
       socket = null;
       gone();
       again();
@@ -146,16 +149,13 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
     receiveFrames(own, FRAME_MAX, (value) => {
       const frame = value as Frame;
       if (frame.kind === "stranger") onRefused(name);
-      if (frame.kind !== "answer") return;
-      const asked = waiting.get(frame.id);
-      waiting.delete(frame.id);
-      if (frame.error === "") asked?.resolve(frame.value);
-      else asked?.reject(new Error(frame.error));
+      if (frame.kind === "answer") settle(waiting, frame);
     });
   };
   const tell = (text: string): void => {
-    if (text !== trouble) options.onTrouble(`${name}: ${text}`);
+    if (text === "" || text === trouble) return;
     trouble = text;
+    options.onTrouble(`${name}: ${text}`);
   };
   const again = (): void => {
     if (isClosed) return;
@@ -169,6 +169,11 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
     send(message: Message): void {
       if (socket?.writable && socket.writableLength < WAITING_MAX) socket.write(frameOf(message));
     },
+    callNow(): void {
+      if (timer === null || isClosed) return;
+      clearTimeout(timer);
+      call();
+    },
     close(): void {
       isClosed = true;
       if (timer !== null) clearTimeout(timer);
@@ -177,14 +182,27 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
   };
 }
 
-/** At rest each heartbeat is the same value as the one before, and is encoded once. */
+/** Those that wait for an answer, by id. */
+export type Questions = Map<number, Pick<PromiseWithResolvers<unknown>, "resolve" | "reject">>;
+
+export function settle(
+  waiting: Questions,
+  answer: Extract<Frame, { readonly kind: "answer" }>,
+): void {
+  const asked = waiting.get(answer.id);
+  waiting.delete(answer.id);
+  if (answer.error === "") asked?.resolve(answer.value);
+  else asked?.reject(new Error(answer.error));
+}
+
+/** At rest the heartbeats that want no reply are the same value, and are encoded once. */
 function createFramer(): (message: Message) => Buffer {
   let last: { readonly message: Message; readonly octets: Buffer } | null = null;
   return (message) => {
-    if (last?.message !== message) {
-      last = { message, octets: encodeFrame({ kind: "raft", message } satisfies Frame) };
-    }
-    return last.octets;
+    if (last?.message === message) return last.octets;
+    const octets = encodeFrame({ kind: "raft", message } satisfies Frame);
+    if (message.kind === "append" && message.quiet) last = { message, octets };
+    return octets;
   };
 }
 

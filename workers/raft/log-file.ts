@@ -9,8 +9,8 @@
  * Invariants
  *   D1  A write resolves when it and all earlier ones are on disk. Writes that arrive while the
  *       disk is busy are combined into one record, so only the last record can be incomplete.
- *   D2  An incomplete last record was never acknowledged, and is dropped. A log with damage
- *       anywhere else is refused, because the records after it may have been acknowledged.
+ *   D2  An incomplete last record is dropped: a crash leaves one. It may also have been acknowledged
+ *       and damaged later (H3 of history.ts). A log with damage anywhere else is refused.
  *   D3  A disk error ends the thread. The system may have dropped data that it could not write, and
  *       report success the next time. So the whole log is written again when it is opened.
  */
@@ -57,16 +57,18 @@ const FORMAT = 1;
 
 /**
  * Opens the log of a folder, or begins one. Throws LogDamaged, or what the file system says. `onSync` gets
- * how long the disk has taken to confirm each write, in milliseconds.
+ * how long the disk has taken to confirm each write, in milliseconds. `onTorn` is called before an
+ * incomplete last record is dropped.
  */
 export async function openLogFile(
   folder: string,
   onSync: (ms: number) => void = () => {},
+  onTorn: () => void = () => {},
 ): Promise<LogFile> {
   makeFolder(folder, 0o700);
   const numbers = numbersIn(folder);
   const number = numbers.at(-1) ?? 0;
-  const content = number === 0 ? emptyContent() : readLog(join(folder, nameOf(number)));
+  const content = number === 0 ? emptyContent() : readLog(join(folder, nameOf(number)), onTorn);
   let current = await begin(folder, number + 1, content);
   const waiting: Job[] = [];
   let failed: { readonly error: unknown } | null = null;
@@ -201,14 +203,17 @@ function emptyContent(): LogContent {
 }
 
 /** Reads a whole log. Throws LogDamaged. */
-export function readLog(path: string): LogContent {
+function readLog(path: string, onTorn: () => void): LogContent {
   const octets = readFileSync(path);
   let content: (LogContent & { readonly format: number }) | null = null;
   let sum = 0;
   for (let at = 0; at < octets.length; ) {
     const read = readRecord(octets, at, sum);
     // The first record was durable before the file had its name.
-    if (read === "torn" && content !== null) return content;
+    if (read === "torn" && content !== null) {
+      onTorn();
+      return content;
+    }
     if (typeof read === "string") throw new LogDamaged(damageText(path, at));
     const value = decode(read.payload);
     if (content === null) {
@@ -223,7 +228,7 @@ export function readLog(path: string): LogContent {
 }
 
 function damageText(path: string, at: number): string {
-  return `${path} is damaged at byte ${at}: stop the server, move the folder ${dirname(path)} away, and start it again. It then gets everything from the others`;
+  return `${path} is damaged at byte ${at}: stop the server, move the folder ${dirname(path)} away, and start it again. It then gets everything from the others; without others, apply your configuration again`;
 }
 
 /** D2. */

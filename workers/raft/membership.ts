@@ -8,15 +8,13 @@ import type { FleetAnswers, ServerWish } from "../../src/fleet/documents.ts";
 import { nextMembers } from "../../src/raft/members.ts";
 import type { ChangeService } from "./changes.ts";
 import type { Driver } from "./driver.ts";
-import type { Known } from "./fleet-status.ts";
+import { historyTrouble, type Known } from "./fleet-status.ts";
 import { checkServerWish } from "./servers.ts";
 
 /** Begins the cluster if that is this server's part, or has the leader take in who has come. */
-export function lookAtMembers(
-  driver: Driver,
-  { name, servers, state, raft, own, statuses }: Known,
-  now: number,
-): void {
+export function lookAtMembers(driver: Driver, known: Known, now: number): void {
+  if (historyTrouble(known) !== "") return;
+  const { name, servers, state, raft, own, statuses } = known;
   const others = servers.filter((one) => one.name !== name);
   const present = [own.id, ...[...statuses.values()].map(({ id }) => id)];
   if (own.isMember) {

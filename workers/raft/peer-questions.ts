@@ -4,8 +4,10 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type SavedFleet, savedOf } from "../../src/fleet/changes.ts";
 import { serverOf } from "../../src/raft/members.ts";
 import type { Driver } from "./driver.ts";
-import { type DatedVantage, type Known, troubleOf } from "./fleet-status.ts";
+import { type DatedVantage, isOutsider, type Known, troubleOf } from "./fleet-status.ts";
+import type { StateTable } from "./follow-frames.ts";
 import { PIECE_SIZE } from "./install.ts";
+import type { Publishing } from "./publishing.ts";
 import type { Store } from "./store.ts";
 import type { Leadership } from "./submit.ts";
 import type { VantageBoard } from "./vantages.ts";
@@ -19,6 +21,10 @@ export type PeerQuestion =
   | { readonly kind: "read" }
   | { readonly kind: "vantage"; readonly report: DatedVantage }
   | { readonly kind: "state" }
+  /** What the leader believes of endpoints; for the subscribers of the server that gets it. */
+  | { readonly kind: "table"; readonly table: StateTable }
+  /** Those that follow that server. */
+  | { readonly kind: "subscribers" }
   | { readonly kind: "piece"; readonly digest: string; readonly at: number };
 
 export type AskPeer = (to: string, question: PeerQuestion) => Promise<unknown>;
@@ -29,6 +35,8 @@ export interface Answering {
   readonly store: Store;
   readonly vantages: VantageBoard;
   readonly known: () => Known;
+  readonly own: () => Known["own"];
+  readonly publishing: Pick<Publishing, "take" | "subscribers">;
 }
 
 /** How changes reach the leader, which may be this server. */
@@ -39,7 +47,8 @@ export function leadershipOf(
   known: () => Known,
 ): Leadership {
   return {
-    leader: () => (driver.raft.leader === "" ? "" : serverOf(driver.raft.leader)),
+    leader: () =>
+      driver.raft.leader === "" || isOutsider(known()) ? "" : serverOf(driver.raft.leader),
     trouble: () => troubleOf(known()),
     propose: async (leader, data) =>
       leader === name
@@ -58,14 +67,19 @@ export function leadershipOf(
 export async function answerPeer(
   from: string,
   question: PeerQuestion,
-  { driver, store, vantages, known }: Answering,
+  { driver, store, vantages, known, own, publishing }: Answering,
 ): Promise<unknown> {
   switch (question.kind) {
+    case "table":
+      if (!known().foreign.includes(from)) publishing.take(question.table);
+      return null;
+    case "subscribers":
+      return publishing.subscribers();
     case "vantage":
       vantages.take(from, question.report);
       return null;
     case "status":
-      return known().own;
+      return own();
     case "propose":
       return driver.propose(question.data);
     case "read":

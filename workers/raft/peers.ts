@@ -19,21 +19,24 @@ import type { RaftCluster } from "../../src/config/node-cluster.ts";
 import { createAuthorities } from "../../src/io/authorities.ts";
 import { receiveFrames, sendFrame } from "../../src/io/frames.ts";
 import type { Message } from "../../src/raft/types.ts";
+import { refuseAddress } from "../../src/server/claim.ts";
+import type { SubscriberFrame } from "./follow-frames.ts";
 import {
   createLink,
   FRAME_MAX,
   type Frame,
   type Link,
   type LinkOptions,
-  LOOK_MS,
   PROTOCOL,
   SILENCE_MS,
   watchSilence,
 } from "./link.ts";
+import { everySecond } from "./pulse.ts";
 import type { ClusterServer } from "./servers.ts";
+import { SUBSCRIBERS_MAX, type SubscriberBoard } from "./subscribers.ts";
 
-/** More than servers have, and few enough for strangers who never finish a handshake. */
-const CALLERS_MAX = 256;
+/** More than servers and subscribers have, and few enough for strangers who never finish a handshake. */
+const CALLERS_MAX = 256 + SUBSCRIBERS_MAX;
 
 export interface Peers {
   /** Sends a message to the server of that name, if it can be reached. */
@@ -56,11 +59,19 @@ export interface Peers {
 export interface PeersOptions extends Pick<LinkOptions, "name" | "look" | "onTrouble"> {
   readonly cluster: RaftCluster;
   readonly onMessage: (message: Message) => void;
+  /** A server of the cluster has opened a connection. */
+  readonly onCall?: (name: string) => void;
   /** The connection that counts of a server has ended: its process too, most likely. */
   readonly onLeft: (name: string) => void;
   /** Answers `question` of another server; what it throws is sent as the reason. */
   readonly onQuestion: (name: string, question: unknown) => Promise<unknown>;
+  readonly onSubscriber: SubscriberBoard["add"];
 }
+
+/** What a server needs to take calls. */
+export type ListenerOptions = Omit<PeersOptions, "cluster" | "look" | "onTrouble"> & {
+  readonly cluster: Pick<RaftCluster, "listen">;
+};
 
 /** Rejects if the certificate cannot be used, or the address cannot be had. */
 export async function openPeers(options: PeersOptions): Promise<Peers> {
@@ -86,7 +97,11 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
     }
   };
   const onRefused = (by: string): void => void refusedBy.add(by);
-  const server = await listen(context, options, (caller) => links.has(caller));
+  const onCall = (caller: string): void => {
+    links.get(caller)?.callNow();
+    options.onCall?.(caller);
+  };
+  const server = await listen(context, { ...options, onCall }, (caller) => links.has(caller));
   const drop = (link: Link): void => {
     links.delete(link.server.name);
     link.close();
@@ -129,16 +144,16 @@ function isSameAddress({ address: a }: ClusterServer, { address: b }: ClusterSer
   return a.address === b.address && a.port === b.port;
 }
 
-interface Listener {
+export interface Listener {
   /** Ends connections of servers that are known no more. */
   dismissStrangers(): void;
   close(): Promise<void>;
 }
 
 /** Takes calls of the others. */
-async function listen(
+export async function listen(
   context: () => SecureContext,
-  options: PeersOptions,
+  options: ListenerOptions,
   isKnown: (name: string) => boolean,
 ): Promise<Listener> {
   const callers = new Map<string, TLSSocket>();
@@ -160,21 +175,21 @@ async function listen(
     socket.on("close", () => sockets.delete(socket));
     receiveCalls(socket, options, callers, isKnown);
   });
-  const pulse = setInterval(() => {
+  const stopLooking = everySecond(() => {
     for (const [socket, isSilent] of sockets) if (isSilent()) socket.destroy();
-  }, LOOK_MS);
+  });
   const { address: host, port, family } = options.cluster.listen;
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject);
     server.listen({ host, port, ipv6Only: family === 6 && host !== "::" }, () => resolve());
-  });
+  }).catch((error) => refuseAddress({ host, port, family }, "TCP, node.cluster", error));
   return {
     dismissStrangers() {
       for (const [caller, socket] of callers) if (!isKnown(caller)) dismiss(socket);
     },
     close: () =>
       new Promise((resolve) => {
-        clearInterval(pulse);
+        stopLooking();
         server.close(() => resolve());
         for (const socket of sockets.keys()) socket.destroy();
       }),
@@ -189,11 +204,12 @@ function dismiss(socket: TLSSocket): void {
 /** Takes what one server sends. `callers`: the latest connection of each. */
 function receiveCalls(
   socket: TLSSocket,
-  { name, onMessage, onLeft, onQuestion }: PeersOptions,
+  { name, onMessage, onCall, onLeft, onQuestion, onSubscriber }: ListenerOptions,
   callers: Map<string, TLSSocket>,
   isKnown: (name: string) => boolean,
 ): void {
   let caller = "";
+  let subscriber: ReturnType<SubscriberBoard["add"]> = null;
   socket.setNoDelay(true);
   socket.on("error", () => {});
   socket.on("close", () => {
@@ -201,22 +217,31 @@ function receiveCalls(
     callers.delete(caller);
     onLeft(caller);
   });
-  const greet = (frame: Extract<Frame, { kind: "hello" }>): void => {
+  const greet = (frame: Extract<Frame, { kind: "hello" | "follow" }>): void => {
     const isItself = checkServerIdentity(frame.name, socket.getPeerCertificate()) === undefined;
     if (frame.protocol !== PROTOCOL || frame.name === name || !isItself) socket.destroy();
-    else if (!isKnown(frame.name)) dismiss(socket);
+    else if (frame.kind === "follow") {
+      subscriber = onSubscriber(socket, frame);
+      if (subscriber === null) socket.destroy();
+    } else if (!isKnown(frame.name)) dismiss(socket);
     else {
       caller = frame.name;
       // C2.
       callers.get(caller)?.destroy();
       callers.set(caller, socket);
+      onCall?.(caller);
     }
   };
   receiveFrames(socket, FRAME_MAX, (value) => {
     const frame = value as Frame;
     // Of a stranger that was told so.
     if (!socket.writable) return;
-    if (frame.kind === "hello") greet(frame);
+    if (typeof value !== "object" || value === null) {
+      socket.destroy();
+      return;
+    }
+    if (subscriber !== null) subscriber(value as SubscriberFrame);
+    else if (frame.kind === "hello" || frame.kind === "follow") greet(frame);
     else if (caller === "") socket.destroy();
     else if (frame.kind === "raft") onMessage(frame.message);
     else if (frame.kind === "ask") void answer(socket, frame, onQuestion(caller, frame.question));

@@ -20,9 +20,11 @@ import { type ChangeService, createChangeService } from "./changes.ts";
 import { type EtcdSession, openEtcdSession } from "./etcd-session.ts";
 import { createEtcdState, type EtcdState, isRemoved, removedText } from "./etcd-state.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
-import { memberOf, type Served, servedAfter, staysText } from "./fleet-status.ts";
-import { createNews, createTurns, isLatestInForce } from "./news.ts";
+import { memberOf, rolloutOf, type Served, servedAfter, staysText } from "./fleet-status.ts";
+import { createNews, createTurns } from "./news.ts";
 import { listenToOperators } from "./operators.ts";
+import { publishByEtcd } from "./publishing.ts";
+import { createRolloutService } from "./rollout.ts";
 import { openStore, type Store } from "./store.ts";
 import { createVantageBoard } from "./vantages.ts";
 
@@ -39,8 +41,7 @@ export async function runEtcd(
   const store = await openStore(stateFolder);
   const board = createFigureBoard();
   const parts = await assemble(data, store, post);
-  const { session, state, vantages } = parts;
-  const changes = createChangeService(store, state);
+  const { session, state, vantages, publishing, changes, rollout } = parts;
   const startedAtMs = Date.now();
   const known = (): Known => {
     return { name: data.name, store, state, session, served: parts.served(), startedAtMs };
@@ -49,7 +50,12 @@ export async function runEtcd(
     join(stateFolder, CLUSTER_SOCKET_NAME),
     async (question) => {
       const asked = question as FleetQuestion;
-      if (asked.kind === "fleet") return fleetOf(known());
+      if (asked.kind === "fleet") {
+        const fleet = fleetOf(known());
+        return publishing?.withSubscribers(fleet) ?? fleet;
+      }
+      if (asked.kind === "rollout") return rollout.document(session.trouble());
+      if (asked.kind === "move") return rollout.move(asked);
       return asked.kind === "server"
         ? changeServer(asked, changes, known())
         : changes.answer(asked);
@@ -57,18 +63,23 @@ export async function runEtcd(
   );
   const timer = setInterval(() => {
     session.publish();
-    board.write(figuresOf(known()));
+    const figures = figuresOf(known(), rollout.withdrawn());
+    board.write({ ...figures, subscribers: publishing?.count() ?? 0 });
     vantages.look();
+    rollout.look();
   }, LOOK_MS);
   post({ kind: "ready", figures: board.shared });
   await new Promise<void>((resolve) => {
     onCommand((command) => {
       if (command.kind === "stop") resolve();
       else if (command.kind === "vantage") vantages.change(command.report);
-      else parts.onLoaded(command);
+      else if (command.kind === "beliefs") publishing?.change(command.beliefs);
+      else if (command.kind === "loaded") parts.onLoaded(command);
+      else rollout.take(command);
     });
   });
   clearInterval(timer);
+  publishing?.close();
   await closeOperators();
   await session.close();
 }
@@ -81,7 +92,10 @@ async function assemble(
   const log = createLog({ thread: "raft", level: logLevel });
   const { prefix } = cluster.etcd;
   const client = createEtcdClient(cluster.etcd);
-  const news = createNews(store, post);
+  const isConnected = (): boolean => session.trouble() === "";
+  const { publish } = cluster;
+  const publishing = publish && (await publishByEtcd({ name, log, store }, publish, isConnected));
+  const news = createNews(store, publishing?.announce(post) ?? post);
   const inTurn = createTurns();
   const state = createEtcdState({ name, client, prefix, store, news, inTurn });
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
@@ -92,9 +106,23 @@ async function assemble(
     sendAll: () => {},
     tell: (all) => post({ kind: "vantages", vantages: all }),
   });
+  const changes = createChangeService(store, state, cluster.rollout);
+  const rollout = createRolloutService({
+    ...{ name, state: store.state, log, tell: post, submit: changes.moveRollout },
+    now: () => performance.now(),
+    confirmed: state.confirmed,
+    statuses: () => session.statuses,
+    decides: () =>
+      session.trouble() === "" &&
+      !isGone(state, name) &&
+      [...session.statuses.keys()].every((other) => name < other || isGone(state, other)),
+  });
   const session = openEtcdSession({
     ...{ name, client, prefix, state },
-    status: () => ({ ...served, id: name, isMember: true, vantage: vantages.own() }),
+    status: () => {
+      const measured = { vantage: vantages.own(), stage: rollout.own() };
+      return { ...served, id: name, isMember: true, ...measured };
+    },
     onTrouble(text) {
       if (text === "") log.info("connected to etcd");
       else log.error(`${text}${staysText(store.state)}`);
@@ -103,9 +131,15 @@ async function assemble(
   await inTurn(news.all);
   const onLoaded = (loaded: RevisionLoaded): void => {
     served = servedAfter(served, loaded);
-    if (isLatestInForce(store.state, loaded)) void inTurn(news.tidied);
+    void inTurn(() => news.loaded(loaded));
   };
-  return { state, session, vantages, onLoaded, served: () => served };
+  const made = { state, session, vantages, publishing, changes, rollout };
+  return { ...made, onLoaded, served: () => served };
+}
+
+function isGone(state: EtcdState, name: string): boolean {
+  const latest = state.latest();
+  return latest !== null && isRemoved(latest, name);
 }
 
 interface Known {
@@ -118,22 +152,20 @@ interface Known {
 }
 
 function serversOf(seen: ReadonlySet<string>, state: EtcdState): readonly string[] {
-  const latest = state.latest();
-  return [...seen].filter((one) => latest === null || !isRemoved(latest, one)).sort();
+  return [...seen].filter((one) => !isGone(state, one)).sort();
 }
 
 function fleetOf({ name, store, state, session, served, startedAtMs }: Known): FleetDocument {
   const revision = currentNumber(store.state);
-  const latest = state.latest();
-  const reason =
-    session.trouble() || (latest !== null && isRemoved(latest, name) ? removedText(name) : "");
+  const reason = session.trouble() || (isGone(state, name) ? removedText(name) : "");
   const members = serversOf(session.servers, state).map((one) => {
     const status = one === name ? served : (session.statuses.get(one) ?? null);
     const since = one === name ? startedAtMs : (session.since.get(one) ?? null);
-    return memberOf({ name: one, address: "" }, "member", status, since);
+    return memberOf({ name: one, address: "" }, "member", status, since, revision);
   });
   const trouble = reason === "" ? "" : `${reason}${staysText(store.state)}`;
-  return { name, leader: "", term: 0, revision, trouble, members };
+  const rollout = rolloutOf(store.state);
+  return { name, leader: "", term: 0, revision, trouble, members, rollout };
 }
 
 /** Servers add themselves, so only one that was removed can be added. */
@@ -154,7 +186,7 @@ async function changeServer(
   return { kind: "done" };
 }
 
-function figuresOf({ store, state, session, served }: Known): Figures {
+function figuresOf({ store, state, session, served }: Known, withdrawn: number): Partial<Figures> {
   return {
     ...{ isLeader: 0, term: 0, leaderChanges: 0 },
     hasLeader: session.trouble() === "" ? 1 : 0,
@@ -164,5 +196,7 @@ function figuresOf({ store, state, session, served }: Known): Figures {
     reachable: 1 + session.statuses.size,
     revision: currentNumber(store.state),
     inForce: served.revision,
+    rolloutShare: (rolloutOf(store.state)?.percent ?? 0) / 100,
+    withdrawn,
   };
 }

@@ -2,7 +2,7 @@
 /**
  * Connects the parts of the cluster thread: log, Raft core, connections, revisions, operators.
  *
- * The cluster has its own thread, because a leader that is late by a tenth of a second is replaced.
+ * The cluster has its own thread, because a leader that is late by a third of a second is replaced.
  * DNS answers never wait for it: this thread writes files, and the server loads them as usual.
  *
  * Founding a cluster: the first server by name founds it, when all others are reachable and none of
@@ -17,7 +17,7 @@ import type { FleetQuestion } from "../../src/fleet/documents.ts";
 import { CLUSTER_SOCKET_NAME } from "../../src/fleet/revision.ts";
 import { lastIndex, membersOf } from "../../src/raft/log.ts";
 import { serverOf } from "../../src/raft/members.ts";
-import { createRaft } from "../../src/raft/raft.ts";
+import { createRaft, leads } from "../../src/raft/raft.ts";
 import type { Raft } from "../../src/raft/state.ts";
 import type { Entry, Message, Timing } from "../../src/raft/types.ts";
 import type {
@@ -30,32 +30,31 @@ import { createLog, type Log } from "../../src/telemetry/log.ts";
 import { createChangeService } from "./changes.ts";
 import { createDriver, type Driver } from "./driver.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
-import {
-  fleetDocument,
-  type Known,
-  type Served,
-  type ServerStatus,
-  servedAfter,
-} from "./fleet-status.ts";
+import { fleetDocument, type Known, rolloutOf } from "./fleet-status.ts";
 import { installFrom } from "./install.ts";
+import { createKnowledge } from "./knowledge.ts";
 import { openLogFile } from "./log-file.ts";
+import { openLogOrigin } from "./log-origin.ts";
 import { changeServer, lookAtMembers } from "./membership.ts";
-import { createNews, createTurns, isLatestInForce, type News } from "./news.ts";
+import { createNews, createTurns, type News } from "./news.ts";
 import { listenToOperators } from "./operators.ts";
 import { type AskPeer, answerPeer, leadershipOf, type PeerQuestion } from "./peer-questions.ts";
 import { openPeers, type Peers } from "./peers.ts";
-import { connectedServers, currentServers } from "./servers.ts";
+import { publishAsLed } from "./publishing.ts";
+import { everySecond } from "./pulse.ts";
+import { createRolloutService } from "./rollout.ts";
 import { openStore, type Store } from "./store.ts";
 import { createSubmitter, type Submitter } from "./submit.ts";
 import { createVantageBoard } from "./vantages.ts";
 
-/** Milliseconds. `lan`: a leader is replaced in 0.2 s where a message takes less than 10 ms. */
+/**
+ * Milliseconds. `lan`: a silent leader is replaced in 0.4 s; one whose process has ended at once. A
+ * cluster at rest spends most of its time on heartbeats, so there are only two in `electionMs`.
+ */
 const TIMINGS: Readonly<Record<RaftCluster["profile"], Timing>> = {
-  lan: { electionMs: 100, heartbeatMs: 45, snapshotMs: 30_000 },
-  wan: { electionMs: 1000, heartbeatMs: 150, snapshotMs: 60_000 },
+  lan: { electionMs: 300, spreadMs: 150, heartbeatMs: 150, snapshotMs: 30_000 },
+  wan: { electionMs: 1000, spreadMs: 1000, heartbeatMs: 150, snapshotMs: 60_000 },
 };
-/** How often the members are compared with the servers that are there. Milliseconds. */
-const MEMBERS_MS = 500;
 
 const now = (): number => performance.now();
 
@@ -69,12 +68,14 @@ export async function runRaft(
   const log = createLog({ thread: "raft", level: data.logLevel });
   const store = await openStore(stateFolder);
   const parts = await assemble(data, store, post, log);
-  const { board, driver, peers, changes, known } = parts;
+  const { board, driver, peers, changes, known, publishing, rollout } = parts;
   const closeOperators = await listenToOperators(
     join(stateFolder, CLUSTER_SOCKET_NAME),
     async (question) => {
       const asked = question as FleetQuestion;
-      if (asked.kind === "fleet") return fleetDocument(known());
+      if (asked.kind === "fleet") return publishing.withSubscribers(fleetDocument(known()));
+      if (asked.kind === "rollout") return rollout.document(fleetDocument(known()).trouble);
+      if (asked.kind === "move") return rollout.move(asked);
       return asked.kind === "server"
         ? changeServer(asked, changes, known())
         : changes.answer(asked);
@@ -82,20 +83,27 @@ export async function runRaft(
   );
   const look = (): void => {
     peers.follow(parts.connected());
-    lookAtMembers(driver, known(), now());
-    board.write(figuresOf(driver, known()));
+    const present = known();
+    parts.lookAtHistory(present);
+    lookAtMembers(driver, present, now());
+    const figures = figuresOf(driver, present, rollout.withdrawn());
+    board.write({ ...figures, subscribers: publishing.count() });
     parts.vantages.look();
+    rollout.look();
   };
-  const timer = setInterval(look, MEMBERS_MS);
+  const stopLooking = everySecond(look);
   post({ kind: "ready", figures: board.shared });
   await new Promise<void>((resolve) => {
     onCommand((command) => {
       if (command.kind === "stop") resolve();
       else if (command.kind === "vantage") parts.vantages.change(command.report);
-      else parts.onLoaded(command);
+      else if (command.kind === "beliefs") publishing.change(command.beliefs);
+      else if (command.kind === "loaded") parts.onLoaded(command);
+      else rollout.take(command);
     });
   });
-  clearInterval(timer);
+  stopLooking();
+  publishing.close();
   await closeOperators();
   const others = [...known().statuses.values()].map(({ id }) => id);
   await driver.stop(membersOf(driver.raft.log).voters.find((id) => others.includes(id)) ?? null);
@@ -104,61 +112,58 @@ export async function runRaft(
 
 /** Makes all parts of the thread; from then on it takes part. */
 async function assemble(
-  { name, cluster, stateFolder }: Parameters<typeof runRaft>[0],
+  data: Parameters<typeof runRaft>[0],
   store: Store,
   post: (report: RaftReport) => void,
   log: Log,
 ) {
+  const { name, cluster } = data;
+  const { state } = store;
   const board = createFigureBoard();
-  const file = await openLogFile(join(stateFolder, "cluster/log"), board.synced);
-  const { incarnation, ...kept } = file.content;
-  const id = `${name}/${incarnation}`;
-  const timing = TIMINGS[cluster.profile];
-  const raft = createRaft({ id, timing, random: Math.random, ...kept, now: now() });
+  const { file, origin, raft } = await openRaft(data, state.index, board.synced);
   let peers: Peers | null = null;
-  const present = () => ({ peers, vantage: vantages.own() });
-  const knowledge = createKnowledge({ name, cluster, store, raft }, present);
-  const { known } = knowledge;
-  const news = createNews(store, post);
+  const present = () => ({ peers, vantage: vantages.own(), stage: rollout.own() });
+  const knowledge = createKnowledge({ name, cluster, state, raft, origin, log, present });
+  const { known, own, passes } = knowledge;
+  const { files } = cluster;
+  const publishing = publishAsLed({ name, files, store, raft, log, peers: () => peers });
+  const news = createNews(store, publishing.announce(post));
   const inTurn = createTurns();
   const later = Promise.withResolvers<Peers>();
   const driver = createDriver({
-    raft,
-    log: file,
-    now,
-    fail,
+    ...{ raft, log: file, now, fail },
     onLate: board.late,
-    send: (message) => peers?.send(serverOf(message.to), message),
-    finished: (applied) => finishedIndex(store.state, applied),
+    send: (message) => passes(message) && peers?.send(serverOf(message.to), message),
+    finished: (applied) => finishedIndex(state, applied),
     apply: (entry) => inTurn(() => applyEntry(entry, { store, raft, news, submitter })),
   });
   const ask: AskPeer = async (to, question) => (await later.promise).ask(to, question);
-  const vantages = createVantageBoard({
-    count: () => known().servers.length,
-    statuses: () => known().statuses,
-    sendAll: (report) => peers?.askAll({ kind: "vantage", report } satisfies PeerQuestion),
-    tell: (all) => post({ kind: "vantages", vantages: all }),
-  });
+  const askAll = (question: PeerQuestion): void => peers?.askAll(question);
+  const vantages = openVantages(known, askAll, post);
   const submitter = createSubmitter(leadershipOf(name, driver, ask, known));
-  const changes = createChangeService(store, submitter);
+  const changes = createChangeService(store, submitter, cluster.rollout);
+  const rollout = createRolloutService({
+    ...{ name, state, log, now, tell: post, submit: changes.moveRollout },
+    ...{ confirmed: submitter.confirmed, statuses: () => known().statuses },
+    decides: () => leads(raft),
+  });
   const install = async (message: Message): Promise<void> => {
     const from = (question: unknown) => ask(serverOf(message.from), question as PeerQuestion);
     await inTurn(() => installFrom(from, store).then(news.all));
     driver.step(message);
   };
+  const answering = { driver, store, vantages, known, own, publishing };
   peers = await openPeers({
-    name,
-    cluster,
+    ...{ name, cluster, onCall: driver.called, onLeft: driver.left },
     look: { kind: "status" } satisfies PeerQuestion,
     onMessage: (message) => {
       // Others are for an earlier life of this server.
-      if (message.to !== id) return;
+      if (message.to !== raft.id || !passes(message)) return;
       if (message.kind !== "snapshot") driver.step(message);
       else install(message).catch((error) => log.warn(`no state from ${message.from}: ${error}`));
     },
-    onLeft: driver.left,
-    onQuestion: (from, question) =>
-      answerPeer(from, question as PeerQuestion, { driver, store, vantages, known }),
+    onQuestion: (from, question) => answerPeer(from, question as PeerQuestion, answering),
+    onSubscriber: publishing.add,
     onTrouble: (text) => log.error(`no connection to ${text}`),
   });
   peers.follow(knowledge.connected());
@@ -166,9 +171,42 @@ async function assemble(
   await inTurn(news.all);
   const onLoaded = (loaded: RevisionLoaded): void => {
     knowledge.take(loaded);
-    if (isLatestInForce(store.state, loaded)) void inTurn(news.tidied);
+    void inTurn(() => news.loaded(loaded));
   };
-  return { ...knowledge, board, driver, peers, changes, vantages, onLoaded };
+  const made = { driver, peers, changes, vantages, publishing, rollout };
+  return { ...knowledge, board, ...made, onLoaded };
+}
+
+/** The core, as the log on disk has left it. */
+async function openRaft(
+  { name, cluster, stateFolder }: Parameters<typeof runRaft>[0],
+  applied: number,
+  onSync: (ms: number) => void,
+) {
+  const folder = join(stateFolder, "cluster/log");
+  const origin = openLogOrigin(folder);
+  const file = await openLogFile(folder, onSync, origin.suspect);
+  const { incarnation, ...kept } = file.content;
+  const id = `${name}/${incarnation}`;
+  const timing = TIMINGS[cluster.profile];
+  const raft = createRaft({ id, timing, random: Math.random, ...kept, now: now() });
+  // Entries are applied after they are written. An empty log has a new id, which has confirmed nothing.
+  if (lastIndex(raft.log) > 0 && lastIndex(raft.log) < applied) origin.suspect();
+  return { file, origin, raft };
+}
+
+/** What the servers find out about endpoints. */
+function openVantages(
+  known: () => Known,
+  askAll: (question: PeerQuestion) => void,
+  post: (report: RaftReport) => void,
+) {
+  return createVantageBoard({
+    count: () => known().servers.length,
+    statuses: () => known().statuses,
+    sendAll: (report) => askAll({ kind: "vantage", report }),
+    tell: (vantages) => post({ kind: "vantages", vantages }),
+  });
 }
 
 /** Carries out an entry of the log that is agreed on. */
@@ -186,49 +224,11 @@ interface Applying {
   readonly submitter: Submitter;
 }
 
-/** What this server knows of itself and of the others. `now`: what changes from time to time. */
-function createKnowledge(
-  {
-    name,
-    cluster,
-    store,
-    raft,
-  }: {
-    readonly name: string;
-    readonly cluster: RaftCluster;
-    readonly store: Store;
-    readonly raft: Raft;
-  },
-  now: () => { readonly peers: Peers | null; readonly vantage: ServerStatus["vantage"] },
-) {
-  const startedAtMs = Date.now();
-  let served: Served = { revision: 0, sinceMs: startedAtMs, reasons: [] };
-  return {
-    known(): Known {
-      const { peers, vantage } = now();
-      const isMember = lastIndex(raft.log) > 0;
-      return {
-        name,
-        raft,
-        state: store.state,
-        startedAtMs,
-        own: { ...served, id: raft.id, isMember, vantage },
-        servers: currentServers(cluster.servers, store.state.servers),
-        statuses: (peers?.statuses ?? new Map()) as ReadonlyMap<string, ServerStatus>,
-        since: peers?.since ?? new Map(),
-        refusedBy: peers?.refusedBy ?? new Set(),
-      };
-    },
-    /** Whom to speak with. */
-    connected: () => connectedServers(cluster.servers, store.state.servers, raft),
-    /** What came of a revision. */
-    take(loaded: RevisionLoaded): void {
-      served = servedAfter(served, loaded);
-    },
-  };
-}
-
-function figuresOf(driver: Driver, { servers, raft, state, own, statuses }: Known): Figures {
+function figuresOf(
+  driver: Driver,
+  { servers, raft, state, own, statuses }: Known,
+  withdrawn: number,
+): Partial<Figures> {
   return {
     isLeader: raft.role === "leader" ? 1 : 0,
     hasLeader: raft.leader === "" ? 0 : 1,
@@ -240,6 +240,8 @@ function figuresOf(driver: Driver, { servers, raft, state, own, statuses }: Know
     reachable: 1 + statuses.size,
     revision: currentNumber(state),
     inForce: own.revision,
+    rolloutShare: (rolloutOf(state)?.percent ?? 0) / 100,
+    withdrawn,
   };
 }
 

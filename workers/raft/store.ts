@@ -6,6 +6,8 @@
  *   revisions        the list, and up to which entry of the log it goes
  *   config/          the latest revision, as an operator would have it
  *   loaded           its number and its list of files, when config/ is complete
+ *   staged/          the revision that is rolled out in stages, in the same way
+ *   staged-loaded    its number and its list of files, when staged/ is complete
  *
  * Invariants
  *   K1  A revision is added to the list only when all its files are on disk.
@@ -15,24 +17,28 @@
  *       then, which may be long if the latest is refused, the previous revision has all its files.
  *       The removal changes zone folders, so the configuration is loaded once more.
  */
-import { hash } from "node:crypto";
-import { readdirSync, readFileSync, rmSync } from "node:fs";
-import { mkdir, open, readFile } from "node:fs/promises";
-import { dirname, join, relative } from "node:path";
+import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { join, relative } from "node:path";
 import { decode, encode } from "@msgpack/msgpack";
-import { loadedText, SHARED_FOLDER, SHARED_LOADED } from "../../src/config/shared.ts";
+import {
+  loadedText,
+  SHARED_FOLDER,
+  SHARED_LOADED,
+  STAGED_FOLDER,
+  STAGED_LOADED,
+} from "../../src/config/shared.ts";
 import {
   applyCommand,
-  CHANGE_SIZE_MAX,
   type Command,
   createFleetState,
+  currentRevision,
   type FleetState,
   NOTHING_SAVED,
   type Outcome,
   type SavedFleet,
   savedOf,
+  stagedRevision,
 } from "../../src/fleet/changes.ts";
-import type { FilePart } from "../../src/fleet/documents.ts";
 import {
   type FileDigest,
   parseTree,
@@ -41,180 +47,210 @@ import {
   type Tree,
   treeText,
 } from "../../src/fleet/revision.ts";
-import { makeFolder } from "../../src/io/folder.ts";
-import { replaceFile } from "../../src/io/replace-file.ts";
 import { writePieces } from "../../src/io/zone-file.ts";
+import type { StagedRevision } from "../../src/server/messages.ts";
+import { type Files, openFiles, writeDurable } from "./files.ts";
 
-export interface Store {
+export interface Store extends Omit<Files, "retain"> {
   readonly state: FleetState;
   /** Takes an entry in; resolves when what it made is on disk. To be called one after the other. */
   apply(index: number, command: Command): Promise<Outcome | null>;
-  /** Makes config/ the latest revision; false if it was. Files that are no part of it stay. */
+  /** Makes config/ the revision in force; false if it was. Files that are no part of it stay. */
   show(): Promise<boolean>;
+  /** Makes staged/ the revision that is rolled out; null without one. Its files stay for a while. */
+  showStaged(): Promise<StagedRevision | null>;
   /** Removes those, when nothing in force needs them any more (K3); false if there are none. */
   tidy(): boolean;
-  has(digest: FileDigest): boolean;
-  /** Rejects if it is not there. */
-  read(digest: FileDigest): Promise<Uint8Array>;
-  /** A part of a file, and how long the whole is. */
-  piece(digest: FileDigest, at: number, size: number): Promise<Piece>;
-  keep(digest: FileDigest, octets: Uint8Array): Promise<void>;
-  /** Takes a file that comes in parts, in order, for a change to come. */
-  keepPart(digest: FileDigest, part: FilePart): Promise<void>;
-  treeOf(revision: Revision): Promise<Tree>;
+  treeOf(revision: Pick<Revision, "tree">): Promise<Tree>;
   /** Takes the state of another server, whose files are all there. */
   install(saved: SavedFleet): Promise<void>;
 }
 
-export interface Piece {
-  readonly size: number;
-  readonly data: Uint8Array;
-}
-
-/** Of a file of which some parts are here. */
-const PART_ENDING = ".part";
 /** Files that are written at a time: the system waits for each one's disk. */
 const AT_ONCE = 8;
 
+/** The disk has damaged the list of revisions, or a file that it needs. */
+export class StoreDamaged extends Error {}
+
+/** Rejects with StoreDamaged, or with what the system has refused. */
 export async function openStore(stateFolder: string): Promise<Store> {
+  try {
+    return await readStore(stateFolder);
+  } catch (error) {
+    const { errno, code, message } = error as NodeJS.ErrnoException;
+    if (errno !== undefined && code !== "ENOENT") throw error;
+    const folder = join(stateFolder, "cluster");
+    throw new StoreDamaged(
+      `${folder} is damaged (${message}): stop the server, move this folder away, and start it again. It then gets everything from the others; without others, apply your configuration again`,
+    );
+  }
+}
+
+/** For a server that gets everything again; what it serves stays. */
+export function forgetRevisions(stateFolder: string): void {
+  for (const name of ["revisions", "files"]) {
+    rmSync(join(stateFolder, "cluster", name), { recursive: true, force: true });
+  }
+}
+
+async function readStore(stateFolder: string): Promise<Store> {
   const folder = join(stateFolder, "cluster");
-  const files = join(folder, "files");
-  makeFolder(files, 0o700);
-  const known = wholeFilesIn(files);
+  const { retain, ...files } = openFiles(join(folder, "files"));
+  const { keep, read } = files;
   const state = createFleetState();
   const list = join(folder, "revisions");
 
-  const keep = async (digest: FileDigest, octets: Uint8Array): Promise<void> => {
-    if (known.has(digest)) return;
-    await writeDurable(join(files, digest), octets);
-    known.add(digest);
-  };
-  const read = (digest: FileDigest): Promise<Uint8Array> => readFile(join(files, digest));
-  const treeOf = async ({ tree }: Revision): Promise<Tree> => {
+  const treeOf: Store["treeOf"] = async ({ tree }) => {
     const found = parseTree(new TextDecoder().decode(await read(tree)));
-    if (found === null) throw new Error(`${join(files, tree)} is damaged`);
+    if (found === null) throw new Error(`${tree} is not a list of files`);
     return found;
   };
   const save = (): void => {
     writePieces(list, [encode(savedOf(state))]);
   };
-  /** Removes files that no revision has any more. */
-  const sweep = async (): Promise<void> => {
-    const used = new Set(state.revisions.map(({ tree }) => tree));
-    for (const revision of state.revisions) {
-      for (const digest of (await treeOf(revision)).values()) used.add(digest);
-    }
-    for (const digest of [...known]) {
-      if (used.has(digest)) continue;
-      known.delete(digest);
-      rmSync(join(files, digest), { force: true });
-    }
+  const sweep = createSweeper(state, treeOf, retain);
+
+  const treesOf = async (saved: SavedFleet): Promise<Pick<FleetState, "tree" | "staged">> => {
+    const of = async (revision: Revision | null): Promise<Tree> =>
+      revision === null ? new Map() : treeOf(revision);
+    return {
+      tree: await of(currentRevision(saved.revisions) ?? null),
+      staged: await of(stagedRevision(saved)),
+    };
   };
 
   const before = readList(list);
   if (before !== null) {
-    const latest = before.revisions.at(-1);
-    Object.assign(state, before, latest && { tree: await treeOf(latest) });
+    Object.assign(state, before, await treesOf(before));
+    if (stagedRevision(before) === null) removeStaged(stateFolder);
     // Files that were sent for a change that nobody made.
     await sweep();
+    await repairInForce(stateFolder, state.tree, read);
   }
 
   return {
     state,
-    keep,
-    read,
+    ...files,
     treeOf,
-    has: (digest) => known.has(digest),
-    async keepPart(digest, part) {
-      const octets = known.has(digest) ? null : await takePart(join(files, digest), part);
-      if (octets === null) return;
-      if (digestOf(octets) !== digest) throw new Error("the file is not that of its digest");
-      await keep(digest, octets);
-    },
-    piece: (digest, at, size) => readPiece(join(files, digest), at, size),
     async apply(index, command) {
-      const oldest = state.revisions[0];
+      const { revisions } = state;
       const outcome = applyCommand(state, index, command);
-      if (outcome?.kind === "done") save();
+      if (outcome?.kind === "done" || outcome?.kind === "moved") save();
       if (outcome?.kind !== "accepted") return outcome;
       await inTurn([...outcome.files], ([digest, octets]) => keep(digest, octets));
       // K1.
       save();
-      if (oldest !== undefined && state.revisions[0] !== oldest) await sweep();
+      if (isLess(revisions, state.revisions)) await sweep();
       return outcome;
     },
     async install(saved) {
-      const latest = saved.revisions.at(-1);
-      const isLess = state.revisions.some((one) => !saved.revisions.some(isSameTree(one)));
-      const tree = latest === undefined ? new Map() : await treeOf(latest);
-      Object.assign(state, NOTHING_SAVED, saved, { tree, incoming: new Map() });
+      const { revisions } = state;
+      const trees = await treesOf(saved);
+      Object.assign(state, NOTHING_SAVED, saved, trees, { incoming: new Map() });
       save();
-      if (isLess) await sweep();
+      if (isLess(revisions, saved.revisions)) await sweep();
     },
-    tidy() {
-      const folder = join(stateFolder, SHARED_FOLDER);
-      const left = filesBelow(folder).filter((path) => !state.tree.has(path));
-      for (const path of left) rmSync(join(folder, path));
-      return left.length > 0;
-    },
-    async show() {
-      const { tree, revisions } = state;
-      const latest = revisions.at(-1);
-      // Of a server that has lost its list the files go on serving.
-      if (latest === undefined) return false;
-      const wanted = loadedText(latest.number, treeText(tree));
-      const at = join(stateFolder, SHARED_LOADED);
-      const present = textIn(at);
-      if (wanted === present) return false;
-      await materialize(join(stateFolder, SHARED_FOLDER), treeIn(present), tree, read);
-      writePieces(at, [Buffer.from(wanted)]);
-      return true;
-    },
+    tidy: () => removeOthers(stateFolder, state.tree),
+    show: () => showInForce(stateFolder, state, read),
+    showStaged: () => showStaged(stateFolder, state, read),
   };
 }
 
-const isSameTree =
-  ({ tree }: Revision) =>
-  (other: Revision): boolean =>
-    other.tree === tree;
-
-/** Digests of the files that are there; removes parts of others, which come again. */
-function wholeFilesIn(folder: string): Set<FileDigest> {
-  const names = readdirSync(folder);
-  for (const name of names) if (name.endsWith(PART_ENDING)) rmSync(join(folder, name));
-  return new Set(names.filter((name) => /^[0-9a-f]{64}$/.test(name)));
+/**
+ * Gives the function that removes files that no revision has any more. It counts their uses, because the
+ * lists of all revisions take too long to read at each change.
+ */
+function createSweeper(state: FleetState, treeOf: Store["treeOf"], retain: Files["retain"]) {
+  const counted = new Set<FileDigest>();
+  const uses = new Map<FileDigest, number>();
+  const count = async (tree: FileDigest, by: 1 | -1): Promise<void> => {
+    for (const digest of [tree, ...(await treeOf({ tree })).values()]) {
+      const left = (uses.get(digest) ?? 0) + by;
+      if (left === 0) uses.delete(digest);
+      else uses.set(digest, left);
+    }
+    if (by === 1) counted.add(tree);
+    else counted.delete(tree);
+  };
+  return async (): Promise<void> => {
+    const kept = new Set(state.revisions.map(({ tree }) => tree));
+    for (const tree of kept) if (!counted.has(tree)) await count(tree, 1);
+    for (const tree of counted) if (!kept.has(tree)) await count(tree, -1);
+    retain((digest) => uses.has(digest));
+  };
 }
 
-async function readPiece(path: string, at: number, size: number): Promise<Piece> {
-  const file = await open(path);
-  try {
-    const data = new Uint8Array(size);
-    const { bytesRead } = await file.read(data, 0, size, at);
-    return { size: (await file.stat()).size, data: data.subarray(0, bytesRead) };
-  } finally {
-    await file.close();
+/**
+ * Writes files of config/ again that are missing or cut short. Other differences stay: `azimuth zone flush`
+ * writes updates there.
+ */
+async function repairInForce(stateFolder: string, tree: Tree, read: Store["read"]): Promise<void> {
+  const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? -1;
+  for (const [path, digest] of treeIn(textIn(join(stateFolder, SHARED_LOADED)))) {
+    const at = join(stateFolder, SHARED_FOLDER, path);
+    const isSame = sizeOf(at) === sizeOf(join(stateFolder, "cluster/files", digest));
+    if (isSame || tree.get(path) !== digest) continue;
+    const whole = await read(digest);
+    const present = octetsIn(at) ?? new Uint8Array(0);
+    if (Buffer.compare(present, whole.subarray(0, present.length)) === 0)
+      await writeDurable(at, whole);
   }
 }
 
-/** Adds a part to a file that is on its way to `path`; gives the whole with the last one, else null. */
-async function takePart(
-  path: string,
-  { size, offset, data }: FilePart,
-): Promise<Uint8Array | null> {
-  const end = offset + data.length;
-  if (end > size || size > CHANGE_SIZE_MAX) throw new Error("the file is too large");
-  const parts = `${path}${PART_ENDING}`;
-  const file = await open(parts, offset === 0 ? "w" : "r+", 0o600);
-  try {
-    if ((await file.stat()).size !== offset) throw new Error("a part of the file is missing");
-    await file.write(data, 0, data.length, offset);
-  } finally {
-    await file.close();
+async function showInForce(
+  stateFolder: string,
+  { tree, revisions }: FleetState,
+  read: Store["read"],
+): Promise<boolean> {
+  const latest = currentRevision(revisions);
+  // Of a server that has lost its list the files go on serving.
+  if (latest === undefined) return false;
+  const wanted = loadedText(latest.number, treeText(tree));
+  const at = join(stateFolder, SHARED_LOADED);
+  const present = textIn(at);
+  if (wanted === present) return false;
+  await materialize(join(stateFolder, SHARED_FOLDER), treeIn(present), tree, read);
+  writePieces(at, [Buffer.from(wanted)]);
+  return true;
+}
+
+async function showStaged(
+  stateFolder: string,
+  state: FleetState,
+  read: Store["read"],
+): Promise<StagedRevision | null> {
+  const revision = stagedRevision(state);
+  if (revision === null) return null;
+  const { number, rollout } = revision;
+  const folder = join(stateFolder, STAGED_FOLDER);
+  const wanted = loadedText(number, treeText(state.staged));
+  const at = join(stateFolder, STAGED_LOADED);
+  if (wanted !== textIn(at)) {
+    // A zone folder must not contain files of another revision.
+    removeStaged(stateFolder);
+    await materialize(folder, new Map(), state.staged, read);
+    writePieces(at, [Buffer.from(wanted)]);
   }
-  if (end < size) return null;
-  const octets = await readFile(parts);
-  rmSync(parts);
-  return octets;
+  return { revision: number, folder, share: rollout.percent / 100 };
+}
+
+/** Removes files that the revision in force does not have; false if there are none. */
+function removeOthers(stateFolder: string, tree: Tree): boolean {
+  const folder = join(stateFolder, SHARED_FOLDER);
+  const left = filesBelow(folder).filter((path) => !tree.has(path));
+  for (const path of left) rmSync(join(folder, path));
+  return left.length > 0;
+}
+
+function removeStaged(stateFolder: string): void {
+  rmSync(join(stateFolder, STAGED_LOADED), { force: true });
+  rmSync(join(stateFolder, STAGED_FOLDER), { recursive: true, force: true });
+}
+
+/** Whether a revision is there no more. */
+function isLess(before: readonly Revision[], after: readonly Revision[]): boolean {
+  const trees = new Set(after.map(({ tree }) => tree));
+  return before.some(({ tree }) => !trees.has(tree));
 }
 
 /** K2. */
@@ -249,15 +285,6 @@ export async function inTurn<T>(
   }
 }
 
-/** Without holding up this thread. */
-async function writeDurable(path: string, octets: Uint8Array): Promise<void> {
-  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  await replaceFile(path, 0o600, async (file) => {
-    await file.writeFile(octets);
-    await file.sync();
-  });
-}
-
 function readList(path: string): SavedFleet | null {
   const text = octetsIn(path);
   return text === null ? null : { ...NOTHING_SAVED, ...(decode(text) as SavedFleet) };
@@ -279,8 +306,4 @@ function textIn(path: string): string {
 /** The list of files behind the number. */
 function treeIn(loaded: string): Tree {
   return parseTree(loaded.slice(loaded.indexOf("\n") + 1)) ?? new Map();
-}
-
-export function digestOf(octets: Uint8Array): FileDigest {
-  return hash("sha256", octets);
 }

@@ -34,12 +34,17 @@ export function createVantageBoard(options: VantageOptions): VantageBoard {
   let own: DatedVantage | null = null;
   let last = "";
   const look = (): void => {
-    const reports = [...options.statuses()].flatMap(([name, { vantage = null }]) => {
+    const statuses = options.statuses();
+    // A report that stayed would hide later ones after the clock of its server was set back.
+    for (const [name, { atMs }] of sent) {
+      if (!statuses.has(name) || statuses.get(name)?.vantage?.atMs === atMs) sent.delete(name);
+    }
+    const reports = [...statuses].flatMap(([name, { vantage = null }]) => {
       const early = sent.get(name) ?? null;
       const newest = (early?.atMs ?? 0) > (vantage?.atMs ?? 0) ? early : vantage;
       if (newest === null) return [];
       const { atMs: _, ...report } = newest;
-      return [report];
+      return [{ ...report, name }];
     });
     const vantages = { servers: options.count(), reports };
     const text = JSON.stringify(vantages);

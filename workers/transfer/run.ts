@@ -52,7 +52,10 @@ const BAD_SIGNATURES: Readonly<Record<number, number>> = {
   [TsigError.BADTRUNC]: COUNTER_TSIG_BAD_TRUNC,
 };
 
-/** So long a thread that has begun lets requests wait for its configuration; then SERVFAIL. */
+/**
+ * Requests wait so long for a configuration, and get SERVFAIL from then on. It counts from when there is
+ * a channel to the control thread, whose start may take longer than this on a busy machine.
+ */
 const CONFIGURED_MS_MAX = 4000;
 
 const FINISH_LOOK_MS = 10;
@@ -123,10 +126,7 @@ export async function runTransfer(
   });
 
   // Before the first configuration no key is known and no zone: what comes earlier waits for it.
-  const waited = Promise.race([
-    configured.promise,
-    sleep(CONFIGURED_MS_MAX, undefined, { ref: false }),
-  ]);
+  const waited = configured.promise;
   const inTime: SlowHandler = async (job) => {
     await waited;
     if (wanted === NOTHING) throw new Error("no configuration yet");
@@ -168,6 +168,7 @@ export async function runTransfer(
     link.control?.close();
     questions.forsake();
     link.control = port;
+    setTimeout(configured.resolve, CONFIGURED_MS_MAX).unref();
     port.on("message", onOrder);
     port.on("close", () => {
       if (link.control !== port) return;

@@ -31,8 +31,12 @@ import { type TableViews, tableViews } from "../../src/table/reader.ts";
 import { countTurn, type Reader } from "../boot.ts";
 import type { Pump } from "./dgram.ts";
 
-/** A turn without traffic ends after that long: timers of the event loop have no descriptor. */
-const IDLE_MS = 100;
+/**
+ * A turn without traffic ends after that long, because timers of the event loop have no descriptor. Each
+ * turn in which nothing happens at all is twice as long as the one before. Timers may be late by that: the
+ * shortest one in this thread at rest is of two seconds.
+ */
+const IDLE_MS = { min: 100, max: 800 } as const;
 
 /** Binds every address and serves until closed. Rejects without the addon or an address. */
 export async function startPump(reader: Reader, seed: number, slow: SlowLink): Promise<Pump> {
@@ -64,8 +68,12 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
   const answer = answerer.native ?? answerSlots;
   const handOver = createHandOver(reader, native.addon, pump, slab, slow);
   let closed: (() => void) | null = null;
+  let idleMs: number = IDLE_MS.min;
   const turn = (): void => {
-    pump.run(answer, closed === null ? IDLE_MS : 0, slow.waiting);
+    const since = performance.now();
+    const received = pump.run(answer, closed === null ? idleMs : 0, slow.waiting);
+    const isQuiet = received + slow.waiting === 0 && performance.now() - since >= idleMs;
+    idleMs = isQuiet ? Math.min(idleMs * 2, IDLE_MS.max) : IDLE_MS.min;
     sent?.(pump.sentAgo());
     countTurn(reader);
     handOver();

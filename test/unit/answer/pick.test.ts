@@ -312,3 +312,48 @@ test("D4: without client subnet the place of the server counts, unless the opera
     assert.deepEqual(answerTo("site", "8.8.8.8", ecs), answerTo("ecs", "8.8.8.8", ecs));
   }
 });
+
+/** Two versions of a policy, the later one for `share` 256ths of the clients. */
+const stagedWorld = (share: number) =>
+  createWorld({
+    zones: { "t.": ZONE },
+    pools: [
+      { id: "old", endpoints: [{ id: "a", v4: "203.0.113.1" }] },
+      { id: "new", endpoints: [{ id: "a", v4: "203.0.113.2" }] },
+    ],
+    policies: [
+      {
+        ...{ id: "cdn", match: [{ location: "default", pools: ["old"] }], ttlSecs: 300 },
+        staged: { policy: "cdn~2", share },
+      },
+      { id: "cdn~2", match: [{ location: "default", pools: ["new"] }], ttlSecs: 60 },
+    ],
+    names: [{ zone: "t.", owner: "www.t.", types: ["A"], policy: "cdn" }],
+  });
+
+/** Client networks that get the later version. */
+function stagedClients(share: number): ReadonlySet<string> {
+  const its = stagedWorld(share);
+  const found = new Set<string>();
+  for (let i = 0; i < 4096; i += 1) {
+    const ecs = `100.${i >> 8}.${i & 255}.0/24`;
+    const reply = replyOf(its, composeQuery({ name: "www.t.", type: "A", ecs }), {});
+    const [{ rdata, ttl }] = reply.answers as [(typeof reply.answers)[0]];
+    // Each of these networks may be answered in another way.
+    assert.equal(clientSubnetOf(reply)!.scope, 24);
+    const isLater = ipv4Text(rdata) === "203.0.113.2";
+    assert.equal(ttl, isLater ? 60 : 300);
+    if (isLater) found.add(ecs);
+  }
+  return found;
+}
+
+test("D5: a share of the clients gets the staged policy, and keeps it when the share grows", () => {
+  const [few, more] = [stagedClients(13), stagedClients(77)];
+  assert.ok(few.size > 160 && few.size < 260, `${few.size} of 4096 for 13 of 256`);
+  assert.ok(more.size > 1100 && more.size < 1370, `${more.size} of 4096 for 77 of 256`);
+  assert.deepEqual(
+    [...few].filter((one) => !more.has(one)),
+    [],
+  );
+});

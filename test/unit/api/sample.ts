@@ -10,7 +10,7 @@ import type {
 } from "../../../src/api/view.ts";
 import type { DatabaseReply, DatabaseStatus } from "../../../src/control/databases.ts";
 import { type ChallengeStatus, noUpgrade, type RecordSet } from "../../../src/control/documents.ts";
-import type { FleetQuestion } from "../../../src/fleet/documents.ts";
+import type { FleetQuestion, RolloutDocument } from "../../../src/fleet/documents.ts";
 
 export const zone: ZoneStatus = {
   zone: "example.org.",
@@ -116,11 +116,19 @@ const changed = (id: string, result: "updated" | "restored"): DatabaseReply =>
 const revision = { number: 7, atMs: 0, author: "ops", reason: "more", request: "", tree: "" };
 
 /** A cluster of one server with one revision. */
+export const rollout: RolloutDocument = {
+  ...{ revision: 8, author: "ada", reason: "more weight", at: "2026-12-20T09:10:11.000Z" },
+  ...{ percent: 5, since: "2026-12-20T09:10:11.000Z", movedBy: "", why: "" },
+  ...{ stages: [5, 100], stageSecs: 600, next: { percent: 100, inSecs: 300 }, obstacles: [] },
+  servers: [{ name: "ns1", percent: 5, guards: [{ guard: "load", holds: true, text: "62 %" }] }],
+};
+
 function fleetAnswer(question: FleetQuestion): unknown {
   const about = { name: "ns1", leader: "ns1", term: 1, trouble: "" };
   const answers = {
     fleet: { ...about, revision: 7, members: [] },
     history: [revision],
+    ...{ rollout, move: rollout },
     files: { revision, files: [["azimuth.yaml", "0".repeat(64)]] },
     content: [],
     change: { kind: "accepted", revision },

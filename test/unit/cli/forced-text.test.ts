@@ -60,6 +60,22 @@ test("hundreds of endpoints are a line for each place, and one for each trouble"
   assert.match(endpointsListText(all, false), /^pop:fra +draining +- +12 +kernel update, by ops$/m);
 });
 
+test("an endpoint that some regions do not get is shown with them, and with who says so", () => {
+  const downFor = [
+    { region: "NA", servers: ["ns3", "ns4"] },
+    { region: "default", servers: [] },
+  ];
+  const all = [endpoint("fra1", "fra", { status: "degraded", downFor }), endpoint("iad1", "iad")];
+  const text =
+    "down for NA (seen by ns3, ns4) and regions that no server names (seen by most servers)";
+  assert.ok(summaryText(all, false).includes(`edge/fra1  degraded (${text})\n`));
+  assert.ok(
+    endpointsListText(all, false).includes(
+      lines("", "BY REGION  POP  STATUS", `edge/fra1  fra  ${text}`),
+    ),
+  );
+});
+
 test("trouble comes first, and a POP that is dead as a whole is one line", () => {
   const down = (reason: string) => ({
     ...{ address: "192.0.2.9:80", status: "down", since: null, rttMs: null, reason },

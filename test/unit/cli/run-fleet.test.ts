@@ -5,75 +5,11 @@ import { test } from "node:test";
 import type { Access } from "../../../src/api/app.ts";
 import { startApi } from "../../../src/api/server.ts";
 import type { Actions } from "../../../src/cli/actions.ts";
-import type { FleetDocument, FleetQuestion, FleetReply } from "../../../src/fleet/documents.ts";
-import type { Revision } from "../../../src/fleet/revision.ts";
+import type { FleetQuestion, FleetReply } from "../../../src/fleet/documents.ts";
 import { makeSelfSigned } from "../../../src/io/self-signed.ts";
 import { logOf, view } from "../api/sample.ts";
 import { run } from "./fake.ts";
-
-const octets = (text: string): Uint8Array => new TextEncoder().encode(text);
-const member = (name: string, revision: number) => ({
-  name,
-  address: "192.0.2.1:5301",
-  role: "follower",
-  since: "2026-12-20T10:00:00.000Z",
-  revision,
-  revisionSince: null,
-  reasons: [],
-});
-const revisionOf = (number: number): Revision => {
-  return { number, atMs: 0, author: "ada", reason: "more", request: "", tree: "" };
-};
-
-/** A cluster whose revisions are texts of azimuth.yaml. */
-function clusterOf(texts: string[], next = "") {
-  const asked: FleetQuestion[] = [];
-  const names = ["ns1", "ns2"];
-  const kept: string[] = [];
-  const files = (number: number) =>
-    number === 0 ? [] : [["azimuth.yaml", hash("sha256", texts[number - 1]!)]];
-  const answer = (question: FleetQuestion): unknown => {
-    switch (question.kind) {
-      case "history":
-        return texts.map((_, i) => revisionOf(i + 1));
-      case "files": {
-        const number = question.revision ?? texts.length;
-        return { revision: number === 0 ? null : revisionOf(number), files: files(number) };
-      }
-      case "content":
-        return question.digests.map((one) => octets(texts.find((t) => hash("sha256", t) === one)!));
-      case "change":
-        if (question.base !== texts.length) return { kind: "conflict", current: texts.length };
-        texts.push(next);
-        return { kind: "accepted", revision: revisionOf(texts.length) };
-      case "server":
-        if (question.removed) names.splice(names.indexOf(question.name), 1);
-        else names.push(question.name);
-        return { kind: "done" };
-      case "keep":
-        kept.push(new TextDecoder().decode(question.data));
-        return { kind: "done" };
-      case "piece":
-      case "forced":
-        return { size: 1, offset: 0, data: octets("a") };
-      case "fleet": {
-        const members = names.map((name) => member(name, texts.length));
-        const about = { name: "ns1", leader: "ns1", term: 1, trouble: "" };
-        return { ...about, revision: texts.length, members } as FleetDocument;
-      }
-    }
-  };
-  const actions: Partial<Actions> = {
-    askFleet: async (_, question): Promise<FleetReply> => {
-      asked.push(question);
-      return { kind: "answer", value: answer(question) };
-    },
-    sharedFiles: async () => ({
-      files: [{ path: "azimuth.yaml", digest: hash("sha256", next), octets: octets(next) }],
-    }),
-  };
-  return { texts, asked, actions, answer, kept };
-}
+import { clusterOf } from "./fake-cluster.ts";
 
 test("apply shows the change, asks, and says where it is in force", async () => {
   const cluster = clusterOf(["a\nb\n"], "a\nc\n");
@@ -187,6 +123,19 @@ test("the same verbs ask a server on another machine over its API", async (t) =>
   assert.equal(change?.kind === "change" && change.author, "ops (token ci)");
   assert.match((await there("history")).out, / 2 .*ada +more\n/);
   assert.match((await there("fleet")).out, /ns2 +192\.0\.2\.1:5301 +follower/);
+  cluster.texts.push("d");
+  await there("apply --yes --staged --stages 7,100");
+  assert.match((await there("rollout")).out, /^Revision 9 is in force for 7 %/);
+  assert.equal((await there("rollout promote --after 100")).code, 2);
+  assert.match(
+    (await there("rollout promote --after 7 --to 50")).out,
+    /50 % .*by ops \(token ci\)/,
+  );
+  const promoted = cluster.asked.findLast(({ kind }) => kind === "move");
+  assert.ok(promoted?.kind === "move" && promoted.after === 7);
+  const busy = await there("apply --yes");
+  assert.match(busy.err, /revision 9 is being rolled out.*promote --to 100/);
+  assert.match((await there("rollout abort --reason slow")).out, /withdrawn.*ci\): slow/);
   assert.match((await there("fleet remove ns2")).out, /^ns2 does not belong/);
   assert.match((await there("fleet remove ns1", null)).err, /needs the role admin/);
 

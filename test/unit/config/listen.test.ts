@@ -31,6 +31,12 @@ test("addresses of both families", () => {
   });
 });
 
+test("a mapped address is that of IPv4", () => {
+  assert.deepEqual(one("[::ffff:192.0.2.1]:53"), one("192.0.2.1:53"));
+  assert.deepEqual(one("[::ffff:0:0]:53"), one("0.0.0.0:53"));
+  assert.equal(typeof parseListen("::ffff:192.0.2.1:53"), "string");
+});
+
 test("wildcards stand for every address", () => {
   assert.deepEqual(parseListen("*:53"), [
     { family: 4, address: "0.0.0.0", port: 53, every: true },
@@ -48,8 +54,9 @@ test("anything else is refused in words", () => {
   for (const text of ["::1:53", "[::1]", "[::1:53", "1.2.3.4:053x", "1.2.3:53", " 1.2.3.4:53"]) {
     assert.equal(typeof parseListen(text), "string", text);
   }
-  assert.match(String(parseListen("192.0.2.1")), /has no port; write 192\.0\.2\.1:53/);
-  assert.match(String(parseListen("::1")), /has no port; write \[::1\]:53/);
+  assert.match(String(parseListen("192.0.2.1", "53")), /has no port; write 192\.0\.2\.1:53$/);
+  assert.match(String(parseListen("::1", "53")), /has no port; write \[::1\]:53$/);
+  assert.match(String(parseListen("192.0.2.1")), /has no port; write 192\.0\.2\.1:PORT$/);
   assert.match(String(parseListen("1.2.3.4:65536")), /maximum is 65535/);
 });
 

@@ -12,7 +12,8 @@ function load(cluster: string) {
     defaultCountryFile: "",
   });
   const found = value?.node.cluster ?? null;
-  const [own, etcd] = found !== null && "etcd" in found ? [null, found.etcd] : [found, null];
+  const etcd = found !== null && "etcd" in found ? found.etcd : null;
+  const own = found !== null && "servers" in found ? found : null;
   return { cluster: own, etcd, keys: faults.map(({ key }) => key) };
 }
 
@@ -38,6 +39,10 @@ test("without servers there is no cluster; with half of it there is an error", (
   assert.deepEqual(load('servers: { ns1: "192.0.2.1:53" }').keys, ["CONFIG_KEY_MISSING"]);
   assert.deepEqual(load(`servers: { ns2: "192.0.2.1:53" }, ${FILES}`).keys, ["CONFIG_REFERENCE"]);
   assert.deepEqual(load(`servers: { ns1: "*:53" }, ${FILES}`).keys, ["CONFIG_LISTEN"]);
+  const twice = 'servers: { ns1: "192.0.2.1:53", ns2: "192.0.2.1:53" }';
+  assert.deepEqual(load(`${twice}, ${FILES}`).keys, ["CONFIG_REFERENCE"]);
+  const others = 'servers: { ns1: "192.0.2.1:53", ns2: "192.0.2.2:53", ns3: "192.0.2.2:53" }';
+  assert.deepEqual(load(`${others}, ${FILES}`).keys, ["CONFIG_REFERENCE"]);
 });
 
 test("an etcd needs only its endpoints", () => {
@@ -55,4 +60,16 @@ test("an etcd needs only its endpoints", () => {
   assert.deepEqual(load("etcd: { user: a, passwordFile: pw }").keys, ["CONFIG_KEY_MISSING"]);
   const both = `servers: { ns1: "192.0.2.1:53" }, etcd: { ${at} }`;
   assert.deepEqual(load(both).keys, ["CONFIG_VALUE"]);
+});
+
+test("a server speaks for all regions, or for those that there are", () => {
+  const servers = `servers: { ns1: "192.0.2.1:53" }, ${FILES}`;
+  assert.equal(load(servers).cluster?.speaksFor, undefined);
+  const { cluster, keys } = load(`${servers}, speaksFor: [EU, NA/US]`);
+  assert.deepEqual([cluster?.speaksFor, keys], [["EU", "NA/US"], []]);
+  assert.deepEqual(load(`${servers}, speaksFor: [EU, DE]`).keys, ["CONFIG_LOCATION"]);
+  assert.deepEqual(load(`${servers}, speaksFor: []`).cluster, null);
+  const own = load(`${servers}, speaksFor: [EU], verdicts: own`);
+  assert.deepEqual(own.keys, ["CONFIG_KEYS_EXCLUSIVE"]);
+  assert.deepEqual(load("speaksFor: [EU]").keys, ["CONFIG_KEY_MISSING"]);
 });

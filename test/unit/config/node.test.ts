@@ -99,3 +99,25 @@ test("transports beside TCP need what makes them safe, and addresses of their ow
   expectMarked('node: { proxy: { listen: ["*:5353"], allow: [<CONFIG_PREFIX>192.0.2.1/24] } }');
   expectMarked('node: { proxy: { listen: ["*:5353"], allow: [192.0.2.0/24] } }');
 });
+
+test("control targets are addresses that can be reached; without them there are none", () => {
+  assert.deepEqual(decode({}).node?.controls, []);
+  const { node } = decode({ controls: ["192.0.2.1:443", "[2001:DB8::1]:53"] });
+  assert.deepEqual(node?.controls, [
+    { family: 4, address: "192.0.2.1", port: 443 },
+    { family: 6, address: "2001:db8::1", port: 53 },
+  ]);
+  // While IPv4 has no connection, it is IPv4 that is not judged.
+  assert.equal(decode({ controls: ["[::ffff:192.0.2.1]:443"] }).node?.controls?.[0]?.family, 4);
+  const [portless] = decode({ controls: ["192.0.2.1"] }).faults;
+  assert.match(portless?.detail ?? "", /write 192\.0\.2\.1:PORT$/);
+  const twice = ["[2001:db8::1]:53", "[2001:DB8:0::1]:53"];
+  for (const wrong of ["192.0.2.1", "*:443", "192.0.2.1:0", "example.net:443", twice]) {
+    const { faults } = decode({ controls: [wrong].flat() });
+    assert.deepEqual(
+      faults.map(({ key }) => key),
+      ["CONFIG_LISTEN"],
+      String(wrong),
+    );
+  }
+});

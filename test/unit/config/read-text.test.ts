@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CONFIG_SIZE_MAX, octetsDigest, readConfig } from "../../../src/config/read-text.ts";
+import { CONFIG_SIZE_MAX, readConfig } from "../../../src/config/read-text.ts";
 import { createFolder } from "../../support/control.ts";
 
 test("a configuration is read whole, and a longer one than is allowed only as far as that shows", (t) => {
@@ -10,10 +10,4 @@ test("a configuration is read whole, and a longer one than is allowed only as fa
   assert.deepEqual(Buffer.from(readConfig(write("a", text))).toString(), text);
   assert.equal(readConfig("/dev/zero").length, CONFIG_SIZE_MAX + 1);
   assert.throws(() => readConfig("/none"), { code: "ENOENT" });
-});
-
-test("equal texts have equal digests", () => {
-  const [a, b] = ["zones: {}", "zones: { }"].map((text) => octetsDigest(Buffer.from(text)));
-  assert.equal(a, octetsDigest(Buffer.from("zones: {}")));
-  assert.notEqual(a, b);
 });

@@ -16,9 +16,15 @@ test("a node without options is a node with defaults", () => {
     api: "127.0.0.1:8443",
     apiAccess: { clients: {}, requestsPerSecond: 100, tokens: {}, withoutToken: "nothing" },
     databases: {},
+    controls: [],
     cluster: {
       etcd: { endpoints: [], prefix: "/azimuth" },
+      ...{ follow: {}, relays: {} },
       profile: "lan",
+      rollout: {
+        ...{ stages: [5, 30, 100], stageSecs: 600, successMinRatio: 0.9995 },
+        ...{ latencyMaxRatio: 1.5, servfailMaxRatio: 0.005, loadMaxRatio: 1 },
+      },
       servers: {},
       verdicts: "majority",
     },

@@ -218,6 +218,30 @@ test("outcomes become plans with the next tick, and notes say why", (t) => {
   assert.ok(effects.some((one) => one.kind === "write-plans"));
 });
 
+test("N12: the first endpoint that is up at a start does not get all clients", (t) => {
+  const core = createCore();
+  drive(core, configured(desiredState(createFolder(t).folder)));
+  const steeredBy = ({ planned }: ControlCore) => planned.verdicts.map(({ status }) => status);
+  const rows = () =>
+    [...core.policies.values()].flatMap((one) => one.rows.map((row) => row.entries));
+  const before = rows();
+  const [first, second] = outcomes(core, true, 50);
+  drive(core, { kind: "probe-reported", now: 50, outcomes: [second!] });
+  drive(core, { kind: "tick", now: 250 });
+  assert.deepEqual(rows(), before);
+  assert.deepEqual(steeredBy(core), ["unknown", "unknown"]);
+  drive(core, { kind: "probe-reported", now: 300, outcomes: [first!] });
+  drive(core, { kind: "tick", now: 500 });
+  assert.deepEqual(steeredBy(core), ["up", "up"]);
+
+  // What never answers is not waited for.
+  const other = createCore();
+  drive(other, configured(desiredState(createFolder(t).folder)));
+  drive(other, { kind: "probe-reported", now: 50, outcomes: [second!] });
+  drive(other, { kind: "tick", now: 6000 });
+  assert.deepEqual(steeredBy(other), ["unknown", "up"]);
+});
+
 test("N11: a saved table follows verdicts while everything else is still compiled", (t) => {
   const { folder } = createFolder(t);
   const first = createCore();

@@ -6,6 +6,7 @@ import { resumeEndpoints, waitingOf } from "../../../src/control/delays.ts";
 import type { ControlEffect } from "../../../src/control/effect.ts";
 import { previewForced } from "../../../src/control/preview.ts";
 import type { ControlCore } from "../../../src/control/state.ts";
+import { withStaged } from "../../../src/resource/staged.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 
 const FRA = "192.0.2.1";
@@ -34,8 +35,8 @@ function report(core: ControlCore, now: number, ...down: string[]): readonly Con
 }
 
 /** POPs that European clients get. */
-function europe(core: ControlCore): readonly string[] {
-  const { rows, structure } = core.policies.get("nearest")!;
+function europe(core: ControlCore, policy = "nearest"): readonly string[] {
+  const { rows, structure } = core.policies.get(policy)!;
   const region = structure.regions.findIndex(({ name }) => name !== "NA/US");
   return rows[region]!.entries.map(({ group }) => core.planned.groups[group]!.pop!.id);
 }
@@ -100,6 +101,42 @@ test("an operator sees what a resume would move, and ends the wait with it", (t)
   assert.deepEqual(europe(core), ["iad"]);
   step(core, { kind: "delays", now: 3000, delays });
   assert.deepEqual(europe(core), ["fra"]);
+});
+
+test("an endpoint that waits gets no clients of a staged revision, until an operator resumes it", (t) => {
+  const core = open(t, "manualResume: true");
+  report(core, 1000, FRA);
+  report(core, 2000);
+  const before = core.desired;
+  const pools = before.pools.map((pool) => ({ ...pool, minUpRatio: 0.1 }));
+  const next = { ...before, pools };
+  const staged = withStaged(before, { revision: 7, state: next, share: 100 }).state;
+  drive(core, { kind: "configured", now: 3000, state: staged, tableInForce: true });
+  report(core, 4000);
+  assert.deepEqual([europe(core), europe(core, "nearest~7")], [["iad"], ["iad"]]);
+  const waiting = waitingOf(core, { scope: "endpoint", id: "web/fra1" });
+  assert.deepEqual(waiting, ["web/fra1", "web~7/fra1"]);
+  // It waits on when the revision comes into force.
+  drive(core, { kind: "configured", now: 5000, state: next, tableInForce: true });
+  report(core, 6000);
+  assert.deepEqual(europe(core), ["iad"]);
+});
+
+test("an endpoint that only a staged revision had waits on when that comes into force", (t) => {
+  const core = open(t, "manualResume: true");
+  const before = core.desired;
+  const [pool] = before.pools;
+  const fra2 = { ...pool!.endpoints[0]!, id: "fra2", v4: "192.0.2.2" };
+  const next = { ...before, pools: [{ ...pool!, endpoints: [fra2, pool!.endpoints[1]!] }] };
+  const staged = withStaged(before, { revision: 7, state: next, share: 100 }).state;
+  drive(core, { kind: "configured", now: 1000, state: staged, tableInForce: true });
+  report(core, 2000);
+  report(core, 3000, "192.0.2.2");
+  report(core, 4000);
+  assert.deepEqual([europe(core), europe(core, "nearest~7")], [["fra"], ["iad"]]);
+  drive(core, { kind: "configured", now: 5000, state: next, tableInForce: true });
+  report(core, 6000);
+  assert.deepEqual(europe(core), ["iad"]);
 });
 
 test("without a turn the map of delays stays the same, and without delays it is empty", (t) => {

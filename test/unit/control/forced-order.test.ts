@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { forcedFor, forcedTable } from "../../../src/control/forced.ts";
 import {
   decideForced,
   FORCED_MAX,
@@ -12,6 +13,8 @@ import {
   parseSubject,
 } from "../../../src/control/forced-order.ts";
 import type { ForcedState } from "../../../src/health/verdict.ts";
+import { withStaged } from "../../../src/resource/staged.ts";
+import { indexEndpoints } from "../../../src/steer/endpoints.ts";
 import { CONFIG, createFolder, desiredState } from "../../support/control.ts";
 
 const order = (action: ForcedOrder["action"], subject: string, fields = {}): ForcedOrder => ({
@@ -68,6 +71,29 @@ test("an id that two have is refused with both names, an unknown one with the ne
   assert.match(refusal("web1"), /; did you mean fra\/web1\?$/);
   assert.match(refusal("pool:iad"), /pool:iad; did you mean pop:iad\?$|pool:iad/);
   assert.match(refusal("somewhere"), /endpoint somewhere$/);
+});
+
+test("endpoints of a staged revision are known by the names that they are listed and will be called by", (t) => {
+  const { folder } = createFolder(t);
+  const before = desiredState(folder);
+  const state = desiredState(
+    folder,
+    CONFIG.replace("iad1:", "fra2: { pop: fra, v4: 192.0.2.2 }\n      iad1:"),
+  );
+  const staged = withStaged(before, { revision: 7, state, share: 13 }).state;
+  for (const [text, id] of [
+    ["web/fra2", "web/fra2"],
+    ["web~7/fra2", "web/fra2"],
+    ["pool:web~7", "web"],
+    ["web", "web"],
+  ] as const) {
+    const found = decideForced(staged, [], order("drain", text), 0);
+    assert.ok(!("refusal" in found) && found.subject?.id === id, text);
+    const { endpoints } = indexEndpoints(staged);
+    const table = forcedTable(staged, found.states);
+    const drained = endpoints.filter((one) => forcedFor(table, one) !== null).map((one) => one.id);
+    assert.deepEqual(drained, id === "web" ? endpoints.map((one) => one.id) : ["web~7/fra2"], text);
+  }
 });
 
 test("text that would break a line or turn its direction is not plain", () => {

@@ -9,6 +9,7 @@ import {
   planAll,
   policyPlans,
   popStatus,
+  refusePlans,
   replan,
 } from "../../../src/control/plan.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
@@ -160,4 +161,15 @@ test("the TTL falls before a schedule ends, where its endpoint serves", (t) => {
   assert.deepEqual(ttls(700_000), [300, 300]);
   assert.deepEqual(ttls(700_001), [150, 300]);
   assert.deepEqual(ttls(999_000), [300, 60]);
+});
+
+test("a staged revision is refused if its policies have no number in a plan", () => {
+  const plain = Array.from({ length: 65_537 }, () => ({ map: "world", client: "ecs" }));
+  const refused = (first: object) => {
+    const policies = [{ ...plain[0], ...first }, ...plain.slice(1)];
+    const maps = new Map([["world", { regions: [{}] }]]);
+    return refusePlans({ desired: { policies }, maps } as never)?.detail ?? "";
+  };
+  assert.equal(refused({}), "");
+  assert.match(refused({ staged: { policy: "cdn~2", share: 13 } }), /65537 policies are too many/);
 });

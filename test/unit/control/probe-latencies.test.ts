@@ -79,4 +79,17 @@ test("where no client has measured, a policy follows the probes of this server a
   const reports = [{ digest: "", statuses: "", latencies: probes }];
   step(core, { kind: "vantages", now: 70_000, vantages: { servers: 3, reports } });
   assert.deepEqual(allProbeLatencies(core), [probes], "another server is there");
+
+  step(core, { kind: "vantages", now: 70_000, vantages: null });
+  assert.deepEqual(allProbeLatencies(core), []);
+  const beliefs = { digest: "", statuses: "", loads: null };
+  const follow = (latencies: object) => {
+    const followed = { revision: 1, beliefs: { ...beliefs, ...latencies }, at: 70_000, own: null };
+    step(core, { kind: "followed", now: 70_000, followed });
+  };
+  follow({ latencies: [probes] });
+  assert.deepEqual(allProbeLatencies(core), [probes], "a cluster that is followed has measured");
+  // One with an older version does not send any.
+  follow({});
+  assert.deepEqual(allProbeLatencies(core), []);
 });

@@ -65,6 +65,19 @@ test("G2: a server that is cut off takes out what it sees down, and brings nothi
   assert.deepEqual(statusesOf(follow([down, []], [up, []])), ["down", "up"]);
 });
 
+test("G2: what a server saw before it abstained takes nothing out when too few can judge", () => {
+  const blind = track("down", { abstained: true });
+  assert.deepEqual(statusesOf(follow([track("down"), reports("u-", "u-")], [blind, []])), [
+    ...["up", "up"],
+  ]);
+});
+
+test("what this server alone has seen is no recovery when it is over", () => {
+  const back = track("up", { recoveredAt: 500 });
+  const [, last] = follow([track("down"), reports("u-", "u-")], [back, reports("u-", "u-")]);
+  assert.equal(last?.recoveredAt, null);
+});
+
 test("G3: servers with other targets do not count", () => {
   const others = [{ digest: "other", statuses: "d" }, ...reports("u-")];
   assert.deepEqual(statusesOf(follow([track("up"), others])), ["up"]);

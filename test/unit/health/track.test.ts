@@ -166,6 +166,22 @@ test("a prober that could not ask says why, and the status runs out", () => {
   assert.equal(play("+", expired, rule, at).abstained, false);
 });
 
+test("K6: a status holds while the prober fails its control targets, and no longer", () => {
+  const cut = { abstained: true, holds: true, reason: "cut off" };
+  for (const first of ["+", "-"]) {
+    let track = play(first);
+    const { status } = track;
+    for (let round = 2; round < 20; round += 1) {
+      const at = round * INTERVAL_MS;
+      track = expireTrack(observeOutcome(track, { ...outcome(false, 1, at), ...cut }, rule), at, 1);
+      assert.deepEqual([track.status, track.abstained], [status, true]);
+    }
+    assert.equal(expireTrack(track, 30 * INTERVAL_MS, INTERVAL_MS).status, "unknown");
+  }
+  const unknown = observeOutcome(newTrack(0), { ...outcome(true, 1, 1), ...cut }, rule);
+  assert.deepEqual([unknown.status, unknown.seenAt], ["unknown", null]);
+});
+
 test("K5: a provisional status is decided by the first outcome, and is no fall", () => {
   const provisional = (status: "up" | "down") => ({ ...newTrack(0), status, provisional: true });
   const fell = play("-", provisional("up"));

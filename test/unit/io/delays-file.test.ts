@@ -36,7 +36,7 @@ test("endpoints that are out are read again, in the times of another clock", (t)
 
 test("a file that cannot be read gives what can be", (t) => {
   const { folder, write } = createFolder(t);
-  assert.deepEqual(readDelays(folder, 0, 0), { delays: new Map(), problem: null });
+  assert.deepEqual(readDelays(folder, 0, 0), { delays: new Map(), problem: null, isOther: false });
   write("delays.json", '{"endpoints": [');
   assert.match(readDelays(folder, 0, 0).problem!, /JSON/);
   write("delays.json", '{"version": 2}');

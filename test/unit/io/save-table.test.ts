@@ -9,7 +9,7 @@ import { sha256 } from "../../../src/io/digest.ts";
 import { createMemory } from "../../../src/io/memory.ts";
 import { createPublisher, publish, reclaimAll, tableUse } from "../../../src/io/publisher.ts";
 import { saveTable } from "../../../src/io/save-table.ts";
-import { SAVED_TABLE_NAME } from "../../../src/io/saved.ts";
+import { SAVED_TABLE_NAME } from "../../../src/io/saved-name.ts";
 import { digestText } from "../../../src/table/digest.ts";
 import { openTable } from "../../../src/table/open.ts";
 import { currentRoot } from "../../../src/table/publish.ts";

@@ -4,13 +4,8 @@ import { readdirSync } from "node:fs";
 import { test } from "node:test";
 import { createMemory } from "../../../src/io/memory.ts";
 import { readTable } from "../../../src/io/read-table.ts";
-import {
-  clearTable,
-  publishTable,
-  removeTable,
-  SAVED_TABLE_NAME,
-  sweepSaved,
-} from "../../../src/io/saved.ts";
+import { clearTable, publishTable, removeTable, sweepSaved } from "../../../src/io/saved.ts";
+import { SAVED_TABLE_NAME } from "../../../src/io/saved-name.ts";
 import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../../src/layout/gen/control.ts";
 import { currentEpoch, currentRoot } from "../../../src/table/publish.ts";
 import { createFolder } from "../../support/control.ts";

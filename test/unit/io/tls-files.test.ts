@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { test } from "node:test";
-import { loadTls } from "../../../src/io/tls-files.ts";
+import { isCertificateFor, loadTls } from "../../../src/io/tls-files.ts";
 import { newCertificate, skipTls as skip } from "../../support/certificates.ts";
 import { createFolder } from "../../support/control.ts";
 
@@ -37,4 +38,16 @@ test("what cannot be used is said in words, without anything of the key", { skip
     assert.match(refusal, wanted);
     assert.ok(!refusal.includes(one.key.slice(30, 60)));
   }
+});
+
+test("a certificate is for a name if TLS connections accept it", { skip }, () => {
+  const { certificate } = newCertificate("edges", undefined, "DNS:*.example.org");
+  const own = new X509Certificate(certificate);
+  const isFor = (name: string) => isCertificateFor(own, name);
+  assert.deepEqual(
+    ["fra1", "fra_1", "a.fra"].map((one) => isFor(`${one}.example.org`)),
+    [true, true, false],
+  );
+  const spaced = new X509Certificate(newCertificate("fra 1", undefined, "").certificate);
+  assert.equal(isCertificateFor(spaced, "fra 1"), false);
 });

@@ -5,7 +5,7 @@ import { found, foundingEntry, nextMembers, serverOf } from "../../../src/raft/m
 import { createRaft, missLeader, NO_SNAPSHOT, step, wakeAt } from "../../../src/raft/raft.ts";
 import { lead } from "../../../src/raft/replication.ts";
 
-const TIMING = { electionMs: 100, heartbeatMs: 30, snapshotMs: 1000 };
+const TIMING = { electionMs: 100, spreadMs: 100, heartbeatMs: 30, snapshotMs: 1000 };
 
 /** The core of ns1 among these. */
 function coreOf(...names: readonly string[]) {

@@ -100,6 +100,7 @@ test("of a union the meant branch speaks; if none was meant, all are named", () 
 
 test("values are described shortly", () => {
   assert.equal(describe(null), "empty");
+  assert.equal(describe(Number.POSITIVE_INFINITY), "Infinity");
   assert.equal(describe([1]), "a list");
   assert.equal(describe({}), "a mapping");
   assert.ok(describe("x".repeat(200)).length < 90);

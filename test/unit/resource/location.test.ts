@@ -15,7 +15,7 @@ test("a refusal says what was probably meant", () => {
   assert.match(locationRefusal("EU/US") ?? "", /did you mean NA\/US\?/);
   assert.match(locationRefusal("EU/UK") ?? "", /not an ISO 3166-1 country; did you mean EU\/GB\?/);
   assert.match(locationRefusal("AS/UK/LND") ?? "", /did you mean EU\/GB\/LND\?/);
-  assert.match(locationRefusal("EU/gr") ?? "", /did you mean EU\/GR\?/);
+  assert.match(locationRefusal("EU/gr") ?? "", /in upper case; did you mean EU\/GR\?/);
   assert.match(locationRefusal("UK") ?? "", /after its continent; did you mean EU\/GB\?/);
   assert.match(locationRefusal("EU/ZZ") ?? "", /not an ISO 3166-1 country$/);
   assert.match(locationRefusal("Europe") ?? "", /not a continent/);

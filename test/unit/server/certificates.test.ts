@@ -8,7 +8,11 @@ import {
   fileFaults,
 } from "../../../src/server/certificates.ts";
 import { checkConfig } from "../../../src/server/offline.ts";
-import { newCertificate, skipTls as skip } from "../../support/certificates.ts";
+import {
+  newCertificate,
+  newExpiredCertificate,
+  skipTls as skip,
+} from "../../support/certificates.ts";
 import { createFolder } from "../../support/control.ts";
 
 test("check finds a certificate that could not be used; both files are watched", {
@@ -111,4 +115,40 @@ test("check finds what cannot be used to ask for load", { skip }, (t) => {
   write("k.pem", pem.key);
   write("t", "token\n");
   assert.deepEqual(keys(), []);
+});
+
+test("check finds certificates of a cluster that cannot be used", { skip }, async (t) => {
+  const { write } = createFolder(t);
+  const files = "certificate: c.pem, key: k.pem, ca: ca.pem";
+  const check = async (cluster: string, anywhere = false) => {
+    const node = `node: { name: edge1, cluster: { ${cluster} } }\nzones: {}\n`;
+    const { faults } = await checkConfig(write("azimuth.yaml", node), anywhere);
+    return faults.filter(({ key }) => key === "CLUSTER_CERTIFICATE").map(({ detail }) => detail);
+  };
+  const follow = `follow: { ns1: "192.0.2.1:5301" }, ${files}`;
+  const [own = "", trusted = ""] = await check(follow);
+  assert.match(own, /c\.pem: /);
+  assert.match(trusted, /ca\.pem: /);
+  assert.equal((await check(`servers: { edge1: "192.0.2.1:5301" }, ${files}`)).length, 2);
+  const etcd = 'etcd: { endpoints: ["https://192.0.2.1:2379"], ca: etcd.pem }';
+  assert.equal((await check(`${etcd}, listen: "192.0.2.1:5301", ${files}`)).length, 3);
+  // `azimuth apply` may run on any machine.
+  assert.deepEqual(await check(follow, true), []);
+
+  const pem = newCertificate("other");
+  for (const name of ["c.pem", "ca.pem"]) write(name, pem.certificate);
+  const key = write("k.pem", pem.key);
+  assert.match((await check(follow)).join(), /c\.pem is not for edge1 \(node\.name\)$/);
+  const mine = newCertificate("edge1");
+  write("c.pem", mine.certificate);
+  assert.match((await check(follow)).join(), /k\.pem does not belong to /);
+  write("k.pem", mine.key);
+  assert.deepEqual(await check(follow), []);
+  const expired = newExpiredCertificate("edge1");
+  write("c.pem", expired.certificate);
+  write("k.pem", expired.key);
+  assert.match((await check(follow)).join(), /c\.pem is valid from .* to /);
+  const config = write("azimuth.yaml", `node: { name: edge1, cluster: { ${follow} } }\n`);
+  const { files: watched } = loadConfig(config, { defaultCountryFile: "" }).value!;
+  assert.ok(watched.includes(key), "it is watched");
 });

@@ -32,8 +32,8 @@ test("a socket with SO_REUSEPORT is somebody, too", async (t) => {
 test("TCP counts as well, and an address of another machine is named as such", async (t) => {
   const server = createServer();
   t.after(() => server.close());
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as { port: number };
+  const port = await freePort();
+  await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
   await assert.rejects(claimAddresses(at(port)), /\(TCP\): another program/);
   const foreign = [{ host: "192.0.2.1", port, family: 4 as const }];
   await assert.rejects(claimAddresses(foreign), /192\.0\.2\.1:\d+ \(UDP\): this machine does not/);
@@ -91,7 +91,7 @@ test("a server that was killed is waited for until its sockets are closed", asyn
   // Without a turn of the event loop, in which the parent would ask for the exit code.
   while (words()[2] !== "Z");
   (await claimFolder(folder, "control.sock"))();
-  await claimAddresses(at(Number(port)));
+  await claimAddresses(at(Number(port)), ["UDP"]);
   await ended;
 });
 

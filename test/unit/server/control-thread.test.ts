@@ -21,6 +21,7 @@ const CONTROL = code(`
   const listen = (port) => port.on("message", (word) => port.postMessage(word + 1));
   listen(workerData.prober);
   parentPort.postMessage({ kind: "probes" });
+  for (const kind of ["loaded", "vantage", "stage-loaded", "stage-figures"]) parentPort.postMessage({ kind });
   parentPort.postMessage({ kind: "configured", lastGood: "good" });
   parentPort.postMessage({ kind: "ready", api: ["http://127.0.0.1:4711"] });
   parentPort.postMessage({ kind: "alive", serving: workerData.node.api.port === 4711 && workerData.lastGood === "good" });
@@ -56,16 +57,19 @@ test("both talk to each other whoever starts again, and control is told what it 
   t.after(() => supervised.terminate());
   let serving = 0;
   const entries = { control: CONTROL, prober: PROBER };
+  const news = new Set<string>();
   const control = createControlThread(entries, supervised, log, {
     onServing: () => {
       serving += 1;
     },
+    toCluster: ({ kind }) => news.add(kind),
   });
   const api = await control.start({ ...dataOf(node), configFile: config });
   assert.deepEqual(api, ["http://127.0.0.1:4711"]);
   const allRun = () => states["control"] === "running" && states["prober"] === "running";
   await until("they talk", allRun);
   assert.equal(serving, 0);
+  assert.deepEqual([...news], ["loaded", "vantage", "stage-loaded", "stage-figures"]);
 
   const { threads } = supervised;
   const [prober, first] = [threads.get("prober")!, threads.get("control")!];

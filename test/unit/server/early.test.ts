@@ -1,89 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
-import { chdir, cwd } from "node:process";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import type { Worker } from "node:worker_threads";
-import { CONFIG_PLACES } from "../../../src/cli/verb-rows.ts";
-import { loadConfig } from "../../../src/config/load.ts";
-import { beginEarly, guessFolder, guessNode } from "../../../src/server/early.ts";
-import { isAlive, spareThread, threadEntries } from "../../../src/server/entries.ts";
+import { beginEarly } from "../../../src/server/early.ts";
+import { createSpares, isAlive, threadEntries } from "../../../src/server/entries.ts";
+import { guessNode } from "../../../src/server/guess.ts";
 import { createFolder } from "../../support/control.ts";
 import { saved } from "../../support/saved.ts";
 
-const TEXTS: readonly string[] = [
-  "zones: {}\n",
-  "node: { state: ./elsewhere, limits: { tableMiB: 32 } }\nzones: {}\n",
-  "# first\nzones: {}\nnode:\n  # a comment\n\n  state: /var/lib/x\n# another\n  limits:\n    tableMiB: 64\n",
-  "zones: {}\nnode:\n  workers: 1\n",
-  '{ "node": { "workers": 1 }, "zones": {} }\n',
-];
-
-test("the guess is what the configuration says", (t) => {
-  const { write } = createFolder(t);
-  for (const text of TEXTS) {
-    const file = write("azimuth.yaml", text);
-    const { node } = loadConfig(file, { defaultCountryFile: "" }).value!;
-    const { stateFolder: folder, limits } = node;
-    const expected = { file, folder, tableMiB: limits.tableMiB, hasXdp: false };
-    assert.deepEqual(guessNode([file]), expected, text);
-    assert.deepEqual(guessNode(["--config", file]), expected, text);
-  }
-});
-
-test("the state folder is found in a configuration with errors", (t) => {
-  const { folder, write } = createFolder(t);
-  const found = (text: string) => guessFolder(write("azimuth.yaml", text));
-  assert.equal(found("node:\n  state: /var/lib/x # here\n  listen: [\nzones: {}\n"), "/var/lib/x");
-  assert.equal(found('node: { state: "my state", listen: [ }\n'), `${folder}/my state`);
-  assert.equal(found("zonse: [\n"), `${folder}/state`);
-  assert.equal(guessFolder(`${folder}/none`), null);
-});
-
-test("a configuration in UTF-16 is looked at, too", (t) => {
-  const { folder } = createFolder(t);
-  const file = `${folder}/azimuth.yaml`;
-  writeFileSync(file, Buffer.from("\ufeffnode:\r\n  state: /var/lib/x\r\n", "utf16le"));
-  assert.equal(guessNode([file])?.folder, "/var/lib/x");
-  writeFileSync(
-    file,
-    Buffer.from("\ufeffnode:\r\n  state: /var/lib/x\r\n  listen: [\r\n", "utf16le"),
-  );
-  assert.equal(guessFolder(file), "/var/lib/x");
-});
-
-test("without a configuration to see there is no guess; the usual places are looked at", (t) => {
-  const { folder, write } = createFolder(t);
-  assert.equal(guessNode([`${folder}/none`]), null);
-  const many = write("many", "node: { limits: { tableMiB: many } }\n");
-  assert.equal(guessNode([many])?.tableMiB, 1024);
-  // The memories of the program at XDP are made once.
-  const xdp = write("xdp", "node: { xdp: { interfaces: [eth0] } }\n");
-  assert.equal(guessNode([xdp])?.hasXdp, true);
-  const before = cwd();
-  t.after(() => chdir(before));
-  chdir(folder);
-  write(CONFIG_PLACES[0], "node: { state: here }\n");
-  assert.equal(guessNode([])?.folder, `${cwd()}/here`);
-});
-
-/** A thread as main.ts starts it. */
-const spare = () => spareThread(threadEntries().udp, "udp-0");
-const noControl = (): Worker => assert.fail("there is a saved table, or no configuration");
 const gone = (worker: Worker) =>
   isAlive(worker) ? new Promise((resolve) => worker.once("exit", resolve)) : Promise.resolve();
+
+function begin(t: TestContext, file: string) {
+  const spares = createSpares(threadEntries());
+  const early = beginEarly(guessNode([file]), spares);
+  t.after(() => early.end());
+  return { early, spares };
+}
 
 test("what was guessed is handed out once, and to him only who asks for the same", async (t) => {
   const { folder, write } = createFolder(t);
   await saved(folder);
-  const reader = spare();
-  const config = write("azimuth.yaml", `node: { state: ${folder}, limits: { tableMiB: 16 } }\n`);
-  const early = beginEarly([config], reader, noControl);
+  const file = write("azimuth.yaml", `node: { state: ${folder}, limits: { tableMiB: 16 } }\n`);
+  const { early } = begin(t, file);
+  assert.equal(early.spare("control"), null);
   assert.equal(early.take(folder, 17), null);
   assert.equal(early.take(`${folder}x`, 16), null);
-  const loading = early.take(folder, 16);
-  assert.equal(loading!.reader, reader);
-  assert.ok((await loading!.read).header !== null);
+  const { reader, read } = early.take(folder, 16)!;
+  assert.ok((await read).header !== null);
   assert.equal(early.take(folder, 16), null);
   early.end();
   assert.ok(isAlive(reader), "it is somebody's by now");
@@ -92,27 +36,36 @@ test("what was guessed is handed out once, and to him only who asks for the same
 
 test("what nobody takes is ended", async (t) => {
   const { folder, write } = createFolder(t);
-  const unwanted = spare();
-  beginEarly([`${folder}/none`], unwanted, noControl).end();
-  await gone(unwanted);
+  const { early, spares } = begin(t, write("azimuth.yaml", "node: { state: ./new }\n"));
+  const left = spares.start("control");
+  early.end();
+  await gone(left);
   await saved(folder);
-  const reader = spare();
-  beginEarly([write("azimuth.yaml", `node: { state: ${folder} }\n`)], reader, noControl).end();
+  const reading = createSpares(threadEntries());
+  const reader = reading.start("udp-0");
+  beginEarly(guessNode([write("azimuth.yaml", `node: { state: ${folder} }\n`)]), reading).end();
   await gone(reader);
 });
 
-test("without a saved table a control thread is started, and ended if nobody takes it", async (t) => {
+test("the control thread reads the configuration that was guessed, with its faults", async (t) => {
   const { write } = createFolder(t);
-  const config = write("azimuth.yaml", "node: { state: ./new }\n");
-  const begin = (control: Worker) => beginEarly([config], spare(), () => control);
-  const start = () => spareThread(threadEntries().control, "control");
-  const [taken, left] = [start(), start()];
-  const early = begin(taken);
-  assert.equal(early.control(), taken);
-  assert.equal(early.control(), null);
-  early.end();
-  assert.ok(isAlive(taken));
-  await taken.terminate();
-  begin(left).end();
-  await gone(left);
+  const read = async (text: string) => {
+    const file = write("azimuth.yaml", text);
+    const { early } = begin(t, file);
+    assert.equal(await early.read(`${file}.other`), null);
+    return (await early.read(file))!;
+  };
+  const good = await read("node: { name: one }\nzones: {}\n");
+  assert.deepEqual([good.node?.name, good.faults], ["one", []]);
+  const bad = await read("node: { nane: one }\nzones: {}\n");
+  assert.deepEqual([bad.node, bad.faults.map(({ key }) => key)], [null, ["CONFIG_KEY_UNKNOWN"]]);
+});
+
+test("nothing is read by a control thread that ends", async (t) => {
+  const { write } = createFolder(t);
+  const file = write("azimuth.yaml", "zones: {}\n");
+  const { early, spares } = begin(t, file);
+  const reading = early.read(file);
+  await spares.start("control").terminate();
+  assert.equal(await reading, null);
 });

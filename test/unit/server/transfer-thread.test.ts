@@ -54,7 +54,7 @@ test("both ends get a new channel whenever either of them starts again", async (
     port.on("message", (word) => heard.push(word));
   });
   transfer.need();
-  await transfer.begin(6);
+  transfer.begin(6);
   await until("both hear", () => heard.length === 2);
   assert.deepEqual(heard.sort(), [
     ["control", undefined, 2],
@@ -84,8 +84,10 @@ test("a thread that cannot start ends the start", async (t) => {
   const node = { stateFolder: "/nowhere", logLevel: "silent", udpPayloadSizeMax: 1232 };
   const broken = code("throw new Error('broken')");
   const transfer = createTransferThread(broken, node as NodeConfig, createMemory(16), supervised);
+  transfer.begin(6);
+  await transfer.started();
   transfer.need();
-  await assert.rejects(transfer.begin(6), /broken/);
+  await assert.rejects(transfer.started(), /broken/);
 });
 
 test("there is no thread until one is needed, or journals are left over", async (t) => {
@@ -102,7 +104,7 @@ test("there is no thread until one is needed, or journals are left over", async 
     return { ...transfer, threads: supervised.threads };
   };
   const one = create();
-  await one.begin(6);
+  one.begin(6);
   assert.equal(one.threads.size, 0);
   one.need();
   const worker = one.threads.get("transfer");
@@ -112,10 +114,10 @@ test("there is no thread until one is needed, or journals are left over", async 
 
   mkdirSync(join(stateFolder, "journal"));
   const other = create();
-  await other.begin(6);
+  other.begin(6);
   assert.equal(other.threads.size, 0);
   writeFileSync(join(stateFolder, "journal", "example.org.jnl"), "");
   const last = create();
-  await last.begin(6);
+  last.begin(6);
   assert.equal(last.threads.size, 1);
 });

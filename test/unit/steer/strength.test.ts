@@ -96,3 +96,16 @@ test("who is being drained is no trouble, who begins to fail is", () => {
   assert.equal(strength([UP, { ...UP, suspect: true }]).troubled, true);
   assert.equal(strength([UP, status("unknown")]).troubled, true);
 });
+
+test("a POP is down for a region if more than half of its weight is", () => {
+  const partly = (families: number): EndpointFact => {
+    return { ...status("degraded"), downFor: { EU: { families }, default: { families: 0 } } };
+  };
+  const [half, more] = [partly(V4), partly(V4 | V6)];
+  // Weights 1, 2, 3.
+  assert.deepEqual(strength([half, half, UP]).absent, { EU: 0, default: 0 });
+  assert.deepEqual(strength([half, UP, more]).absent, { EU: V4, default: 0 });
+  assert.deepEqual(strength([DOWN, UP, more]).absent, { EU: V4 | V6, default: 0 });
+  assert.equal(strength([UP, UP]).absent, undefined);
+  assert.equal(strength([half, UP]).troubled, false);
+});

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { createMemory } from "../../../src/io/memory.ts";
 import { readTable } from "../../../src/io/read-table.ts";
-import { SAVED_TABLE_NAME } from "../../../src/io/saved.ts";
+import { SAVED_TABLE_NAME } from "../../../src/io/saved-name.ts";
 import { TABLE_FINGERPRINT } from "../../../src/layout/gen/enums.ts";
 import { readGroup } from "../../../src/table/groups.ts";
 import { IMAGE_HEADER_SIZE, readImageHeader } from "../../../src/table/image.ts";

@@ -12,7 +12,8 @@ const pages = pagesOf(resultOf(), "/somewhere/bench/results/x-peers.json", writt
 const page = pages.get("docs/benchmarks.md")!;
 
 test("every chart of the page is drawn, and every drawn chart stands in the page", () => {
-  const shown = [...page.matchAll(/\]\((benchmarks\/[^)]+)\)/g)].map((match) => `docs/${match[1]}`);
+  const [own = ""] = page.split("<!-- End of the drawn part. -->");
+  const shown = [...own.matchAll(/\]\((benchmarks\/[^)]+)\)/g)].map((match) => `docs/${match[1]}`);
   const drawn = [...pages.keys()].filter((path) => path.endsWith(".svg"));
   assert.deepEqual(shown.toSorted(), drawn.toSorted());
   assert.ok(drawn.includes("docs/benchmarks/w1-rate.svg"));

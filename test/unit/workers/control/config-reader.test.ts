@@ -5,7 +5,7 @@ import { loadConfig } from "../../../../src/config/load.ts";
 import { createConfigReader } from "../../../../workers/control/config-reader.ts";
 import { CONFIG, createFolder } from "../../../support/control.ts";
 
-const options = { defaultCountryFile: "" };
+const options = { defaultCountryFile: "", served: true };
 
 test("a text is read once, as long as it says the same, by whomever it was read", (t) => {
   const { write } = createFolder(t);

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/control/core.ts";
+import { targetList } from "../../../../src/health/agree.ts";
 import type { ForcedState } from "../../../../src/health/verdict.ts";
 import { exposition } from "../../../../src/telemetry/metrics.ts";
 import { endpointFamilies } from "../../../../workers/control/endpoint-metrics.ts";
@@ -71,5 +72,31 @@ test("known loads with their capacity, and the cause of unknown ones", (t) => {
       'azimuth_endpoint_load_capacity{endpoint="web/fra1",pool="web",pop="fra"} 8',
       'azimuth_endpoint_load_unknown{endpoint="web/iad1",pool="web",pop="iad",cause="invalid"} 1',
     ],
+  );
+});
+
+test("an endpoint that is down for a region has a series for it", (t) => {
+  const core = createCore();
+  const state = desiredState(createFolder(t).folder);
+  drive(core, { kind: "configured", now: 0, state, tableInForce: false });
+  const { keys, digest } = targetList(core.probed);
+  const outcomes = keys.map((key) => ({ key, at: 1, passed: true, rttMs: 1, reason: "" }));
+  step(core, { kind: "probe-reported", now: 1, outcomes });
+  const statuses = keys.map((key) => (key.includes("192.0.2.1") ? "d" : "u")).join("");
+  const reports = [
+    ...["ns2", "ns3"].map((name) => ({ digest, statuses, name, speaksFor: ["EU"] })),
+    ...["ns4", "ns5"].map((name) => ({ digest, statuses: "uu", name })),
+  ];
+  step(core, { kind: "vantages", now: 2, vantages: { servers: 5, reports } });
+  const text = exposition(endpointFamilies(core));
+  // Of five servers three speak for all regions, and find it up.
+  assert.doesNotMatch(text, /^azimuth_endpoint_down_for_region\{/m);
+  const vantages = { servers: 5, reports, speaksFor: ["NA"] };
+  const na = reports.map((one) => ({ speaksFor: ["NA"], ...one }));
+  step(core, { kind: "vantages", now: 2, vantages: { ...vantages, reports: na } });
+  const lines = exposition(endpointFamilies(core)).split("\n");
+  assert.deepEqual(
+    lines.filter((line) => line.startsWith("azimuth_endpoint_down_for_region{")),
+    ['azimuth_endpoint_down_for_region{endpoint="web/fra1",pool="web",pop="fra",region="EU"} 1'],
   );
 });

@@ -86,6 +86,25 @@ test("a family that the prober abstains for is told of, and is a metric", (t) =>
   assert.deepEqual(w.report(), ["ipv6: abstains → judges"]);
 });
 
+test("control targets that fail are named, as long as they are why nothing is judged", (t) => {
+  const w = world(t);
+  const control = (n: number, passed: boolean) => {
+    return { address: `192.0.2.${n}:443`, family: 4, passed, reason: "" } as const;
+  };
+  const controls = [control(1, false), control(2, true)];
+  w.report({ controls });
+  assert.deepEqual(w.watch.warnings(), []);
+  w.report({ controls, cutFamilies: [4] });
+  assert.deepEqual(w.watch.warnings(), [
+    "endpoints are not judged over IPv4: 1 of 2 control targets fail (192.0.2.1:443)",
+  ]);
+  const text = exposition(w.watch.families());
+  assert.match(text, /^azimuth_control_target_up\{address="192\.0\.2\.1:443"\} 0$/m);
+  assert.match(text, /^azimuth_control_target_up\{address="192\.0\.2\.2:443"\} 1$/m);
+  w.report({ cutFamilies: [6] });
+  assert.deepEqual(w.watch.warnings(), []);
+});
+
 test("attempts are counted by their result", (t) => {
   const w = world(t);
   w.report();

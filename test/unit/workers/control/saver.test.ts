@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { compileZone } from "../../../../src/compile/zone.ts";
 import { createMemory } from "../../../../src/io/memory.ts";
 import { createPublisher, publish } from "../../../../src/io/publisher.ts";
-import { SAVED_TABLE_NAME } from "../../../../src/io/saved.ts";
+import { SAVED_TABLE_NAME } from "../../../../src/io/saved-name.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createSaver } from "../../../../workers/control/saver.ts";
 import { createFolder } from "../../../support/control.ts";

@@ -19,6 +19,7 @@ const wish = (action: ForcedWish["action"], subject: string, fields = {}): Force
 
 /** Servers whose cluster agrees at once, unless it has no majority. */
 function createServers(t: TestContext, ...names: readonly string[]) {
+  const isEdge = (name: string): boolean => name.startsWith("edge");
   const fleet = createFleetState();
   const cluster = { trouble: "" };
   let unixMs = Date.UTC(2026, 11, 20, 12);
@@ -41,7 +42,8 @@ function createServers(t: TestContext, ...names: readonly string[]) {
     const forced = createForcedService({ ...options, ...clocks });
     const state = desiredState(folder, CONFIG);
     drive(core, { kind: "configured", now: unixMs, state, tableInForce: false });
-    const shared = createSharedForced({ core, forced, ask, name, unixNow: () => unixMs });
+    const follows = isEdge(name) ? names.filter((one) => !isEdge(one)) : [];
+    const shared = createSharedForced({ core, forced, ask, name, follows, unixNow: () => unixMs });
     const list = (): string =>
       core.forced.map((one) => `${one.id} ${one.state}${one.shared ? "" : " here"}`).join();
     return { ...shared, list, folder };
@@ -100,4 +102,28 @@ test("F1, F2: without a majority a server takes out of service, and brings nothi
   assert.equal(ns2.list(), "web/fra1 down here,fra draining");
   await ns2.order(wish("auto", "web/fra1"));
   assert.equal(ns2.list(), "fra draining");
+});
+
+test("F4: a server that follows the cluster names those that decide for all", async (t) => {
+  const { servers, go } = createServers(t, "ns1", "ns2", "edge1");
+  const [ns1, edge1] = [servers[0]!, servers[2]!];
+  const reply = await edge1.order(wish("drain", "fra"));
+  assert.ok("result" in reply && reply.result.shared === false);
+  const [warning] = reply.result.warnings.slice(-1);
+  assert.equal(
+    warning,
+    "this counts on edge1 alone, because it only follows the cluster. For all servers run the command on ns1 or ns2",
+  );
+  assert.deepEqual([edge1.list(), ns1.list()], ["fra draining here", ""]);
+  await edge1.order(wish("undrain", "fra"));
+  assert.equal(edge1.list(), "");
+
+  go();
+  await ns1.order(wish("drain", "fra"));
+  const refused = await edge1.order(wish("undrain", "fra"));
+  assert.ok("refusal" in refused);
+  assert.match(refused.refusal, /^all servers .* have this state: end it on ns1 or ns2\. For this/);
+  assert.equal(edge1.list(), "fra draining");
+  await edge1.order(wish("up", "fra"));
+  assert.deepEqual([edge1.list(), ns1.list()], ["fra up here", "fra draining"]);
 });

@@ -70,8 +70,14 @@ test("after a start zones of the saved table are warnings until their files are 
   ]);
   const memory = createMemory(1);
   const input = {
-    ...{ memory, readers: [], threads: () => [], loop: { core: { zones, refusal: [] } } },
+    ...{
+      memory,
+      readers: [],
+      threads: () => [],
+      loop: { core: { zones, refusal: [], vantages: null } },
+    },
     ...{ unsaved: () => null, configRefused: () => false, refusedFiles: () => [] },
+    probeWatch: { warnings: () => [] },
     ...{ databases: { warnings: () => [] }, missing: [], xdp: () => null, acme: {} },
   };
   const { warnings } = createView(input as unknown as ViewInput).ready();

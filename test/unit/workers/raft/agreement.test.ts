@@ -9,7 +9,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import type { ChangeResult } from "../../../../src/fleet/documents.ts";
+import type { ChangeResult, RolloutDocument } from "../../../../src/fleet/documents.ts";
 import { skipTls } from "../../../support/certificates.ts";
 import { until } from "../../../support/daemon.ts";
 import { skipEtcd, startEtcd } from "../../../support/etcd.ts";
@@ -69,6 +69,31 @@ const textOn = ({ folder }: RaftThreads, name: string, path = "azimuth.yaml"): s
 const untilOn = (threads: RaftThreads, name: string, text: string) =>
   until(`${name} has ${text}`, () => textOn(threads, name) === text);
 
+/** Changes the configuration for some of the clients; each stage lasts a second. */
+async function stage({ ask }: RaftThreads, base: number, text: string, stages: readonly number[]) {
+  const octets = Buffer.from(text);
+  const files = [["azimuth.yaml", hash("sha256", octets)] as const];
+  const who = { author: "ada", reason: text, staged: { stages, stageSecs: 1 } };
+  return ask("ns2", { kind: "change", base, ...who, files, contents: [octets] });
+}
+
+/** Reports staged revisions as loaded, as a control thread does; gives what each server has last. */
+function loadStaged({ reports, tell }: RaftThreads, refusedBy = "", names = NAMES) {
+  return names.map((name) => {
+    const staged = reports.get(name)!.findLast((one) => one.kind === "staged")?.staged ?? null;
+    if (staged !== null) {
+      const inForce = name !== refusedBy;
+      const reasons = inForce ? [] : ["no database"];
+      const { revision, share } = staged;
+      tell(name, { kind: "stage-loaded", revision, share, inForce, reasons, policies: [] });
+    }
+    return staged;
+  });
+}
+
+const isWithdrawn = ({ revision, percent }: RolloutDocument, wanted: number): boolean =>
+  revision === wanted && percent === 0;
+
 const cases: Readonly<Record<string, (world: World) => Promise<void>>> = {
   async "a change is on the server that took it, and then on all"({ threads }) {
     assert.equal((await change(threads, "ns2", 0, "one")).kind, "accepted");
@@ -125,13 +150,14 @@ const cases: Readonly<Record<string, (world: World) => Promise<void>>> = {
   },
   async "each server hears what the others believe of endpoints"({ threads }) {
     const latencies = { location: "EU/DE", ms: { fra: 1 } };
-    const report = { digest: "targets", statuses: "ud-", latencies };
+    const report = { digest: "targets", statuses: "ud-", latencies, speaksFor: ["EU"] };
     threads.tell("ns1", { kind: "vantage", report });
     for (const name of ["ns2", "ns3"]) {
       await until(`${name} hears what ns1 sees`, () => {
         const last = threads.reports.get(name)!.findLast((one) => one.kind === "vantages");
         const { servers, reports = [] } = last?.vantages ?? {};
-        return servers === 3 && reports.some((one) => isDeepStrictEqual(one, report));
+        const named = { ...report, name: "ns1" };
+        return servers === 3 && reports.some((one) => isDeepStrictEqual(one, named));
       });
     }
   },
@@ -179,6 +205,87 @@ const cases: Readonly<Record<string, (world: World) => Promise<void>>> = {
     await threads.agree(NAMES);
     assert.equal((await change(threads, "ns2", 5, "six")).kind, "accepted");
     for (const name of NAMES) await untilOn(threads, name, "six");
+  },
+  async "a staged revision goes to more clients by itself, and then into force"({ threads }) {
+    assert.equal((await stage(threads, 6, "seven", [5, 30, 100])).kind, "accepted");
+    const shares = new Set<number>();
+    const folders = new Set<string>();
+    await until("all clients have it", () => {
+      for (const staged of loadStaged(threads)) {
+        if (staged === null) continue;
+        shares.add(staged.share);
+        folders.add(readFileSync(join(staged.folder, "azimuth.yaml"), "utf8"));
+      }
+      return NAMES.every((name) => textOn(threads, name) === "seven");
+    });
+    assert.deepEqual([[...shares], [...folders]], [[0.05, 0.3], ["seven"]]);
+    // Clients keep the staged one until the server has loaded it for all of them.
+    const before = loadStaged(threads);
+    assert.ok(before.every((staged) => staged?.revision === 7));
+    for (const name of NAMES) {
+      threads.tell(name, { kind: "loaded", revision: 7, inForce: true, reasons: [] });
+    }
+    await until("none is staged", () => loadStaged(threads).every((staged) => staged === null));
+  },
+  async "a staged revision is withdrawn if a server refuses it"({ threads }) {
+    await stage(threads, 7, "eight", [5, 100]);
+    await until("it is withdrawn", async () => {
+      loadStaged(threads, "ns3");
+      return isWithdrawn(await threads.ask("ns1", { kind: "rollout" }), 8);
+    });
+    const { why } = await threads.ask("ns1", { kind: "rollout" });
+    assert.equal(why, "ns3 refuses it: no database");
+    await until("no server has it", () => loadStaged(threads).every((staged) => staged === null));
+    for (const name of NAMES) assert.equal(textOn(threads, name), "seven");
+    const history = await threads.ask("ns3", { kind: "history" });
+    assert.equal(history.at(-1)?.rollout?.why, "ns3 refuses it: no database");
+  },
+  async "a staged revision is withdrawn if a guard fails on one server"({ threads }) {
+    await stage(threads, 7, "worse", [5, 100]);
+    const probes = { passed: 0, failed: 0 };
+    const figures = {
+      ...{ staged: probes, others: probes, latency: null, load: null },
+      ...{ answers: 1000, servfail: 200, servfailBefore: 0 },
+    };
+    // The others never serve it. So its stage cannot end, however late the figures come.
+    await until("it is withdrawn", async () => {
+      loadStaged(threads, "", ["ns2"]);
+      threads.tell("ns2", { kind: "stage-figures", figures });
+      return isWithdrawn(await threads.ask("ns3", { kind: "rollout" }), 9);
+    });
+    const { why } = await threads.ask("ns3", { kind: "rollout" });
+    assert.equal(why, "guard servfail on ns2: 20 % of 1000 answers, before 0 %");
+  },
+  async "operators move a rollout on and withdraw it, and it survives restarts"(world) {
+    const { threads } = world;
+    const { ask } = threads;
+    await stage(threads, 7, "nine", [5]);
+    const who = { author: "bob", reason: "" };
+    assert.equal((await ask("ns3", { kind: "move", percent: 40, ...who })).percent, 40);
+    await assert.rejects(ask("ns3", { kind: "move", percent: 40, ...who }), /40 % .* already/);
+    // Two who have seen 5 %: the second one skips no stage.
+    const late = ask("ns2", { kind: "move", percent: null, after: 5, ...who });
+    await assert.rejects(late, /^Error: 40 % of the clients have revision 10 now, not 5 %/);
+    const other = await change(threads, "ns1", 7, "other");
+    assert.deepEqual(other, { kind: "busy", revision: 10, percent: 40 });
+
+    await world.cut();
+    await assert.rejects(ask("ns1", { kind: "move", percent: 0, ...who }));
+    assert.equal((await ask("ns1", { kind: "rollout" })).percent, 40);
+    await world.mend();
+    await threads.stop("ns1");
+    threads.start("ns1");
+    await threads.agree(NAMES);
+    await until("ns1 has the share again", () => loadStaged(threads)[0]?.share === 0.4);
+
+    await ask("ns2", { kind: "move", percent: 0, ...who, reason: "slow" });
+    await until("no server has it", () => loadStaged(threads).every((staged) => staged === null));
+    await assert.rejects(
+      ask("ns2", { kind: "move", percent: 0, ...who }),
+      /no revision is being rolled out: revision 10 was withdrawn/,
+    );
+    assert.equal((await change(threads, "ns1", 7, "ten")).kind, "accepted");
+    for (const name of NAMES) await untilOn(threads, name, "ten");
   },
 };
 

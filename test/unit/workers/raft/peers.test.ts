@@ -75,6 +75,32 @@ test("C1: only a server with a certificate of the authority for its name is hear
   assert.equal(await ask("ns2", { ...ns2, servername: "" }), "refused", "without a server name");
 });
 
+test("a server that has called is called at once, whatever the next try waits for", {
+  skip: skipTls,
+}, async (t) => {
+  const { ca, servers } = newAuthority(["ns2"]);
+  const { certificate, key } = servers.get("ns2")!;
+  const port = await freePort();
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const link = createLink(
+    { name: "ns2", address: { family: 4, address: "127.0.0.1", port, every: false } },
+    {
+      ...{ name: "ns1", look: "?", onRefused: () => {}, onTrouble: () => {} },
+      context: () => createSecureContext({ ca }),
+      onStatus: (_, status) => status === null && failed.resolve(),
+    },
+  );
+  const failed = Promise.withResolvers<void>();
+  t.after(() => link.close());
+  await failed.promise;
+  const server = createServer({ cert: certificate, key }).listen(port, "127.0.0.1");
+  t.after(() => server.close());
+  await once(server, "listening");
+  link.callNow();
+  const [socket] = await once(server, "secureConnection");
+  socket.destroy();
+});
+
 test("a server whose certificate is not in the file of authorities is named", {
   skip: skipTls,
 }, async (t) => {

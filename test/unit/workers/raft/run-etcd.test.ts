@@ -39,6 +39,7 @@ test("an etcd is frozen, compacted, and loses its data", {
   for (const name of NAMES) threads.start(name);
   await threads.agree(NAMES);
   await change(threads, "ns1", 0);
+  for (const name of NAMES) await untilOn(threads, name, 1);
 
   // Frozen: connections stay open, and nothing comes.
   etcd.signal("SIGSTOP");

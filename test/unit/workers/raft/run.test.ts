@@ -44,9 +44,15 @@ test("three servers survive the loss of any of them", {
   const [first, second] = names.filter((name) => name !== leader) as [string, string];
   assert.equal((await change(threads, first, 0, "one")).kind, "accepted");
 
+  const reasons = async () =>
+    (await ask(first, { kind: "fleet" })).members.flatMap((one) => one.reasons);
+  threads.tell(first, { kind: "loaded", revision: 1, inForce: false, reasons: ["no database"] });
+  assert.deepEqual(await reasons(), ["no database"]);
+
   await threads.stop(leader);
   await threads.leaderOf([first, second]);
   assert.equal((await change(threads, first, 1, "two")).kind, "accepted");
+  assert.deepEqual(await reasons(), [], "they were about the revision before");
 
   // What is left is no majority.
   await threads.stop(second);
@@ -69,6 +75,42 @@ test("three servers survive the loss of any of them", {
   await threads.stop(second);
   await threads.leaderOf([first, leader]);
   assert.equal((await change(threads, leader, 2, "three")).kind, "accepted");
+});
+
+test("a rollout skips no stage and does not end when its leader is lost", {
+  skip: skipTls,
+}, async (t) => {
+  const threads = await createRaftThreads(t, 3);
+  const { names, ask, reports, tell } = threads;
+  for (const name of names) threads.start(name);
+  const leader = await threads.leaderOf(names);
+  const others = names.filter((name) => name !== leader);
+  const by = others[0]!;
+  await change(threads, by, 0, "one");
+  const octets = Buffer.from("two");
+  const files = [["azimuth.yaml", hash("sha256", octets)] as const];
+  const staged = { stages: [5, 30, 100], stageSecs: 3 };
+  const wish = { author: "ada", reason: "", files, contents: [octets], staged };
+  await ask(by, { kind: "change", base: 1, ...wish });
+  const shares = new Set<number>();
+  const answer = (some: readonly string[]): void => {
+    for (const name of some) {
+      const last = reports.get(name)!.findLast((one) => one.kind === "staged")?.staged ?? null;
+      if (last === null) continue;
+      shares.add(last.share);
+      tell(name, { kind: "stage-loaded", ...last, inForce: true, reasons: [], policies: [] });
+    }
+  };
+  await until("the leader has given it to some clients", async () => {
+    answer(names);
+    return (await ask(by, { kind: "rollout" })).servers.every(({ percent }) => percent >= 5);
+  });
+  await threads.stop(leader);
+  await until("all clients have it", () => {
+    answer(others);
+    return others.every((name) => textOn(threads, name) === "two");
+  });
+  assert.deepEqual([...shares], [0.05, 0.3]);
 });
 
 test("a server is added, removed, and comes back", { skip: skipTls }, async (t) => {

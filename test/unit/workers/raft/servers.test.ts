@@ -25,7 +25,7 @@ const textOf = (servers: readonly ClusterServer[]) =>
 
 /** The core of ns1 in a cluster of three. */
 function raftOfThree() {
-  const timing = { electionMs: 100, heartbeatMs: 30, snapshotMs: 1000 };
+  const timing = { electionMs: 100, spreadMs: 100, heartbeatMs: 30, snapshotMs: 1000 };
   const hardState = { term: 0, vote: "" };
   const kept = { hardState, snapshot: NO_SNAPSHOT, entries: [], now: 0 };
   const raft = createRaft({ id: "ns1/a", timing, random: () => 0.5, ...kept });

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { type Command, REVISIONS_MAX } from "../../../../src/fleet/changes.ts";
+import { type Command, REVISIONS_MAX, savedOf } from "../../../../src/fleet/changes.ts";
 import { treeText } from "../../../../src/fleet/revision.ts";
-import { digestOf, openStore, type Store } from "../../../../workers/raft/store.ts";
+import { digestOf } from "../../../../workers/raft/files.ts";
+import { installFrom } from "../../../../workers/raft/install.ts";
+import { openStore, type Store, StoreDamaged } from "../../../../workers/raft/store.ts";
 import { createFolder } from "../../../support/control.ts";
 
 /** Makes a revision of these files. */
@@ -69,11 +71,61 @@ test("a server that has lost the list of revisions keeps the files that it serve
 test("files of revisions that are no longer kept are removed", async (t) => {
   const { folder } = createFolder(t);
   const store = await openStore(folder);
-  for (let i = 0; i <= REVISIONS_MAX; i += 1) {
+  for (let i = 0; i <= REVISIONS_MAX + 2; i += 1) {
     await change(store, { "azimuth.yaml": `${i}`, "zones/a": "the same" });
   }
   assert.equal(store.state.revisions.length, REVISIONS_MAX);
-  assert.equal(store.has(digestOf(Buffer.from("0"))), false);
-  assert.equal(store.has(digestOf(Buffer.from("1"))), true);
+  assert.equal(store.has(digestOf(Buffer.from("2"))), false);
+  assert.equal(store.has(digestOf(Buffer.from("3"))), true);
   assert.equal(readdirSync(join(folder, "cluster/files")).length, 2 * REVISIONS_MAX + 1);
+});
+
+test("a damaged list, or a list without its files, names the folder", async (t) => {
+  const { folder } = createFolder(t);
+  await change(await openStore(folder), { "azimuth.yaml": "1" });
+  const list = join(folder, "cluster/revisions");
+  const whole = readFileSync(list);
+  writeFileSync(list, Buffer.concat([Buffer.from([7]), whole]));
+  const expected = (error: Error): boolean =>
+    error instanceof StoreDamaged && error.message.includes(join(folder, "cluster"));
+  await assert.rejects(openStore(folder), expected);
+  writeFileSync(list, whole);
+  await openStore(folder);
+  rmSync(join(folder, "cluster/files"), { recursive: true });
+  await assert.rejects(openStore(folder), expected);
+});
+
+test("a file that was cut short is neither read nor copied, and can be sent again", async (t) => {
+  const { folder, write } = createFolder(t);
+  const store = await openStore(folder);
+  for (const text of ["first", "second"]) await change(store, { "azimuth.yaml": text });
+  const digest = digestOf(Buffer.from("first"));
+  write(`cluster/files/${digest}`, "fir");
+  await assert.rejects(store.read(digest), /is damaged/);
+
+  const other = await openStore(join(folder, "other"));
+  const ask = async (question: unknown) => {
+    const { digest: wanted } = question as { digest?: string };
+    return wanted === undefined ? savedOf(store.state) : store.piece(wanted, 0, 1000);
+  };
+  await assert.rejects(installFrom(ask, other), /came damaged/);
+  assert.deepEqual(other.state.revisions, []);
+
+  await change(store, { "azimuth.yaml": "first" });
+  await installFrom(ask, other);
+  assert.equal(String(await other.read(digest)), "first");
+});
+
+test("files in force that are missing or cut short are written again at a start", async (t) => {
+  const { folder, write } = createFolder(t);
+  const store = await openStore(folder);
+  const files = { "azimuth.yaml": "1", cut: "a whole zone", flushed: "a zone without updates" };
+  await change(store, files);
+  await store.show();
+  rmSync(join(folder, "cluster/config/azimuth.yaml"));
+  write("cluster/config/cut", "a whole");
+  write("cluster/config/flushed", "updated");
+  await openStore(folder);
+  const textOf = (path: string) => readFileSync(join(folder, "cluster/config", path), "utf8");
+  assert.deepEqual(Object.keys(files).map(textOf), ["1", "a whole zone", "updated"]);
 });

@@ -223,7 +223,7 @@ test("HTTPS: the connection is closed, over HTTP/2 and HTTP/1.1", { skip }, asyn
   assert.equal(await overHttp2(), 200);
   const before = thread.counted(COUNTER_STREAM_MICROS);
   assert.equal(await overHttp2(), 200);
-  assert.ok(thread.counted(COUNTER_STREAM_MICROS) > before, "requests are charged");
+  await until("requests are charged", () => thread.counted(COUNTER_STREAM_MICROS) > before);
   thread.exhaust(SELF);
   assert.deepEqual(await Promise.all([overHttp2(), overHttp2(), overHttp2()]), [0, 0, 0]);
   assert.equal(thread.counted(COUNTER_TCP_LIMITED), 1, "one connection, whatever it asks");
@@ -283,7 +283,8 @@ test("a transfer under way ends first: what is asked meanwhile waits, then the e
   const before = stream.replies.length;
   send(false);
   await stream.got(before + 1);
-  assert.ok(thread.counted(COUNTER_STREAM_MICROS) > charged, "its messages are charged");
+  // That happens after they are written.
+  await until("its messages are charged", () => thread.counted(COUNTER_STREAM_MICROS) > charged);
   send(true);
   await stream.closed;
   assert.ok(stream.replies.length >= before + 2);

@@ -128,12 +128,19 @@ test("what comes before the configuration waits for it", async (t) => {
   assert.equal(reply.answers.length, 1);
 });
 
-test("without a configuration for seconds it is SERVFAIL", async (t) => {
+test("without a configuration for seconds it is SERVFAIL, unless control is still starting", async (t) => {
+  const control = Promise.withResolvers<void>();
+  const starting = await startTransferThread(t, undefined, control.promise);
   const thread = await startTransferThread(t);
   const query = composeQuery({ name: "example.org.", type: "AXFR", id: 77 });
+  const waiting = starting.ask(query);
   assert.equal(rcodeOf(await thread.ask(query)), Rcode.SERVFAIL);
   await thread.want({});
   assert.equal(rcodeOf(await thread.ask(query)), Rcode.NOTAUTH);
+
+  control.resolve();
+  await starting.want({});
+  assert.equal(rcodeOf(await waiting), Rcode.NOTAUTH);
 });
 
 test("what cannot be read is FORMERR, and the thread goes on", async (t) => {

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What is remembered of targets over a restart. Probes show within seconds what is up. They do not show that
+ * a target was down a moment ago, so that its clients are to return gradually, nor what a region believes
+ * while its other servers are gone (V2 of src/health/speakers.ts).
+ *
+ * Invariant
+ *   E1  A status is never taken over: only probes and other servers decide whether a target is up.
+ *   E2  What regions believed before the start keeps no target out of service that passes the probes of a
+ *       server that hears too few others: it might do so for as long as they are gone.
+ */
+import type { AgreedTrack } from "../health/agree.ts";
+import type { PlaceStatuses } from "../health/speakers.ts";
+import { newTrack, type Track } from "../health/track.ts";
+import type { ControlCore } from "./state.ts";
+
+/** A target that was down, that has recovered lately, or of which regions believe different things. */
+export interface EarlierTarget {
+  readonly target: string;
+  readonly down: boolean;
+  /** On the clock of events; null: not lately. */
+  readonly recoveredAt: number | null;
+  readonly places?: PlaceStatuses;
+}
+
+/** The longest gradual return. Milliseconds. */
+const RETURN_MS_MAX = 86_400_000;
+
+/** What a server after this one is to know, in the order of the targets. */
+export function targetsToRemember(core: ControlCore, now: number): readonly EarlierTarget[] {
+  const { tracks, agreed, following, earlierPlaces } = core;
+  const rows: EarlierTarget[] = [];
+  for (const [target, own] of tracks) {
+    // What was agreed on last stays while the thread of the cluster is restarted, or has ended.
+    const common = following === null ? agreed.get(target) : undefined;
+    const track = common?.track ?? own;
+    const down = wasDown(track);
+    const isRecent = !down && now - (track.recoveredAt ?? Number.NEGATIVE_INFINITY) < RETURN_MS_MAX;
+    const places = earlierPlaces.get(target) ?? common?.places;
+    if (!down && !isRecent && places === undefined) continue;
+    const recoveredAt = isRecent ? track.recoveredAt : null;
+    rows.push({ target, down, recoveredAt, ...(places && { places }) });
+  }
+  return rows;
+}
+
+function wasDown({ status, fallen }: Track): boolean {
+  return status === "down" || (status === "unknown" && fallen);
+}
+
+/** Gives the first tracks of a start. */
+export function recallTargets(
+  core: ControlCore,
+  earlier: readonly EarlierTarget[],
+  now: number,
+): ReadonlyMap<string, Track> {
+  core.earlierPlaces = new Map(
+    earlier.flatMap(({ target, places }) => (places === undefined ? [] : [[target, places]])),
+  );
+  return new Map(
+    earlier.map(({ target, down, recoveredAt }) => [
+      target,
+      { ...newTrack(now), fallen: down, recoveredAt },
+    ]),
+  );
+}
+
+/** What was agreed on last, with what regions believed before the start. `isCutOff`: E2. */
+export function agreedBefore(
+  { agreed, earlierPlaces, tracks }: Pick<ControlCore, "agreed" | "earlierPlaces" | "tracks">,
+  isCutOff: boolean,
+): ControlCore["agreed"] {
+  if (earlierPlaces.size === 0) return agreed;
+  const before = new Map(agreed);
+  for (const [target, places] of earlierPlaces) {
+    const own = tracks.get(target);
+    if (own === undefined) continue;
+    const last: AgreedTrack = before.get(target) ?? { own, track: own, common: null };
+    const { places: _, ...rest } = last;
+    before.set(target, isCutOff && own.status === "up" ? rest : { ...last, places });
+  }
+  return before;
+}
+
+/** To be called when this server hears enough others: from its first outcome on, the new beliefs count. */
+export function forgetEarlierPlaces(core: ControlCore): void {
+  if (core.earlierPlaces.size === 0) return;
+  core.earlierPlaces = new Map(
+    [...core.earlierPlaces].filter(([target]) => core.tracks.get(target)?.status === "unknown"),
+  );
+}

@@ -1,0 +1,248 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Takes over what a cluster believes of endpoints, on a server that follows it and does not probe.
+ *
+ * The status of each target is written into its track, as if it had been probed here, so everything
+ * else works as on a server that probes: verdicts, slow start, metrics.
+ *
+ * Invariants
+ *   W1  Without news everything stays as it is, without a time limit. Only loads are forgotten, since
+ *       an old load is worse than none: after LOADS_KEPT_MS they lose weight until they are gone.
+ *   W2  A table that takes out too much of a pool (src/fleet/guard.ts) changes nothing in the
+ *       targets concerned. This server probes them by itself until the table is right again or its
+ *       own probes agree with it.
+ *   W3  A change of the configuration may take out any number of endpoints, and forced endpoints
+ *       count for no pool: both are decisions of an operator.
+ *   W4  Only targets in doubt are probed here.
+ */
+import { doubtTargets, type GuardedWay } from "../fleet/guard.ts";
+import { type AgreedTrack, listTargets, type TargetList, targetList } from "../health/agree.ts";
+import { type Beliefs, unpackLoads } from "../health/beliefs.ts";
+import type { PlaceStatuses } from "../health/speakers.ts";
+import type { Track } from "../health/track.ts";
+import type { ProbeTarget } from "../health/types.ts";
+import type { ControlEffect } from "./effect.ts";
+import { forcedFor, forcedTable } from "./forced.ts";
+import { type ControlCore, served } from "./state.ts";
+
+/** What has come from the cluster. */
+export interface Followed {
+  /** Of the configuration that the publisher had. */
+  readonly revision: number;
+  readonly beliefs: Beliefs;
+  /** When it came, by the clock of events; before the start if it was kept on disk. Milliseconds. */
+  readonly at: number;
+  /** What this server believed last, for one that has just started; null if it never did. */
+  readonly own: OwnBeliefs | null;
+}
+
+/** Of a server that follows: with the revision of the table that it has taken over. */
+export interface OwnBeliefs extends Pick<Beliefs, "digest" | "statuses"> {
+  readonly revision: number;
+}
+
+/** What a table is about. */
+interface TakenTable {
+  readonly revision: number;
+  /** Of its list of targets. */
+  readonly digest: string;
+}
+
+export interface Following {
+  readonly latest: Followed | null;
+  /** Targets for which `latest` was taken over; null: it was not. */
+  readonly takenFor: ControlCore["probed"] | null;
+  /** Of the table that was taken over last; null before the first. */
+  readonly taken: TakenTable | null;
+  /** W2. */
+  readonly doubted: ReadonlySet<string>;
+  /** Where single regions differ; null if they do not. */
+  readonly regions: FollowedRegions | null;
+}
+
+interface FollowedRegions {
+  readonly places: readonly string[];
+  /** By key of the target. */
+  readonly divided: ReadonlyMap<string, PlaceStatuses>;
+}
+
+const NOTHING_FOLLOWED: Following = {
+  ...{ latest: null, takenFor: null, taken: null },
+  doubted: new Set(),
+  regions: null,
+};
+
+/** Loads keep their weight for so long, and lose it over the time after that. Milliseconds. */
+export const LOADS_KEPT_MS = 600_000;
+export const LOADS_FADE_MS = 1_800_000;
+
+/** From now on this server follows a cluster; `latest` null: from which nothing has come yet. */
+export function hearFollowed(core: ControlCore, latest: Followed | null): void {
+  core.following = { ...(core.following ?? NOTHING_FOLLOWED), latest, takenFor: null };
+}
+
+/** Lets the regions of the cluster count as if this server had agreed on them with others. */
+export function agreeWithFollowed(core: ControlCore): void {
+  const regions = core.following?.regions ?? null;
+  core.places = regions?.places ?? [];
+  if (regions === null) return;
+  core.agreed = new Map(
+    [...core.tracks].map(([key, track]): [string, AgreedTrack] => {
+      const places = regions.divided.get(key);
+      return [key, { own: track, track, common: null, ...(places && { places }) }];
+    }),
+  );
+}
+
+/** What the prober of this server asks (W4). */
+export function probedHere({ following, loadTable, probed }: ControlCore): readonly ProbeTarget[] {
+  const targets = [...probed.values()];
+  if (following !== null) return targets.filter(({ key }) => following.doubted.has(key));
+  const loads = [...loadTable.plan.targets.values()];
+  return [...targets, ...loads.filter(({ load }) => load?.format !== "push")];
+}
+
+/** Takes over what is new, and asks for the probes that it takes. */
+export function follow(core: ControlCore, now: number): ControlEffect[] {
+  if (!takeOver(core, now)) return [];
+  const { size } = core.following!.doubted;
+  const about = { subject: "table", name: "health of the cluster" } as const;
+  const doubted = `${size} failures in doubt`;
+  const reason = "a pool would lose too many endpoints at once: this server probes them";
+  const note =
+    size > 0
+      ? { ...about, from: "", to: doubted, reason }
+      : { ...about, from: "in doubt", to: "believed", reason: "no pool loses too many endpoints" };
+  return [
+    { kind: "probe", targets: probedHere(core) },
+    { kind: "note", notes: [note] },
+  ];
+}
+
+/** True if other targets are in doubt than before. */
+function takeOver(core: ControlCore, now: number): boolean {
+  const { following } = core;
+  if (following === null || following.latest === null) return false;
+  const { latest, takenFor, doubted } = following;
+  const { beliefs, own } = latest;
+  const isNew = takenFor !== core.probed;
+  if (isNew || now - latest.at > LOADS_KEPT_MS) takeLoads(core, latest, now);
+  if (!isNew) return false;
+  let { taken } = following;
+  const ownKeys = taken === null && own !== null ? keysOf(core, own.digest) : null;
+  if (ownKeys !== null) {
+    write(core, readStatuses(ownKeys, own!.statuses), now);
+    taken = own;
+  }
+  const keys = keysOf(core, beliefs.digest);
+  if (keys === null) return false;
+  const wanted = readStatuses(keys, beliefs.statuses);
+  // W3. The publisher may load a revision later than this server, and lists its targets then.
+  const isSame = taken?.revision === latest.revision && taken.digest === beliefs.digest;
+  const next = isSame ? doubtsOf(core, wanted) : new Set<string>();
+  for (const key of next) wanted.delete(key);
+  write(core, wanted, now);
+  const { revision } = latest;
+  const { digest } = beliefs;
+  const regions = regionsOf(beliefs, keys, next);
+  const about = { takenFor: core.probed, taken: { revision, digest } };
+  core.following = { latest, ...about, doubted: next, regions };
+  return next.size !== doubted.size || [...next].some((key) => !doubted.has(key));
+}
+
+/** What this server probes by itself is no matter of regions. */
+function regionsOf(
+  { regions }: Beliefs,
+  keys: readonly string[],
+  doubted: ReadonlySet<string>,
+): FollowedRegions | null {
+  if (regions === undefined) return null;
+  const { places, divided } = regions;
+  const known = divided.flatMap(([target, statuses]) => {
+    const key = keys[target];
+    return key === undefined || doubted.has(key) ? [] : [[key, statuses] as const];
+  });
+  return { places, divided: new Map(known) };
+}
+
+/** The list of targets with this digest: of all, or of one of two configurations; null if none has it. */
+function keysOf(core: ControlCore, digest: string): readonly string[] | null {
+  const all: TargetList = targetList(core.probed);
+  if (all.digest === digest) return all.keys;
+  // While a new configuration waits or was refused, the publisher has only one of the two.
+  for (const { targets } of core.serving === null ? [] : [core, core.serving]) {
+    const list = listTargets(targets.targets.map(({ key }) => key));
+    if (list.digest === digest) return list.keys;
+  }
+  return null;
+}
+
+function readStatuses(keys: readonly string[], statuses: string): Map<string, "up" | "down"> {
+  const found = new Map<string, "up" | "down">();
+  keys.forEach((key, i) => {
+    if (statuses[i] === "u") found.set(key, "up");
+    else if (statuses[i] === "d") found.set(key, "down");
+  });
+  return found;
+}
+
+function doubtsOf(
+  core: ControlCore,
+  wanted: ReadonlyMap<string, "up" | "down">,
+): ReadonlySet<string> {
+  const isDown = (key: string): boolean => core.tracks.get(key)?.status === "down";
+  const falling = [...wanted].filter(([key, status]) => status === "down" && !isDown(key));
+  if (falling.length === 0) return new Set();
+  return doubtTargets(waysOf(core), isDown, new Set(falling.map(([key]) => key)));
+}
+
+/** W3: endpoints that are not forced, in each of their families. */
+function waysOf(core: ControlCore): readonly GuardedWay[] {
+  const { desired, endpoints, targets, drains } = served(core);
+  const forced = forcedTable(desired, core.forced, drains);
+  return endpoints.endpoints.flatMap((one): readonly GuardedWay[] => {
+    const own = targets.endpoints.get(one.id);
+    if (own === undefined || forcedFor(forced, one) !== null) return [];
+    const { v4, v6, whole } = own;
+    const way = (family: string, keys: readonly string[] | null): readonly GuardedWay[] =>
+      keys === null ? [] : [{ group: `${one.pool} ${family}`, targets: [...keys, ...whole] }];
+    return v4 === null && v6 === null ? way("name", []) : [...way("v4", v4), ...way("v6", v6)];
+  });
+}
+
+function write(core: ControlCore, wanted: ReadonlyMap<string, "up" | "down">, now: number): void {
+  for (const [key, status] of wanted) {
+    const track = core.tracks.get(key);
+    if (track !== undefined) core.tracks.set(key, toldTrack(track, status, now));
+  }
+}
+
+function toldTrack(track: Track, status: "up" | "down", now: number): Track {
+  if (track.status === status && !track.provisional) return track;
+  const isNew = track.status !== status;
+  const hasRecovered = isNew && track.status === "down";
+  return {
+    ...track,
+    ...{ status, against: 0, provisional: false, abstained: false },
+    ...{ since: isNew ? now : track.since, seenAt: now },
+    reason: status === "up" ? "the cluster finds it up" : "the cluster finds it down",
+    fallen: status === "down",
+    recoveredAt: hasRecovered ? now : track.recoveredAt,
+  };
+}
+
+/** W1. */
+function takeLoads({ loadTable }: ControlCore, { beliefs, at }: Followed, now: number): void {
+  const { facts, draining, plan } = loadTable;
+  const { loads } = beliefs;
+  const age = now - at - LOADS_KEPT_MS;
+  const weight = Math.min(1, 1 - age / LOADS_FADE_MS);
+  const known = loads === null ? null : unpackLoads(plan.endpoints.keys(), loads);
+  facts.clear();
+  draining.clear();
+  if (known === null) return;
+  for (const id of loads!.draining) if (plan.endpoints.has(id)) draining.add(id);
+  if (weight <= 0) return;
+  // A smaller load leaves the weights of the configuration: that is what is wanted in the end.
+  for (const [id, { load, capacity }] of known) facts.set(id, { load: load * weight, capacity });
+}

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides when the next part of the clients gets a revision, and when it is withdrawn.
+ *
+ * Invariants
+ *   P1  The clock of the day decides nothing. Each server counts for how long it has given the
+ *       revision to the present share, and the longest of these times counts. So neither a changed
+ *       clock nor another leader skips a stage, and a restart of one server delays nothing.
+ *   P2  A revision goes on only if every server that can be reached serves it, and every guard holds.
+ *   P3  A guard has to fail for a while. A server that refuses the revision ends the rollout at once.
+ */
+import type { RolledOut } from "./changes.ts";
+import { nextStage, type Rollout } from "./rollout.ts";
+import {
+  type GuardName,
+  type GuardResult,
+  judgeFigures,
+  type StageFigures,
+} from "./rollout-guard.ts";
+
+/** What a server says of the revision that is rolled out. */
+export interface StageStatus {
+  readonly revision: number;
+  /** Percent of the clients that get it on this server; 0 as long as it is not loaded. */
+  readonly percent: number;
+  readonly isRefused: boolean;
+  /** That it changes. A server of an older release does not say. */
+  readonly policies?: readonly string[] | undefined;
+  /** Why it is. */
+  readonly reasons: readonly string[];
+  /** For how long the server has given it to that share. Milliseconds. */
+  readonly heldMs: number;
+  /** Null as long as nothing is measured. */
+  readonly figures: StageFigures | null;
+}
+
+export interface StageServer {
+  readonly name: string;
+  /** Null if it has said nothing yet. */
+  readonly stage: StageStatus | null;
+}
+
+/** What the server that decides remembers from one look to the next. */
+export interface StageWatch {
+  readonly revision: number;
+  readonly step: number;
+  readonly watchedMs: number;
+  /** For how long guards have failed, by server and guard. Milliseconds. */
+  readonly failing: ReadonlyMap<string, number>;
+}
+
+export interface StageDecision {
+  readonly watch: StageWatch;
+  /** Null: the share stays as it is. */
+  readonly move: { readonly percent: number; readonly reason: string } | null;
+}
+
+/** A guard that fails for so long ends the rollout; never longer than a stage. */
+export const FAILING_MS = 30_000;
+/** A server that begins to decide hears of the others first; never longer than a stage. */
+const SETTLE_MS = 10_000;
+
+/** `servers` are those that can be reached; `elapsedMs` is the time since the last look. */
+export function decideStage(
+  { number, rollout }: RolledOut,
+  servers: readonly StageServer[],
+  before: StageWatch | null,
+  elapsedMs: number,
+): StageDecision {
+  const isSame = before?.revision === number && before.step === rollout.step;
+  const failing = new Map<string, number>();
+  const watchedMs = isSame ? before.watchedMs + elapsedMs : 0;
+  const watch = { revision: number, step: rollout.step, watchedMs, failing };
+  const withdraw = (reason: string): StageDecision => ({ watch, move: { percent: 0, reason } });
+  for (const { name, stage } of servers) {
+    if (stage === null || stage.revision !== number) continue;
+    // P3.
+    if (stage.isRefused) return withdraw(refusalText(name, stage));
+    for (const { guard, text } of failingGuards(stage, rollout)) {
+      const key = `${name} ${guard}`;
+      const ms = isSame && before.failing.has(key) ? before.failing.get(key)! + elapsedMs : 0;
+      failing.set(key, ms);
+      if (ms >= Math.min(FAILING_MS, rollout.stageMs))
+        return withdraw(failureText(name, guard, text));
+    }
+  }
+  const next = nextStage(rollout);
+  const isSettled = watchedMs >= Math.min(SETTLE_MS, rollout.stageMs);
+  if (next === null || !isSettled || leftMs(number, rollout, servers) > 0) {
+    return { watch, move: null };
+  }
+  const isHeld = obstacles(number, rollout, servers).length === 0;
+  return { watch, move: isHeld ? { percent: next, reason: "" } : null };
+}
+
+/** P1. Time until the stage is over. */
+export function leftMs(
+  revision: number,
+  { percent, stageMs }: Rollout,
+  servers: readonly StageServer[],
+): number {
+  const held = servers.map(({ stage }) =>
+    stage?.revision === revision && stage.percent === percent ? stage.heldMs : 0,
+  );
+  return Math.max(0, stageMs - Math.max(0, ...held));
+}
+
+/** P2. What the next stage waits for, in addition to the time. */
+export function obstacles(
+  revision: number,
+  rollout: Rollout,
+  servers: readonly StageServer[],
+): readonly string[] {
+  return servers.flatMap(({ name, stage }) => {
+    if (stage === null || stage.revision !== revision || stage.percent !== rollout.percent) {
+      return stage?.isRefused && stage.revision === revision
+        ? [refusalText(name, stage)]
+        : [`${name} does not serve it yet`];
+    }
+    return failingGuards(stage, rollout).map(({ guard, text }) => failureText(name, guard, text));
+  });
+}
+
+export function guardsOf(
+  { figures }: StageStatus,
+  { limits }: Pick<Rollout, "limits">,
+): readonly GuardResult[] {
+  return figures === null ? [] : judgeFigures(figures, limits);
+}
+
+function failingGuards(stage: StageStatus, rollout: Rollout): readonly GuardResult[] {
+  return guardsOf(stage, rollout).filter(({ holds }) => !holds);
+}
+
+function failureText(name: string, guard: GuardName, text: string): string {
+  return `guard ${guard} on ${name}: ${text}`;
+}
+
+function refusalText(name: string, { reasons }: StageStatus): string {
+  return `${name} refuses it: ${reasons.join("; ") || "no reason given"}`;
+}

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Subscribers: servers that follow a cluster without being a part of it. They take its configuration
+ * and what it believes of endpoints, and only answer.
+ */
+
+/** What a subscriber reports of itself. */
+export interface SubscriberStatus {
+  readonly name: string;
+  /** The server that it is connected to. */
+  readonly follows: string;
+  /** The revision that it serves; 0 for none. */
+  readonly revision: number;
+  /** Since when; milliseconds of UNIX time. */
+  readonly sinceMs: number;
+  /** Of the last table of health that it has accepted; "" for none. */
+  readonly generation: string;
+  /** Why it does not serve the latest revision, and what it refuses. */
+  readonly reasons: readonly string[];
+}
+
+/** The same for operators. */
+export interface SubscriberDocument extends Omit<SubscriberStatus, "sinceMs"> {
+  /** ISO 8601. */
+  readonly since: string;
+}
+
+/** Whom a subscriber follows. */
+export interface FollowingDocument {
+  /** Null while it has no connection. */
+  readonly server: string | null;
+  /** Of the last table of health that it has accepted; "" for none. */
+  readonly generation: string;
+  /** How old that is; null for none. */
+  readonly ageSecs: number | null;
+  /** Failures that the cluster reports and this server does not believe yet (guard.ts). */
+  readonly doubted: number;
+  /** Messages that were refused since the start, and why the last one was; "" if it was not. */
+  readonly refused: number;
+  readonly refusal: string;
+}

@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Where the saved table lies (saved.ts). A start looks for it before it imports anything else. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+
+/** Name of the file in the state folder. */
+export const SAVED_TABLE_NAME = "table.azimuth";
+
+export function hasSavedTable(folder: string): boolean {
+  return existsSync(join(folder, SAVED_TABLE_NAME));
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { createCore, step } from "../../../../src/control/core.ts";
+import { readHealth } from "../../../../src/io/health-file.ts";
+import { createLog } from "../../../../src/telemetry/log.ts";
+import { createKeptHealth } from "../../../../workers/control/kept-health.ts";
+import { createFolder, desiredState, drive } from "../../../support/control.ts";
+
+test("what changes is written once a second, also after the disk has refused", (t) => {
+  const { folder } = createFolder(t);
+  const state = join(folder, "state");
+  writeFileSync(state, "a file where the folder should be");
+  const clock = { now: 0 };
+  const now = () => clock.now;
+  const core = createCore();
+  const feed = (event: Parameters<typeof step>[1]): void => void step(core, event);
+  const log = createLog({ thread: "test", level: "silent" });
+  const open = () =>
+    createKeptHealth({ loop: { core, feed }, stateFolder: state, log, now, unixNow: now });
+  const kept = open();
+  kept.tick();
+  const wanted = { state: desiredState(folder), tableInForce: false };
+  drive(core, { kind: "configured", now: 0, ...wanted });
+  const probe = (passed: boolean): void => {
+    const outcomes = [...core.probed.keys()].map((key) => {
+      return { key, at: clock.now, passed, rttMs: 1, reason: "" };
+    });
+    feed({ kind: "probe-reported", now: clock.now, outcomes });
+  };
+  const saved = () => readHealth(state, 0, clock.now).targets.map(({ down }) => down);
+  probe(false);
+  kept.tick();
+  rmSync(state);
+  mkdirSync(state);
+  clock.now = 500;
+  kept.tick();
+  assert.ok(!existsSync(join(state, "health.json")));
+  clock.now = 1000;
+  kept.tick();
+  assert.deepEqual(saved(), [true, true]);
+  for (let i = 0; i < 4; i += 1) probe(true);
+  clock.now = 1500;
+  kept.tick();
+  assert.deepEqual(saved(), [true, true]);
+  clock.now = 2000;
+  kept.tick();
+  assert.deepEqual(saved(), [false, false]);
+  assert.deepEqual(open().earlier, readHealth(state, 0, clock.now).targets);
+});
+
+test("a damaged file, or one from the future, is met by one start only", (t) => {
+  const { folder, write } = createFolder(t);
+  const now = () => 0;
+  const log = createLog({ thread: "test", level: "silent" });
+  const state = desiredState(folder);
+  const core = createCore();
+  drive(core, { kind: "configured", now: 0, state, tableInForce: false });
+  const [target] = core.probed.keys();
+  const row = { target, down: false, recoveredAt: new Date(5000).toISOString() };
+  for (const text of ["{", JSON.stringify({ targets: [row] })]) {
+    write("health.json", text);
+    const next = createCore();
+    const loop = { core: next, feed: () => {} };
+    const kept = createKeptHealth({ loop, stateFolder: folder, log, now, unixNow: now });
+    const { earlier } = kept;
+    drive(next, { kind: "configured", now: 0, state, tableInForce: false, earlier });
+    kept.tick();
+    const read = readHealth(folder, 0, 0);
+    assert.deepEqual([read.targets, read.isOther], [earlier, false]);
+  }
+});

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Remembers over a restart which targets are down or have just recovered, and what single regions believe
+ * (src/control/earlier.ts). It is read at the start, and written when it changes, at most once a second.
+ */
+import { reasonOf } from "../../src/base/reason.ts";
+import { sameValue } from "../../src/base/same-value.ts";
+import { type EarlierTarget, targetsToRemember } from "../../src/control/earlier.ts";
+import { HEALTH_FILE_NAME, readHealth, writeHealth } from "../../src/io/health-file.ts";
+import type { KeptDelaysOptions } from "./kept-delays.ts";
+
+/** From one look to the next. Milliseconds. */
+const LOOK_MS = 1000;
+
+export interface KeptHealth {
+  /** Of the server before this one. */
+  readonly earlier: readonly EarlierTarget[];
+  /** Writes what has changed. */
+  tick(): void;
+}
+
+export function createKeptHealth(options: KeptDelaysOptions): KeptHealth {
+  const { loop, stateFolder, log, now, unixNow = Date.now } = options;
+  const offsetMs = (): number => unixNow() - now();
+  const { targets: earlier, problem, isOther } = readHealth(stateFolder, offsetMs(), now());
+  if (problem !== null) {
+    log.error({ reason: problem }, `${HEALTH_FILE_NAME} of the state folder is damaged`);
+  }
+  let written = isOther ? null : earlier;
+  let lookedAt = Number.NEGATIVE_INFINITY;
+  let failed = "";
+  return {
+    earlier,
+    tick() {
+      // Before there is a configuration nothing is known, and the file stays.
+      if (now() < lookedAt + LOOK_MS || loop.core.tracks.size === 0) return;
+      lookedAt = now();
+      const rows = targetsToRemember(loop.core, lookedAt);
+      if (sameValue(rows, written)) return;
+      try {
+        writeHealth(stateFolder, rows, offsetMs());
+        written = rows;
+        failed = "";
+      } catch (error) {
+        const reason = reasonOf(error);
+        if (reason !== failed) log.error({ reason }, `${HEALTH_FILE_NAME} could not be saved`);
+        failed = reason;
+      }
+    },
+  };
+}

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Compares the histories of servers. Raft assumes that each disk keeps what was written to it, but
+ * operators restore backups and copy machines.
+ *
+ * Invariants
+ *   H1  A server with the history of another cluster is not taken in, and its reports do not count.
+ *       Entries of two clusters can have equal indexes and terms, so Raft would mix them.
+ *   H2  No server votes for a log, its own included, that lacks an entry which a reachable server
+ *       knows to be committed.
+ *   H3  A server whose log was restored or has lost its end may have been the only other one with such
+ *       an entry. Until it has caught up, it takes part in elections only while it reaches all voters.
+ */
+import type { SavedFleet } from "../../src/fleet/changes.ts";
+import { membersOf, termAt } from "../../src/raft/log.ts";
+import { serverOf } from "../../src/raft/members.ts";
+import type { Raft } from "../../src/raft/state.ts";
+import type { Message, NodeId } from "../../src/raft/types.ts";
+
+/** Part of the status that servers send each other. */
+export interface History {
+  /** The server and the members that its log names; none without a log. */
+  readonly ids: readonly NodeId[];
+  /** The last entry that it knows to be committed. */
+  readonly committed: { readonly index: number; readonly term: number };
+  /** The first and the last one that it keeps. */
+  readonly revisions: readonly { readonly number: number; readonly request: string }[];
+  /** Some entry has changed its saved state. */
+  readonly hasState: boolean;
+}
+
+type State = Pick<SavedFleet, "index" | "revisions">;
+/** By name. Servers of earlier versions send no history. */
+type Statuses = ReadonlyMap<string, { readonly history?: History }>;
+
+export function historyOf({ id, log, commit }: Raft, state: State): History {
+  const { voters, learners } = membersOf(log);
+  // After a restart only the saved state shows how much was committed.
+  const index = state.index > commit && termAt(log, state.index) !== null ? state.index : commit;
+  const ends = [...state.revisions.slice(0, 1), ...state.revisions.slice(-1)];
+  return {
+    ids: voters.length === 0 ? [] : [...new Set([id, ...voters, ...learners])],
+    committed: { index, term: termAt(log, index) ?? 0 },
+    revisions: ends.map(({ number, request }) => ({ number, request })),
+    hasState: state.index > 0,
+  };
+}
+
+/** H1. Ids and requests are random, so two clusters have none in common. */
+export function isForeign(other: History | undefined, own: History, { revisions }: State): boolean {
+  if (other === undefined) return false;
+  for (const { number, request } of other.revisions) {
+    if (revisions.some((ours) => ours.number === number && ours.request !== request)) return true;
+  }
+  const { ids } = other;
+  return ids.length > 0 && own.ids.length > 0 && !ids.some((id) => own.ids.includes(id));
+}
+
+/** H2, H3: whether a request for votes, of this server or of another one, may pass. */
+export function mayElect(
+  { lastIndex, lastTerm }: Pick<Extract<Message, { kind: "vote" }>, "lastIndex" | "lastTerm">,
+  known: { readonly raft: Raft; readonly statuses: Statuses; readonly isSuspect: boolean },
+): boolean {
+  const { raft, statuses, isSuspect } = known;
+  const isHere = (id: NodeId): boolean => id === raft.id || statuses.has(serverOf(id));
+  if (isSuspect && !membersOf(raft.log).voters.every(isHere)) return false;
+  return [...statuses.values()].every(({ history }) => {
+    const { index = 0, term = 0 } = history?.committed ?? {};
+    return lastTerm > term || (lastTerm === term && lastIndex >= index);
+  });
+}
+
+/** H3: it has on disk all that the leader has reported as committed, with an entry of this term. */
+export function hasCaughtUp(raft: Raft, statuses: Statuses): boolean {
+  if (raft.leader === "" || termAt(raft.log, raft.applied) !== raft.term) return false;
+  if (raft.leader === raft.id) return true;
+  const leader = statuses.get(serverOf(raft.leader));
+  return leader !== undefined && raft.applied >= (leader.history?.committed.index ?? 0);
+}

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Gathers what a server of a cluster knows of itself and of the others. */
+import type { RaftCluster } from "../../src/config/node-cluster.ts";
+import type { FleetState } from "../../src/fleet/changes.ts";
+import { lastIndex } from "../../src/raft/log.ts";
+import type { Raft } from "../../src/raft/state.ts";
+import type { Message } from "../../src/raft/types.ts";
+import type { RevisionLoaded } from "../../src/server/messages.ts";
+import type { Log } from "../../src/telemetry/log.ts";
+import {
+  historyTrouble,
+  isOutsider,
+  type Known,
+  type Served,
+  type ServerStatus,
+  servedAfter,
+} from "./fleet-status.ts";
+import { hasCaughtUp, historyOf, isForeign, mayElect } from "./history.ts";
+import type { LogOrigin } from "./log-origin.ts";
+import type { Peers } from "./peers.ts";
+import { connectedServers, currentServers } from "./servers.ts";
+
+export interface KnowledgeOptions {
+  readonly name: string;
+  readonly cluster: RaftCluster;
+  readonly state: FleetState;
+  readonly raft: Raft;
+  readonly origin: LogOrigin;
+  readonly log: Log;
+  /** What changes from time to time. */
+  readonly present: () => { readonly peers: Peers | null } & Pick<
+    ServerStatus,
+    "vantage" | "stage"
+  >;
+}
+
+export function createKnowledge(options: KnowledgeOptions) {
+  const { name, cluster, state, raft, origin, log } = options;
+  const startedAtMs = Date.now();
+  let served: Served = { revision: 0, sinceMs: startedAtMs, reasons: [] };
+  let logged = "";
+  if (origin.isSuspect()) {
+    log.warn(
+      "the log of the cluster is a copy or has lost its end; it is compared with the others",
+    );
+  }
+  const own = () => {
+    const { peers: _, ...measured } = options.present();
+    const isMember = lastIndex(raft.log) > 0;
+    return { ...served, id: raft.id, isMember, history: historyOf(raft, state), ...measured };
+  };
+  const known = (): Known => {
+    const { peers } = options.present();
+    const status = own();
+    const statuses = new Map<string, ServerStatus>();
+    const foreign: string[] = [];
+    for (const [of, other] of (peers?.statuses ?? []) as Iterable<[string, ServerStatus]>) {
+      if (isForeign(other.history, status.history, state)) foreign.push(of);
+      else statuses.set(of, other);
+    }
+    return {
+      ...{ name, raft, state, startedAtMs, statuses, foreign },
+      own: status,
+      isSuspect: origin.isSuspect(),
+      servers: currentServers(cluster.servers, state.servers),
+      since: peers?.since ?? new Map(),
+      refusedBy: peers?.refusedBy ?? new Set(),
+    };
+  };
+  return {
+    own,
+    known,
+    /** Whom to speak with. */
+    connected: () => connectedServers(cluster.servers, state.servers, raft),
+    /** Whether a message may be sent or taken in. */
+    passes(message: Message): boolean {
+      if (message.kind !== "prevote" && message.kind !== "vote") return true;
+      const now = known();
+      return !isOutsider(now) && mayElect(message, now);
+    },
+    /** To be called now and then. */
+    lookAtHistory(now: Known): void {
+      if (now.isSuspect && hasCaughtUp(raft, now.statuses)) origin.accept();
+      const trouble = historyTrouble(now);
+      if (trouble !== "" && trouble !== logged) log.error(trouble);
+      logged = trouble;
+    },
+    /** What came of a revision. */
+    take(loaded: RevisionLoaded): void {
+      served = servedAfter(served, loaded);
+    },
+  };
+}

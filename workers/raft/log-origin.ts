@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Remembers whether the log may lack what the server has confirmed (H3 of history.ts).
+ *
+ * A file beside a log that can be trusted has the inode and the time of birth of their folder. No copy has
+ * both, so a backup is noticed. A snapshot of the whole disk is not.
+ */
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { makeFolder } from "../../src/io/folder.ts";
+import { writePieces } from "../../src/io/zone-file.ts";
+
+export interface LogOrigin {
+  /** Until `accept`, also after restarts, or until an operator removes the file. */
+  isSuspect(): boolean;
+  /** The end of the log is missing. */
+  suspect(): void;
+  accept(): void;
+}
+
+export function openLogOrigin(folder: string): LogOrigin {
+  makeFolder(folder, 0o700);
+  const file = join(folder, "origin");
+  const { ino, birthtimeNs } = statSync(folder, { bigint: true });
+  const own = `${ino} ${birthtimeNs}\n`;
+  let isSuspect = existsSync(file) && readFileSync(file, "utf8") !== own;
+  const accept = (): void => {
+    writePieces(file, [Buffer.from(own)]);
+    isSuspect = false;
+  };
+  if (!existsSync(file)) accept();
+  return {
+    accept,
+    suspect() {
+      writePieces(file, []);
+      isSuspect = true;
+    },
+    isSuspect() {
+      if (isSuspect && !existsSync(file)) accept();
+      return isSuspect;
+    },
+  };
+}

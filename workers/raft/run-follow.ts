@@ -1,0 +1,286 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The cluster thread with `node.cluster.follow`: this server takes over the configuration and the health
+ * of endpoints, and has no vote. It starts from its disk, and everything stays as it is while nobody
+ * can be reached.
+ *
+ * With `listen` it is a relay: it passes on what it gets, with the signatures of the cluster.
+ */
+import { join } from "node:path";
+import type { FollowCluster } from "../../src/config/node-follow.ts";
+import { currentNumber } from "../../src/fleet/changes.ts";
+import type { FleetDocument, FleetQuestion } from "../../src/fleet/documents.ts";
+import { generationText } from "../../src/fleet/generation.ts";
+import { CLUSTER_SOCKET_NAME } from "../../src/fleet/revision.ts";
+import type { SubscriberStatus } from "../../src/fleet/subscribers.ts";
+import type {
+  BeliefsReport,
+  RaftCommand,
+  RaftData,
+  RaftReport,
+  RevisionLoaded,
+} from "../../src/server/messages.ts";
+import { createLog, type Log } from "../../src/telemetry/log.ts";
+import type { Agreement } from "./agreement.ts";
+import { createChangeService } from "./changes.ts";
+import { createFigureBoard, type Figures } from "./figures.ts";
+import { type Served, servedAfter, staysText } from "./fleet-status.ts";
+import type { PieceQuestion } from "./follow-frames.ts";
+import { installSigned } from "./follow-install.ts";
+import { type KeptState, openKeptState } from "./follow-kept.ts";
+import { createNews, createTurns } from "./news.ts";
+import { listenToOperators } from "./operators.ts";
+import { createReceiver, isOfSystem, type Receiver, type RevisionMessage } from "./receiver.ts";
+import { createVerifier, identityTrouble } from "./signatures.ts";
+import { openSources, type Sources } from "./sources.ts";
+import { forgetRevisions, openStore, type Store, StoreDamaged } from "./store.ts";
+import { createIdentity, listenToSubscribers } from "./subscriber-port.ts";
+import { createSubscriberBoard, type SubscriberBoard, subscriberDocument } from "./subscribers.ts";
+
+/** How often this server reports itself: a server ends connections that are silent for 5 s. Milliseconds. */
+const REPORT_MS = 2000;
+/** Health that has not changed is written so rarely: with the loads there is always something new. */
+const SAVE_MS = 60_000;
+
+/** Runs until told to stop. */
+export async function runFollow(
+  data: RaftData & { readonly cluster: FollowCluster },
+  post: (report: RaftReport) => void,
+  onCommand: (handle: (command: RaftCommand) => void) => void,
+): Promise<void> {
+  const { stateFolder } = data;
+  const log = createLog({ thread: "raft", level: data.logLevel });
+  const store = await openFollowedStore(stateFolder, log);
+  const kept = openKeptState(stateFolder, store.state.index, (text) => log.error(text));
+  const figures = createFigureBoard();
+  const parts = await assemble(data, store, kept, post, log);
+  const closeOperators = await listenToOperators(
+    join(stateFolder, CLUSTER_SOCKET_NAME),
+    createAnswers(data, store, () => fleetOf(data.name, store, kept, parts)),
+  );
+  let savedAt = performance.now();
+  const look = setInterval(() => {
+    parts.report();
+    figures.write(figuresOf(store, kept, parts));
+    if (performance.now() - savedAt < SAVE_MS) return;
+    kept.save();
+    savedAt = performance.now();
+  }, REPORT_MS);
+  post({ kind: "ready", figures: figures.shared });
+  await new Promise<void>((resolve) => {
+    onCommand((command) => {
+      if (command.kind === "stop") resolve();
+      else if (command.kind === "beliefs") parts.onBeliefs(command);
+      else if (command.kind === "loaded") parts.onLoaded(command);
+    });
+  });
+  clearInterval(look);
+  kept.save();
+  await closeOperators();
+  await parts.close();
+}
+
+/** What the disk has damaged comes again. */
+async function openFollowedStore(stateFolder: string, log: Log): Promise<Store> {
+  try {
+    return await openStore(stateFolder);
+  } catch (error) {
+    if (!(error instanceof StoreDamaged)) throw error;
+    log.warn(
+      `revisions on disk are damaged, and are taken over again: ${join(stateFolder, "cluster")}`,
+    );
+    forgetRevisions(stateFolder);
+    return openStore(stateFolder);
+  }
+}
+
+interface Parts {
+  readonly receiver: Receiver;
+  readonly sources: Sources;
+  readonly board: SubscriberBoard;
+  readonly trouble: () => string;
+  readonly served: () => Served;
+  /** Failures that are not believed yet. */
+  readonly doubted: () => number;
+  report(): void;
+  onBeliefs(report: BeliefsReport): void;
+  onLoaded(loaded: RevisionLoaded): void;
+  close(): Promise<void>;
+}
+
+async function assemble(
+  { name, cluster }: Parameters<typeof runFollow>[0],
+  store: Store,
+  kept: KeptState,
+  post: (report: RaftReport) => void,
+  log: Log,
+): Promise<Parts> {
+  const { follow, relays, files } = cluster;
+  const news = createNews(store, post);
+  const inTurn = createTurns();
+  const board = createSubscriberBoard(name, store);
+  let trouble = "";
+  let doubted = 0;
+  let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
+  const install = (message: RevisionMessage): Promise<void> =>
+    inTurn(async () => {
+      await installBy(sources, store, message);
+      await news.all();
+      const { published, signed, files: given } = message;
+      board.revision({ index: published.saved.index, signed, files: given });
+    });
+  const receiver = createReceiver({
+    ...{ kept, install, announce: post, forward: board.table },
+    verify: createVerifier({ authors: follow.map((one) => one.name), ca: files.ca }),
+    alive: () => sources.alive(),
+    onRefused: (reason) => log.error(`refused: ${reason}`),
+    onReset: () => sources.link()?.close(),
+  });
+  const context = createIdentity(files);
+  await inTurn(news.all);
+  const { revision } = kept.kept;
+  if (revision !== null) board.revision({ index: kept.marks().index, signed: revision, files: [] });
+  receiver.begin();
+  const closeRelay = await listenToSubscribers(name, cluster.listen, context, board.add);
+  const sources = openSources({
+    ...{ name, relays, follow, context, onFrame: receiver.take },
+    newerThanNow: receiver.newerThanNow,
+    index: () => kept.marks().index,
+    ownTrouble: () => identityTrouble(name, files),
+    onTrouble(text) {
+      trouble = text;
+      if (text === "") log.info("the cluster publishes again");
+      else log.warn(`${text}${staysText(store.state)}`);
+    },
+  });
+  const report = (): void => {
+    const own = statusOf(served, receiver.refused().reason, doubted, kept);
+    sources.link()?.report([own, ...board.statuses()]);
+  };
+  return {
+    ...{ receiver, sources, board, report },
+    ...{ trouble: () => trouble, served: () => served, doubted: () => doubted },
+    onBeliefs({ revision, beliefs, doubted: count }) {
+      doubted = count;
+      // Before it has taken anything over, it believes nothing.
+      if (revision === 0) return;
+      kept.keep({ own: { revision, digest: beliefs.digest, statuses: beliefs.statuses } });
+      kept.save();
+    },
+    onLoaded(loaded) {
+      served = servedAfter(served, loaded);
+      report();
+      void inTurn(() => news.loaded(loaded));
+    },
+    async close() {
+      sources.close();
+      await closeRelay();
+    },
+  };
+}
+
+/** What this server reports of itself. The server that gets it adds both names. */
+function statusOf(
+  served: Served,
+  refusal: string,
+  doubted: number,
+  kept: KeptState,
+): SubscriberStatus {
+  const doubts = `it doubts ${doubted} failures, and probes these endpoints itself`;
+  const reasons = [
+    ...served.reasons,
+    ...(refusal === "" ? [] : [`it refuses ${refusal}`]),
+    ...(doubted === 0 ? [] : [doubts]),
+  ];
+  const generation = generationText(kept.marks().generation);
+  const { revision, sinceMs } = served;
+  return { revision, sinceMs, name: "", follows: "", generation, reasons };
+}
+
+async function installBy(
+  sources: Sources,
+  store: Store,
+  { published, files }: RevisionMessage,
+): Promise<void> {
+  const link = sources.link();
+  const ask = async (question: PieceQuestion): Promise<unknown> => {
+    if (link === null) throw new Error("the connection has ended");
+    const piece = await link.ask(question);
+    // A large file may take longer than a server may be silent.
+    sources.alive();
+    return piece;
+  };
+  try {
+    await installSigned(published.saved, store, files, ask);
+  } catch (error) {
+    // The next server is told what is missing, and sends it again.
+    if (!isOfSystem(error)) link?.close();
+    throw error;
+  }
+}
+
+/** What operators may ask here: to see everything, and to change nothing. */
+function createAnswers(
+  { name, cluster }: Parameters<typeof runFollow>[0],
+  store: Store,
+  fleet: () => FleetDocument,
+): (question: unknown) => Promise<unknown> {
+  const servers = cluster.follow.map((one) => one.name).join(" or ");
+  const refusal = `${name} only follows the cluster: run this on ${servers}`;
+  const refuse = (): Promise<never> => Promise.reject(new Error(refusal));
+  const agreement: Agreement = { confirmed: refuse, submit: refuse };
+  const changes = createChangeService(store, agreement, null);
+  return async (question) => {
+    const asked = question as FleetQuestion;
+    if (asked.kind === "fleet") return fleet();
+    const isKept = (revision: number | null): boolean => revision === currentNumber(store.state);
+    if (asked.kind === "files") return isKept(asked.revision) ? changes.answer(asked) : refuse();
+    const { kind } = asked;
+    const isHere = kind === "history" || kind === "content" || kind === "piece";
+    return isHere ? changes.answer(asked) : refuse();
+  };
+}
+
+function fleetOf(
+  name: string,
+  store: Store,
+  kept: KeptState,
+  { receiver, sources, board, trouble, doubted }: Parts,
+): FleetDocument {
+  const { generation } = kept.marks();
+  const { table, tableMs } = kept.kept;
+  const { count: refused, reason: refusal } = receiver.refused();
+  const refuses = refusal === "" ? "" : `${name} refuses ${refusal}`;
+  // A server that sends what is refused is no silent one, whatever was wrong with the others.
+  const reason = (sources.link() !== null && refuses) || trouble() || refuses;
+  return {
+    ...{ name, leader: "", term: generation.term, members: [] },
+    revision: currentNumber(store.state),
+    trouble: reason === "" ? "" : `${reason}${staysText(store.state)}`,
+    following: {
+      server: sources.link()?.server ?? null,
+      generation: table === null ? "" : generationText(generation),
+      ageSecs: table === null ? null : Math.max(0, Math.round((Date.now() - tableMs) / 1000)),
+      ...{ doubted: doubted(), refused, refusal },
+    },
+    subscribers: board.statuses().map(subscriberDocument),
+  };
+}
+
+function figuresOf(
+  store: Store,
+  kept: KeptState,
+  { receiver, sources, board, trouble, served }: Parts,
+): Partial<Figures> {
+  const { generation, index } = kept.marks();
+  return {
+    hasLeader: trouble() === "" && sources.link() !== null ? 1 : 0,
+    term: generation.term,
+    applied: index,
+    revision: currentNumber(store.state),
+    inForce: served().revision,
+    subscribers: board.count(),
+    stateAge: kept.kept.table === null ? 0 : Math.max(0, (Date.now() - kept.kept.tableMs) / 1000),
+    refused: receiver.refused().count,
+  };
+}
