@@ -2,7 +2,7 @@
 /**
  * AXFR out of one large zone: Azimuth, NSD and Knot in turn, one client that reads all of it.
  *
- *   node bench/axfr.ts [records] [rounds]        kept in bench/results
+ *   node bench/axfr.ts [records] [rounds]        kept in bench/results; NSD=<program> for another version
  *
  * Interleaved, since a machine that others use too changes from minute to minute: what counts are
  * the ratios of the medians. The client only counts octets and records, so that it is not what is
@@ -57,12 +57,17 @@ function fetchZone(port: number): Promise<Round | null> {
   });
 }
 
+/** The lines must not stay in memory: each collection would stop the client for as long as a transfer. */
+function writeZone(file: string): void {
+  const lines = Array.from({ length: RECORDS }, (_, i) => {
+    return `h${i} A 192.0.${(i >> 8) & 255}.${i & 255}`;
+  });
+  const head = `$TTL 300\n@ SOA ns1 host 1 7200 1800 1209600 300\n@ NS ns1\nns1 A 192.0.2.1\n`;
+  writeFileSync(file, `${head}${lines.join("\n")}\n`);
+}
+
 const folder = mkdtempSync(join(tmpdir(), "azimuth-axfr-"));
-const lines = Array.from({ length: RECORDS }, (_, i) => {
-  return `h${i} A 192.0.${(i >> 8) & 255}.${i & 255}`;
-});
-const head = `$TTL 300\n@ SOA ns1 host 1 7200 1800 1209600 300\n@ NS ns1\nns1 A 192.0.2.1\n`;
-writeFileSync(join(folder, "zone"), `${head}${lines.join("\n")}\n`);
+writeZone(join(folder, "zone"));
 mkdirSync(join(folder, "knot"));
 
 const servers = {
@@ -82,7 +87,7 @@ const servers = {
         `  zonelistfile: ${folder}/zonelist\nremote-control:\n  control-enable: no\n` +
         `zone:\n  name: ${APEX}\n  zonefile: zone\n  provide-xfr: 127.0.0.1 NOKEY\n`,
     );
-    return [findDaemon("nsd") ?? "", "-d", "-c", file];
+    return [process.env["NSD"] ?? findDaemon("nsd") ?? "", "-d", "-c", file];
   },
   knot: (port: number) => {
     const file = join(folder, "knot.conf");

@@ -84,10 +84,13 @@ ${steered}`,
 /** One policy over as many networks of the operator's own. */
 function manyNetworks(folder: string, count: number): Subject {
   writeFileSync(join(folder, "s.zone"), zoneText(1));
-  const networks = Array.from({ length: count }, (_, i) => {
-    const prefix = `${11 + (i >> 16)}.${(i >> 8) & 255}.${i & 255}.0/24`;
+  // Each name is a region, and a map has fewer of them than it can have prefixes.
+  const perName = 100;
+  const prefixOf = (n: number): string => `${11 + (n >> 16)}.${(n >> 8) & 255}.${n & 255}.0/24`;
+  const networks = Array.from({ length: Math.ceil(count / perName) }, (_, i) => {
+    const prefixes = Array.from({ length: perName }, (_, k) => prefixOf(i * perName + k));
     return (edited: boolean): string =>
-      `      n${i}: { prefixes: [${prefix}], location: ${(i + (edited && i === 0 ? 1 : 0)) % 2 === 0 ? "EU/DE" : "NA/US"} }\n`;
+      `      n${i}: { prefixes: [${prefixes.join(", ")}], location: ${(i + (edited && i === 0 ? 1 : 0)) % 2 === 0 ? "EU/DE" : "NA/US"} }\n`;
   });
   return {
     resources: (edited) => `${POPS}maps:

@@ -7,6 +7,7 @@
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { dynamicZone, UPDATE_SECRET } from "../test/support/dynamic-zone.ts";
 import { findDaemon } from "../test/support/peers.ts";
 import { freePort } from "../test/support/ports.ts";
@@ -97,6 +98,9 @@ zones: { ${APEX}: { file: zone, allowUpdate: [{ key: k1 }] } }
     probe: PROBE,
     waitMs: WAIT_MS,
   });
+  // At a first start TCP comes a moment after UDP.
+  const zone = zoneOf(servers["azimuth"]);
+  for (let i = 0; i < 500 && (await zone.update()) === null; i += 1) await pause(20);
   for (const [name, configure] of Object.entries(OTHERS)) {
     const daemon = findDaemon(name);
     if (daemon === null) {
@@ -111,9 +115,13 @@ zones: { ${APEX}: { file: zone, allowUpdate: [{ key: k1 }] } }
   return servers;
 }
 
+function zoneOf({ port }: Server) {
+  return dynamicZone({ host: "127.0.0.1", port }, APEX.split(".")[0]!);
+}
+
 /** Adds one name after the other; each call is one update. */
-function updates({ port }: Server): () => Promise<Timed> {
-  const zone = dynamicZone({ host: "127.0.0.1", port }, APEX.split(".")[0]!);
+function updates(server: Server): () => Promise<Timed> {
+  const zone = zoneOf(server);
   let count = 0;
   return async () => {
     const owner = `new${count++}`;
