@@ -162,11 +162,14 @@ test("files are watched", async (t) => {
     assert.ok(age > 86_400, `${age}`);
 
     const sent = countryMmdb({ "44.0.0.0/9": "DE", "60.0.0.0/8": "US" });
-    const put = async (sum: string) => {
-      const url = `${server.daemon.api[0]}/api/v1/databases/country?sha256=${sum}`;
-      const reply = await fetch(url, { method: "PUT", body: sent });
-      return { status: reply.status, body: await reply.text() };
-    };
+    // The download is served before its thread has ended, and until then the server says 503.
+    const put = (sum: string) =>
+      until("the server takes another version", async () => {
+        const url = `${server.daemon.api[0]}/api/v1/databases/country?sha256=${sum}`;
+        const reply = await fetch(url, { method: "PUT", body: sent });
+        const body = await reply.text();
+        return reply.status === 503 ? null : { status: reply.status, body };
+      });
     const wrong = await put("0".repeat(64));
     assert.match(wrong.body, /The version in use stays: what came has the SHA-256 digest/);
     assert.deepEqual(await ask(server.v4, "www.example.org.", "A", CLIENT), ["198.51.100.1"]);
