@@ -27,6 +27,7 @@ import type { Memory } from "../io/memory.ts";
 import type { LoadedNative } from "../io/native.ts";
 import { loadCurrentNative } from "../io/native-sources.ts";
 import { engineGivesWay } from "../io/priority.ts";
+import { reservePorts } from "../io/reserve.ts";
 import { publishTable, sweepSaved, type TableRead } from "../io/saved.ts";
 import { hasSavedTable } from "../io/saved-name.ts";
 import type {
@@ -59,7 +60,6 @@ import {
   type ReaderThreads,
   streamsOf,
 } from "./reader-threads.ts";
-import { reservePorts } from "./reserve.ts";
 import { createSupervisedThreads } from "./supervised-threads.ts";
 import { createTransferThread } from "./transfer-thread.ts";
 import type { Upgrader } from "./upgrade.ts";

@@ -14,6 +14,7 @@ import { writeAddress } from "../../src/io/address.ts";
 import { datagramDescriptor, serverDescriptor } from "../../src/io/descriptors.ts";
 import { addDurations } from "../../src/io/durations.ts";
 import { collectAfterStart } from "../../src/io/garbage.ts";
+import { reservePorts } from "../../src/io/reserve.ts";
 import { createSettingsMirror, type SettingsMirror } from "../../src/io/settings-mirror.ts";
 import { createSlowLink, SLOW_WAITING_MAX } from "../../src/io/slow-link.ts";
 import type {
@@ -147,7 +148,8 @@ async function listenAll(
 
 /** The same addresses for connections and for datagrams. */
 async function listenProxy(): Promise<readonly BoundAddress[]> {
-  const { proxyAllow: allow, listenProxy: addresses, listenProxyUdp } = streams;
+  const { proxyAllow: allow, listenProxy: wanted, listenProxyUdp } = streams;
+  const { addresses, releaseUdp, releaseTcp } = await reservePorts(wanted);
   const bound = await listenAll("proxy", addresses, (one) => acceptProxy(context, allow, one));
   const same = addresses.map((address, i) => ({ ...address, port: bound[i]!.port }));
   for (const address of listenProxyUdp ?? same) {
@@ -157,6 +159,8 @@ async function listenProxy(): Promise<readonly BoundAddress[]> {
     const descriptor = datagramDescriptor(socket);
     sockets.push({ role: "proxy-udp", host, port: socket.address().port, descriptor });
   }
+  releaseUdp();
+  releaseTcp();
   return bound;
 }
 
