@@ -7,9 +7,9 @@
  * reported later, when it is read.
  */
 import { globSync, readdirSync } from "node:fs";
-import { basename, dirname, join, sep } from "node:path";
+import { dirname, join, sep } from "node:path";
 import { append } from "../base/append.ts";
-import { type Fault, fault } from "../base/faults.ts";
+import { type Fault, fault, type Place } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import type { FoundZone } from "../resource/decode-zones.ts";
 import { check } from "../resource/issues.ts";
@@ -22,9 +22,13 @@ const LEFTOVER = /^[.#]|~$|\.(?:sw[a-p]|bak|orig|rej|tmp|jnl|dpkg-\w+|rpm(?:save
 /** What file managers make of a copy, and endings that are no top-level domain. */
 const UNLIKELY = /[^\w.*\\\u0080-\uffff-]|[\u00a0\u2000-\u200b]|\.(?:txt|db)$/i;
 
+const ENDING = ".zone";
+
 export interface Folders {
   /** Sorted by file within each row. */
-  readonly zones: readonly FoundZone[];
+  zones(): readonly FoundZone[];
+  /** The files of these zones: sorted, each once. */
+  readonly files: readonly string[];
   /** Absolute paths of folders in which a file may come or go. */
   readonly folders: readonly string[];
   readonly faults: readonly Fault[];
@@ -36,16 +40,15 @@ export function expandFolders(
   resolvePath: (path: string) => string,
   placeOf: PlaceOf,
 ): Folders {
-  const zones: FoundZone[] = [];
+  const lists: { readonly files: readonly string[]; readonly place: Place }[] = [];
   const folders = new Set<string>();
   const faults: Fault[] = [];
-  if (raw === undefined || raw === null) return { zones, folders: [], faults };
-  const rows = typeof raw === "string" ? [raw] : raw;
+  const rows = typeof raw === "string" ? [raw] : (raw ?? []);
   if (!Array.isArray(rows)) {
     const detail = "zoneFolders must be a list, such as [{ folder: zones.d }]";
-    return { zones, folders: [], faults: [fault("CONFIG_TYPE", placeOf(["zoneFolders"]), detail)] };
+    faults.push(fault("CONFIG_TYPE", placeOf(["zoneFolders"]), detail));
   }
-  rows.forEach((row: unknown, i) => {
+  (Array.isArray(rows) ? rows : []).forEach((row: unknown, i) => {
     const path = ["zoneFolders", i];
     const long = typeof row === "string" ? { folder: row } : row;
     const shape = check(zoneFolderFields, long, path, placeOf);
@@ -71,15 +74,24 @@ export function expandFolders(
       const detail = `${folder ?? glob} has no zone file`;
       faults.push(fault("CONFIG_ZONE_FOLDER_EMPTY", written, detail));
     }
+    lists.push({ files: found.files, place: written });
     for (const file of found.files) {
-      const apex = apexOf(file);
-      zones.push({ apex, file, place: written });
+      const apex = zoneOfFile(file);
       if (!UNLIKELY.test(apex)) continue;
       const detail = `${file} is served as the zone ${JSON.stringify(apex)}: rename or move it if that is not its name`;
       faults.push(fault("CONFIG_ZONE_FILE_NAME", written, detail));
     }
   });
-  return { zones, folders: [...folders].sort(), faults };
+  const all = lists.map(({ files }) => files);
+  return {
+    zones: () =>
+      lists.flatMap(({ files, place }) =>
+        files.map((file) => ({ apex: zoneOfFile(file), file, place })),
+      ),
+    files: all.length === 1 ? all[0]! : [...new Set(all.flat())].sort(),
+    folders: [...folders].sort(),
+    faults,
+  };
 }
 
 interface Listing {
@@ -89,11 +101,12 @@ interface Listing {
 }
 
 function listFolder(folder: string): Listing {
+  const start = join(folder, sep);
   try {
     const files = readdirSync(folder, { withFileTypes: true })
       // A link may lead to a file; that it leads to a folder is found by who reads it.
       .filter((entry) => !entry.isDirectory() && !LEFTOVER.test(entry.name))
-      .map((entry) => join(folder, entry.name))
+      .map((entry) => start + entry.name)
       .sort();
     return { files, folders: [folder], error: null };
   } catch (error) {
@@ -122,6 +135,6 @@ function fixedFolder(pattern: string): string {
 }
 
 /** `zones.d/example.org.zone` and `zones.d/example.org` are both example.org. */
-function apexOf(file: string): string {
-  return basename(file).replace(/\.zone$/, "");
+export function zoneOfFile(file: string): string {
+  return file.slice(file.lastIndexOf(sep) + 1, file.endsWith(ENDING) ? -ENDING.length : undefined);
 }

@@ -43,10 +43,12 @@ import { FAULTS_MAX, parseYaml } from "./yaml.ts";
 export interface Loaded {
   readonly node: NodeConfig;
   readonly state: DesiredState;
-  /** To be watched: this file, zone files, folders, databases, certificates, secrets. Absolute, sorted, each once. */
+  /** To be watched: this file, folders, databases, certificates, secrets; not the files of zones. Absolute, sorted, each once. */
   readonly files: readonly string[];
   /** Those of `files` that are folders: a zone file may come or go in them. */
   readonly folders: readonly string[];
+  /** The files in those folders, sorted. Not given: unknown, as in a configuration that was kept. */
+  readonly zoneFiles?: readonly string[];
   /** Of the text that it was read from: an equal one says the same, unless it names folders. */
   readonly digest: string;
   readonly placeOf: PlaceOf;
@@ -70,10 +72,14 @@ export const KEPT_ZONES_FOLDER = "zones";
 
 /** Reads and checks a configuration. Paths in it count from its own folder. */
 export function loadConfig(file: string, options: LoadOptions): Result<Loaded> {
-  const path = resolve(file);
+  const { value: octets, faults } = readConfigFile(file);
+  return octets === null ? bad(faults) : loadConfigText(file, octets, options);
+}
+
+export function readConfigFile(file: string): Result<Uint8Array> {
   let octets: Uint8Array;
   try {
-    octets = readConfig(path);
+    octets = readConfig(resolve(file));
   } catch (error) {
     return bad([fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, reasonOf(error))]);
   }
@@ -81,10 +87,10 @@ export function loadConfig(file: string, options: LoadOptions): Result<Loaded> {
     const detail = `the file has more than ${CONFIG_SIZE_MAX} bytes`;
     return bad([fault("CONFIG_TOO_LARGE", { file, line: 0, column: 0 }, detail)]);
   }
-  return loadConfigText(file, octets, options);
+  return good(octets);
 }
 
-/** The same from octets; `file` is what places say, and its folder is where paths count from. */
+/** `loadConfig` from octets; `file` is what places say, and its folder is where paths count from. */
 export function loadConfigText(
   file: string,
   octets: Uint8Array,
@@ -124,7 +130,7 @@ export function loadConfigText(
     get defaultCountryFile() {
       return options.defaultCountryFile;
     },
-    foundZones: folders.zones,
+    foundZones: folders.zones(),
     zonesFolder: join(stateFolder, KEPT_ZONES_FOLDER),
     learnedFolder: stateFolder,
   });
@@ -146,15 +152,16 @@ export function loadConfigText(
 
   const files = filesOf(resolve(file), node.node, state, folders.folders);
   const digest = textDigest(octets, isShared ? node.node : null);
-  return good({ node: node.node, state, files, folders: folders.folders, digest, placeOf }, faults);
+  const listed = { folders: folders.folders, zoneFiles: folders.files };
+  return good({ node: node.node, state, files, ...listed, digest, placeOf }, faults);
 }
 
 /** Browsers can only ask for names below the agent domain. */
 function learnFaults({ maps }: DesiredState, placeOf: PlaceOf): Fault[] {
   return maps.flatMap(({ id, learnsResolvers }) => {
+    if (!learnsResolvers) return [];
     const detail = `map ${id}: resolvers: learned needs node.reportAgent`;
-    const place = placeOf(["maps", id, "resolvers"]);
-    return learnsResolvers ? [fault("CONFIG_KEY_MISSING", place, detail)] : [];
+    return [fault("CONFIG_KEY_MISSING", placeOf(["maps", id, "resolvers"]), detail)];
   });
 }
 
@@ -227,10 +234,6 @@ function filesOf(
   folders: readonly string[],
 ): string[] {
   const all = new Set([file, ...folders, ...credentialFiles({ node, state })]);
-  // What is received is announced by who writes it.
-  for (const { file, transfer, forward } of state.zones) {
-    if (transfer.primaries.length === 0 && forward === undefined) all.add(file);
-  }
   for (const map of state.maps) {
     const { cityFile, countryFile, asnFile, latencyFile = "" } = map;
     // What is learned is announced by who writes it.

@@ -34,9 +34,11 @@
 import { unreachable } from "../base/assert.ts";
 import { mainFault } from "../base/faults.ts";
 import { sameValue } from "../base/same-value.ts";
+import type { ListChanges } from "../base/sorted-list.ts";
 import { inheritTracks } from "../health/inherit.ts";
 import { planTargets } from "../health/targets.ts";
 import { keepTracks, observeOutcome, type Track } from "../health/track.ts";
+import { zoneChanges } from "../resource/changes.ts";
 import type { DesiredState, GeoMap, Zone } from "../resource/types.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import { countAnswers } from "./answers.ts";
@@ -71,6 +73,7 @@ import {
   takeSaved,
 } from "./publication.ts";
 import { noteRemovals } from "./removals.ts";
+import { retime, retimedPolicies } from "./retime.ts";
 import { type ControlCore, served, type ZoneRecord } from "./state.ts";
 import { wantMap, wantMaps } from "./wanted-maps.ts";
 import { createZoneTable, dropZone, isSameZone, putForwarded, putZone } from "./zone-table.ts";
@@ -193,7 +196,9 @@ function onConfigured(core: ControlCore, event: Configured): readonly ControlEff
   const { state, now } = event;
   const effects: ControlEffect[] = [];
   const before = core.desired;
-  const isOther = before !== state && !isSameSteering(before, state);
+  const differs = before !== state && !isSameSteering(before, state);
+  const retimed = differs ? retimedPolicies(core, state) : null;
+  const isOther = differs && retimed === null;
   const inherited = takeWanted(core, state, isOther, now);
   const isFirst = before === NOTHING_DESIRED;
   const beliefs = isFirst ? recallTargets(core, event.earlier ?? [], now) : inherited;
@@ -217,7 +222,11 @@ function onConfigured(core: ControlCore, event: Configured): readonly ControlEff
   const forcedBefore = forcedTable(before, core.forced);
   const forced = forcedTable(state, core.forced);
   effects.push(...noteEffect(noteForced(forcedBefore, forced, "no longer configured")));
-  effects.push(...wantZones(core, state.zones, event.zonesInForce));
+  effects.push(...wantZones(core, zoneChanges(before, state), event.zonesInForce));
+  if (retimed !== null) {
+    retime(core, retimed);
+    effects.push(...planEffects(core, now, []));
+  }
   return [...effects, ...publishIfReady(core, now)];
 }
 
@@ -282,16 +291,12 @@ function isSameSteering(before: DesiredState, state: DesiredState): boolean {
 /** Zones that are new or steered otherwise. What its file says is the shell's to notice. */
 function wantZones(
   core: ControlCore,
-  zones: readonly Zone[],
+  { removed, put }: ListChanges<Zone>,
   inForce: Configured["zonesInForce"],
 ): ControlEffect[] {
-  const apexes = new Set(zones.map((zone) => zone.apex));
-  for (const apex of [...core.zones.keys()]) {
-    if (apexes.has(apex)) continue;
-    dropZone(core.zones, apex);
-    core.zonesDirty = true;
-  }
-  const wanted = zones.filter((zone) => {
+  for (const apex of removed) dropZone(core.zones, apex);
+  core.zonesDirty ||= removed.length > 0;
+  const wanted = put.filter((zone) => {
     const old = core.zones.get(zone.apex);
     if (old === undefined || !isSameZone(old.zone, zone)) return true;
     if (old.zone !== zone) putZone(core.zones, zone.apex, { ...old, zone });
@@ -332,7 +337,7 @@ function onFilesChanged(core: ControlCore, event: FilesChanged): readonly Contro
   const zones = known.filter(({ forward }) => forward === undefined);
   const maps = core.desired.maps.filter((map) => event.maps.includes(map.id));
   const effects = compileZones(core, zones);
-  for (const map of maps) effects.push(wantMap(core, map, core.maps.get(map.id)?.key ?? ""));
+  for (const map of maps) effects.push(wantMap(core, map));
   return effects;
 }
 
@@ -562,11 +567,20 @@ function onTick(core: ControlCore, now: number): readonly ControlEffect[] {
   const isRefused = core.refusal.length > 0;
   const published = isRefused ? publishSaved(core, now) : publishIfReady(core, now);
   if (published.length > 0) return [...effects, ...noteEffect(notes), ...published];
-  const plans = replan(core, now);
-  notes.push(...plans.notes);
-  const { groups, rows } = plans;
-  if (groups.length + rows.length > 0) effects.push({ kind: "write-plans", groups, rows });
-  return [...effects, ...noteEffect(notes)];
+  return [...effects, ...planEffects(core, now, notes)];
+}
+
+/** Writes the plans that are due; their notes follow `earlier` ones. */
+function planEffects(
+  core: ControlCore,
+  now: number,
+  earlier: readonly TransitionNote[],
+): ControlEffect[] {
+  const { groups, rows, notes } = replan(core, now);
+  const noted = noteEffect([...earlier, ...notes]);
+  return groups.length + rows.length > 0
+    ? [{ kind: "write-plans", groups, rows }, ...noted]
+    : noted;
 }
 
 function noteEffect(notes: readonly TransitionNote[]): ControlEffect[] {

@@ -398,7 +398,8 @@ export function replan(
     nextChangeAt <= now ||
     looked.some((group) => changed[group] !== 0) ||
     gates.some((group) => (changed[group]! & LIVES_OTHERWISE) !== 0);
-  const records = [...core.policies.values()].map((record) => {
+  const present = [...core.policies.values()];
+  const records = present.map((record) => {
     if (!anything && record.nextChangeAt > now) return record;
     const plan = createPlanner(record.structure, strengths, now, overloadedSince);
     const plans = record.plans.map((old, region) => (isDue(old) ? plan(region) : old));
@@ -407,11 +408,14 @@ export function replan(
     return { ...next, rows: record.rows };
   });
   const balance = balanceOf(core, core.planned, records, now);
+  const isAll = anything || balance !== core.planned.balance;
   core.planned = { ...core.planned, balance, overloadedSince };
   const changes: RowChange[] = [];
   const notes: TransitionNote[] = [];
+  const due = isAll ? records : records.filter((record, i) => record !== present[i]);
+  if (due.length === 0) return { groups, rows: changes, notes };
   const policies = new Map(core.policies);
-  for (const record of records) {
+  for (const record of due) {
     const { id } = record.structure.policy;
     const before = core.policies.get(id)!;
     const next = shareRows(record, core.planned, now, before, anything);

@@ -9,6 +9,7 @@
  * reload`. A change that was only noticed on disk confirms nothing.
  */
 import { type Fault, fault } from "../base/faults.ts";
+import { zoneChanges } from "../resource/changes.ts";
 import type { DesiredState } from "../resource/types.ts";
 import type { TransitionNote } from "./effect.ts";
 
@@ -21,8 +22,7 @@ const UNSAID_MIN = 2;
 
 /** Apexes that are in `before` and not in `after`, in the order of `before`. */
 export function removedZones(before: Zones, after: Zones): readonly string[] {
-  const present = new Set(after.zones.map((zone) => zone.apex));
-  return before.zones.map((zone) => zone.apex).filter((apex) => !present.has(apex));
+  return zoneChanges(before, after).removed;
 }
 
 /**

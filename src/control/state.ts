@@ -3,7 +3,7 @@
  * The state of the control plane between two events: desired state, compiled parts, health, plans.
  */
 import type { Fault } from "../base/faults.ts";
-import type { Region } from "../geo/types.ts";
+import type { PlacedPop, Region } from "../geo/types.ts";
 import type { AgreedTrack, Vantages } from "../health/agree.ts";
 import type { EndpointDelays } from "../health/delay.ts";
 import type { LoadFact } from "../health/load.ts";
@@ -12,7 +12,7 @@ import type { TargetPlan } from "../health/targets.ts";
 import type { Track } from "../health/track.ts";
 import type { ProbeTarget } from "../health/types.ts";
 import type { EndpointVerdict, ForcedState, Leaving } from "../health/verdict.ts";
-import type { DesiredState, Zone } from "../resource/types.ts";
+import type { DesiredState, GeoMap, Zone } from "../resource/types.ts";
 import type { Balance } from "../steer/balance.ts";
 import type { EndpointIndex } from "../steer/endpoints.ts";
 import type { Group } from "../steer/groups.ts";
@@ -55,8 +55,8 @@ export interface ZoneRecord {
 }
 
 export interface MapRecord {
-  /** What it was compiled from: the map's own fields and the POPs, as JSON. */
-  readonly key: string;
+  /** What it was compiled from: the map's own fields, and the places of the POPs. */
+  readonly source: readonly [GeoMap, readonly PlacedPop[]];
   readonly built: BuiltMap | null;
   readonly regions: readonly Region[];
   /** Milliseconds by region and POP, as `EU/DE fra`. */

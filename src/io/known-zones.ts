@@ -7,8 +7,10 @@
  *   K1  A row is valid if the table has the zone's digest, its files have the recorded stamps, and
  *       the same program would compile it. So it does not matter whether this file or the table is
  *       newer.
+ *       For the same reason a changed zone is only appended: the last row of a zone counts.
  *   K2  It is a cache: an unreadable file is ignored, and the zones are compiled.
  */
+import { appendFile, constants } from "node:fs/promises";
 import { join } from "node:path";
 import type { Fault } from "../base/faults.ts";
 import { readRegular } from "./file.ts";
@@ -58,6 +60,19 @@ export async function writeKnownZones(
     }
     if (lines.length > 0) await handle.appendFile(`${lines.join("\n")}\n`);
   });
+}
+
+/** Adds rows to a file that `writeKnownZones` has written; false if that fails. */
+export async function appendKnownZones(
+  stateFolder: string,
+  zones: readonly KnownZone[],
+): Promise<boolean> {
+  const text = zones.map((zone) => `${JSON.stringify(zone)}\n`).join("");
+  const flag = constants.O_WRONLY | constants.O_APPEND;
+  return appendFile(join(stateFolder, KNOWN_ZONES_NAME), text, { flag }).then(
+    () => true,
+    () => false,
+  );
 }
 
 /** What `program` has written, by apex; empty if there is nothing that can be read. */

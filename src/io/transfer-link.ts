@@ -12,6 +12,7 @@
  * answer.
  */
 import type { Fault } from "../base/faults.ts";
+import type { ListChanges } from "../base/sorted-list.ts";
 import type { ChangeResult } from "../control/documents.ts";
 import type { UpstreamStatus } from "../control/upstreams.ts";
 import type { ResourceRecord } from "../dns/message.ts";
@@ -26,8 +27,8 @@ export const JOURNAL_FOLDER = "journal";
 /** Whether one of these zones is sent, received, announced, updated or forwarded. */
 export function needsTransfer(zones: readonly Pick<Zone, "transfer" | "forward">[]): boolean {
   return zones.some(({ transfer: { allowTransfer, allowUpdate, notify, primaries }, forward }) => {
-    const lists = [allowTransfer, allowUpdate, notify, primaries];
-    return forward !== undefined || lists.some((list) => list.length > 0);
+    const rows = allowTransfer.length + allowUpdate.length + notify.length + primaries.length;
+    return forward !== undefined || rows > 0;
   });
 }
 
@@ -35,6 +36,8 @@ export function needsTransfer(zones: readonly Pick<Zone, "transfer" | "forward">
 export type TransferOrder =
   /** All that is wanted of transfers, whenever any of it changes. Secrets pass here and nowhere else. */
   | { readonly kind: "wanted"; readonly wanted: TransferWanted }
+  /** The same where only zones differ from what was wanted last. */
+  | { readonly kind: "wanted-zones"; readonly changes: ListChanges<WantedZone> }
   /** A table was published. */
   | { readonly kind: "published" }
   /** What was kept in these files is nobody's any more: said after zones are wanted no longer. */

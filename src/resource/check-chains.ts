@@ -114,7 +114,7 @@ function checkCircles(links: readonly Link[], context: CheckContext): void {
 }
 
 /** Options that are about clients and names, and not about pools. */
-const OF_NAMES = ["allDown", "client", "sticky", "negativeTtlSecs"];
+export const OF_NAMES = ["allDown", "client", "sticky", "negativeTtlSecs"];
 /** What a policy can have that names nothing but policies. */
 const OF_LISTS = ["map", "match", "pool", "pools", "fence", "skip", "popsOutMax", ...OF_NAMES];
 

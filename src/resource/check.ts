@@ -15,7 +15,7 @@ import { checkMap, checkPop } from "./check-maps.ts";
 import { checkPolicy, checkSteer } from "./check-policies.ts";
 import { checkProbeTls } from "./check-probes.ts";
 import type { Decoded } from "./decode.ts";
-import { type Path, type PlaceOf, valueAt } from "./place.ts";
+import { type Path, type PlaceOf, placeNowhere, valueAt } from "./place.ts";
 import type { SectionName } from "./schema.ts";
 import type { Period, Policy, Pool, Probe } from "./types.ts";
 
@@ -45,6 +45,21 @@ export function checkState(decoded: Decoded, raw: unknown, placeOf: PlaceOf): re
   }
   checkLimits(context);
   checkUse(context);
+  return context.faults;
+}
+
+/** The part of `checkState` that is about `policies` and the steered names, each by itself (edit.ts). */
+export function checkRows(
+  decoded: Decoded,
+  policies: readonly Policy[],
+  raw: unknown,
+): readonly Fault[] {
+  const context = createContext(decoded, raw, placeNowhere(""));
+  for (const policy of policies) {
+    checkPolicy(policy, context);
+    checkSkip(policy, context);
+  }
+  for (const steer of decoded.steers) checkSteer(steer, context);
   return context.faults;
 }
 

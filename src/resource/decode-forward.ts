@@ -63,7 +63,5 @@ export function decodeForward(
     allowForward === undefined
       ? ALLOWED
       : accessOf(allowForward, [...path, "allowForward"], context);
-  const place = placeOf(path, "key");
-  const served = { upstreams, allow };
-  return { apex, file: "", steered: [], transfer: NOTHING, forward: served, place };
+  return { apex, file: "", steered: [], transfer: NOTHING, forward: { upstreams, allow } };
 }

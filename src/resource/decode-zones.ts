@@ -11,7 +11,7 @@ import { typeNumber, typeText } from "../dns/iana.ts";
 import { isSubdomain, labelCount, lowerName, nameFromText, nameToText } from "../dns/names.ts";
 import { decodeCatalog } from "./decode-catalog.ts";
 import { decodeForward } from "./decode-forward.ts";
-import { byCode, canonicalName } from "./decode-rows.ts";
+import { byCode } from "./decode-rows.ts";
 import { type AccessDefaults, decodeTransfer, type TransferContext } from "./decode-transfer.ts";
 import { keysOf } from "./issues.ts";
 import { type Path, type PlaceOf, valueAt } from "./place.ts";
@@ -73,6 +73,10 @@ function noFile(apex: string, row: unknown, place: Place): readonly Fault[] {
   return [fault("CONFIG_ZONE_NO_FILE", place, detail)];
 }
 
+function noName(written: string, place: Place): Fault {
+  return fault("CONFIG_NAME", place, `${JSON.stringify(written)} is not a domain name`);
+}
+
 function twoFiles(apex: string, first: string, second: string, place: Place): Fault {
   return fault("CONFIG_ZONE_TWICE", place, `${apex} is in ${first} and in ${second}`);
 }
@@ -95,24 +99,28 @@ export function decodeZones(
   const steers: WrittenSteer[] = [];
   const found = foundByApex(options.foundZones, faults);
   const zones = new Map<string, Zone>();
+  /** By apex: the key of its row. */
+  const keys = new Map<string, string>();
   // One value for all that say nothing of their own: it crosses threads with each configuration.
   let common: ZoneTransfer | null = null;
 
   for (const [written, fields] of rows) {
     const path = ["zones", written];
-    const place = options.placeOf(path, "key");
+    const place = (): Place => options.placeOf(path, "key");
     const name = nameFromText(written);
     if (name === null) {
-      faults.push(fault("CONFIG_NAME", place, `${JSON.stringify(written)} is not a domain name`));
+      faults.push(noName(written, place()));
       continue;
     }
     const apex = nameToText(lowerName(name));
-    const before = zones.get(apex);
+    const before = keys.get(apex);
     if (before !== undefined) {
-      const detail = `${apex} is already configured at line ${before.place.line}`;
-      faults.push(fault("CONFIG_ZONE_TWICE", place, detail));
+      const { line } = options.placeOf(["zones", before], "key");
+      const detail = `${apex} is already configured at line ${line}`;
+      faults.push(fault("CONFIG_ZONE_TWICE", place(), detail));
       continue;
     }
+    keys.set(apex, written);
     const inFolder = found.get(apex);
     const forwarded = decodeForward(apex, fields, path, inFolder?.file, options);
     if (forwarded !== null) {
@@ -129,7 +137,7 @@ export function decodeZones(
       const at = inRow === undefined ? "primaries" : "file";
       faults.push(fault("CONFIG_KEYS_EXCLUSIVE", options.placeOf([...path, at]), detail));
     } else if (file === undefined) {
-      faults.push(...noFile(apex, valueAt(options.raw, path), place));
+      faults.push(...noFile(apex, valueAt(options.raw, path), place()));
     } else if (inFolder !== undefined && inFolder.file !== file) {
       faults.push(twoFiles(apex, file, inFolder.file, options.placeOf([...path, "file"])));
     }
@@ -146,15 +154,24 @@ export function decodeZones(
       if (isCommon) common = transfer;
     }
     const names = steered.map((one) => one.steered);
-    zones.set(apex, { apex, file: file ?? "", steered: names, transfer, strict, place });
+    zones.set(apex, { apex, file: file ?? "", steered: names, transfer, strict });
   }
-  for (const [apex, { file, place }] of found) {
-    if (zones.has(apex)) continue;
-    const transfer = decodeTransfer({}, defaults, lists, ["zoneDefaults"], options.transfer);
-    zones.set(apex, { apex, file, steered: [], transfer, strict: !!defaults.strict, place });
-  }
-  const sorted = [...zones.values()].sort((a, b) => byCode(a.apex, b.apex));
-  return { zones: sorted, steers, faults };
+  const all = [...zones.values(), ...zonesWithoutRow(found, keys, options)];
+  return { zones: all.sort((a, b) => byCode(a.apex, b.apex)), steers, faults };
+}
+
+function zonesWithoutRow(
+  found: ReadonlyMap<string, FoundZone>,
+  rows: ReadonlyMap<string, string>,
+  { defaults, lists, transfer: context }: ZoneOptions,
+): Zone[] {
+  const alone = [...found].filter(([apex]) => !rows.has(apex));
+  if (alone.length === 0) return [];
+  const transfer = decodeTransfer({}, defaults, lists, ["zoneDefaults"], context);
+  const strict = defaults.strict ?? false;
+  return alone.map(([apex, { file }]) => {
+    return { apex, file, steered: [], transfer, strict, isFromFolder: true };
+  });
 }
 
 /** Where a zone that comes from elsewhere is kept; octets that file systems mind are written as %xx. */
@@ -173,7 +190,7 @@ function foundByApex(list: readonly FoundZone[], faults: Fault[]): Map<string, F
       faults.push(fault("CONFIG_NAME", zone.place, detail));
       continue;
     }
-    const apex = canonicalName(zone.apex);
+    const apex = nameToText(lowerName(name));
     const before = byApex.get(apex);
     // A folder and a glob may both lead to one file.
     if (before?.file === zone.file) continue;
@@ -219,24 +236,24 @@ function decodeSteers(
   faults: Fault[],
 ): WrittenSteer[] {
   const steers: WrittenSteer[] = [];
-  const taken = new Map<string, Place>();
+  const taken = new Map<string, Path>();
   for (const [written, row] of Object.entries(rows)) {
     const at = [...path, written];
-    const place = options.placeOf(at, "key");
+    const place = (): Place => options.placeOf(at, "key");
     const owner = ownerOf(written, origin);
     if (owner === null) {
-      faults.push(fault("CONFIG_NAME", place, `${JSON.stringify(written)} is not a domain name`));
+      faults.push(noName(written, place()));
       continue;
     }
     const text = nameToText(lowerName(owner));
     if (!isSubdomain(owner, origin)) {
-      faults.push(fault("CONFIG_STEER_OUTSIDE", place, `${text} is not in the zone ${apex}`));
+      faults.push(fault("CONFIG_STEER_OUTSIDE", place(), `${text} is not in the zone ${apex}`));
       continue;
     }
     const isCompleted = text === `${written.toLowerCase()}.${apex}`;
     if (isCompleted && looksWhole(written, apex)) {
       const detail = `${written} in the zone ${apex} means ${text}`;
-      faults.push(fault("CONFIG_STEER_DOT", place, detail));
+      faults.push(fault("CONFIG_STEER_DOT", place(), detail));
     }
     const short = typeof row === "string";
     const fields = short ? steerFields.parse({ policy: row }) : row;
@@ -245,15 +262,16 @@ function decodeSteers(
     for (const type of types) {
       const key = `${text} ${type}`;
       const before = taken.get(key);
-      if (before === undefined) taken.set(key, place);
+      if (before === undefined) taken.set(key, at);
       else {
-        const detail = `${text} ${type} is already steered at line ${before.line}`;
-        faults.push(fault("CONFIG_STEER_TWICE", place, detail));
+        const { line } = options.placeOf(before, "key");
+        const detail = `${text} ${type} is already steered at line ${line}`;
+        faults.push(fault("CONFIG_STEER_TWICE", place(), detail));
       }
     }
     steers.push({
       zone: apex,
-      steered: { owner: text, types, policy: fields.policy, place },
+      steered: { owner: text, types, policy: fields.policy },
       policyPath: short ? at : [...at, "policy"],
       typesPath: isDefault ? null : [...at, "types"],
     });

@@ -66,6 +66,8 @@ export interface DecodeOptions {
   readonly zonesFolder: string;
   /** Where the server keeps what it learns: absolute. */
   readonly learnedFolder: string;
+  /** For a part of a configuration: the id of its only map, or "". Not given: by the maps of `raw`. */
+  readonly soleMap?: string;
 }
 
 /** The state, and what the checks of `check.ts` need besides. */
@@ -109,7 +111,7 @@ export function decodeState(
   const zonesDecoded = decodeZones(zones.rows, { ...options, raw, defaults, lists, transfer });
   append(faults, zonesDecoded.faults);
 
-  const context = { ...options, faults, soleMap: soleIdOf(raw["maps"]), raw };
+  const context = { soleMap: soleIdOf(raw["maps"]), ...options, faults, raw };
   const popRecords = new Map(
     rowsOf(pops.rows, (id, { records = {} }) => {
       return [id, decodeRecords(records, ["pops", id, "records"], placeOf, faults)] as const;

@@ -5,7 +5,6 @@
  * Ids are the keys of the configuration. Values are plain data, so they can be sent between threads
  * and compared by their JSON. References are ids; `check.ts` checks that they exist.
  */
-import type { Place } from "../base/faults.ts";
 import type { ServerAddress } from "./server-address.ts";
 
 /** UNIX times in milliseconds; null: open. */
@@ -293,7 +292,6 @@ export interface SteeredName {
   /** Mnemonics, or TYPEnnn. */
   readonly types: readonly string[];
   readonly policy: string;
-  readonly place: Place;
 }
 
 /** A TSIG key. */
@@ -381,7 +379,8 @@ export interface Zone {
   readonly strict?: boolean;
   /** Such a zone has no data here, and its `file` is empty. */
   readonly forward?: Forwarding;
-  readonly place: Place;
+  /** It has no row in `zones`, only a file in a zone folder. */
+  readonly isFromFolder?: true;
 }
 
 /** Everything the operator wants, at one revision. Lists are sorted by id. */

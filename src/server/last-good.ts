@@ -13,10 +13,12 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { availableParallelism, hostname } from "node:os";
 import { join } from "node:path";
 import { deserialize, serialize } from "node:v8";
+import type { Fault } from "../base/faults.ts";
 import { readConfig } from "../config/read-text.ts";
 import { octetsDigest } from "../config/text-digest.ts";
 import { defaultCountryFile } from "../io/default-country.ts";
 import { writePieces } from "../io/zone-file.ts";
+import { changeState, type StateChanges, stateChanges } from "../resource/changes.ts";
 import type { LastGood } from "./messages.ts";
 import { version } from "./version.ts";
 
@@ -29,6 +31,18 @@ interface Kept {
   /** Who read it, and where; older files do not say. */
   readonly reader?: string;
 }
+
+/** A configuration as the changes to an earlier one. */
+interface KeptEdit {
+  /** The octets of a Kept. */
+  readonly base: Uint8Array;
+  readonly changes: StateChanges;
+  readonly digest: string;
+  readonly faults: readonly Fault[];
+}
+
+/** With more changed rows, the whole configuration is packed again. */
+const CHANGES_MAX = 256;
 
 /** Two that are equal read the same in one text: the program, and what defaults come from. */
 function thisReader(): string {
@@ -58,6 +72,30 @@ export function packLastGood(configFile: string, lastGood: LastGood): Uint8Array
   return serialize(kept);
 }
 
+/** The same for one configuration after the other: of one with a few other rows only these are packed. */
+export function createPacker(configFile: string): (lastGood: LastGood) => Uint8Array {
+  let whole: { readonly lastGood: LastGood; readonly octets: Uint8Array } | null = null;
+  return (lastGood) => {
+    const changes = whole && fewChanges(whole.lastGood, lastGood);
+    if (whole === null || changes === null) {
+      whole = { lastGood, octets: packLastGood(configFile, lastGood) };
+      return whole.octets;
+    }
+    const { digest, faults = [] } = lastGood;
+    return serialize({ base: whole.octets, changes, digest, faults } satisfies KeptEdit);
+  };
+}
+
+function fewChanges(before: LastGood, after: LastGood): StateChanges | null {
+  const isAlike = (["node", "files", "folders"] as const).every(
+    (key) => before[key] === after[key],
+  );
+  const changes = isAlike ? stateChanges(before.state, after.state) : null;
+  const lists = changes === null ? [] : [changes.zones, changes.policies];
+  const count = lists.reduce((sum, { removed, put }) => sum + removed.length + put.length, 0);
+  return count <= CHANGES_MAX ? changes : null;
+}
+
 /** Null if they are none for this file. */
 export function openLastGood(octets: Uint8Array, configFile: string): LastGood | null {
   return open(octets, configFile)?.lastGood ?? null;
@@ -65,11 +103,18 @@ export function openLastGood(octets: Uint8Array, configFile: string): LastGood |
 
 function open(octets: Uint8Array, configFile: string): Kept | null {
   try {
-    const kept = deserialize(octets) as Kept;
+    const found = deserialize(octets) as Kept | KeptEdit;
+    const kept = "base" in found ? edited(found) : found;
     return kept.version === version && kept.configFile === configFile ? kept : null;
   } catch {
     return null;
   }
+}
+
+function edited({ base, changes, digest, faults }: KeptEdit): Kept {
+  const kept = deserialize(base) as Kept;
+  const state = changeState(kept.lastGood.state, changes);
+  return { ...kept, lastGood: { ...kept.lastGood, state, digest, faults } };
 }
 
 /** Throws if it cannot be written. */

@@ -79,10 +79,7 @@ const textAt = (text: string | undefined) => (text === undefined ? {} : { text }
 export function diffZoneFile(wish: DiffWish, text?: string): ZoneDiffReport {
   const { file, served, steered } = wish;
   const apex = canonical(wish.apex);
-  // Steered names come from the server and not from a line that could be shown.
-  const place = { file, line: 0, column: 0 };
-  const names = steered.map((one) => ({ ...one, place })) as readonly SteeredName[];
-  const { zone, faults } = readZone({ apex, file, ...textAt(text), steered: names });
+  const { zone, faults } = readZone({ apex, file, ...textAt(text), steered });
   if (zone === null) return { faults, lines: null };
   const before = scanZone(new TextEncoder().encode(served), {
     apex: zone.value.apex,

@@ -31,7 +31,7 @@ import { SEGMENT_ALIGN, TABLE_SIZE_MAX } from "../layout/limits.ts";
 import { DIGEST_SIZE, type Digest, equalDigests } from "./digest.ts";
 import { PLAN_ROW_SIZE, PLAN_ROW_WORDS, type RowRun } from "./plans.ts";
 import type { TableViews } from "./reader.ts";
-import { liveExtents, type TableImage } from "./table-image.ts";
+import { liveEnd, type TableImage } from "./table-image.ts";
 
 /** Octets of the header: ten words, and the digest. */
 export const IMAGE_HEADER_SIZE = 56;
@@ -83,10 +83,8 @@ export interface ImageOutline {
  */
 export function outlineImage(image: TableImage, runs: readonly RowRun[]): ImageOutline | null {
   if (image.directory === null) return null;
-  const ends = liveExtents(image).map((one) => one.ref + one.size);
-  const used = ends.reduce((most, end) => Math.max(most, end), 0);
   const planRows = runs.reduce((most, run) => Math.max(most, run.row + run.count), 0);
-  return { root: image.directory.ref, used, planRows };
+  return { root: image.directory.ref, used: liveEnd(image), planRows };
 }
 
 /**

@@ -237,16 +237,36 @@ export function restoreImage(
 
 /** The places of all segments that the root reaches. */
 export function liveExtents(image: TableImage): Extent[] {
-  const live: Extent[] = [...image.maps];
-  if (image.directory !== null) live.push(image.directory);
-  if (image.steering !== null) live.push(image.steering);
-  for (const shard of image.index) {
-    live.push(shard.segment);
-    for (const zone of shard.zones.values()) {
-      live.push(zone.header);
-      for (const ref of segmentRefs(readZoneHeader(image.views, zone.header.ref))) {
-        live.push({ ref: ref as Ref, size: segmentLength(image.views, ref) });
-      }
+  return [...ownExtents(image), ...image.index.flatMap((shard) => shardExtents(image, shard))];
+}
+
+/** By shard of the index: where the last of its extents ends. A change makes a new shard. */
+const shardEnds = new WeakMap<IndexEntries, number>();
+
+/** Where the last of `liveExtents` ends. Only zones of shards that are new since the last call are read. */
+export function liveEnd(image: TableImage): number {
+  const endOf = (extents: readonly Extent[]): number =>
+    extents.reduce((most, { ref, size }) => Math.max(most, ref + size), 0);
+  return image.index.reduce(
+    (most, shard) => {
+      const end = shardEnds.get(shard) ?? endOf(shardExtents(image, shard));
+      shardEnds.set(shard, end);
+      return Math.max(most, end);
+    },
+    endOf(ownExtents(image)),
+  );
+}
+
+function ownExtents({ maps, directory, steering }: TableImage): Extent[] {
+  return [...maps, directory, steering].filter((one) => one !== null);
+}
+
+function shardExtents({ views }: TableImage, shard: IndexEntries): Extent[] {
+  const live: Extent[] = [shard.segment];
+  for (const zone of shard.zones.values()) {
+    live.push(zone.header);
+    for (const ref of segmentRefs(readZoneHeader(views, zone.header.ref))) {
+      live.push({ ref: ref as Ref, size: segmentLength(views, ref) });
     }
   }
   return live;

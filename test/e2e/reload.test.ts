@@ -2,8 +2,10 @@
 /** Files that change under a running server: what is good comes into force, what is bad changes nothing. */
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
-import { appendFileSync, rmSync, utimesSync } from "node:fs";
+import { appendFileSync, readFileSync, rmSync, utimesSync } from "node:fs";
 import { test } from "node:test";
+import { SAVED_TABLE_NAME } from "../../src/io/saved-name.ts";
+import { readLastGood } from "../../src/server/last-good.ts";
 import {
   countryMmdb,
   createSite,
@@ -12,7 +14,7 @@ import {
   until,
   zoneText,
 } from "../support/daemon.ts";
-import { ask, askUdp } from "../support/daemon-client.ts";
+import { ask, askUdp, frame, openStream } from "../support/daemon-client.ts";
 import { rounds } from "../support/long.ts";
 import { startReceiver } from "../support/receiver.ts";
 
@@ -206,6 +208,59 @@ test("files are watched", async (t) => {
       assert.deepEqual(await ask(server.v4, "a.example.org."), ["192.0.2.13"]);
     },
   );
+});
+
+test("edits of single rows are served and transferred, and saved for a restart", async (t) => {
+  const site = createSite(t, {});
+  site.write("country.mmdb", countryMmdb({ "44.0.0.0/9": "DE" }));
+  for (const name of ["example.org", "new.example"]) site.write(`${name}.zone`, zoneText(1));
+  const configure = (ttlSecs: number, more: object = {}): void => {
+    const own = { file: "example.org.zone", steer: { www: "nearest" }, transferSteered: "flatten" };
+    site.configure({
+      ...steering,
+      policies: { nearest: { pool: "web", ttlSecs } },
+      zoneDefaults: { allowTransfer: ["127.0.0.1"] },
+      zones: { "example.org": own, ...more },
+    });
+  };
+  configure(30);
+  const server = await startTestDaemon(site);
+  const ttl = async (): Promise<number | undefined> =>
+    (await askUdp(server.v4, { name: "www.example.org.", type: "A" })).message.answers[0]?.ttl;
+  const transferred = async (name: string) => {
+    const stream = await openStream(server.v4);
+    stream.socket.write(frame({ name, type: "AXFR" }));
+    const [first] = await stream.got(1);
+    stream.socket.destroy();
+    return first!.answers;
+  };
+  await until("it is transferred", async () => (await transferred("example.org.")).length > 0);
+
+  const saved = (): Buffer => readFileSync(site.path(`state/${SAVED_TABLE_NAME}`));
+  const first = await until("the table is saved", saved);
+  configure(31);
+  await until("the TTL is served", async () => (await ttl()) === 31);
+  await until("the TTL is saved", () => !saved().equals(first));
+  await until("the TTL is transferred", async () => {
+    return (await transferred("example.org.")).some((record) => record.ttl === 31);
+  });
+  configure(31, { "new.example": { file: "new.example.zone" } });
+  await until(
+    "the zone is transferred",
+    async () => (await transferred("new.example.")).length > 0,
+  );
+  site.replace("new.example.zone", zoneText(2, "a A 192.0.2.7"));
+  await until(
+    "its file is watched",
+    async () => (await ask(server.v4, "a.new.example.")).length > 0,
+  );
+  configure(32, { "new.example": { file: "new.example.zone" } });
+  await until("the last TTL is served", async () => (await ttl()) === 32);
+
+  await until("it is the last good configuration", () => {
+    const { policies, zones } = readLastGood(site.path("state"), site.configFile)!.state;
+    return policies[0]!.ttlSecs === 32 && zones.length === 2;
+  });
 });
 
 test("without watching, a reload takes up every changed file", async (t) => {

@@ -25,7 +25,7 @@ export const longFunctions: Readonly<Record<string, readonly [lines: number, rea
   "workers/transfer/run.ts runTransfer": [137, "wires all parts of the thread"],
   "workers/transfer/secondaries.ts createSecondaries": [118, "the queue of all secondary zones"],
   "workers/transfer/update-store.ts createUpdateStore": [109, "one journal and its states"],
-  "workers/transfer/zone-versions.ts createZoneVersions": [97, "one comparison of two tables"],
+  "workers/transfer/zone-versions.ts createZoneVersions": [95, "one comparison of two tables"],
 };
 
 /** Files without a test of their own name; those that hold only types need no entry. */
@@ -36,6 +36,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/config/schema-anycast.ts": "rows; test/unit/config/node-anycast.test.ts reads them",
   "src/api/fleet-routes.ts": "test/unit/cli/run-fleet.test.ts asks each of them",
   "src/cli/fleet-remote.ts": "test/unit/cli/run-fleet.test.ts asks over HTTP",
+  "src/resource/edit.ts": "test/unit/config/edit.test.ts compares it with whole loads",
   "src/cli/words.ts": "test/unit/cli/program.test.ts gives wrong words",
   "src/cli/database-verbs.ts": "rows; test/unit/cli/verbs.test.ts checks those of all verbs",
   "src/config/schema-databases.ts": "rows; test/unit/config/node-databases.test.ts reads them",

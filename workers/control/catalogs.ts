@@ -25,6 +25,7 @@ import { reasonOf } from "../../src/base/reason.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { type CatalogList, readCatalogs, writeCatalogs } from "../../src/io/catalog-file.ts";
 import { removeKept } from "../../src/io/zone-file.ts";
+import { zoneAt, zoneChanges } from "../../src/resource/changes.ts";
 import { keptFile } from "../../src/resource/decode-zones.ts";
 import type {
   CatalogTemplates,
@@ -106,13 +107,13 @@ interface CatalogState {
   /** Zones whose kept files are to go. */
   readonly forgotten: Set<string>;
   given: DesiredState | null;
-  /** The zones of `given`. */
-  configured: Rows;
-  /** Of the catalogs among them. */
+  /** Of the catalogs among its zones. */
   apexes: readonly string[];
-  /** `given` with the members. */
-  extended: DesiredState | null;
-  /** By catalog, as long as `extended` holds. */
+  /** The zones of `given` and the members. */
+  zones: readonly Zone[] | null;
+  /** What extend() gave last: others recognise a state by its identity. */
+  extended: { readonly from: DesiredState; readonly state: DesiredState } | null;
+  /** By catalog, as long as `zones` holds. */
   readonly counts: Map<string, Pick<CatalogStatus, "members" | "withoutPrimaries">>;
   unsaved: boolean;
 }
@@ -134,27 +135,24 @@ export function createCatalogs(
     leaving: new Map(),
     forgotten: new Set(),
     given: null,
-    configured: new Map(),
     apexes: [],
+    zones: null,
     extended: null,
     counts: new Map(),
     unsaved: false,
   };
   return {
     look(given, views, root) {
-      const isGiven = given !== s.given;
-      if (isGiven) {
-        s.given = given;
-        s.configured = rowsOf(given);
-        s.apexes = [...s.configured.keys()].filter((apex) => templatesOf(s.configured, apex));
-      }
+      const isGiven = given.zones !== s.given?.zones;
+      if (isGiven) s.apexes = catalogsIn(given, s);
+      s.given = given;
       const isNew = readAll(s, views, root);
       // Asked after each publication, and most of them are none of ours.
       const mayChange = (isNew || isGiven) && s.lists.size + s.memberships.length > 0;
       const changed = mayChange ? settle(s) : false;
       const isBack = takeBack(s, views, root);
       if (isNew || isGiven || isBack) {
-        s.extended = null;
+        s.zones = null;
         s.counts.clear();
       }
       if (isNew || isGiven) tellSettings(s);
@@ -163,9 +161,12 @@ export function createCatalogs(
     },
     extend(given) {
       if (s.memberships.length === 0) return given;
-      if (given !== s.given) return withMembers(s, given);
-      s.extended ??= withMembers(s, given);
-      return s.extended;
+      if (given.zones !== s.given?.zones) return { ...given, zones: withMembers(s, given) };
+      s.zones ??= withMembers(s, given);
+      if (s.extended?.from !== given || s.extended.state.zones !== s.zones) {
+        s.extended = { from: given, state: { ...given, zones: s.zones } };
+      }
+      return s.extended.state;
     },
     handedOn() {
       for (const zone of s.leaving.keys()) s.leaving.set(zone, true);
@@ -175,7 +176,7 @@ export function createCatalogs(
     },
     memberOf: (apex) => memberOf(s, apex),
     statusOf(apex) {
-      if (templatesOf(s.configured, apex) === null) return null;
+      if (templatesOf(s.given, apex) === null) return null;
       return {
         ...(s.counts.get(apex) ?? countsOf(s, apex)),
         broken: s.seen.get(apex)?.broken ?? null,
@@ -185,11 +186,18 @@ export function createCatalogs(
   };
 }
 
+/** Their apexes, in order. Only zones that differ from the last ones are looked at. */
+function catalogsIn(next: DesiredState, { given, apexes }: CatalogState): readonly string[] {
+  const { put } = zoneChanges(given ?? { zones: [] }, next);
+  const fresh = put.filter(({ transfer }) => transfer.catalog).map(({ apex }) => apex);
+  return [...new Set([...apexes, ...fresh])].filter((apex) => templatesOf(next, apex)).sort();
+}
+
 /** Reads each catalog whose version is new; true if any list is another one now. */
 function readAll(s: CatalogState, views: TableViews, root: number): boolean {
   let isNew = false;
   for (const apex of new Set([...s.lists.keys(), ...s.seen.keys()])) {
-    if (templatesOf(s.configured, apex) !== null) continue;
+    if (templatesOf(s.given, apex) !== null) continue;
     s.seen.delete(apex);
     isNew = s.lists.delete(apex) || isNew;
   }
@@ -229,7 +237,8 @@ function read(s: CatalogState, apex: string, views: TableViews, root: number): b
 function settle(s: CatalogState): boolean {
   const { log, leaving, forgotten } = s;
   const members = new Map([...s.lists].map(([apex, list]) => [apex, list.members]));
-  const settled = settleCatalogs(members, new Set(s.configured.keys()), s.memberships);
+  const configured = new Set(s.given?.zones.map(({ apex }) => apex));
+  const settled = settleCatalogs(members, configured, s.memberships);
   const { memberships, clashes, reset, removed } = settled;
   const changed = !isSame(memberships, s.memberships);
   s.clashes = clashes;
@@ -260,44 +269,41 @@ function takeBack({ leaving }: CatalogState, views: TableViews, root: number): b
 }
 
 /** Null for a zone that is no catalog. */
-function templatesOf(rows: Rows, catalog: string): CatalogTemplates | null {
-  return rows.get(catalog)?.transfer.catalog ?? null;
+function templatesOf(given: DesiredState | null, catalog: string): CatalogTemplates | null {
+  return (given && zoneAt(given, catalog)?.transfer.catalog) ?? null;
 }
 
-function memberOf(s: CatalogState, apex: string, rows = s.configured): CatalogMembership | null {
+function memberOf(s: CatalogState, apex: string, given = s.given): CatalogMembership | null {
   const member = s.owned.get(apex);
   if (member === undefined) return null;
   const { catalog, groups } = member;
-  const known = templatesOf(rows, catalog)?.groups.map(({ group }) => group) ?? [];
+  const known = templatesOf(given, catalog)?.groups.map(({ group }) => group) ?? [];
   return { catalog, groups, group: groupOf(groups, known) };
 }
 
 /** Null if nobody is known to have such members. */
-function templateOf(s: CatalogState, apex: string, rows = s.configured): MemberTemplate | null {
-  const { catalog, group } = memberOf(s, apex, rows)!;
-  const templates = templatesOf(rows, catalog);
+function templateOf(s: CatalogState, apex: string, given = s.given): MemberTemplate | null {
+  const { catalog, group } = memberOf(s, apex, given)!;
+  const templates = templatesOf(given, catalog);
   const own = templates?.groups.find((one) => one.group === group)?.template;
   const template = own ?? templates?.members;
   return template === undefined || template.transfer.primaries.length === 0 ? null : template;
 }
 
-function withMembers(s: CatalogState, given: DesiredState): DesiredState {
-  const rows = given === s.given ? s.configured : rowsOf(given);
+function withMembers(s: CatalogState, given: DesiredState): readonly Zone[] {
   const members = s.memberships.flatMap(({ zone }) =>
-    rows.has(zone) ? [] : (zoneOf(s, zone, rows) ?? []),
+    zoneAt(given, zone) ? [] : (zoneOf(s, zone, given) ?? []),
   );
-  const zones = [...given.zones, ...members].sort((a, b) => (a.apex < b.apex ? -1 : 1));
-  return { ...given, zones };
+  return [...given.zones, ...members].sort((a, b) => (a.apex < b.apex ? -1 : 1));
 }
 
 /** A member as a zone; null while it begins anew, or without template. */
-function zoneOf(s: CatalogState, apex: string, rows: Rows): Zone | null {
-  const template = s.leaving.has(apex) ? null : templateOf(s, apex, rows);
+function zoneOf(s: CatalogState, apex: string, given: DesiredState): Zone | null {
+  const template = s.leaving.has(apex) ? null : templateOf(s, apex, given);
   if (template === null) return null;
   const { transfer, strict } = template;
-  const { place } = rows.get(s.owned.get(apex)!.catalog)!;
   const file = keptFile(s.folders.zones, apex);
-  return { apex, file, steered: [], transfer, strict, place };
+  return { apex, file, steered: [], transfer, strict };
 }
 
 function tellSettings(s: CatalogState): void {
@@ -313,8 +319,9 @@ function tellSettings(s: CatalogState): void {
 }
 
 /** G3. */
-function forget({ given, extended, forgotten, folders }: CatalogState): string[] {
-  const inUse = new Set((extended ?? given)?.zones.map(({ file }) => file));
+function forget({ given, zones, forgotten, folders }: CatalogState): string[] {
+  if (forgotten.size === 0) return [];
+  const inUse = new Set((zones ?? given?.zones)?.map(({ file }) => file));
   const files = [...forgotten].map((zone) => keptFile(folders.zones, zone));
   const idle = files.filter((file) => !inUse.has(file));
   for (const file of idle) removeKept(file);
@@ -339,13 +346,6 @@ function save(s: CatalogState): void {
   } catch (error) {
     log.error({ reason: reasonOf(error) }, "the members of catalogs could not be saved");
   }
-}
-
-/** Zones that the configuration names, by apex. */
-type Rows = ReadonlyMap<string, Zone>;
-
-function rowsOf({ zones }: DesiredState): Rows {
-  return new Map(zones.map((zone) => [zone.apex, zone]));
 }
 
 function byZone(memberships: readonly Membership[]): ReadonlyMap<string, Membership> {

@@ -3,7 +3,8 @@
 import { resolve } from "node:path";
 import type { FileStamp } from "../../src/compile/zone.ts";
 import { credentialFiles } from "../../src/config/load.ts";
-import type { GeoMap } from "../../src/resource/types.ts";
+import { zoneChanges } from "../../src/resource/changes.ts";
+import type { GeoMap, Zone } from "../../src/resource/types.ts";
 import type { LastGood } from "../../src/server/messages.ts";
 import type { Configuration } from "./configuration.ts";
 import type { Loop } from "./loop.ts";
@@ -14,8 +15,8 @@ const GROUP_MS = 100;
 
 export interface ChangedFiles {
   readonly watcher: Watcher;
-  /** Watches what the configuration and all jobs have read. */
-  watchAll(): void;
+  /** Watches the files of the configuration in force, and all that jobs have read. */
+  configured(): void;
   /** A job has read `files`, and the one before it `before`. */
   read(files: readonly FileStamp[], before: readonly FileStamp[]): void;
   close(): void;
@@ -30,16 +31,17 @@ export interface ChangedFilesOptions {
 }
 
 export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
-  const { configFile } = options;
   const watcher = createWatcher((files) => onChange(options, files), options.active);
   let timer: NodeJS.Timeout | null = null;
   let fresh: FileStamp[] = [];
   let areGone = false;
+  let watched: LastGood | null = null;
   const watchAll = (): void => {
     const { loaded } = options.configuration().state;
+    watched = loaded;
     const { zones, maps } = options.loop().filesRead;
-    const own = new Set(otherFiles(loaded, configFile));
-    const list = loaded.files.map((file) => ({ file, stamp: own.has(file) ? "" : AWAITED }));
+    const others = loaded.files.map((file) => ({ file, stamp: "" }));
+    const list = [...others, ...awaitedFiles(loaded.state.zones)];
     for (const files of zones.all()) list.push(...files);
     for (const files of maps.all()) list.push(...files);
     watcher.setFiles(list, loaded.folders);
@@ -53,7 +55,13 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
   };
   return {
     watcher,
-    watchAll,
+    configured() {
+      const { loaded } = options.configuration().state;
+      // After an edit of a few rows. The files of a zone that has gone stay until the next whole list.
+      if (watched?.files !== loaded.files) return watchAll();
+      watcher.addFiles(awaitedFiles(zoneChanges(watched.state, loaded.state).put));
+      watched = loaded;
+    },
     read(files, before) {
       fresh.push(...files);
       // What is read no more may still be read for another zone: only a look at all of them tells.
@@ -92,11 +100,11 @@ function onChange(options: ChangedFilesOptions, files: readonly string[]): void 
   }
 }
 
-/** Files of a configuration that no job of a zone will read. */
-function otherFiles(loaded: LastGood, configFile: string): readonly string[] {
-  const { state, folders } = loaded;
-  const databases = state.maps.flatMap(filesOf);
-  return [resolve(configFile), ...credentialFiles(loaded), ...databases, ...folders];
+/** Files that jobs will read. What is received is announced by who writes it. */
+function awaitedFiles(zones: readonly Zone[]): readonly FileStamp[] {
+  return zones
+    .filter(({ transfer, forward }) => transfer.primaries.length === 0 && forward === undefined)
+    .map(({ file }) => ({ file, stamp: AWAITED }));
 }
 
 function filesOf(map: GeoMap): readonly string[] {

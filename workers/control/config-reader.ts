@@ -1,21 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Reads the configuration for the control thread, and skips a text that has not changed.
+ * Reads the configuration for the control thread, and skips what has not changed: the whole text, or
+ * all but a few rows of it (src/config/edit.ts).
  *
  * The main thread has read the file already when it starts the control thread, and most reloads are
  * caused by a zone file. With fifty thousand zones, reading the configuration takes a second.
  *
  * Invariants
- *   C1  A text that names folders is always read, because their content belongs to the
- *       configuration.
+ *   C1  Zone folders are always listed, because their content belongs to the configuration.
  *   C2  Lines and columns of errors are looked up only when they are needed.
  */
-import { resolve } from "node:path";
-import type { Fault } from "../../src/base/faults.ts";
-import type { Result } from "../../src/base/result.ts";
-import { type Loaded, type LoadOptions, loadConfig, textDigest } from "../../src/config/load.ts";
+import { bad, type Result } from "../../src/base/result.ts";
+import { type LoadedText, loadEdit } from "../../src/config/edit.ts";
+import {
+  type Loaded,
+  type LoadOptions,
+  loadConfig,
+  loadConfigText,
+  readConfigFile,
+  textDigest,
+} from "../../src/config/load.ts";
 import type { NodeConfig } from "../../src/config/node.ts";
-import { readConfig } from "../../src/config/read-text.ts";
 import { sharedPlaces } from "../../src/config/shared.ts";
 import { parseYaml } from "../../src/config/yaml.ts";
 import { defaultCountryFile } from "../../src/io/default-country.ts";
@@ -48,28 +53,29 @@ export function createConfigReader(
   options: LoadOptions,
   known: LastGood | null,
 ): ConfigReader {
-  let last: { readonly value: Loaded; readonly faults: readonly Fault[] } | null = null;
+  let last: Omit<LoadedText, "octets"> | null = null;
+  /** The text of `last`, as soon as it was seen here. */
+  let text: Uint8Array | null = null;
   if (known !== null) {
     const { faults = [], ...rest } = known;
     last = { value: { ...rest, placeOf: placesWhenAsked(file, known) }, faults };
   }
   return () => {
-    if (last !== null && last.value.folders.length === 0 && isAsRead(file, last.value)) {
-      return last;
+    const { value: octets, faults: unread } = readConfigFile(file);
+    if (octets === null) return bad(unread);
+    if (last !== null && isTextOf(octets, last.value)) {
+      text = octets;
+      if (last.value.folders.length === 0) return last;
     }
-    const read = loadConfig(file, options);
-    if (read.value !== null) last = { value: read.value, faults: read.faults };
-    return read;
+    const edited = last && text && loadEdit(file, { ...last, octets: text }, octets);
+    const { value, faults } = edited ?? loadConfigText(file, octets, options);
+    if (value !== null) [last, text] = [{ value, faults }, octets];
+    return { value, faults };
   };
 }
 
-/** False for what cannot be read: whoever reads it then says why. */
-function isAsRead(file: string, { digest, node }: LastGood): boolean {
-  try {
-    return textDigest(readConfig(resolve(file)), node) === digest;
-  } catch {
-    return false;
-  }
+function isTextOf(octets: Uint8Array, { digest, node }: LastGood): boolean {
+  return textDigest(octets, node) === digest;
 }
 
 /** C2. A text that has changed meanwhile has no places any more but itself. */
@@ -77,13 +83,15 @@ function placesWhenAsked(file: string, known: LastGood): PlaceOf {
   let placeOf: PlaceOf | null = null;
   return (path, part) => {
     if (placeOf === null) {
-      placeOf = isAsRead(file, known) ? placesIn(file, known.node) : placeNowhere(file);
+      const { value: octets } = readConfigFile(file);
+      const isKnown = octets !== null && isTextOf(octets, known);
+      placeOf = isKnown ? placesIn(file, octets, known.node) : placeNowhere(file);
     }
     return placeOf(path, part);
   };
 }
 
-function placesIn(file: string, { cluster, stateFolder }: NodeConfig): PlaceOf {
-  const { placeOf } = parseYaml(file, readConfig(resolve(file)));
+function placesIn(file: string, octets: Uint8Array, { cluster, stateFolder }: NodeConfig): PlaceOf {
+  const { placeOf } = parseYaml(file, octets);
   return cluster ? sharedPlaces(stateFolder, placeOf) : placeOf;
 }

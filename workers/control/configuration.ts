@@ -16,7 +16,7 @@ import { applyPeriods } from "../../src/resource/periods.ts";
 import { type PlaceOf, placeNowhere } from "../../src/resource/place.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
 import { fileFaults } from "../../src/server/certificates.ts";
-import { openLastGood, packLastGood, writeLastGood } from "../../src/server/last-good.ts";
+import { createPacker, openLastGood, writeLastGood } from "../../src/server/last-good.ts";
 import type { ControlData, LastGood } from "../../src/server/messages.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { TransitionRing } from "../../src/telemetry/transitions.ts";
@@ -190,11 +190,12 @@ function createKeeper(
   { data, log }: ConfigurationOptions,
   kept: LastGood | null,
 ): (loaded: LastGood) => Uint8Array | null {
+  const pack = createPacker(data.configFile);
   let last = kept;
   return (loaded) => {
     if (last === loaded) return null;
     last = loaded;
-    const octets = packLastGood(data.configFile, loaded);
+    const octets = pack(loaded);
     try {
       writeLastGood(data.node.stateFolder, octets);
     } catch (error) {

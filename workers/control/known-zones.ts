@@ -13,8 +13,14 @@ import { reasonOf } from "../../src/base/reason.ts";
 import { MANY_ZONES } from "../../src/compile/batches.ts";
 import { sizeOfStamp, stampOf } from "../../src/compile/zone.ts";
 import { SOURCE_SIZE_MIN, steeringKey } from "../../src/compile/zone-source.ts";
+import type { ZoneRecord } from "../../src/control/state.ts";
 import { nameFromText } from "../../src/dns/names.ts";
-import { type KnownZone, readKnownZones, writeKnownZones } from "../../src/io/known-zones.ts";
+import {
+  appendKnownZones,
+  type KnownZone,
+  readKnownZones,
+  writeKnownZones,
+} from "../../src/io/known-zones.ts";
 import { updatesFinder } from "../../src/io/updates-file.ts";
 import type { Zone } from "../../src/resource/types.ts";
 import { findZone, type TableImage } from "../../src/table/table-image.ts";
@@ -31,6 +37,9 @@ export interface KnownZones {
   save(loop: Pick<Loop, "core" | "filesRead" | "last">): Promise<void>;
 }
 
+/** After so many rows the file is written anew. */
+const APPENDED_MAX = 1000;
+
 export function createKnownZones(
   stateFolder: string,
   compilerEntry: URL,
@@ -39,6 +48,9 @@ export function createKnownZones(
 ): KnownZones {
   let isTaken = false;
   let savedWith = 0;
+  /** Records that were looked at for the file, and how many more may be appended to it. */
+  const written = new WeakSet<ZoneRecord>();
+  let room = -1;
   let program: string | null = null;
   const programNow = (): string => (program ??= programOf(compilerEntry));
   return {
@@ -66,9 +78,16 @@ export function createKnownZones(
       const { core, last } = loop;
       if (core.zones.size < MANY_ZONES || last.publications === savedWith) return;
       savedWith = last.publications;
+      const fresh = [...core.zones.values()].filter((record) => !written.has(record));
+      const rows = (records: Iterable<ZoneRecord>) =>
+        rowsOf(records, loop, image, stateFolder, written);
+      room -= fresh.length;
+      if (room >= 0 && (await appendKnownZones(stateFolder, [...rows(fresh)]))) return;
       try {
-        await writeKnownZones(stateFolder, programNow(), rowsOf(loop, image, stateFolder));
+        await writeKnownZones(stateFolder, programNow(), rows(core.zones.values()));
+        room = APPENDED_MAX;
       } catch (error) {
+        room = -1;
         log.warn({ reason: reasonOf(error) }, "the next start will compile all zones");
       }
     },
@@ -77,13 +96,17 @@ export function createKnownZones(
 
 /** Of zones that are served as their files say; others may change while these are written. */
 function* rowsOf(
-  { core, filesRead }: Pick<Loop, "core" | "filesRead">,
+  records: Iterable<ZoneRecord>,
+  { filesRead }: Pick<Loop, "filesRead">,
   image: () => TableImage,
   stateFolder: string,
+  written: WeakSet<ZoneRecord>,
 ): Generator<KnownZone> {
   const updatesOf = updatesFinder(stateFolder);
-  for (const [apex, record] of core.zones) {
+  for (const record of records) {
+    written.add(record);
     const { zone, owners, faults } = record;
+    const { apex } = zone;
     const isServed = record.phase === "loaded" && record.inForce;
     if (!isServed || record.compiling || record.waiting !== null) continue;
     const files = filesRead.zones.get(apex) ?? [];

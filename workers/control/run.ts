@@ -130,7 +130,7 @@ export async function runControl(
   const parts = assemble(data, entries, post);
   const { configuration, files, loop, memory, reported, saver, strategies, transfer } = parts;
   // From here on no change is missed, though it takes a while until the API listens.
-  files.watchAll();
+  files.configured();
   // The compilers begin now: the API, whose libraries take longest to load, is not needed for that.
   configuration.begin();
   // Until it succeeds status and metrics say what is wrong with the state folder.
@@ -468,7 +468,7 @@ function apply(
   parts.latencies.configured(loaded.node.location ?? null, state);
   const forgotten = catalogs.handedOn();
   if (forgotten.length > 0) parts.transfer.forget(forgotten);
-  files.watchAll();
+  files.configured();
 }
 
 function onTransferReport(

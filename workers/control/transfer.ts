@@ -5,6 +5,7 @@
  */
 import type { MessagePort } from "node:worker_threads";
 import type { Fault } from "../../src/base/faults.ts";
+import { changesOf } from "../../src/base/sorted-list.ts";
 import type { ChangeResult } from "../../src/control/documents.ts";
 import {
   needsTransfer,
@@ -15,6 +16,7 @@ import {
   type UpdateBase,
   type ZoneChange,
 } from "../../src/io/transfer-link.ts";
+import { apexOf } from "../../src/resource/changes.ts";
 
 export interface ControlTransfer {
   /** A new transfer thread, or a new channel to it. */
@@ -87,7 +89,7 @@ export function createControlTransfer(
         if (needsTransfer(now.zones)) handlers.onNeeded();
         return;
       }
-      say({ kind: "wanted", wanted: now });
+      say(orderFor(said, now));
       said = now;
     },
     published: () => say({ kind: "published" }),
@@ -113,6 +115,18 @@ export function createControlTransfer(
       link?.close();
     },
   };
+}
+
+/** With more zones that differ, all are sent. */
+const CHANGED_ZONES_MAX = 256;
+
+/** What brings a thread that has `said` up to date. */
+function orderFor(said: TransferWanted | null, wanted: TransferWanted): TransferOrder {
+  if (said?.keys !== wanted.keys || said.remotes !== wanted.remotes)
+    return { kind: "wanted", wanted };
+  const changes = changesOf(said.zones, wanted.zones, apexOf);
+  const isFew = changes.removed.length + changes.put.length <= CHANGED_ZONES_MAX;
+  return isFew ? { kind: "wanted-zones", changes } : { kind: "wanted", wanted };
 }
 
 /** Changes that were asked for and not answered yet. */

@@ -4,48 +4,70 @@
  * servers, the access rules of each zone, and the records that replace steered names in transfers.
  */
 import { sameValue } from "../../src/base/same-value.ts";
+import { withChanges } from "../../src/base/sorted-list.ts";
 import { typeNumber } from "../../src/dns/iana.ts";
 import { lowerName, nameFromText } from "../../src/dns/names.ts";
 import { rdatasFromText } from "../../src/dns/rdata-text.ts";
-import type { TransferWanted, WantedKey } from "../../src/io/transfer-link.ts";
+import type { TransferWanted, WantedKey, WantedZone } from "../../src/io/transfer-link.ts";
 import { reachOf } from "../../src/resource/chain.ts";
+import { apexOf, stateChanges } from "../../src/resource/changes.ts";
 import type { DesiredState, Endpoint, Policy, Zone } from "../../src/resource/types.ts";
 import type { RRset } from "../../src/zone/records.ts";
 
 /** `keys` are those of the state, as the keyring has them. */
 export function wantedOf(state: DesiredState, keys: readonly WantedKey[]): TransferWanted {
-  const policies = new Map(state.policies.map((policy) => [policy.id, policy]));
+  return { keys, remotes: state.remotes, zones: wantedZones(state, state.zones) };
+}
+
+function wantedZones(state: DesiredState, zones: readonly Zone[]): readonly WantedZone[] {
+  let policies: ReadonlyMap<string, Policy> | null = null;
   const made = new Map<string, Choice>();
   const choiceOf = (id: string): Choice => {
+    policies ??= new Map(state.policies.map((policy) => [policy.id, policy]));
     const known = made.get(id) ?? makeChoice(state, policies, id);
     made.set(id, known);
     return known;
   };
-  return {
-    keys,
-    remotes: state.remotes,
-    zones: state.zones.map((zone) => ({
-      apex: zone.apex,
-      file: zone.file,
-      transfer: zone.transfer,
-      steered: zone.steered.length > 0,
-      ...(zone.steered.length > 0 ? { steeredNames: zone.steered } : {}),
-      ...(zone.strict === true ? { strict: true } : {}),
-      ...(zone.forward === undefined ? {} : { forward: zone.forward }),
-      flattened: zone.transfer.steered === "flatten" ? flatten(zone, choiceOf) : [],
-    })),
-  };
+  return zones.map((zone) => ({
+    apex: zone.apex,
+    file: zone.file,
+    transfer: zone.transfer,
+    steered: zone.steered.length > 0,
+    ...(zone.steered.length > 0 ? { steeredNames: zone.steered } : {}),
+    ...(zone.strict === true ? { strict: true } : {}),
+    ...(zone.forward === undefined ? {} : { forward: zone.forward }),
+    flattened: isFlattened(zone) ? flatten(zone, choiceOf) : [],
+  }));
 }
 
 /** The same value as long as state and keys are the same: whoever gets it can tell that it has it. */
 export function createWants(): typeof wantedOf {
   let before: { readonly state: DesiredState; readonly wanted: TransferWanted } | null = null;
   return (state, keys) => {
-    if (before === null || before.state !== state || !sameValue(before.wanted.keys, keys)) {
-      before = { state, wanted: wantedOf(state, keys) };
-    }
-    return before.wanted;
+    const kept = before !== null && sameValue(before.wanted.keys, keys) ? before : null;
+    const wanted = (kept && editedWants(kept.state, kept.wanted, state)) ?? wantedOf(state, keys);
+    before = { state, wanted };
+    return wanted;
   };
+}
+
+/** After an edit of zones or policies; null after any other. Zones that it does not concern stay. */
+function editedWants(
+  before: DesiredState,
+  wanted: TransferWanted,
+  state: DesiredState,
+): TransferWanted | null {
+  const changes = stateChanges(before, state);
+  if (changes === null) return null;
+  const { removed, put } = changes.zones;
+  const flattened = before.policies === state.policies ? [] : state.zones.filter(isFlattened);
+  const fresh = wantedZones(state, [...put, ...flattened]);
+  const zones = withChanges(wanted.zones, { removed, put: fresh }, apexOf);
+  return zones === wanted.zones ? wanted : { ...wanted, zones };
+}
+
+function isFlattened({ transfer, steered }: Zone): boolean {
+  return transfer.steered === "flatten" && steered.length > 0;
 }
 
 /** What a policy may answer with. */

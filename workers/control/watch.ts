@@ -210,6 +210,8 @@ function look(s: WatchState, careful: boolean, only: Iterable<string> | null = n
 
 /** W6. */
 function candidates(s: WatchState): Iterable<string> {
+  // A file that was written aside and renamed stands for no other.
+  for (const path of s.touched ?? []) if (!s.files.has(path) && !isGone(path)) s.touched = null;
   if (s.touched === null) return [...s.files.keys()];
   return new Set([...s.touched, ...s.pending.keys(), ...s.written.keys(), ...s.folderNames]);
 }
@@ -254,7 +256,8 @@ function onEvent(
     if (s.unrelated.has(path)) return;
     if (s.strangers.size < WRITTEN_MAX && !s.files.has(path)) s.strangers.add(path);
   } else s.unrelated.clear();
-  if (s.touched !== null) touch(s, path);
+  if (path === null || (s.touched?.size ?? 0) > s.files.size + WRITTEN_MAX) s.touched = null;
+  else s.touched?.add(path);
   if (event === "rename" || path === null) {
     s.timers.soon();
     if (path !== null) lookAlone(s, path);
@@ -263,12 +266,6 @@ function onEvent(
   const { written } = s;
   if (written.size < WRITTEN_MAX || written.has(path)) written.set(path, performance.now());
   s.timers.within(QUIET_MS);
-}
-
-/** W6: notes what an event may be about. */
-function touch(s: WatchState, path: string | null): void {
-  if (path !== null && (s.files.has(path) || isGone(path))) s.touched?.add(path);
-  else s.touched = null;
 }
 
 /** W5. */

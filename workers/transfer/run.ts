@@ -9,6 +9,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MessagePort } from "node:worker_threads";
+import { withChanges } from "../../src/base/sorted-list.ts";
 import type { ChangeResult } from "../../src/control/documents.ts";
 import { Rcode, Type } from "../../src/dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
@@ -27,6 +28,7 @@ import {
   COUNTER_TSIG_BAD_TRUNC,
   COUNTER_TSIG_MALFORMED,
 } from "../../src/layout/gen/counters.ts";
+import { apexOf } from "../../src/resource/changes.ts";
 import type { Remote } from "../../src/resource/types.ts";
 import type { TransferCommand, TransferData, TransferMessage } from "../../src/server/messages.ts";
 import { createLog, type Log } from "../../src/telemetry/log.ts";
@@ -144,8 +146,8 @@ export async function runTransfer(
   };
   const onOrder = (order: TransferOrder): void => {
     if (order.kind === "checked" || order.kind === "base") return void questions.answered(order);
-    if (order.kind === "wanted") {
-      wanted = order.wanted;
+    if (order.kind === "wanted" || order.kind === "wanted-zones") {
+      wanted = wantedAfter(order, wanted);
       keys = keysOf(wanted);
       zones = new Map(wanted.zones.map((zone) => [zone.apex, zone]));
       remotes = new Map(wanted.remotes.map((remote) => [remote.id, remote]));
@@ -301,4 +303,12 @@ function keysOf({ keys }: TransferWanted): Map<string, TsigKey> {
       { name: nameFromText(name)!, algorithm, secret },
     ]),
   );
+}
+
+function wantedAfter(
+  order: Extract<TransferOrder, { readonly kind: "wanted" | "wanted-zones" }>,
+  before: TransferWanted,
+): TransferWanted {
+  if (order.kind === "wanted") return order.wanted;
+  return { ...before, zones: withChanges(before.zones, order.changes, apexOf) };
 }

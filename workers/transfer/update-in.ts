@@ -50,12 +50,10 @@ export function createUpdates(context: TransferContext): Updates {
   const store = createUpdateStore(context);
   const served = createServedUpdates(context, store);
   const { table } = context.memory;
-  /** Zones that the API has changed have a journal without accepting any UPDATE. */
+  /** Zones that may have a journal of updates. Of all others there is nothing to follow. */
   const changed = new Set<string>();
-  const updatable = (): readonly WantedZone[] =>
-    context
-      .wanted()
-      .zones.filter(({ apex, transfer }) => transfer.allowUpdate.length > 0 || changed.has(apex));
+  const updated = (): readonly WantedZone[] =>
+    [...changed].flatMap((apex) => context.zoneOf(apex) ?? []);
   /** Those of the zones that are served. */
   const look = (
     zones: readonly WantedZone[],
@@ -69,13 +67,15 @@ export function createUpdates(context: TransferContext): Updates {
       }
     });
   };
-  const carry: Carry = (zone, wish) => carryChange(context, { store, served }, zone, wish);
+  const carry: Carry = (zone, wish) => {
+    changed.add(zone.apex);
+    return carryChange(context, { store, served }, zone, wish);
+  };
   return {
     handle: createUpdateHandler(context, carry),
     async change(apex, { by, ...change }) {
       const zone = context.zoneOf(apex);
       if (zone === undefined) return unknownZone(context);
-      changed.add(apex);
       const wish = { ...change, prerequisites: [], isStrict: true, by: { by } };
       const { outcome, reason, version } = await carry(zone, wish);
       return { outcome, reason, serial: version };
@@ -98,17 +98,17 @@ export function createUpdates(context: TransferContext): Updates {
       for (const { apex } of context.wanted().zones) {
         if (journalOf(apex) !== null) changed.add(apex);
       }
-      look(updatable(), served.look);
+      look(updated(), served.look);
     },
     published: () =>
-      look(updatable(), (zone, header) => {
+      look(updated(), (zone, header) => {
         store.settleEdit(zone, header);
         served.look(zone, header);
       }),
     refused(apex) {
       served.refused(apex);
       look(
-        updatable().filter((zone) => zone.apex === apex),
+        updated().filter((zone) => zone.apex === apex),
         served.look,
       );
     },

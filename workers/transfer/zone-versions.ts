@@ -12,7 +12,7 @@
 
 import { join } from "node:path";
 import { sameOctets } from "../../src/base/octets.ts";
-import { nameFromText } from "../../src/dns/names.ts";
+import { nameFromText, nameToText } from "../../src/dns/names.ts";
 import { sha256 } from "../../src/io/digest.ts";
 import {
   type JournalBounds,
@@ -27,7 +27,7 @@ import {
   COUNTER_JOURNAL_DAMAGED,
   COUNTER_JOURNAL_RESTARTED,
 } from "../../src/layout/gen/counters.ts";
-import { findZoneHeader } from "../../src/table/find-zone.ts";
+import { changedZones, findZoneHeader } from "../../src/table/find-zone.ts";
 import { readZoneHeader, type ZoneHeader } from "../../src/table/table-image.ts";
 import { differenceOf } from "../../src/transfer/difference.ts";
 import { MARK_SIZE } from "../../src/transfer/journal.ts";
@@ -60,15 +60,9 @@ export function createZoneVersions(
   context: TransferContext,
   onSerial: (apex: string, serial: number) => void,
 ): ZoneVersions {
-  const { watch, memory, count, log } = context;
+  const { watch, memory, count } = context;
   const folder = join(context.stateFolder, JOURNAL_FOLDER);
   const zones = new Map<string, Kept>();
-
-  const journalFor = (apex: string): ZoneJournal =>
-    openJournal(journalPath(folder, apex), JOURNAL_BOUNDS, (reason) => {
-      count(COUNTER_JOURNAL_DAMAGED);
-      log.warn({ zone: apex }, `journal: ${reason}`);
-    });
 
   const restart = (kept: Kept): void => {
     if (kept.journal === null || kept.journal.entries.length === 0) return;
@@ -111,8 +105,12 @@ export function createZoneVersions(
     if (seen !== header.serial) onSerial(apex, header.serial);
   };
 
-  const lookAtAll = (before: number, now: number): void => {
-    for (const [apex, kept] of zones) look(apex, kept, before, now);
+  const lookAtChanged = (before: number, now: number): void => {
+    for (const name of changedZones(memory.table, before, now)) {
+      const apex = nameToText(name);
+      const kept = zones.get(apex);
+      if (kept !== undefined) look(apex, kept, before, now);
+    }
   };
 
   return {
@@ -131,7 +129,7 @@ export function createZoneVersions(
         };
         kept.zone = zone;
         if (!keeps) kept.journal = null;
-        else kept.journal ??= journalFor(zone.apex);
+        else kept.journal ??= journalFor(context, folder, zone.apex);
         zones.set(zone.apex, kept);
       }
       sweepJournals(
@@ -143,7 +141,7 @@ export function createZoneVersions(
     },
     published() {
       if (zones.size === 0) watch.release();
-      else watch.advance(lookAtAll);
+      else watch.advance(lookAtChanged);
     },
     serialOf: (apex) => zones.get(apex)?.serial ?? null,
     journalOf: (apex) => zones.get(apex)?.journal ?? null,
@@ -152,6 +150,13 @@ export function createZoneVersions(
   function lookAtNew(root: number): void {
     for (const [apex, kept] of zones) if (kept.serial === null) look(apex, kept, 0, root);
   }
+}
+
+function journalFor({ count, log }: TransferContext, folder: string, apex: string): ZoneJournal {
+  return openJournal(journalPath(folder, apex), JOURNAL_BOUNDS, (reason) => {
+    count(COUNTER_JOURNAL_DAMAGED);
+    log.warn({ zone: apex }, `journal: ${reason}`);
+  });
 }
 
 function concerns({ transfer }: WantedZone): boolean {

@@ -17,7 +17,7 @@ function expand(files: readonly string[], rows: unknown) {
     }
     const found = expandFolders(rows, (path) => resolve(base, path), placeNowhere("test"));
     return {
-      zones: found.zones.map((z) => `${z.apex} ${z.file.slice(base.length + 1)}`),
+      zones: found.zones().map((z) => `${z.apex} ${z.file.slice(base.length + 1)}`),
       folders: found.folders.map((folder) => folder.slice(base.length + 1)),
       keys: found.faults.map((f) => f.key),
     };

@@ -33,19 +33,13 @@ test("a file in a folder: paths count from there, everything to watch is listed"
   const loaded = load(file);
   assert.equal(loaded.node.stateFolder, join(base, "s"));
   assert.deepEqual(loaded.folders, [join(base, "zones.d")]);
+  assert.deepEqual(loaded.files, ["/usr/share/country.mmdb", file, join(base, "zones.d")].sort());
   assert.deepEqual(
-    loaded.files,
+    loaded.state.zones.map((zone) => [zone.apex, zone.file]),
     [
-      "/usr/share/country.mmdb",
-      file,
-      join(base, "example.org.zone"),
-      join(base, "zones.d"),
-      join(base, "zones.d", "b.example.zone"),
-    ].sort(),
-  );
-  assert.deepEqual(
-    loaded.state.zones.map((zone) => zone.apex),
-    ["b.example.", "example.org."],
+      ["b.example.", join(base, "zones.d", "b.example.zone")],
+      ["example.org.", join(base, "example.org.zone")],
+    ],
   );
   assert.equal(loaded.placeOf(["zones", "example.org"], "key").file, file);
 });
@@ -58,7 +52,7 @@ test("thousands of zones of a folder are all there", (t) => {
   writeFileSync(file, `zoneFolders: [{ folder: "${base}" }]\n`);
   const loaded = load(file);
   assert.equal(loaded.state.zones.length, 5000);
-  assert.equal(loaded.files.length, 5002);
+  assert.equal(loaded.zoneFiles!.length, 5000);
 });
 
 test("a file that cannot be read is a fault of the file as a whole", (t) => {

@@ -5,8 +5,11 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { deserialize, serialize } from "node:v8";
 import { loadConfig } from "../../../src/config/load.ts";
+import { changeState } from "../../../src/resource/changes.ts";
 import {
+  createPacker,
   LAST_GOOD_NAME,
+  openLastGood,
   packLastGood,
   readLastGood,
   readUnchanged,
@@ -19,7 +22,7 @@ import { ask } from "../../support/daemon-client.ts";
 test("what was kept comes back as it was, for its own configuration file alone", (t) => {
   const { folder, write } = createFolder(t);
   const config = write("azimuth.yaml", CONFIG);
-  const { placeOf: _, ...good } = loadConfig(config, { defaultCountryFile: "" }).value!;
+  const { placeOf: _, zoneFiles, ...good } = loadConfig(config, { defaultCountryFile: "" }).value!;
   assert.equal(readLastGood(folder, config), null);
   writeLastGood(folder, packLastGood(config, good));
   assert.deepEqual(readLastGood(folder, config), { ...good, faults: [] });
@@ -29,12 +32,37 @@ test("what was kept comes back as it was, for its own configuration file alone",
   assert.equal(readLastGood(folder, config), null);
 });
 
+test("of an edit only its rows are packed anew, and it comes back whole", (t) => {
+  const config = createFolder(t).write("azimuth.yaml", CONFIG);
+  const { placeOf: _, zoneFiles, ...good } = loadConfig(config, { defaultCountryFile: "" }).value!;
+  const pack = createPacker(config);
+  const whole = pack(good);
+  let { state } = good;
+  const packEdit = (changes: Parameters<typeof changeState>[1]) => {
+    state = changeState(state, changes);
+    const edited = { ...good, state, digest: "another", faults: [] };
+    const octets = pack(edited);
+    assert.deepEqual(openLastGood(octets, config), edited);
+    assert.equal(openLastGood(octets, `${config}.other`), null);
+    return Buffer.from(octets).includes(Buffer.from(whole));
+  };
+  const zones = (length: number) =>
+    Array.from({ length }, (_, i) => ({ ...state.zones[0]!, apex: `z${i}.example.` }));
+  assert.ok(packEdit({ policies: { removed: [], put: [{ ...state.policies[0]!, ttlSecs: 7 }] } }));
+  assert.ok(packEdit({ zones: { removed: ["plain.example."], put: zones(2) } }));
+  assert.ok(!packEdit({ zones: { removed: [], put: zones(300) } }));
+});
+
 test("an unchanged configuration is not read again", (t) => {
   const { folder, write } = createFolder(t);
   const text = `node: { state: ${folder} }\nzones: {}\n`;
   const config = write("azimuth.yaml", text);
   const keep = () => {
-    const { placeOf: _, ...good } = loadConfig(config, { defaultCountryFile: "" }).value!;
+    const {
+      placeOf: _,
+      zoneFiles,
+      ...good
+    } = loadConfig(config, { defaultCountryFile: "" }).value!;
     writeLastGood(folder, packLastGood(config, good));
     return good;
   };

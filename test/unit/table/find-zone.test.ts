@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { nameToText } from "../../../src/dns/names.ts";
 import { createMemory } from "../../../src/io/memory.ts";
 import { createPublisher, publish } from "../../../src/io/publisher.ts";
-import { findZoneHeader } from "../../../src/table/find-zone.ts";
+import { changedZones, findZoneHeader } from "../../../src/table/find-zone.ts";
 import { currentRoot } from "../../../src/table/publish.ts";
 import { findZone } from "../../../src/table/table-image.ts";
 import { apexText, builtZone, name } from "../../support/tables.ts";
@@ -32,4 +33,21 @@ test("every zone of every root is found where the picture has it, and no other",
     now.flatMap((ref, i) => (ref === refs[i] ? [] : [i])),
     [3],
   );
+});
+
+test("the zones that differ between two roots are found, also while the index grows", () => {
+  const memory = createMemory(64);
+  const publisher = createPublisher(memory);
+  const changed = (apexes: readonly string[], serial: number, remove: readonly string[] = []) => {
+    const before = currentRoot(memory.control);
+    const put = apexes.map((apex) => builtZone(apex, apexText(serial)));
+    assert.ok("epoch" in publish(publisher, { revision: serial, put, remove: remove.map(name) }));
+    const found = changedZones(memory.table, before, currentRoot(memory.control));
+    assert.deepEqual(found.map((apex) => nameToText(apex)).sort(), apexes.toSorted());
+  };
+  const apexes = Array.from({ length: 700 }, (_, i) => `z${i}.example.`);
+  changed(apexes.slice(0, 10), 1);
+  changed(apexes.slice(9), 2);
+  assert.ok(publisher.image.index.length > 1);
+  changed(["z3.example.", "new.example."], 3, ["z4.example."]);
 });

@@ -11,6 +11,7 @@ import { applyChange, retireAll, type TableChange } from "../../../src/table/pat
 import {
   createImage,
   findZone,
+  liveEnd,
   liveExtents,
   restoreImage,
 } from "../../../src/table/table-image.ts";
@@ -106,12 +107,16 @@ test("patch law: any way to a state gives the table that is built from nothing",
         reclaim(image.arena, epoch as Epoch);
         const root = image.directory!.ref;
         assert.deepEqual(openTable(image.views, root, { digest, planRowCount: 6 }), []);
+        // As each save does, so that what it remembers of earlier shards counts below.
+        liveEnd(image);
       }
       const fresh = newImage(8 << 20);
       const put = [...served].map(([apex, version]) => zoneOf(apex, version)).reverse();
       const { root } = applied(fresh, { revision: 1, maps, ...withPolicies(...policies), put });
       assert.deepEqual(image.directory!.digest, fresh.directory!.digest);
       assert.equal(dumpTable(image.views, image.directory!.ref), dumpTable(fresh.views, root));
+      const ends = liveExtents(image).map(({ ref, size }) => ref + size);
+      assert.equal(liveEnd(image), Math.max(...ends));
       // Nothing leaked: what is not reached is free, and poisoned.
       const live = liveExtents(image).reduce((sum, one) => sum + Math.ceil(one.size / 16) * 16, 0);
       const use = arenaUse(image.arena);

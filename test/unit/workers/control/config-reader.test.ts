@@ -28,6 +28,20 @@ test("a text is read once, as long as it says the same, by whomever it was read"
   assert.equal(read().value, second.value);
 });
 
+test("after a start on what another thread has read, an edit keeps all other rows", (t) => {
+  const { write } = createFolder(t);
+  const file = write("azimuth.yaml", CONFIG);
+  const { placeOf, ...known } = loadConfig(file, options).value!;
+  const read = createConfigReader(file, options, known);
+  read();
+  write("azimuth.yaml", CONFIG.replace("order: nearest", "ttlSecs: 0.5"));
+  assert.equal(read().value, null);
+  write("azimuth.yaml", CONFIG.replace("order: nearest", "ttlSecs: 7"));
+  const { state } = read().value!;
+  assert.equal(state.policies[0]!.ttlSecs, 7);
+  assert.equal(state.zones, known.state.zones);
+});
+
 test("C1: a text that names a folder is read each time", (t) => {
   const { folder, write } = createFolder(t);
   const file = write("azimuth.yaml", `zoneFolders: [{ folder: ${folder}/zones }]\n`);

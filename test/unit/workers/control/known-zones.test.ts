@@ -4,6 +4,7 @@ import { mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { NOTHING_DESIRED } from "../../../../src/control/core.ts";
+import { KNOWN_ZONES_NAME } from "../../../../src/io/known-zones.ts";
 import { createMemory } from "../../../../src/io/memory.ts";
 import { createPublisher } from "../../../../src/io/publisher.ts";
 import { updatesPath } from "../../../../src/io/updates-file.ts";
@@ -92,6 +93,34 @@ test("a start on a saved table compiles the zones that have changed, and no othe
     first.loop.core.zones.get("z7.example.")!.owners,
   );
   assert.equal(filesRead.zones.get("z7.example.")![0]!.file, fileOf(7));
+});
+
+test("a zone that changes later is appended to what was saved, and is known at the next start", async (t) => {
+  const { folder, write } = createFolder(t);
+  for (let i = 0; i < COUNT; i += 1) write(`z/z${i}.example`, zoneText(1));
+  const { zones } = desiredState(folder, "zoneFolders: [z]\n");
+  const { known, loop } = await startOn(t, folder, zones);
+  const saved = async (): Promise<string> => {
+    await known.save(loop);
+    return readFileSync(join(folder, KNOWN_ZONES_NAME), "utf8");
+  };
+  const edit = async (serial: number): Promise<void> => {
+    write("z/z3.example", zoneText(serial));
+    loop.feed({ kind: "files-changed", now: 0, zones: ["z3.example."], maps: [] });
+    await until("it is served", () => loop.core.zones.get("z3.example.")!.serial === serial);
+  };
+  const unknown = () =>
+    createKnownZones(folder, compilerEntry, () => loop.publisher.image, log()).take(zones).other;
+  const before = await saved();
+  await edit(2);
+  assert.equal(unknown().length, 1);
+  const after = await saved();
+  assert.match(after.replace(before, ""), /^\{"apex":"z3\.example\.".*\n$/);
+  assert.deepEqual(unknown(), []);
+  rmSync(join(folder, KNOWN_ZONES_NAME));
+  await edit(3);
+  await saved();
+  assert.deepEqual(unknown(), [], "a file that was removed is written anew");
 });
 
 function log() {

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nameToText } from "../../../../src/dns/names.ts";
 import { rdataToText } from "../../../../src/dns/rdata.ts";
-import { wantedOf } from "../../../../workers/control/wanted-transfers.ts";
+import { changeState } from "../../../../src/resource/changes.ts";
+import { createWants, wantedOf } from "../../../../workers/control/wanted-transfers.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 
 test("a steered name is flattened to all that its policy may choose, where the zone says so", (t) => {
@@ -37,4 +38,20 @@ test("the endpoints of policies that a policy names are among those, with the sh
   const { zones } = wantedOf(desiredState(createFolder(t).folder, text), []);
   const [{ ttl, rdatas } = assert.fail()] = zones.flatMap(({ flattened }) => flattened);
   assert.deepEqual([ttl, rdatas.length], [20, 2]);
+});
+
+test("after an edit only the zones that it concerns are made anew", (t) => {
+  const text = CONFIG.replace("www: nearest }", "www: nearest }, transferSteered: flatten");
+  const state = desiredState(createFolder(t).folder, text);
+  const wants = createWants();
+  const first = wants(state, []);
+  assert.equal(wants(state, []), first);
+  const edited = changeState(state, {
+    policies: { removed: [], put: [{ ...state.policies[0]!, ttlSecs: 7 }] },
+    zones: { removed: [], put: [{ ...state.zones[1]!, apex: "a.example." }] },
+  });
+  const second = wants(edited, []);
+  assert.deepEqual(second, wantedOf(edited, []));
+  assert.equal(second.zones[1]!.flattened[0]!.ttl, 7);
+  assert.equal(second.zones[2], first.zones[1]);
 });

@@ -7,6 +7,7 @@ import fs, {
   statSync,
   symlinkSync,
   utimesSync,
+  watch,
   writeFileSync,
 } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
@@ -219,6 +220,24 @@ test("W6: one changed file among many is looked at, and not the others", async (
     await pause(30);
   });
   assert.deepEqual(seen, [files[7]]);
+  assert.ok(count < 50, `${count} looks`);
+});
+
+test("W6: a file that is written aside and renamed before the look stands for no other", async (t) => {
+  const { folder, write } = createFolder(t);
+  const files = Array.from({ length: 500 }, (_, i) => write(`f${i}`, "1\n"));
+  const aside = write("new", "2\n");
+  const { seen, watcher } = watching(t);
+  watcher.setFiles(files.map(unread), []);
+  // Each listener gets an event in the same turn, and the watcher gets it first.
+  const writer = watch(folder, () => {
+    writer.close();
+    renameSync(aside, files[7]!);
+  });
+  const count = await looks(t, async () => {
+    appendFileSync(aside, "3\n");
+    await until("it is reported", () => seen.includes(files[7]!));
+  });
   assert.ok(count < 50, `${count} looks`);
 });
 

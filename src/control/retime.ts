@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Brings other TTLs of policies into force without a publication.
+ *
+ * TTLs are words of plans, and the table has none of them. So the plans of these policies are
+ * computed again, as after a change of health, and no other policy is touched.
+ */
+import { sameValue } from "../base/same-value.ts";
+import { policyChanges } from "../resource/changes.ts";
+import type { DesiredState, Policy } from "../resource/types.ts";
+import type { ControlCore } from "./state.ts";
+
+/** The policies of `state` with other TTLs than those in force; null if anything else of steering differs. */
+export function retimedPolicies(core: ControlCore, state: DesiredState): readonly Policy[] | null {
+  const { desired, policies } = core;
+  if (core.steeringDirty || core.serving !== null || core.saved !== null) return null;
+  const parts = ["pops", "pools", "maps"] as const;
+  if (!parts.every((part) => sameValue(desired[part], state[part], "drain"))) return null;
+  const { removed, put } = policyChanges(desired, state);
+  const inForce = ({ id }: Policy): Policy | undefined => policies.get(id)?.structure.policy;
+  const changed = put.filter((policy) => !sameValue(inForce(policy), policy));
+  const isRetimed = (policy: Policy): boolean =>
+    sameValue(withoutTtls(inForce(policy)), withoutTtls(policy)) && !policy.skip;
+  if (removed.length > 0 || changed.length === 0 || !changed.every(isRetimed)) return null;
+  // Like a policy with `skip`, one that others name is a part of lines, which would keep the old one.
+  const ids = new Set(changed.map(({ id }) => id));
+  for (const { structure } of policies.values()) {
+    if (structure.named?.some(({ id }) => ids.has(id))) return null;
+  }
+  return changed;
+}
+
+/** Gives the records their new policies, and makes all their plans due. */
+export function retime(core: ControlCore, changed: readonly Policy[]): void {
+  const nextChangeAt = Number.NEGATIVE_INFINITY;
+  const policies = new Map(core.policies);
+  for (const policy of changed) {
+    const old = policies.get(policy.id)!;
+    const structure = { ...old.structure, policy };
+    const plans = old.plans.map((plan) => ({ ...plan, nextChangeAt }));
+    policies.set(policy.id, { ...old, structure, plans, nextChangeAt });
+  }
+  core.policies = policies;
+}
+
+function withoutTtls(policy: Policy | undefined): Partial<Policy> | undefined {
+  if (policy === undefined) return undefined;
+  const { ttlSecs, ttlDegradedSecs, ttlMinSecs, ttlMaxSecs, ttlHoldSecs, ...others } = policy;
+  return others;
+}

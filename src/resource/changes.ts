@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Changes of the two lists of a desired state that can be very long: zones and policies.
+ *
+ * After an edit of a few rows all others are the same objects as before (src/config/edit.ts). So
+ * whatever follows the configuration can skip them.
+ */
+import { changesOf, findRow, type ListChanges, withChanges } from "../base/sorted-list.ts";
+import type { DesiredState, Policy, Zone } from "./types.ts";
+
+export interface StateChanges {
+  readonly zones: ListChanges<Zone>;
+  readonly policies: ListChanges<Policy>;
+}
+
+type Zones = Pick<DesiredState, "zones">;
+type Policies = Pick<DesiredState, "policies">;
+
+export const apexOf = ({ apex }: { readonly apex: string }): string => apex;
+const idOf = ({ id }: { readonly id: string }): string => id;
+
+export function zoneChanges(before: Zones, after: Zones): ListChanges<Zone> {
+  return changesOf(before.zones, after.zones, apexOf);
+}
+
+export function policyChanges(before: Policies, after: Policies): ListChanges<Policy> {
+  return changesOf(before.policies, after.policies, idOf);
+}
+
+/** Null unless all other lists are the same objects. */
+export function stateChanges(before: DesiredState, after: DesiredState): StateChanges | null {
+  const { zones: _zones, policies: _policies, ...others } = after;
+  const isSame = Object.entries(others).every(([name, list]) => {
+    return list === before[name as keyof typeof others];
+  });
+  if (!isSame) return null;
+  return { zones: zoneChanges(before, after), policies: policyChanges(before, after) };
+}
+
+/** The same state if there are no changes. */
+export function changeState(state: DesiredState, changes: Partial<StateChanges>): DesiredState {
+  const none = { removed: [], put: [] };
+  const zones = withChanges(state.zones, changes.zones ?? none, apexOf);
+  const policies = withChanges(state.policies, changes.policies ?? none, idOf);
+  if (zones === state.zones && policies === state.policies) return state;
+  return { ...state, zones, policies };
+}
+
+export function zoneAt({ zones }: Zones, apex: string): Zone | undefined {
+  return findRow(zones, apex, apexOf);
+}
+
+/** A policy, a pool or any other resource with an id. */
+export function resourceOf<T extends { readonly id: string }>(
+  list: readonly T[],
+  id: string,
+): T | undefined {
+  return findRow(list, id, idOf);
+}

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { changesOf, findRow, withChanges } from "../../../src/base/sorted-list.ts";
+
+const keyOf = ({ key }: { key: string }) => key;
+const KEYS = [..."abcdefgh"];
+/** Two objects for each key. */
+const ROWS = [0, 1].map((version) => KEYS.map((key) => ({ key, version })));
+const list = fc
+  .array(fc.constantFrom(0, 1, 2), { minLength: KEYS.length, maxLength: KEYS.length })
+  .map((versions) => versions.flatMap((version, i) => ROWS[version]?.[i] ?? []));
+
+test("the changes between two lists are only what differs, and lead from one to the other", () => {
+  fc.assert(
+    fc.property(list, list, (before, after) => {
+      const changes = changesOf(before, after, keyOf);
+      assert.deepEqual(changes, {
+        removed: before.map(keyOf).filter((key) => !after.map(keyOf).includes(key)),
+        put: after.filter((row) => !before.includes(row)),
+      });
+      assert.deepEqual(withChanges(before, changes, keyOf), after);
+      for (const key of KEYS) {
+        const row = after.find((one) => one.key === key);
+        assert.equal(findRow(after, key, keyOf), row);
+      }
+    }),
+  );
+});
+
+test("a row that has only moved is not removed", () => {
+  const rows = ROWS[0]!;
+  assert.deepEqual(changesOf(rows, rows.toReversed().slice(1), keyOf).removed, ["h"]);
+});
+
+test("without changes the list is the same one, and a missing key removes nothing", () => {
+  const rows = ROWS[0]!;
+  assert.equal(withChanges(rows, changesOf(rows, rows, keyOf), keyOf), rows);
+  assert.deepEqual(withChanges(rows, { removed: ["bb", "z"], put: [] }, keyOf), rows);
+});
