@@ -27,7 +27,8 @@ export interface EditedRows {
 /** The sections of a text in their order; null if it is no plain block mapping. */
 export function sectionsIn(text: string): ReadonlyMap<string, Span> | null {
   // A list may be as far to the left as its key. The mark of the document is no section either.
-  const starts = [...`\n${text}`.matchAll(/\n[^ #\r\n-]/g)].map(({ index }) => index);
+  const later = [...text.matchAll(/\n[^ #\r\n-]/g)].map(({ index }) => index + 1);
+  const starts = /^[^ #\r\n-]/.test(text) ? [0, ...later] : later;
   const sections = new Map<string, Span>();
   for (const [i, at] of starts.entries()) {
     const name = matchAt(/([A-Za-z]\w*):(?:\s|$)/y, text, at)?.[1];

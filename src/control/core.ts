@@ -73,7 +73,7 @@ import {
   takeSaved,
 } from "./publication.ts";
 import { noteRemovals } from "./removals.ts";
-import { retime, retimedPolicies } from "./retime.ts";
+import { retimedPolicies } from "./retime.ts";
 import { type ControlCore, served, type ZoneRecord } from "./state.ts";
 import { wantMap, wantMaps } from "./wanted-maps.ts";
 import { createZoneTable, dropZone, isSameZone, putForwarded, putZone } from "./zone-table.ts";
@@ -223,10 +223,7 @@ function onConfigured(core: ControlCore, event: Configured): readonly ControlEff
   const forced = forcedTable(state, core.forced);
   effects.push(...noteEffect(noteForced(forcedBefore, forced, "no longer configured")));
   effects.push(...wantZones(core, zoneChanges(before, state), event.zonesInForce));
-  if (retimed !== null) {
-    retime(core, retimed);
-    effects.push(...planEffects(core, now, []));
-  }
+  if (retimed !== null) effects.push(...planEffects(replan(core, now, retimed)));
   return [...effects, ...publishIfReady(core, now)];
 }
 
@@ -567,16 +564,14 @@ function onTick(core: ControlCore, now: number): readonly ControlEffect[] {
   const isRefused = core.refusal.length > 0;
   const published = isRefused ? publishSaved(core, now) : publishIfReady(core, now);
   if (published.length > 0) return [...effects, ...noteEffect(notes), ...published];
-  return [...effects, ...planEffects(core, now, notes)];
+  return [...effects, ...planEffects(replan(core, now), notes)];
 }
 
-/** Writes the plans that are due; their notes follow `earlier` ones. */
+/** The notes of the plans follow `earlier` ones. */
 function planEffects(
-  core: ControlCore,
-  now: number,
-  earlier: readonly TransitionNote[],
+  { groups, rows, notes }: ReturnType<typeof replan>,
+  earlier: readonly TransitionNote[] = [],
 ): ControlEffect[] {
-  const { groups, rows, notes } = replan(core, now);
   const noted = noteEffect([...earlier, ...notes]);
   return groups.length + rows.length > 0
     ? [{ kind: "write-plans", groups, rows }, ...noted]

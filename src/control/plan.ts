@@ -378,11 +378,13 @@ export function noteOverload(core: ControlCore, since: number | null): Transitio
 /**
  * Computes the strengths and rows that facts or time may have changed; gives what differs. A row is
  * looked at only if a group that it depends on has changed, or its own time has come: the death of a
- * machine costs one group, that of a POP the regions that it served.
+ * machine costs one group, that of a POP the regions that it served. `retimed`: policies with other
+ * TTLs (retime.ts).
  */
 export function replan(
   core: ControlCore,
   now: number,
+  retimed: readonly Policy[] = [],
 ): {
   readonly groups: readonly GroupChange[];
   readonly rows: readonly RowChange[];
@@ -398,13 +400,16 @@ export function replan(
     nextChangeAt <= now ||
     looked.some((group) => changed[group] !== 0) ||
     gates.some((group) => (changed[group]! & LIVES_OTHERWISE) !== 0);
+  const newPolicies = new Map(retimed.map((policy) => [core.policies.get(policy.id), policy]));
   const present = [...core.policies.values()];
   const records = present.map((record) => {
-    if (!anything && record.nextChangeAt > now) return record;
-    const plan = createPlanner(record.structure, strengths, now, overloadedSince);
-    const plans = record.plans.map((old, region) => (isDue(old) ? plan(region) : old));
+    const policy = newPolicies.size === 0 ? undefined : newPolicies.get(record);
+    if (!anything && record.nextChangeAt > now && policy === undefined) return record;
+    const structure = policy === undefined ? record.structure : { ...record.structure, policy };
+    const plan = createPlanner(structure, strengths, now, overloadedSince);
+    const plans = record.plans.map((old, region) => (policy || isDue(old) ? plan(region) : old));
     const isSame = plans.every((one, region) => one === record.plans[region]);
-    const next = recordOf(record.structure, isSame ? record.plans : plans);
+    const next = recordOf(structure, isSame ? record.plans : plans);
     return { ...next, rows: record.rows };
   });
   const balance = balanceOf(core, core.planned, records, now);

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Brings other TTLs of policies into force without a publication.
+ * Recognises a configuration that only has other TTLs, and so needs no publication.
  *
  * TTLs are words of plans, and the table has none of them. So the plans of these policies are
- * computed again, as after a change of health, and no other policy is touched.
+ * computed again (`replan` of plan.ts), and no other policy is touched.
  */
 import { sameValue } from "../base/same-value.ts";
 import { policyChanges } from "../resource/changes.ts";
@@ -28,19 +28,6 @@ export function retimedPolicies(core: ControlCore, state: DesiredState): readonl
     if (structure.named?.some(({ id }) => ids.has(id))) return null;
   }
   return changed;
-}
-
-/** Gives the records their new policies, and makes all their plans due. */
-export function retime(core: ControlCore, changed: readonly Policy[]): void {
-  const nextChangeAt = Number.NEGATIVE_INFINITY;
-  const policies = new Map(core.policies);
-  for (const policy of changed) {
-    const old = policies.get(policy.id)!;
-    const structure = { ...old.structure, policy };
-    const plans = old.plans.map((plan) => ({ ...plan, nextChangeAt }));
-    policies.set(policy.id, { ...old, structure, plans, nextChangeAt });
-  }
-  core.policies = policies;
 }
 
 function withoutTtls(policy: Policy | undefined): Partial<Policy> | undefined {

@@ -61,7 +61,7 @@ export function parsePrefix(text: string): Prefix | PrefixRefusal {
     return "length out of range";
   }
   if (!isZeroBeyond(address.octets, length)) return "host bits set";
-  return { ...address, length };
+  return { family: address.family, octets: address.octets, length };
 }
 
 /** RFC 5952: lower case, no leading zeros, the first longest run of zero groups as `::`. */

@@ -7,7 +7,7 @@
  */
 import { type Fault, type FaultKey, fault, type Place } from "../base/faults.ts";
 import { type Networks, NONE, overlay, type Steps, stepsOf } from "./partition.ts";
-import { covers, keyHigh, keyLow, type Prefix, parsePrefix } from "./prefix.ts";
+import { covers, keyHigh, keyLow, type Prefix, parsePrefix, printPrefix } from "./prefix.ts";
 import { embeddedPrefixes } from "./private.ts";
 import type { MapRules } from "./types.ts";
 
@@ -48,7 +48,7 @@ export function readNetworkRules(
         find(findings, "MAP_PREFIX_TOO_LONG", said);
         continue;
       }
-      const key = `${prefix.octets.join(".")}/${prefix.length}`;
+      const key = prefix.family === 4 ? text : printPrefix(prefix);
       const owner = owners.get(key);
       if (owner !== undefined) {
         // The same prefix twice in one rule says nothing new and does no harm.
@@ -111,10 +111,11 @@ export function stepsOfPrefixes(list: readonly PrefixValue[], family: 4 | 6): St
 }
 
 function networksOf(list: readonly PrefixValue[]): Networks {
+  // `from` with a function takes several times as long.
   return {
-    highs: Uint32Array.from(list, (p) => keyHigh(p.prefix.octets)),
-    lows: Uint32Array.from(list, (p) => keyLow(p.prefix.octets)),
-    lengths: Uint8Array.from(list, (p) => p.prefix.length),
+    highs: new Uint32Array(list.map((p) => keyHigh(p.prefix.octets))),
+    lows: new Uint32Array(list.map((p) => keyLow(p.prefix.octets))),
+    lengths: new Uint8Array(list.map((p) => p.prefix.length)),
   };
 }
 

@@ -41,8 +41,9 @@ export function checkMap(map: GeoMap, context: CheckContext): void {
   for (const rule of map.networks) {
     const at = [...path, "networks", rule.name];
     rule.prefixes.forEach((prefix, i) => {
-      checkLength(prefix, [...at, "prefixes", i], context);
-      claim(prefixes, prefix, rule.name, [...at, "prefixes", i], context);
+      const path = (): Path => [...at, "prefixes", i];
+      checkLength(prefix, path, context);
+      claim(prefixes, prefix, rule.name, path, context);
     });
     checkWhere(rule, at, context);
   }
@@ -50,7 +51,7 @@ export function checkMap(map: GeoMap, context: CheckContext): void {
   for (const rule of map.asns) {
     const at = [...path, "asns", rule.name];
     rule.asns.forEach((asn, i) => {
-      claim(asns, `AS${asn}`, rule.name, [...at, "asns", i], context);
+      claim(asns, `AS${asn}`, rule.name, () => [...at, "asns", i], context);
     });
     checkWhere(rule, at, context);
   }
@@ -60,7 +61,7 @@ function claim(
   owners: Map<string, string>,
   thing: string,
   rule: string,
-  path: Path,
+  path: () => Path,
   context: CheckContext,
 ): void {
   const owner = owners.get(thing);
@@ -70,14 +71,14 @@ function claim(
   }
   // Twice in one rule says nothing new and harms nobody.
   if (owner === rule) return;
-  add(context, "CONFIG_NETWORK_TWICE", path, `${thing} already belongs to ${owner}`);
+  add(context, "CONFIG_NETWORK_TWICE", path(), `${thing} already belongs to ${owner}`);
 }
 
 /** A map tells IPv6 clients apart by the first 64 bits of their address (src/layout/table.ts). */
-function checkLength(prefix: string, path: Path, context: CheckContext): void {
+function checkLength(prefix: string, path: () => Path, context: CheckContext): void {
   const length = Number(prefix.slice(prefix.indexOf("/") + 1));
   if (length <= V6_LENGTH_MAX) return;
-  add(context, "CONFIG_PREFIX", path, `${prefix} is longer than /${V6_LENGTH_MAX}`);
+  add(context, "CONFIG_PREFIX", path(), `${prefix} is longer than /${V6_LENGTH_MAX}`);
 }
 
 function checkWhere(rule: NetworkRule | AsnRule, path: Path, context: CheckContext): void {

@@ -324,6 +324,8 @@ function canonicalAddress(text: string | undefined): string | null {
 }
 
 function canonicalPrefix(text: string): string {
+  // IPv4 has only one form that is accepted.
+  if (!text.includes(":")) return text;
   const prefix = parsePrefix(text);
   return typeof prefix === "string" ? text : printPrefix(prefix);
 }

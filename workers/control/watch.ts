@@ -109,10 +109,7 @@ export function createWatcher(
   onChange: (files: readonly string[]) => void,
   active = true,
 ): Watcher {
-  const timers = createTimers(active, (isSlow) => {
-    if (isSlow) state.touched = null;
-    look(state, true);
-  });
+  const timers = createTimers(active, (isSlow) => lookInTime(state, isSlow));
   const state: WatchState = {
     onChange,
     active,
@@ -163,6 +160,17 @@ function retain({ files, pending, unsaid }: WatchState, wanted: ReadonlySet<stri
   for (const file of [...unsaid]) if (!wanted.has(file)) unsaid.delete(file);
 }
 
+/** W6. A file that was written aside is gone by now, and that of a new zone is known after the first look. */
+function lookInTime(s: WatchState, isSlow: boolean): void {
+  if (s.touched !== null && !isSlow) {
+    const named = [...s.touched];
+    look(s, true);
+    if (named.every((path) => s.files.has(path) || isGone(path))) return;
+  }
+  s.touched = null;
+  look(s, true);
+}
+
 /** Looks at `only` these, or at all that may differ; `careful`: at what may be half written, later. */
 function look(s: WatchState, careful: boolean, only: Iterable<string> | null = null): void {
   const { files, pending, written } = s;
@@ -210,8 +218,6 @@ function look(s: WatchState, careful: boolean, only: Iterable<string> | null = n
 
 /** W6. */
 function candidates(s: WatchState): Iterable<string> {
-  // A file that was written aside and renamed stands for no other.
-  for (const path of s.touched ?? []) if (!s.files.has(path) && !isGone(path)) s.touched = null;
   if (s.touched === null) return [...s.files.keys()];
   return new Set([...s.touched, ...s.pending.keys(), ...s.written.keys(), ...s.folderNames]);
 }
