@@ -10,12 +10,20 @@
  * when every thread of the server has slept for a while. Memory is looked at when the server has given
  * back what its start took.
  */
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { spentMs, untilCalm } from "./calm.ts";
 import { inFolder, round, say, storeResults, tableText } from "./kit.ts";
+import {
+  COUNTRIES,
+  networksMap,
+  policiesText,
+  replaceFile,
+  writeZones,
+  zoneText,
+} from "./large-configs.ts";
 import { compileProgram, openAsker, type Server, startAzimuth } from "./server.ts";
 
 /** What is measured: files in a folder, and the part of the configuration that names them. */
@@ -26,85 +34,33 @@ interface Subject {
   readonly editZone: (() => void) | null;
 }
 
-const zoneText = (serial: number): string =>
-  `$TTL 300\n@ SOA ns1 hostmaster ${serial} 7200 1800 259200 120\n@ NS ns1\nns1 A 192.0.2.53\nwww A 192.0.2.${serial}\n`;
-
 function manyZones(folder: string, count: number): Subject {
-  const place = join(folder, "zones");
-  mkdirSync(place);
-  const names = Array.from({ length: Math.max(1, count) }, (_, i) => `z${i}.example`);
-  for (const name of names) writeFileSync(join(place, `${name}.zone`), zoneText(1));
-  const rows = names.map((name, i) => (edited: boolean) => {
-    const strict = edited && i === 0 ? ", strict: true" : "";
-    return `  ${name}: { file: zones/${name}.zone${strict} }\n`;
-  });
+  const [first = "", ...others] = writeZones(folder, Math.max(1, count));
   return {
-    resources: (edited) => `zones:\n${rows.map((row) => row(edited)).join("")}`,
-    probe: `www.${names.at(-1)}`,
-    editZone: () => {
-      const file = join(place, `${names[0]}.zone`);
-      writeFileSync(`${file}.new`, zoneText(2));
-      renameSync(`${file}.new`, file);
-    },
+    resources: (edited) =>
+      `zones:\n${edited ? first.replace(" }", ", strict: true }") : first}${others.join("")}`,
+    probe: `www.z${others.length}.example`,
+    editZone: () => replaceFile(join(folder, "zones/z0.example.zone"), zoneText(2)),
   };
 }
 
-const POPS = `pops:
-  fra: { latitude: 50.1, longitude: 8.7, country: DE }
-  nyc: { latitude: 40.7, longitude: -74, country: US }
-pools:
-  eu: { endpoints: { one: { pop: fra, v4: 192.0.2.1 } } }
-  us: { endpoints: { two: { pop: nyc, v4: 192.0.2.2 } } }
-`;
-
-/** As many policies, each for a name of its own, over the countries of the world. */
-function manyPolicies(folder: string, count: number): Subject {
+function steered(folder: string, resources: (version: number) => string): Subject {
   writeFileSync(join(folder, "s.zone"), zoneText(1));
-  const ids = Array.from({ length: count }, (_, i) => `p${i}`);
-  const match = "match: { EU: [eu, us], default: [us, eu] }";
-  const rows = (ttl: number): string =>
-    ids
-      .map((id, i) => `  ${id}: { map: world, ttlSecs: ${i === 0 ? ttl : 30}, ${match} }\n`)
-      .join("");
-  const steered = ids.map((id) => `      ${id}: ${id}\n`).join("");
   return {
-    resources: (edited) => `${POPS}maps:
-  world: { country: default, default: EU }
-policies:
-${rows(edited ? 31 : 30)}zones:
-  s.example:
-    file: s.zone
-    steer:
-${steered}`,
+    resources: (edited) => resources(edited ? 1 : 0),
     probe: "www.s.example",
     editZone: null,
   };
+}
+
+/** As many policies, each for a name of its own, over the countries of the world. */
+function manyPolicies(folder: string, count: number): Subject {
+  return steered(folder, (version) => policiesText(count, COUNTRIES, version));
 }
 
 /** One policy over as many networks of the operator's own. */
 function manyNetworks(folder: string, count: number): Subject {
-  writeFileSync(join(folder, "s.zone"), zoneText(1));
-  // Each name is a region, and a map has fewer of them than it can have prefixes.
-  const perName = 100;
-  const prefixOf = (n: number): string => `${11 + (n >> 16)}.${(n >> 8) & 255}.${n & 255}.0/24`;
-  const networks = Array.from({ length: Math.ceil(count / perName) }, (_, i) => {
-    const prefixes = Array.from({ length: perName }, (_, k) => prefixOf(i * perName + k));
-    return (edited: boolean): string =>
-      `      n${i}: { prefixes: [${prefixes.join(", ")}], location: ${(i + (edited && i === 0 ? 1 : 0)) % 2 === 0 ? "EU/DE" : "NA/US"} }\n`;
-  });
-  return {
-    resources: (edited) => `${POPS}maps:
-  world:
-    default: EU
-    networks:
-${networks.map((row) => row(edited)).join("")}policies:
-  p: { map: world, match: { EU: [eu, us], default: [us, eu] } }
-zones:
-  s.example: { file: s.zone, steer: { p: p } }
-`,
-    probe: "www.s.example",
-    editZone: null,
-  };
+  return steered(folder, (version) => policiesText(1, networksMap(count, version)));
 }
 
 /** So long after its work a start has left nothing behind: its compilers have ended, too. Milliseconds. */
@@ -192,8 +148,7 @@ async function edits(
   }
   const text = readFileSync(config, "utf8");
   await step("configuration", () => {
-    writeFileSync(`${config}.new`, text.replace(subject.resources(false), subject.resources(true)));
-    renameSync(`${config}.new`, config);
+    replaceFile(config, text.replace(subject.resources(false), subject.resources(true)));
   });
   await step("SIGHUP", () => void process.kill(server.pid, "SIGHUP"));
 }

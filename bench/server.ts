@@ -145,6 +145,8 @@ export function pinned(command: readonly string[], cpu: number | undefined): rea
 export interface Asker {
   /** The last four octets of the answer, the address of an A record, or null after `waitMs`. */
   ask(name: string, waitMs: number): Promise<string | null>;
+  /** The TTL of that record. */
+  askTtl(name: string, waitMs: number): Promise<number | null>;
   close(): void;
 }
 
@@ -158,28 +160,31 @@ export async function openAsker(port: number): Promise<Asker> {
   socket.on("message", (message) => {
     if (((message[0]! << 8) | message[1]!) === id) waiting?.(message);
   });
+  const answerTo = async (name: string, waitMs: number): Promise<Buffer | null> => {
+    id = (id + 1) & 0xffff;
+    const query = queryOctets(name);
+    query[0] = id >> 8;
+    query[1] = id & 0xff;
+    const got = await new Promise<Uint8Array | null>((resolve) => {
+      const timer = setTimeout(() => resolve(null), waitMs);
+      waiting = (answer) => {
+        clearTimeout(timer);
+        resolve(answer);
+      };
+      socket.send(query, () => {});
+    });
+    waiting = null;
+    if (got === null || got[7] === 0) {
+      // A refusal comes at once: without a pause the wait would be a busy loop.
+      if (got !== null) await new Promise((resolve) => setTimeout(resolve, waitMs));
+      return null;
+    }
+    return Buffer.from(got);
+  };
   return {
-    async ask(name, waitMs) {
-      id = (id + 1) & 0xffff;
-      const query = queryOctets(name);
-      query[0] = id >> 8;
-      query[1] = id & 0xff;
-      const got = await new Promise<Uint8Array | null>((resolve) => {
-        const timer = setTimeout(() => resolve(null), waitMs);
-        waiting = (answer) => {
-          clearTimeout(timer);
-          resolve(answer);
-        };
-        socket.send(query, () => {});
-      });
-      waiting = null;
-      if (got === null || got[7] === 0) {
-        // A refusal comes at once: without a pause the wait would be a busy loop.
-        if (got !== null) await new Promise((resolve) => setTimeout(resolve, waitMs));
-        return null;
-      }
-      return got.subarray(got.length - 4).join(".");
-    },
+    ask: async (name, waitMs) => (await answerTo(name, waitMs))?.subarray(-4).join(".") ?? null,
+    askTtl: async (name, waitMs) =>
+      (await answerTo(name, waitMs))?.subarray(-10).readUInt32BE() ?? null,
     close: () => socket.close(),
   };
 }
