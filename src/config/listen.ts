@@ -30,6 +30,9 @@ export function parseListen(text: string, usualPort = "PORT"): readonly ListenAd
       const host = text.includes(":") ? `[${text}]` : text;
       return `${text} has no port; write ${host}:${usualPort}`;
     }
+    if (/^\d{1,5}$/.test(text)) {
+      return `the port needs an address, such as 127.0.0.1:${text}, or "*:${text}" for all`;
+    }
     return `${JSON.stringify(text)} is not an address with a port, such as 192.0.2.1:53 or [::1]:53`;
   }
   const [, host = "", portText = ""] = match;

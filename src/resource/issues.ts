@@ -130,7 +130,7 @@ export function faultsOfIssue(issue: Issue, context: IssueContext): Fault[] {
       if (value === undefined) return at("CONFIG_KEY_MISSING", `${name} is missing`);
       return at(
         "CONFIG_TYPE",
-        `${name} is ${describe(value)}, but must be ${a(issue.expected)}${meantBy(value, issue.expected)}`,
+        `${name} is ${describe(value)}, but must be ${a(issue.expected)}${hintOf(value, issue.expected, schemaAt(context.schema, path))}`,
       );
     case "too_small":
     case "too_big":
@@ -158,6 +158,14 @@ export function faultsOfIssue(issue: Issue, context: IssueContext): Fault[] {
     default:
       return at("CONFIG_VALUE", `${name} is ${describe(value)}`);
   }
+}
+
+/** Quotes are no advice for a value that would be refused in them: then the hint says why. */
+function hintOf(value: unknown, expected: string, schema: z.ZodType | null): string {
+  const isScalar = typeof value === "number" || typeof value === "boolean";
+  const asText = expected === "string" && isScalar ? schema?.safeParse(`${value}`) : undefined;
+  const refusal = asText?.error?.issues.find(({ code }) => code === "custom");
+  return refusal === undefined ? meantBy(value, expected) : `: ${refusal.message}`;
 }
 
 function isMistyped(path: Path, { raw, schema }: IssueContext): boolean {

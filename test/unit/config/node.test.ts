@@ -4,7 +4,7 @@ import test from "node:test";
 import { decodeNode } from "../../../src/config/node.ts";
 import { rateLimitFields } from "../../../src/config/schema-limits.ts";
 import { placeNowhere } from "../../../src/resource/place.ts";
-import { expectMarked } from "../../support/marked-config.ts";
+import { expectMarked, loadText } from "../../support/marked-config.ts";
 
 const machine = { hostName: "host", cpuCount: 4 };
 
@@ -120,4 +120,14 @@ test("control targets are addresses that can be reached; without them there are 
       String(wrong),
     );
   }
+});
+
+test("the hint for a port alone, and for api: false, leads to a value that is accepted", () => {
+  const details = (node: string) =>
+    loadText(`node: ${node}\nzones: {}\n`).faults.map(({ detail }) => detail);
+  assert.deepEqual(details("{ api: false, listen: [5300] }"), [
+    "node.api is false, but must be a text: write off for no API",
+    'node.listen[0] is 5300, but must be a text: the port needs an address, such as 127.0.0.1:5300, or "*:5300" for all',
+  ]);
+  assert.deepEqual(details('{ api: off, listen: ["*:5300"] }'), []);
 });
