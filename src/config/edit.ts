@@ -38,8 +38,8 @@ export interface LoadedText {
 const SMALL_SIZE = 4096;
 /** What the meaning of a zone depends on. */
 const ZONE_SECTIONS = ["keys", "remotes", "zoneDefaults"];
-/** Where an anchor or a merge key may begin: they connect rows with other parts of the text. */
-const LINK = /(?:^|[\s[{,])&|<</;
+/** Anchors and merge keys connect rows with other parts of the text. Whatever may be one counts. */
+const LINK = /&|<</;
 
 /** What `file` says with the content `octets`, and with what its zone folders have now. */
 export function loadEdit(

@@ -96,7 +96,7 @@ test("the usual edits are loaded by their rows, in each encoding and with each l
   const edits = [
     ["ttlSecs: 50", "ttlSecs: 5"],
     ["ttlSecs: 60", "ttlSecs: 6"],
-    ["# near this server", "# R&D"],
+    ["# near this server", "# another comment"],
     ["b.zone", "other.zone"],
     ["      api: a\n", ""],
     ["  e.example: { file: a.zone }\n", ""],
@@ -126,6 +126,7 @@ test("an edit with a finding, or one that concerns other rows, is left to a whol
   const edits = [
     ["ttlSecs: 30", "ttlSecs: 30, ttlMinSecs: 31"],
     ["ttlSecs: 30", "ttlSecs: &short 30"],
+    ["ttlSecs: 30", '"ttlSecs":&short 30'],
     ["ttlSecs: 30", "ttlSecs: 30, skip: 1"],
     ["ttlSecs: 60", "ttlSecs: 60, allDown: none"],
     ['inner" }', 'inner", ttlSecs: 1 }'],
