@@ -57,7 +57,7 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     watcher,
     configured() {
       const { loaded } = options.configuration().state;
-      // After an edit of a few rows. The files of a zone that has gone stay until the next whole list.
+      // After an edit of a few rows. The files of a removed zone are reported when it leaves the table.
       if (watched?.files !== loaded.files) return watchAll();
       watcher.addFiles(awaitedFiles(zoneChanges(watched.state, loaded.state).put));
       watched = loaded;

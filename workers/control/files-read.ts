@@ -9,6 +9,8 @@ export interface FilesRead {
   /** Files of the last job for `id`; undefined before the first. */
   get(id: string): readonly FileStamp[] | undefined;
   set(id: string, files: readonly FileStamp[]): void;
+  /** Forgets all but these; gives the files that were read for the others. */
+  retain(ids: { has(id: string): boolean }): readonly FileStamp[];
   /** For whom any of these files was read. */
   readersOf(files: Iterable<string>): readonly string[];
   all(): Iterable<readonly FileStamp[]>;
@@ -35,6 +37,15 @@ export function createFilesRead(): FilesRead {
       for (const { file } of files.get(id) ?? []) remove(file, id);
       files.set(id, list);
       for (const { file } of list) add(file, id);
+    },
+    retain(ids) {
+      return [...files.keys()].flatMap((id) => {
+        if (ids.has(id)) return [];
+        const list = files.get(id)!;
+        for (const { file } of list) remove(file, id);
+        files.delete(id);
+        return list;
+      });
     },
     readersOf(changed) {
       const found = new Set<string>();

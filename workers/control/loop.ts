@@ -286,7 +286,11 @@ function publishTable(
     logFaults(log, "publication refused", faults);
     return { faults };
   };
-  if (keep !== null) s.compilers.retain(keep);
+  if (keep !== null) {
+    s.compilers.retain(keep);
+    const unread = s.filesRead.zones.retain(s.core.zones);
+    if (unread.length > 0) s.options.onFiles([], unread);
+  }
   const built = steering === null ? null : builtSteering(steering, publisher);
   if (built !== null && !("steering" in built)) return refused(built);
   const epochBefore = currentEpoch(publisher.memory.control);

@@ -27,7 +27,7 @@
  *       If it changes before, it counts as changed.
  */
 import { closeSync, type FSWatcher, fstatSync, lstatSync, readSync, watch } from "node:fs";
-import { dirname, join, sep } from "node:path";
+import { basename, dirname, join, sep } from "node:path";
 import { type FileStamp, stampOf } from "../../src/compile/zone.ts";
 import { openRegular } from "../../src/io/file.ts";
 
@@ -243,7 +243,8 @@ function waitFor(s: WatchState, file: string, known: Known, stamp: string, now: 
 function waitForMember({ files, written }: WatchState, folder: string, now: number): number {
   let wait = 0;
   for (const [path, at] of written) {
-    if (dirname(path) !== folder || files.has(path) || now - at >= QUIET_MS) continue;
+    const wasThere = (files.get(path)?.stamp ?? "") !== "";
+    if (dirname(path) !== folder || wasThere || now - at >= QUIET_MS) continue;
     // Written aside and renamed: that one is gone.
     if (stampOf(path) !== "") wait = Math.max(wait, QUIET_MS - (now - at));
   }
@@ -290,6 +291,8 @@ function lookAlone(s: WatchState, file: string): void {
 function addFile(s: WatchState, { file, stamp, endsLine: ends }: FileStamp): void {
   const { files } = s;
   const before = files.get(file);
+  // It may be one of these, or a link to one.
+  if (before === undefined) for (const names of [s.unrelated, s.strangers]) names.clear();
   if (stamp === AWAITED) {
     // Without events only a stamp tells of a repair while the job is under way.
     const unread = { stamp, isFolder: false, endsLine: true };
@@ -303,7 +306,6 @@ function addFile(s: WatchState, { file, stamp, endsLine: ends }: FileStamp): voi
     return;
   }
   if (before !== undefined && before.stamp !== AWAITED) return;
-  if (before === undefined) s.unrelated.clear();
   const known = knownAs(file, stampOf(file), false);
   // For a job "" means that there was no file; one that has come since is news.
   const isOther = stamp !== known.stamp && (stamp !== "" || before !== undefined);
@@ -390,28 +392,33 @@ function createPlaces(
   onEvent: (place: string, event: "rename" | "change", name: string | null) => void,
 ): WatchedPlaces {
   const watchers = new Map<string, FSWatcher>();
+  const drop = (place: string): void => {
+    watchers.get(place)?.close();
+    watchers.delete(place);
+  };
+  const add = (place: string): void => {
+    if (!active || watchers.has(place)) return;
+    try {
+      const watcher = watch(place, { persistent: false }, (event, name) => {
+        // The folder itself may have gone, and a watch does not pass to a new one of its name.
+        if (event === "rename" && name === basename(place) && watchers.has(place)) {
+          drop(place);
+          add(place);
+        }
+        onEvent(place, event, name);
+      });
+      watcher.on("error", () => watchers.delete(place));
+      watchers.set(place, watcher);
+    } catch {
+      // A folder that is not there, or too many watches: the slow look serves alone.
+    }
+  };
   return {
     add(places) {
-      if (!active) return;
-      for (const place of places) {
-        if (watchers.has(place)) continue;
-        try {
-          const watcher = watch(place, { persistent: false }, (event, name) =>
-            onEvent(place, event, name),
-          );
-          watcher.on("error", () => watchers.delete(place));
-          watchers.set(place, watcher);
-        } catch {
-          // A folder that is not there, or too many watches: the slow look serves alone.
-        }
-      }
+      for (const place of places) add(place);
     },
     retain(places) {
-      for (const [place, watcher] of [...watchers]) {
-        if (places.has(place)) continue;
-        watcher.close();
-        watchers.delete(place);
-      }
+      for (const place of [...watchers.keys()]) if (!places.has(place)) drop(place);
     },
     close() {
       for (const watcher of watchers.values()) watcher.close();

@@ -175,22 +175,24 @@ test("W3: a text whose last line was cut is held until the rest comes; W4: unles
   assert.deepEqual(seen, [file]);
 });
 
-test("a new member of a folder is not reported while it is written", async (t) => {
-  const { folder, write } = createFolder(t);
-  write("zones/a", "1\n");
-  const place = join(folder, "zones");
-  const sizes: number[] = [];
-  const watcher = createWatcher((): void => void sizes.push(statSync(join(place, "b")).size));
-  t.after(() => watcher.close());
-  watcher.setFiles([], [place]);
-  const member = write("zones/b", "1\n");
-  for (let i = 0; i < 12; i += 1) {
-    appendFileSync(member, "line\n");
-    await pause(60);
-  }
-  await until("it is noticed", () => sizes.length > 0);
-  assert.equal(sizes[0], statSync(member).size);
-});
+for (const isBack of [false, true]) {
+  test(`a ${isBack ? "returning" : "new"} member of a folder is not reported while it is written`, async (t) => {
+    const { folder, write } = createFolder(t);
+    write("zones/a", "1\n");
+    const place = join(folder, "zones");
+    const sizes: number[] = [];
+    const watcher = createWatcher((): void => void sizes.push(statSync(join(place, "b")).size));
+    t.after(() => watcher.close());
+    watcher.setFiles(isBack ? [unread(join(place, "b"))] : [], [place]);
+    const member = write("zones/b", "1\n");
+    for (let i = 0; i < 12; i += 1) {
+      appendFileSync(member, "line\n");
+      await pause(60);
+    }
+    await until("it is noticed", () => sizes.length > 0);
+    assert.equal(sizes[0], statSync(member).size);
+  });
+}
 
 /** Calls `act`, and gives how often a file was looked at meanwhile. */
 async function looks(t: TestContext, act: () => Promise<void> | void): Promise<number> {
@@ -272,6 +274,46 @@ test("W6: a log that grows beside the files makes us look at all of them once", 
     appendFileSync(target, text);
     await until("what stands behind a link is seen each time", () => seen.includes(link));
   }
+});
+
+/** Resolves when an edit of `file` was found without a look at 500 others, and so by its event. */
+function untilSeenByEvent(t: TestContext, seen: string[], file: string): Promise<boolean> {
+  return until("an edit is seen by its event", async () => {
+    seen.length = 0;
+    const count = await looks(t, async () => {
+      appendFileSync(file, "more\n");
+      await until("it is reported", () => seen.includes(file));
+    });
+    return count < 50;
+  });
+}
+
+test("W6: a file that was ignored counts as soon as a zone has it", async (t) => {
+  const { write } = createFolder(t);
+  const files = Array.from({ length: 500 }, (_, i) => write(`f${i}`, "1\n"));
+  const file = write("later", "1\n");
+  const { seen, watcher } = watching(t);
+  watcher.setFiles(files.map(unread), []);
+  await until("it has caused a look at all", async () => {
+    appendFileSync(file, "2\n");
+    return (await looks(t, () => pause(700))) >= 500;
+  });
+  watcher.addFiles([{ file, stamp: AWAITED }]);
+  watcher.addFiles([{ file, stamp: stampOf(file), endsLine: true }]);
+  await untilSeenByEvent(t, seen, file);
+});
+
+test("a folder that is removed and made again is watched again", async (t) => {
+  const { write } = createFolder(t);
+  const files = Array.from({ length: 500 }, (_, i) => write(`others/f${i}`, "1\n"));
+  const file = write("zones/a", "1\n");
+  const { seen, watcher } = watching(t);
+  watcher.setFiles([...files, file].map(unread), []);
+  rmSync(dirname(file), { recursive: true });
+  await until("the removal is reported", () => seen.includes(file));
+  write("zones/a", "2\n");
+  watcher.addFiles([unread(file)]);
+  await untilSeenByEvent(t, seen, file);
 });
 
 test("files that are added are looked at, and not those that are watched already", async (t) => {
