@@ -34,11 +34,12 @@ export interface Folders {
   readonly faults: readonly Fault[];
 }
 
-/** Expands the section `zoneFolders`. */
+/** Expands the section `zoneFolders`. `mayBeMissing`: a folder that is not there counts as empty. */
 export function expandFolders(
   raw: unknown,
   resolvePath: (path: string) => string,
   placeOf: PlaceOf,
+  mayBeMissing = false,
 ): Folders {
   const lists: { readonly files: readonly string[]; readonly place: Place }[] = [];
   const folders = new Set<string>();
@@ -65,7 +66,9 @@ export function expandFolders(
       return;
     }
     const found =
-      folder !== undefined ? listFolder(resolvePath(folder)) : listGlob(resolvePath(glob!));
+      folder !== undefined
+        ? listFolder(resolvePath(folder), mayBeMissing)
+        : listGlob(resolvePath(glob!));
     for (const name of found.folders) folders.add(name);
     const written = placeOf([...path, folder !== undefined ? "folder" : "glob"]);
     if (found.error !== null) {
@@ -100,7 +103,7 @@ interface Listing {
   readonly error: string | null;
 }
 
-function listFolder(folder: string): Listing {
+function listFolder(folder: string, mayBeMissing: boolean): Listing {
   const start = join(folder, sep);
   try {
     const files = readdirSync(folder, { withFileTypes: true })
@@ -110,7 +113,12 @@ function listFolder(folder: string): Listing {
       .sort();
     return { files, folders: [folder], error: null };
   } catch (error) {
-    return { files: [], folders: [folder], error: `${folder}: ${reasonOf(error)}` };
+    const isEmpty = mayBeMissing && (error as NodeJS.ErrnoException).code === "ENOENT";
+    return {
+      files: [],
+      folders: [folder],
+      error: isEmpty ? null : `${folder}: ${reasonOf(error)}`,
+    };
   }
 }
 

@@ -35,7 +35,7 @@ import { decodeNode, type Machine, type NodeConfig } from "./node.ts";
 import { NO_ACCESS } from "./node-api.ts";
 import { CONFIG_SIZE_MAX, readConfig } from "./read-text.ts";
 import { fileFields } from "./schema.ts";
-import { sharedSections, sharedStamp } from "./shared.ts";
+import { type Sections, sharedSections, sharedStamp } from "./shared.ts";
 import { placeSite } from "./site.ts";
 import { octetsDigest } from "./text-digest.ts";
 import { FAULTS_MAX, parseYaml } from "./yaml.ts";
@@ -49,6 +49,8 @@ export interface Loaded {
   readonly folders: readonly string[];
   /** The files in those folders, sorted. Not given: unknown, as in a configuration that was kept. */
   readonly zoneFiles?: readonly string[];
+  /** A server of a cluster has no revision yet, and its own file only says what this machine is. */
+  readonly awaitsRevision?: true;
   /** Of the text that it was read from: an equal one says the same, unless it names folders. */
   readonly digest: string;
   readonly placeOf: PlaceOf;
@@ -114,16 +116,20 @@ export function loadConfigText(
   const cluster = node.node?.cluster ?? null;
   const isShared = options.served === true && cluster !== null;
   const stateFolder = node.node?.stateFolder ?? folder;
-  const sections = isShared
+  const sections: Sections = isShared
     ? sharedSections(stateFolder, { ...own, file, octets }, faults, options.stagedFolder)
     : own;
   const { raw, placeOf } = sections;
   if ((raw["zones"] ?? raw["zoneFolders"] ?? null) === null && !isOnlyNode(ownRaw)) {
-    const detail =
-      value === null ? "the file is empty" : "the file has neither zones nor zoneFolders";
+    const detail = `the file ${value === null ? "is empty" : "has neither zones nor zoneFolders"}`;
     faults.push(fault("CONFIG_EMPTY", { file, line: 0, column: 0 }, detail));
   }
-  const folders = expandFolders(raw["zoneFolders"], sections.resolveZones, placeOf);
+  const folders = expandFolders(
+    raw["zoneFolders"],
+    sections.resolveZones,
+    placeOf,
+    sections.isRevision,
+  );
   const { decoded, faults: shapeFaults } = decodeState(raw, {
     placeOf,
     resolvePath: sections.resolvePath,
@@ -153,7 +159,9 @@ export function loadConfigText(
   const files = filesOf(resolve(file), node.node, state, folders.folders);
   const digest = textDigest(octets, isShared ? node.node : null);
   const listed = { folders: folders.folders, zoneFiles: folders.files };
-  return good({ node: node.node, state, files, ...listed, digest, placeOf }, faults);
+  const loaded: Loaded = { node: node.node, state, files, ...listed, digest, placeOf };
+  const isWaiting = isShared && !sections.isRevision && isOnlyNode(ownRaw);
+  return good(isWaiting ? { ...loaded, awaitsRevision: true } : loaded, faults);
 }
 
 /** Browsers can only ask for names below the agent domain. */

@@ -14,22 +14,9 @@ import { isAbsolute, join } from "node:path";
 import { type Fault, fault, hasError } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
+import { SHARED_FOLDER, SHARED_LOADED } from "../fleet/revision.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { parseYaml } from "./yaml.ts";
-
-/** Below the state folder. */
-export const SHARED_FOLDER = "cluster/config";
-export const SHARED_LOADED = "cluster/loaded";
-/** The same of the revision that is rolled out in stages. */
-export const STAGED_FOLDER = "cluster/staged";
-export const STAGED_LOADED = "cluster/staged-loaded";
-/** Which staged revision a part of the clients gets. */
-export const STAGE_FILE = "cluster/stage";
-
-/** The number of a revision, and its list of files. */
-export function loadedText(revision: number, tree: string): string {
-  return `${revision}\n${tree}`;
-}
 
 /** Where sections stand, and what paths in them mean. */
 export interface Sections {
@@ -39,6 +26,8 @@ export interface Sections {
   readonly resolvePath: (path: string) => string;
   /** For folders and patterns of zone files. */
   readonly resolveZones: (path: string) => string;
+  /** A revision has only files, so an empty zone folder is not there at all. */
+  readonly isRevision?: boolean;
 }
 
 /** The number and the files of the revision that is there; "" for none. It changes with any of them. */
@@ -88,6 +77,7 @@ export function sharedSections(
       return !isAbsolute(path) && existsSync(shared) ? shared : own.resolvePath(path);
     },
     resolveZones: (path) => join(folder, path),
+    isRevision: true,
   };
 }
 

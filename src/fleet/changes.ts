@@ -74,6 +74,8 @@ export interface ServerChange {
 export interface SavedFleet {
   /** The last entry that is part of this state. */
   index: number;
+  /** The term of that entry; 0 or not given where it is not known. */
+  term?: number;
   /** The latest last. */
   revisions: readonly Revision[];
   /** One for each server at most. */
@@ -119,15 +121,21 @@ export type Outcome =
   /** Files are missing: a leader that lost its place took some of the parts with it. */
   | { readonly kind: "incomplete"; readonly request: string };
 
-export const NOTHING_SAVED: SavedFleet = { index: 0, revisions: [], servers: [], forced: [] };
+export const NOTHING_SAVED: SavedFleet = {
+  index: 0,
+  term: 0,
+  revisions: [],
+  servers: [],
+  forced: [],
+};
 
 export function createFleetState(): FleetState {
   const noFiles = { tree: new Map(), staged: new Map() };
   return { ...NOTHING_SAVED, ...noFiles, incoming: new Map(), incomingFrom: 0 };
 }
 
-export function savedOf({ index, revisions, servers, forced }: FleetState): SavedFleet {
-  return { index, revisions, servers, forced };
+export function savedOf({ index, term = 0, revisions, servers, forced }: FleetState): SavedFleet {
+  return { index, term, revisions, servers, forced };
 }
 
 /** Takes one entry in; null if it decides nothing. Entries that are part of the state change nothing. */

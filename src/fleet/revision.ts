@@ -31,6 +31,26 @@ export const CLUSTER_FAILURE_NAME = "cluster.failure";
 
 export const SHARED_CONFIG_NAME = "azimuth.yaml";
 
+/** Below the state folder. */
+export const FILES_FOLDER = "cluster/files";
+export const SHARED_FOLDER = "cluster/config";
+export const SHARED_LOADED = "cluster/loaded";
+/** The same of the revision that is rolled out in stages. */
+export const STAGED_FOLDER = "cluster/staged";
+export const STAGED_LOADED = "cluster/staged-loaded";
+/** Which staged revision a part of the clients gets. */
+export const STAGE_FILE = "cluster/stage";
+
+/** The number of a revision, and its list of files. */
+export function loadedText(revision: number, tree: string): string {
+  return `${revision}\n${tree}`;
+}
+
+/** The list of files in such a text; empty if there is none. */
+export function loadedTree(text: string): Tree {
+  return parseTree(text.slice(text.indexOf("\n") + 1)) ?? new Map();
+}
+
 /** The list as it is kept: equal files make an equal text. */
 export function treeText(tree: Tree): string {
   const rows = [...tree].sort(([a], [b]) => (a < b ? -1 : 1));

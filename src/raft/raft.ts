@@ -27,7 +27,7 @@ import {
   onVote,
   onVoteReply,
 } from "./election.ts";
-import { compactLog, createLog, lastIndex, termAt } from "./log.ts";
+import { compactLog, createLog, lastIndex, lastTerm, membersOf, termAt } from "./log.ts";
 import {
   appendOwn,
   beat,
@@ -38,6 +38,7 @@ import {
   onAppendReply,
   onSnapshot,
   refuseMembers,
+  restoreSnapshot,
 } from "./replication.ts";
 import { delayElection, follow, type Raft, sendNow, sendWritten } from "./state.ts";
 import type {
@@ -240,6 +241,17 @@ export function persisted(raft: Raft, { index, epoch }: Ready["written"], now: n
   if (epoch !== raft.log.epoch || index <= raft.log.stable) return;
   raft.log.stable = index;
   if (raft.role === "leader") commitMore(raft, now);
+}
+
+/**
+ * The state at `index` is saved, but the disk has lost the end of the log, and nobody sends it: the log
+ * goes on behind that state. A change of members among the lost entries is lost with them.
+ */
+export function resumeAt(raft: Raft, index: number, term: number, now: number): void {
+  const { log } = raft;
+  assert(index > lastIndex(log), "the log has these entries");
+  follow(raft, Math.max(raft.term, term), "", now);
+  restoreSnapshot(raft, { index, term: Math.max(term, lastTerm(log)), members: membersOf(log) });
 }
 
 /** The state at `index` is saved: entries up to there are not needed any more. */

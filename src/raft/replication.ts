@@ -23,7 +23,15 @@ import {
   termAt,
 } from "./log.ts";
 import { follow, hasQuorum, type Peer, type Raft, sendNow, sendWritten } from "./state.ts";
-import type { Entry, Members, Message, MessageBody, NodeId, Payload } from "./types.ts";
+import type {
+  Entry,
+  Members,
+  Message,
+  MessageBody,
+  NodeId,
+  Payload,
+  SnapshotMeta,
+} from "./types.ts";
 
 type MessageOf<K extends MessageBody["kind"]> = Extract<Message, { readonly kind: K }>;
 
@@ -256,6 +264,14 @@ export function handOver(raft: Raft, now: number): void {
   sendNow(raft, transferTo, { kind: "campaign" });
 }
 
+/** Replaces the whole log. */
+export function restoreSnapshot(raft: Raft, snapshot: SnapshotMeta): void {
+  resetLog(raft.log, snapshot);
+  raft.commit = snapshot.index;
+  raft.applied = snapshot.index;
+  raft.restored = snapshot;
+}
+
 /** The state of a snapshot is there and saved: takes it unless the log knows as much. */
 export function onSnapshot(raft: Raft, message: MessageOf<"snapshot">): void {
   const { snapshot, from } = message;
@@ -263,12 +279,7 @@ export function onSnapshot(raft: Raft, message: MessageOf<"snapshot">): void {
   const { index } = snapshot;
   if (index > raft.commit) {
     if (termAt(log, index) === snapshot.term) raft.commit = index;
-    else {
-      resetLog(log, snapshot);
-      raft.commit = index;
-      raft.applied = index;
-      raft.restored = snapshot;
-    }
+    else restoreSnapshot(raft, snapshot);
   }
   assert(raft.commit >= index);
   const reply = { ok: true, index: raft.commit, prevIndex: index, round: 0 };

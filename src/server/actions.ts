@@ -5,8 +5,9 @@
  * Modules that a starting server does not need are imported only by the commands that use them,
  * because every import delays the first answer.
  */
+import { existsSync } from "node:fs";
 import { isIPv6 } from "node:net";
-import { dirname, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { CONTROL_SOCKET_NAME } from "../api/socket.ts";
 import { Breach } from "../base/assert.ts";
 import type { Fault } from "../base/faults.ts";
@@ -43,6 +44,8 @@ export type Start = Pick<DaemonOptions, "early" | "predecessor" | "onUpgrade">;
 /** Starts the server of `configFile`; throws with a reason that people can read. */
 export async function start(configFile: string, given: Start = {}): Promise<Daemon> {
   const file = resolve(configFile);
+  // While another program runs there, it may be writing these files.
+  const repairs = given.predecessor ? [] : await repairCluster(file);
   const known = given.early?.unchanged(file) ?? null;
   const reading =
     known === null
@@ -56,6 +59,7 @@ export async function start(configFile: string, given: Start = {}): Promise<Daem
   const node = read.node ?? (await salvagedNode(file, configFile));
   makeFolder(node.stateFolder, 0o700);
   log.level = node.logLevel;
+  for (const line of repairs) log.warn(line);
   if (!isGood && lastGood !== null) {
     log.error({ file }, "the configuration has errors; the last good one is used");
   } else if (!isGood) {
@@ -67,6 +71,12 @@ export async function start(configFile: string, given: Start = {}): Promise<Daem
   const daemon = await startDaemon({ ...given, node, configFile: file, entries, log, lastGood });
   log.info({ udp: daemon.udp, tcp: daemon.tcp, api: daemon.api }, "listening");
   return daemon;
+}
+
+async function repairCluster(file: string): Promise<readonly string[]> {
+  const folder = guessFolder(file);
+  if (folder === null || !existsSync(join(folder, "cluster"))) return [];
+  return (await import("./repair.ts")).repairShared(folder);
 }
 
 interface Reading {

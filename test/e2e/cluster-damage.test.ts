@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What an operator sees of a server whose part in a cluster fails. */
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { type TestContext, test } from "node:test";
 import { makeSelfSigned } from "../../src/io/self-signed.ts";
+import { LAST_GOOD_NAME } from "../../src/server/last-good.ts";
 import { createSite, runAzimuth, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { freePort } from "../support/ports.ts";
@@ -19,7 +20,7 @@ async function clusterOfOne(t: TestContext) {
   site.write("cert.pem", certificate);
   site.write("key.pem", key);
   site.write("zone", zoneText(1, "www A 192.0.2.1"));
-  return { site, port };
+  return { site, port, cluster };
 }
 
 test("with a damaged log or a port in use it stays ready, and commands give the reason", async (t) => {
@@ -48,6 +49,36 @@ test("with a damaged log or a port in use it stays ready, and commands give the 
     await until("it is in force", async () => (await runVerb(site, "fleet")).code === 0);
     assert.deepEqual(await ask(again.v4, "www.example.org"), ["192.0.2.1"]);
   });
+});
+
+test("a server that has only its node answers after its shared files were cut or removed", async (t) => {
+  const { site, cluster } = await clusterOfOne(t);
+  site.configure({ node: { cluster } });
+  site.write("git/zone", zoneText(1, "www A 192.0.2.2"));
+  site.write("git/azimuth.yaml", "zoneFolders: [empty]\nzones:\n  example.org: { file: zone }\n");
+  mkdirSync(site.path("git/empty"));
+  const first = await startTestDaemon(site);
+  await until("it takes part", async () => (await runVerb(site, "fleet")).code === 0);
+  const applied = await runVerb(site, "apply", site.path("git/azimuth.yaml"), "--yes");
+  assert.equal(applied.code, 0, applied.out + applied.err);
+  await first.stop();
+
+  site.write("state/cluster/config/azimuth.yaml", "zoneFolders: [empty]\n");
+  for (const name of ["cluster/config/zone", LAST_GOOD_NAME]) rmSync(site.path(`state/${name}`));
+  const second = await startTestDaemon(site);
+  await until("it is in force", async () => (await runVerb(site, "reload")).code === 0);
+  assert.deepEqual(await ask(second.v4, "www.example.org"), ["192.0.2.2"]);
+  await second.stop();
+
+  rmSync(site.path("state/cluster"), { recursive: true });
+  const third = await startTestDaemon(site);
+  await third.api("/api/v1/reload", "POST");
+  assert.match((await third.api("/readyz")).text, /no revision yet/);
+  assert.deepEqual(await ask(third.v4, "www.example.org"), ["192.0.2.2"]);
+  site.write("git/zone", zoneText(2, "www A 192.0.2.3"));
+  await until("it takes part", async () => (await runVerb(site, "fleet")).code === 0);
+  assert.equal((await runVerb(site, "apply", site.path("git/azimuth.yaml"), "--yes")).code, 0);
+  assert.deepEqual(await ask(third.v4, "www.example.org"), ["192.0.2.3"]);
 });
 
 test("a start that fails after the first thread is up ends the process", async (t) => {

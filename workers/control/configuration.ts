@@ -3,7 +3,8 @@
  * The configuration in force, and the result of the last one that was read.
  *
  * A configuration with an error changes nothing. If nobody has asked for a reload, and only the
- * file has changed, it may not remove most of the zones either.
+ * file has changed, it may not remove most of the zones either. A server of a cluster that has lost
+ * its revisions keeps its saved table until it has one again.
  */
 import { resolve } from "node:path";
 import type { Fault } from "../../src/base/faults.ts";
@@ -83,7 +84,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   const firstFaults = unasked ? [...first.faults, unasked] : first.faults;
   const state: { -readonly [K in keyof ConfigurationState]: ConfigurationState[K] } = {
     loaded,
-    isConfigured: good !== null,
+    isConfigured: good !== null && !(options.servesSaved && good.awaitsRevision),
     faults: firstFaults,
     credentialFaults: fileFaults(loaded),
     isRefused: firstRefused,
@@ -108,6 +109,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
     },
     placeOf: (path, part) => placesOf(state.loaded, data.configFile)(path, part),
     begin() {
+      for (const fault of state.credentialFaults) log.error(faultLine(fault));
       if (firstRefused) {
         for (const fault of firstFaults) log.warn(faultLine(fault));
         noteRefusal(options, state.isConfigured, unasked);
@@ -132,7 +134,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       if (state.unapplied.length > 0) log.warn({ changed: state.unapplied }, NEEDS_RESTART);
       state.loaded = next.value;
       state.credentialFaults = readCredentials(state, log);
-      apply();
+      if (state.isConfigured || !state.loaded.awaitsRevision) apply();
       return true;
     },
   };

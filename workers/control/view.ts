@@ -315,6 +315,7 @@ function warnings(input: ViewInput): readonly string[] {
     ...(input.loop.core.refusal.length > 0 ? ["the last table could not be published"] : []),
     ...(unsaved === null ? [] : [`the table could not be saved: ${unsaved}`]),
     ...refusedFileWarnings(input.refusedFiles()),
+    ...(input.isConfigured() || input.configRefused() ? [] : [NO_REVISION]),
     ...input.probeWatch.warnings(),
     ...placeWarnings(input.loop.core),
     ...input.databases.warnings(),
@@ -322,6 +323,8 @@ function warnings(input: ViewInput): readonly string[] {
     ...xdpWarnings(input.xdp()),
   ];
 }
+
+const NO_REVISION = "the cluster has sent no revision yet: only the saved table is served";
 
 function refusedText({ isConfigured }: ViewInput): string {
   return isConfigured()

@@ -17,6 +17,7 @@ import {
   propose,
   proposeMembers,
   readIndex,
+  resumeAt,
   step,
   takeReady,
   tick,
@@ -43,6 +44,8 @@ export interface Driver {
   proposeMembers(members: Members): void;
   /** Begins a cluster of these servers. */
   found(ids: readonly NodeId[]): void;
+  /** Goes on behind a saved state whose entries the log has lost. */
+  resumeAt(index: number, term: number): void;
   /** Up to where the state must be for a read; null if this server does not lead, or lost its place. */
   readIndex(): Promise<number | null>;
   /** Resolves when entries up to `index` are applied. */
@@ -116,6 +119,10 @@ export function createDriver(options: DriverOptions): Driver {
     countLeaders();
     arm();
   };
+  const drainAfter = (change: () => void): void => {
+    change();
+    drain();
+  };
   /** A heartbeat only puts the time off: the timer is left as it is, and looks again when it ends. */
   const arm = (): void => {
     const at = wakeAt(raft);
@@ -170,14 +177,9 @@ export function createDriver(options: DriverOptions): Driver {
       drain();
       return isTaken;
     },
-    proposeMembers(members) {
-      proposeMembers(raft, members, now());
-      drain();
-    },
-    found(ids) {
-      found(raft, ids, now());
-      drain();
-    },
+    proposeMembers: (members) => drainAfter(() => proposeMembers(raft, members, now())),
+    found: (ids) => drainAfter(() => found(raft, ids, now())),
+    resumeAt: (index, term) => drainAfter(() => resumeAt(raft, index, term, now())),
     readIndex: () =>
       new Promise((resolve) => {
         lastContext += 1;

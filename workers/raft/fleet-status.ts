@@ -56,7 +56,7 @@ export interface Known {
   /** Of the cluster, as far as this server knows. */
   readonly servers: readonly ClusterServer[];
   readonly raft: Raft;
-  readonly state: Pick<FleetState, "revisions" | "servers">;
+  readonly state: Pick<FleetState, "index" | "term" | "revisions" | "servers">;
   readonly own: ServerStatus;
   /** Of others that can be reached, by name. */
   readonly statuses: ReadonlyMap<string, ServerStatus>;
@@ -66,6 +66,8 @@ export interface Known {
   readonly isSuspect: boolean;
   /** Since when each other one can be reached, or cannot. */
   readonly since: ReadonlyMap<string, number>;
+  /** What is wrong with the certificates of servers that cannot be reached. */
+  readonly troubles: ReadonlyMap<string, string>;
   /** Servers that do not take this one for one of theirs. */
   readonly refusedBy: ReadonlySet<string>;
   readonly startedAtMs: number;
@@ -155,7 +157,7 @@ export function historyTrouble(known: Known): string {
 export function troubleOf(known: Known): string {
   const ofHistory = historyTrouble(known);
   if (ofHistory !== "") return ofHistory;
-  const { name, servers, raft, refusedBy, statuses, state } = known;
+  const { name, servers, raft, refusedBy, statuses, state, troubles } = known;
   const stays = staysText(state);
   if (refusedBy.size > 0 || !servers.some((one) => one.name === name)) {
     return `${name} does not belong to the cluster, or does so no more${stays}. \`azimuth fleet add ${name}\` on one of the others takes it in`;
@@ -163,7 +165,9 @@ export function troubleOf(known: Known): string {
   const missing = servers
     .map((server) => server.name)
     .filter((other) => other !== name && !statuses.has(other));
-  const list = missing.join(", ");
+  const list = missing
+    .map((one) => (troubles.has(one) ? `${one} (${troubles.get(one)})` : one))
+    .join(", ");
   if (membersOf(raft.log).voters.length === 0) {
     return `the cluster begins when all its servers can be reached; ${list === "" ? "they are being asked" : `${name} does not reach ${list}`}`;
   }

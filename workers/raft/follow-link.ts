@@ -5,7 +5,14 @@ import type { NamedAddress } from "../../src/config/node-cluster.ts";
 import type { SubscriberStatus } from "../../src/fleet/subscribers.ts";
 import { receiveFrames, sendFrame } from "../../src/io/frames.ts";
 import type { PieceQuestion, PublisherFrame, SubscriberFrame } from "./follow-frames.ts";
-import { FRAME_MAX, PROTOCOL, type Questions, SILENCE_MS, settle } from "./link.ts";
+import {
+  certificateTrouble,
+  FRAME_MAX,
+  PROTOCOL,
+  type Questions,
+  SILENCE_MS,
+  settle,
+} from "./link.ts";
 
 export interface FollowLink {
   readonly server: string;
@@ -27,6 +34,9 @@ export interface FollowLinkOptions {
   /** With the reason, "" for none. */
   readonly onEnd: (reason: string) => void;
 }
+
+const UNANSWERED =
+  "it has ended the connection without an answer: its file `ca` may lack the authority of this server, or it has not yet reached its cluster";
 
 export function openFollowLink(
   { name: server, address }: NamedAddress,
@@ -54,11 +64,11 @@ export function openFollowLink(
     send({ kind: "follow", protocol: PROTOCOL, name, index });
   });
   socket.on("error", (error) => {
-    reason = error.message;
+    reason = certificateTrouble(error) || error.message;
   });
   socket.on("close", () => {
     // With TLS 1.3 a server refuses a certificate after the handshake, and does not say why.
-    if (isOpen && !hasAnswered) reason = ownTrouble() || reason;
+    if (isOpen && !hasAnswered) reason = ownTrouble() || UNANSWERED;
     isOpen = false;
     for (const { reject } of waiting.values()) reject(new Error(`${server} cannot be reached`));
     onEnd(reason);

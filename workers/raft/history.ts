@@ -10,9 +10,12 @@
  *       knows to be committed.
  *   H3  A server whose log was restored or has lost its end may have been the only other one with such
  *       an entry. Until it has caught up, it takes part in elections only while it reaches all voters.
+ *   H4  A saved state was committed, even if the log has lost its entries. No shorter log gets a vote:
+ *       its new entries would be taken for those that the state has. If no other server sends them,
+ *       the log goes on behind the state, and the others get that state as a snapshot.
  */
 import type { SavedFleet } from "../../src/fleet/changes.ts";
-import { membersOf, termAt } from "../../src/raft/log.ts";
+import { lastIndex as lastIndexOf, membersOf, termAt } from "../../src/raft/log.ts";
 import { serverOf } from "../../src/raft/members.ts";
 import type { Raft } from "../../src/raft/state.ts";
 import type { Message, NodeId } from "../../src/raft/types.ts";
@@ -56,18 +59,39 @@ export function isForeign(other: History | undefined, own: History, { revisions 
   return ids.length > 0 && own.ids.length > 0 && !ids.some((id) => own.ids.includes(id));
 }
 
-/** H2, H3: whether a request for votes, of this server or of another one, may pass. */
+interface Electorate {
+  readonly raft: Raft;
+  readonly state: Pick<State, "index">;
+  readonly statuses: Statuses;
+  readonly isSuspect: boolean;
+}
+
+/** H2, H3, H4: whether a request for votes, of this server or of another one, may pass. */
 export function mayElect(
   { lastIndex, lastTerm }: Pick<Extract<Message, { kind: "vote" }>, "lastIndex" | "lastTerm">,
-  known: { readonly raft: Raft; readonly statuses: Statuses; readonly isSuspect: boolean },
+  known: Electorate,
 ): boolean {
-  const { raft, statuses, isSuspect } = known;
-  const isHere = (id: NodeId): boolean => id === raft.id || statuses.has(serverOf(id));
-  if (isSuspect && !membersOf(raft.log).voters.every(isHere)) return false;
-  return [...statuses.values()].every(({ history }) => {
+  if (mustWait(known) || lastIndex < known.state.index) return false;
+  return [...known.statuses.values()].every(({ history }) => {
     const { index = 0, term = 0 } = history?.committed ?? {};
     return lastTerm > term || (lastTerm === term && lastIndex >= index);
   });
+}
+
+/** H4: whether it is time for that. */
+export function mustResume(known: Electorate): boolean {
+  const { raft, state, statuses } = known;
+  const last = lastIndexOf(raft.log);
+  if (last === 0 || last >= state.index || raft.leader !== "" || mustWait(known)) return false;
+  return [...statuses.values()].every(
+    ({ history }) => (history?.committed.index ?? 0) < state.index,
+  );
+}
+
+/** H3. */
+function mustWait({ raft, statuses, isSuspect }: Electorate): boolean {
+  const isHere = (id: NodeId): boolean => id === raft.id || statuses.has(serverOf(id));
+  return isSuspect && !membersOf(raft.log).voters.every(isHere);
 }
 
 /** H3: it has on disk all that the leader has reported as committed, with an entry of this term. */

@@ -39,6 +39,7 @@ export function createKnowledge(options: KnowledgeOptions) {
   const startedAtMs = Date.now();
   let served: Served = { revision: 0, sinceMs: startedAtMs, reasons: [] };
   let logged = "";
+  let hasMetMajority = false;
   if (origin.isSuspect()) {
     log.warn(
       "the log of the cluster is a copy or has lost its end; it is compared with the others",
@@ -64,8 +65,13 @@ export function createKnowledge(options: KnowledgeOptions) {
       isSuspect: origin.isSuspect(),
       servers: currentServers(cluster.servers, state.servers),
       since: peers?.since ?? new Map(),
+      troubles: peers?.troubles ?? new Map(),
       refusedBy: peers?.refusedBy ?? new Set(),
     };
+  };
+  const belongs = (now: Known): boolean => {
+    hasMetMajority ||= 2 * (now.statuses.size + 1) > now.servers.length;
+    return hasMetMajority && !isOutsider(now);
   };
   return {
     own,
@@ -78,8 +84,11 @@ export function createKnowledge(options: KnowledgeOptions) {
       const now = known();
       return !isOutsider(now) && mayElect(message, now);
     },
+    /** Its state is known to be that of this cluster, and so may be passed on to subscribers. */
+    belongs: (): boolean => belongs(known()),
     /** To be called now and then. */
     lookAtHistory(now: Known): void {
+      belongs(now);
       if (now.isSuspect && hasCaughtUp(raft, now.statuses)) origin.accept();
       const trouble = historyTrouble(now);
       if (trouble !== "" && trouble !== logged) log.error(trouble);

@@ -54,7 +54,7 @@ export interface LinkOptions {
   readonly look: unknown;
   /** Throws what is wrong with the certificate. */
   readonly context: () => SecureContext;
-  readonly onTrouble: (text: string) => void;
+  readonly onTrouble: (name: string, text: string) => void;
   /** Gets each answer to `look`, and null when the server cannot be reached any more. */
   readonly onStatus: (name: string, status: unknown) => void;
   /** That server does not take this one for a server of its cluster. */
@@ -155,7 +155,7 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
   const tell = (text: string): void => {
     if (text === "" || text === trouble) return;
     trouble = text;
-    options.onTrouble(`${name}: ${text}`);
+    options.onTrouble(name, text);
   };
   const again = (): void => {
     if (isClosed) return;
@@ -207,7 +207,7 @@ function createFramer(): (message: Message) => Buffer {
 }
 
 /** That a server is not there is nothing new, and gives ""; that it has a wrong certificate is. */
-function certificateTrouble({ code = "", message }: NodeJS.ErrnoException): string {
+export function certificateTrouble({ code = "", message }: NodeJS.ErrnoException): string {
   if (UNTRUSTED.test(code)) return "neither its certificate nor its authority is in the file `ca`";
   return /CERT|TLS|SSL/.test(code) ? message : "";
 }

@@ -51,6 +51,8 @@ export interface Peers {
   readonly statuses: ReadonlyMap<string, unknown>;
   /** Of others: since when they can be reached, or cannot. Milliseconds of UNIX time. */
   readonly since: ReadonlyMap<string, number>;
+  /** What is wrong with the certificates of servers that cannot be reached. */
+  readonly troubles: ReadonlyMap<string, string>;
   /** Servers that do not take this one for one of theirs. */
   readonly refusedBy: ReadonlySet<string>;
   close(): Promise<void>;
@@ -87,16 +89,21 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
   const statuses = new Map<string, unknown>();
   const since = new Map<string, number>();
   const refusedBy = new Set<string>();
+  const troubles = new Map<string, string>();
   const links = new Map<string, Link>();
   const onStatus = (of: string, status: unknown): void => {
     if (statuses.has(of) !== (status !== null)) since.set(of, Date.now());
     if (status === null) statuses.delete(of);
     else {
       statuses.set(of, status);
-      refusedBy.delete(of);
+      for (const known of [refusedBy, troubles]) known.delete(of);
     }
   };
   const onRefused = (by: string): void => void refusedBy.add(by);
+  const onTrouble = (of: string, text: string): void => {
+    troubles.set(of, text);
+    options.onTrouble(of, text);
+  };
   const onCall = (caller: string): void => {
     links.get(caller)?.callNow();
     options.onCall?.(caller);
@@ -105,7 +112,7 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
   const drop = (link: Link): void => {
     links.delete(link.server.name);
     link.close();
-    for (const known of [statuses, since, refusedBy]) known.delete(link.server.name);
+    for (const known of [statuses, since, refusedBy, troubles]) known.delete(link.server.name);
   };
   const follow = (servers: readonly ClusterServer[]): void => {
     const wanted = new Map(servers.map((one) => [one.name, one]));
@@ -117,16 +124,13 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
     for (const one of wanted.values()) {
       if (links.has(one.name)) continue;
       since.set(one.name, Date.now());
-      links.set(one.name, createLink(one, { ...options, context, onStatus, onRefused }));
+      links.set(one.name, createLink(one, { ...options, context, onStatus, onRefused, onTrouble }));
     }
     server.dismissStrangers();
   };
   follow(cluster.servers);
   return {
-    statuses,
-    since,
-    refusedBy,
-    follow,
+    ...{ statuses, since, refusedBy, troubles, follow },
     send: (to, message) => links.get(to)?.send(message),
     ask: (to, question) =>
       links.get(to)?.ask(question) ?? Promise.reject(new Error(`${to} is unknown`)),

@@ -30,7 +30,8 @@ import { createLog, type Log } from "../../src/telemetry/log.ts";
 import { createChangeService } from "./changes.ts";
 import { createDriver, type Driver } from "./driver.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
-import { fleetDocument, type Known, rolloutOf } from "./fleet-status.ts";
+import { fleetDocument, isOutsider, type Known, rolloutOf } from "./fleet-status.ts";
+import { mustResume } from "./history.ts";
 import { installFrom } from "./install.ts";
 import { createKnowledge } from "./knowledge.ts";
 import { openLogFile } from "./log-file.ts";
@@ -85,6 +86,7 @@ export async function runRaft(
     peers.follow(parts.connected());
     const present = known();
     parts.lookAtHistory(present);
+    resumeIfLost(driver, present, log);
     lookAtMembers(driver, present, now());
     const figures = figuresOf(driver, present, rollout.withdrawn());
     board.write({ ...figures, subscribers: publishing.count() });
@@ -152,6 +154,8 @@ async function assemble(
     await inTurn(() => installFrom(from, store).then(news.all));
     driver.step(message);
   };
+  // A cluster of one elects itself without a message.
+  resumeIfLost(driver, known(), log);
   const answering = { driver, store, vantages, known, own, publishing };
   peers = await openPeers({
     ...{ name, cluster, onCall: driver.called, onLeft: driver.left },
@@ -163,8 +167,8 @@ async function assemble(
       else install(message).catch((error) => log.warn(`no state from ${message.from}: ${error}`));
     },
     onQuestion: (from, question) => answerPeer(from, question as PeerQuestion, answering),
-    onSubscriber: publishing.add,
-    onTrouble: (text) => log.error(`no connection to ${text}`),
+    onSubscriber: (socket, hello) => (knowledge.belongs() ? publishing.add(socket, hello) : null),
+    onTrouble: (to, text) => log.error(`no connection to ${to}: ${text}`),
   });
   peers.follow(knowledge.connected());
   later.resolve(peers);
@@ -195,6 +199,14 @@ async function openRaft(
   return { file, origin, raft };
 }
 
+/** H4 of history.ts. */
+function resumeIfLost(driver: Driver, known: Known, log: Log): void {
+  if (isOutsider(known) || !mustResume(known)) return;
+  const { index, term = 0 } = known.state;
+  log.warn("no server has the lost end of the log; it goes on with the saved revisions");
+  driver.resumeAt(index, term);
+}
+
 /** What the servers find out about endpoints. */
 function openVantages(
   known: () => Known,
@@ -212,7 +224,7 @@ function openVantages(
 /** Carries out an entry of the log that is agreed on. */
 async function applyEntry(entry: Entry, { store, raft, news, submitter }: Applying): Promise<void> {
   const command = entry.kind === "data" ? (decode(entry.data) as Command) : null;
-  const outcome = command === null ? null : await store.apply(entry.index, command);
+  const outcome = command === null ? null : await store.apply(entry.index, command, entry.term);
   await news.after(outcome, entry.index >= raft.applied);
   if (outcome !== null) submitter.settle(outcome);
 }

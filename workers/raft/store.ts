@@ -15,18 +15,12 @@
  *       Meanwhile each zone is served from the old or the new revision, as during manual edits.
  *   K3  Files of the previous revision are removed only when the latest one is in force. Until
  *       then, which may be long if the latest is refused, the previous revision has all its files.
+ *       Only those go earlier whose paths the latest one needs as folders, or the other way round.
  *       The removal changes zone folders, so the configuration is loaded once more.
  */
 import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join, relative } from "node:path";
 import { decode, encode } from "@msgpack/msgpack";
-import {
-  loadedText,
-  SHARED_FOLDER,
-  SHARED_LOADED,
-  STAGED_FOLDER,
-  STAGED_LOADED,
-} from "../../src/config/shared.ts";
 import {
   applyCommand,
   type Command,
@@ -40,10 +34,17 @@ import {
   stagedRevision,
 } from "../../src/fleet/changes.ts";
 import {
+  FILES_FOLDER,
   type FileDigest,
+  loadedText,
+  loadedTree,
   parseTree,
   type Revision,
   SHARED_CONFIG_NAME,
+  SHARED_FOLDER,
+  SHARED_LOADED,
+  STAGED_FOLDER,
+  STAGED_LOADED,
   type Tree,
   treeText,
 } from "../../src/fleet/revision.ts";
@@ -54,7 +55,7 @@ import { type Files, openFiles, writeDurable } from "./files.ts";
 export interface Store extends Omit<Files, "retain"> {
   readonly state: FleetState;
   /** Takes an entry in; resolves when what it made is on disk. To be called one after the other. */
-  apply(index: number, command: Command): Promise<Outcome | null>;
+  apply(index: number, command: Command, term?: number): Promise<Outcome | null>;
   /** Makes config/ the revision in force; false if it was. Files that are no part of it stay. */
   show(): Promise<boolean>;
   /** Makes staged/ the revision that is rolled out; null without one. Its files stay for a while. */
@@ -95,7 +96,7 @@ export function forgetRevisions(stateFolder: string): void {
 
 async function readStore(stateFolder: string): Promise<Store> {
   const folder = join(stateFolder, "cluster");
-  const { retain, ...files } = openFiles(join(folder, "files"));
+  const { retain, ...files } = openFiles(join(stateFolder, FILES_FOLDER));
   const { keep, read } = files;
   const state = createFleetState();
   const list = join(folder, "revisions");
@@ -125,16 +126,16 @@ async function readStore(stateFolder: string): Promise<Store> {
     if (stagedRevision(before) === null) removeStaged(stateFolder);
     // Files that were sent for a change that nobody made.
     await sweep();
-    await repairInForce(stateFolder, state.tree, read);
   }
 
   return {
     state,
     ...files,
     treeOf,
-    async apply(index, command) {
+    async apply(index, command, term = 0) {
       const { revisions } = state;
       const outcome = applyCommand(state, index, command);
+      if (state.index === index) state.term = term;
       if (outcome?.kind === "done" || outcome?.kind === "moved") save();
       if (outcome?.kind !== "accepted") return outcome;
       await inTurn([...outcome.files], ([digest, octets]) => keep(digest, octets));
@@ -180,23 +181,6 @@ function createSweeper(state: FleetState, treeOf: Store["treeOf"], retain: Files
   };
 }
 
-/**
- * Writes files of config/ again that are missing or cut short. Other differences stay: `azimuth zone flush`
- * writes updates there.
- */
-async function repairInForce(stateFolder: string, tree: Tree, read: Store["read"]): Promise<void> {
-  const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? -1;
-  for (const [path, digest] of treeIn(textIn(join(stateFolder, SHARED_LOADED)))) {
-    const at = join(stateFolder, SHARED_FOLDER, path);
-    const isSame = sizeOf(at) === sizeOf(join(stateFolder, "cluster/files", digest));
-    if (isSame || tree.get(path) !== digest) continue;
-    const whole = await read(digest);
-    const present = octetsIn(at) ?? new Uint8Array(0);
-    if (Buffer.compare(present, whole.subarray(0, present.length)) === 0)
-      await writeDurable(at, whole);
-  }
-}
-
 async function showInForce(
   stateFolder: string,
   { tree, revisions }: FleetState,
@@ -209,7 +193,7 @@ async function showInForce(
   const at = join(stateFolder, SHARED_LOADED);
   const present = textIn(at);
   if (wanted === present) return false;
-  await materialize(join(stateFolder, SHARED_FOLDER), treeIn(present), tree, read);
+  await materialize(join(stateFolder, SHARED_FOLDER), loadedTree(present), tree, read);
   writePieces(at, [Buffer.from(wanted)]);
   return true;
 }
@@ -262,10 +246,23 @@ async function materialize(
 ): Promise<void> {
   const changed = [...after].filter(([path, digest]) => before.get(path) !== digest);
   const zones = changed.filter(([path]) => path !== SHARED_CONFIG_NAME);
-  const write = async ([path, digest]: readonly [string, FileDigest]): Promise<void> =>
-    writeDurable(join(folder, path), await read(digest));
+  const write = async ([path, digest]: readonly [string, FileDigest]): Promise<void> => {
+    const octets = await read(digest);
+    makeWay(folder, path);
+    await writeDurable(join(folder, path), octets);
+  };
   await inTurn(zones, write);
   for (const one of changed) if (!zones.includes(one)) await write(one);
+}
+
+/** Removes a file of an earlier revision where `path` needs a folder, and a folder where it is a file. */
+function makeWay(folder: string, path: string): void {
+  const parts = path.split("/");
+  for (let count = 1; count <= parts.length; count += 1) {
+    const at = join(folder, ...parts.slice(0, count));
+    const isFolder = statSync(at, { throwIfNoEntry: false })?.isDirectory();
+    if (isFolder === (count === parts.length)) rmSync(at, { recursive: true });
+  }
 }
 
 function filesBelow(folder: string): readonly string[] {
@@ -301,9 +298,4 @@ function octetsIn(path: string): Uint8Array | null {
 
 function textIn(path: string): string {
   return new TextDecoder().decode(octetsIn(path) ?? new Uint8Array(0));
-}
-
-/** The list of files behind the number. */
-function treeIn(loaded: string): Tree {
-  return parseTree(loaded.slice(loaded.indexOf("\n") + 1)) ?? new Map();
 }

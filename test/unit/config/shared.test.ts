@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadConfig } from "../../../src/config/load.ts";
-import { loadedText, withoutNode } from "../../../src/config/shared.ts";
+import { withoutNode } from "../../../src/config/shared.ts";
+import { loadedText } from "../../../src/fleet/revision.ts";
 import { createFolder } from "../../support/control.ts";
 
 const NODE = `node:

@@ -6,8 +6,8 @@ import { type TestContext, test } from "node:test";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { createSelector } from "../../../../src/answer/select.ts";
 import { loadConfig } from "../../../../src/config/load.ts";
-import { STAGE_FILE } from "../../../../src/config/shared.ts";
 import { addressFromText } from "../../../../src/dns/address.ts";
+import { STAGE_FILE } from "../../../../src/fleet/revision.ts";
 import { createMemory } from "../../../../src/io/memory.ts";
 import { kernelOver } from "../../../../src/server/explainer.ts";
 import type {

@@ -77,6 +77,7 @@ test("after a start zones of the saved table are warnings until their files are 
       loop: { core: { zones, refusal: [], vantages: null } },
     },
     ...{ unsaved: () => null, configRefused: () => false, refusedFiles: () => [] },
+    isConfigured: () => true,
     probeWatch: { warnings: () => [] },
     ...{ databases: { warnings: () => [] }, missing: [], xdp: () => null, acme: {} },
   };

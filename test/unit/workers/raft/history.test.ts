@@ -1,18 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Whole clusters in which a server gets a state folder that is old, or not its own. */
 import assert from "node:assert/strict";
-import { cpSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  globSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type History, isForeign, mayElect } from "../../../../workers/raft/history.ts";
+import { openStore } from "../../../../workers/raft/store.ts";
 import { skipTls } from "../../../support/certificates.ts";
 import { changeFiles } from "../../../support/cluster.ts";
 import { until } from "../../../support/daemon.ts";
 import { createRaftThreads } from "../../../support/raft-threads.ts";
 
 /** A cluster whose revision 1 is `text`. */
-async function start(t: TestContext, text: string, count = 3) {
-  const threads = await createRaftThreads(t, count);
+async function start(t: TestContext, text: string, count = 3, others = 0) {
+  const all = await createRaftThreads(t, count, others);
+  const threads = { ...all, names: all.names.slice(0, count) };
   const at = (name: string, path = ""): string => join(threads.folder(name), "cluster", path);
   const change = (name: string, base: number, next: string) =>
     changeFiles(threads, name, base, { "azimuth.yaml": next });
@@ -91,6 +101,54 @@ const cases: Record<string, (t: TestContext) => Promise<void>> = {
     await cluster.change("ns3", 2, "three");
   },
 
+  async "H4: revisions that only a server with a shortened log has reach the others"(t) {
+    const cluster = await start(t, "one");
+    await cluster.stop("ns2");
+    await cluster.agree(["ns1", "ns3"]);
+    const log = globSync(cluster.at("ns3", "log/*.log"))[0]!;
+    const { size } = statSync(log);
+    await cluster.change("ns3", 1, "two");
+    for (const name of ["ns3", "ns1"]) await cluster.stop(name);
+    truncateSync(log, size);
+    for (const name of ["ns2", "ns3"]) cluster.start(name);
+    await cluster.says("ns3", /has lost its end/);
+    rmSync(cluster.at("ns3", "log/origin"));
+    await cluster.has("ns2", "two");
+    await cluster.agree(["ns2", "ns3"]);
+    await cluster.change("ns2", 2, "three");
+    cluster.start("ns1");
+    for (const name of cluster.names) await cluster.has(name, "three");
+  },
+
+  async "H4: a cluster of one with a shortened log takes the next change"(t) {
+    const cluster = await start(t, "one", 1);
+    const log = globSync(cluster.at("ns1", "log/*.log"))[0]!;
+    const { size } = statSync(log);
+    for (const base of [1, 2, 3]) await cluster.change("ns1", base, `${base}`);
+    await cluster.stop("ns1");
+    const savedIndex = async () => (await openStore(cluster.folder("ns1"))).state.index;
+    const before = await savedIndex();
+    truncateSync(log, size);
+    cluster.start("ns1");
+    await cluster.agree(["ns1"]);
+    await cluster.change("ns1", 4, "five");
+    await cluster.stop("ns1");
+    assert.equal(cluster.textOn("ns1"), "five");
+    // The entry of the new leader, the file, the list of files, the change: none was sent twice.
+    assert.equal(await savedIndex(), before + 4);
+  },
+
+  async "H1: followers get nothing from a server that has not met its cluster"(t) {
+    const cluster = await start(t, "one", 3, 1);
+    for (const name of cluster.names) await cluster.stop(name);
+    cluster.start("ns1");
+    cluster.follow("ns4", ["ns1"], ["ns1"]);
+    await cluster.says("ns4", /has not yet reached its cluster/);
+    assert.equal((await cluster.ask("ns4", { kind: "fleet" })).revision, 0);
+    cluster.start("ns2");
+    await cluster.has("ns4", "one");
+  },
+
   async "an operator accepts the backup if the others are gone for good"(t) {
     const cluster = await start(t, "one");
     const backup = await cluster.backUp("ns3");
@@ -165,7 +223,11 @@ test("H1: members and revisions show which cluster a server is of", () => {
 
 test("H2: a log that lacks a committed entry gets no vote", () => {
   const statuses = new Map(Object.entries({ ns1: { history }, ns2: {} }));
-  const may = (lastTerm: number, lastIndex: number): boolean =>
-    mayElect({ lastTerm, lastIndex }, { raft: {} as never, statuses, isSuspect: false });
+  const may = (lastTerm: number, lastIndex: number, index = 0): boolean =>
+    mayElect(
+      { lastTerm, lastIndex },
+      { raft: {} as never, state: { index }, statuses, isSuspect: false },
+    );
   assert.deepEqual([may(3, 6), may(2, 9), may(3, 7), may(4, 8)], [false, false, true, true]);
+  assert.deepEqual([may(4, 8, 8), may(4, 8, 9)], [true, false], "H4");
 });

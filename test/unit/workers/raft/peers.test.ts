@@ -116,7 +116,7 @@ test("a server whose certificate is not in the file of authorities is named", {
     {
       ...{ name: "ns1", look: "?", onStatus: () => {}, onRefused: () => {} },
       context: () => createSecureContext({ ca }),
-      onTrouble: trouble.resolve,
+      onTrouble: (name, text) => trouble.resolve(`${name}: ${text}`),
     },
   );
   t.after(() => link.close());

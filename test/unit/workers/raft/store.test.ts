@@ -116,16 +116,13 @@ test("a file that was cut short is neither read nor copied, and can be sent agai
   assert.equal(String(await other.read(digest)), "first");
 });
 
-test("files in force that are missing or cut short are written again at a start", async (t) => {
-  const { folder, write } = createFolder(t);
+test("a path can be a file in one revision and a folder in the next, and a file again", async (t) => {
+  const { folder } = createFolder(t);
   const store = await openStore(folder);
-  const files = { "azimuth.yaml": "1", cut: "a whole zone", flushed: "a zone without updates" };
-  await change(store, files);
-  await store.show();
-  rmSync(join(folder, "cluster/config/azimuth.yaml"));
-  write("cluster/config/cut", "a whole");
-  write("cluster/config/flushed", "updated");
-  await openStore(folder);
-  const textOf = (path: string) => readFileSync(join(folder, "cluster/config", path), "utf8");
-  assert.deepEqual(Object.keys(files).map(textOf), ["1", "a whole zone", "updated"]);
+  for (const path of ["zones/a", "zones/a/b/db", "other", "zones/a"]) {
+    await change(store, { "azimuth.yaml": path, [path]: "a zone" });
+    await store.show();
+    store.tidy();
+    assert.equal(readFileSync(join(folder, "cluster/config", path), "utf8"), "a zone");
+  }
 });
