@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask, askUdp, frame, openStream } from "../support/daemon-client.ts";
+import { freeze } from "../support/freeze.ts";
 import { freePort } from "../support/ports.ts";
 import { noResolvers, type ResolverKind, startResolver } from "../support/resolvers.ts";
 
@@ -55,8 +56,8 @@ test("the first resolver that works answers; a hanging one holds nobody up", {
   assert.equal(whole!.answers.length, BIG.length);
   stream.socket.destroy();
 
-  resolvers.bind.child.kill("SIGSTOP");
   t.after(() => resolvers.bind.child.kill("SIGCONT"));
+  await freeze(resolvers.bind.child.pid!);
   assert.deepEqual(await who(), ['"unbound"']);
   resolvers.bind.child.kill("SIGCONT");
   await until("BIND answers again", async () => (await who())[0] === '"bind"');

@@ -6,11 +6,11 @@
  */
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
-import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { createSite, startProcess, until, zoneText } from "../support/daemon.ts";
 import { askUdp, parse } from "../support/daemon-client.ts";
+import { freeze } from "../support/freeze.ts";
 
 const SENT = 3000;
 /** The system takes twice that and counts some hundred octets for each datagram. */
@@ -18,13 +18,6 @@ const BUFFER_KIB = 64;
 const HELD_MAX = (2 * BUFFER_KIB * 1024) / 100;
 
 const skip = process.platform === "linux" ? false : "states of threads are read from /proc";
-
-/** Whether every thread of a process is stopped. */
-function isStopped(pid: number): boolean {
-  return readdirSync(`/proc/${pid}/task`).every((task) =>
-    / T /.test(readFileSync(`/proc/${pid}/task/${task}/stat`, "utf8").replace(/\(.*\)/, "")),
-  );
-}
 
 test("H07: a server that was held up answers what its buffer held, oldest first, and goes on", {
   skip,
@@ -49,9 +42,8 @@ test("H07: a server that was held up answers what its buffer held, oldest first,
   const heard: number[] = [];
   socket.on("message", (octets) => heard.push(parse(octets).id));
   const pid = child.pid!;
-  process.kill(pid, "SIGSTOP");
   try {
-    await until("it is stopped", () => isStopped(pid));
+    await freeze(pid);
     for (let id = 0; id < SENT; id += 1) {
       const octets = composeQuery({ ...query, id });
       await new Promise<void>((resolve) => socket.send(octets, v4.port, v4.host, () => resolve()));
