@@ -14,6 +14,7 @@
  *       not contain them, and their senders start again. Otherwise a restarted server would lack
  *       files that the others have.
  */
+import type { SnapshotMeta } from "../raft/types.ts";
 import { type FileDigest, parseTree, type Revision, type Tree } from "./revision.ts";
 import {
   beginRollout,
@@ -74,8 +75,8 @@ export interface ServerChange {
 export interface SavedFleet {
   /** The last entry that is part of this state. */
   index: number;
-  /** The term of that entry; 0 or not given where it is not known. */
-  term?: number;
+  /** Term and members at that entry; null or not given with etcd, and from earlier versions. */
+  snapshot?: SnapshotMeta | null;
   /** The latest last. */
   revisions: readonly Revision[];
   /** One for each server at most. */
@@ -123,7 +124,7 @@ export type Outcome =
 
 export const NOTHING_SAVED: SavedFleet = {
   index: 0,
-  term: 0,
+  snapshot: null,
   revisions: [],
   servers: [],
   forced: [],
@@ -134,8 +135,14 @@ export function createFleetState(): FleetState {
   return { ...NOTHING_SAVED, ...noFiles, incoming: new Map(), incomingFrom: 0 };
 }
 
-export function savedOf({ index, term = 0, revisions, servers, forced }: FleetState): SavedFleet {
-  return { index, term, revisions, servers, forced };
+export function savedOf({
+  index,
+  snapshot = null,
+  revisions,
+  servers,
+  forced,
+}: FleetState): SavedFleet {
+  return { index, snapshot, revisions, servers, forced };
 }
 
 /** Takes one entry in; null if it decides nothing. Entries that are part of the state change nothing. */

@@ -27,7 +27,7 @@ import {
   onVote,
   onVoteReply,
 } from "./election.ts";
-import { compactLog, createLog, lastIndex, lastTerm, membersOf, termAt } from "./log.ts";
+import { compactLog, createLog, lastIndex, termAt } from "./log.ts";
 import {
   appendOwn,
   beat,
@@ -244,14 +244,13 @@ export function persisted(raft: Raft, { index, epoch }: Ready["written"], now: n
 }
 
 /**
- * The state at `index` is saved, but the disk has lost the end of the log, and nobody sends it: the log
- * goes on behind that state. A change of members among the lost entries is lost with them.
+ * The state of `snapshot` is saved, but the disk has lost the end of the log, and nobody sends it: the
+ * log goes on behind that state.
  */
-export function resumeAt(raft: Raft, index: number, term: number, now: number): void {
-  const { log } = raft;
-  assert(index > lastIndex(log), "the log has these entries");
-  follow(raft, Math.max(raft.term, term), "", now);
-  restoreSnapshot(raft, { index, term: Math.max(term, lastTerm(log)), members: membersOf(log) });
+export function resumeAt(raft: Raft, snapshot: SnapshotMeta, now: number): void {
+  assert(snapshot.index > lastIndex(raft.log), "the log has these entries");
+  follow(raft, Math.max(raft.term, snapshot.term), "", now);
+  restoreSnapshot(raft, snapshot);
 }
 
 /** The state at `index` is saved: entries up to there are not needed any more. */

@@ -25,7 +25,15 @@ import {
   wakeAt,
 } from "../../src/raft/raft.ts";
 import type { Raft } from "../../src/raft/state.ts";
-import type { Entry, HardState, Members, Message, NodeId, Ready } from "../../src/raft/types.ts";
+import type {
+  Entry,
+  HardState,
+  Members,
+  Message,
+  NodeId,
+  Ready,
+  SnapshotMeta,
+} from "../../src/raft/types.ts";
 import type { LogFile } from "./log-file.ts";
 
 export interface Driver {
@@ -45,7 +53,7 @@ export interface Driver {
   /** Begins a cluster of these servers. */
   found(ids: readonly NodeId[]): void;
   /** Goes on behind a saved state whose entries the log has lost. */
-  resumeAt(index: number, term: number): void;
+  resumeAt(snapshot: SnapshotMeta): void;
   /** Up to where the state must be for a read; null if this server does not lead, or lost its place. */
   readIndex(): Promise<number | null>;
   /** Resolves when entries up to `index` are applied. */
@@ -179,7 +187,7 @@ export function createDriver(options: DriverOptions): Driver {
     },
     proposeMembers: (members) => drainAfter(() => proposeMembers(raft, members, now())),
     found: (ids) => drainAfter(() => found(raft, ids, now())),
-    resumeAt: (index, term) => drainAfter(() => resumeAt(raft, index, term, now())),
+    resumeAt: (snapshot) => drainAfter(() => resumeAt(raft, snapshot, now())),
     readIndex: () =>
       new Promise((resolve) => {
         lastContext += 1;

@@ -49,6 +49,8 @@ export interface ServerStatus extends Served {
   readonly stage?: StageStatus | null;
   /** Not given by earlier versions. */
   readonly history?: History;
+  /** The servers that operators have added and removed; not given by earlier versions. */
+  readonly servers?: FleetState["servers"];
 }
 
 export interface Known {
@@ -56,7 +58,7 @@ export interface Known {
   /** Of the cluster, as far as this server knows. */
   readonly servers: readonly ClusterServer[];
   readonly raft: Raft;
-  readonly state: Pick<FleetState, "index" | "term" | "revisions" | "servers">;
+  readonly state: Pick<FleetState, "index" | "snapshot" | "revisions" | "servers">;
   readonly own: ServerStatus;
   /** Of others that can be reached, by name. */
   readonly statuses: ReadonlyMap<string, ServerStatus>;

@@ -15,10 +15,15 @@
  *       the log goes on behind the state, and the others get that state as a snapshot.
  */
 import type { SavedFleet } from "../../src/fleet/changes.ts";
-import { lastIndex as lastIndexOf, membersOf, termAt } from "../../src/raft/log.ts";
+import {
+  lastIndex as lastIndexOf,
+  lastTerm as lastTermOf,
+  membersOf,
+  termAt,
+} from "../../src/raft/log.ts";
 import { serverOf } from "../../src/raft/members.ts";
 import type { Raft } from "../../src/raft/state.ts";
-import type { Message, NodeId } from "../../src/raft/types.ts";
+import type { Message, NodeId, SnapshotMeta } from "../../src/raft/types.ts";
 
 /** Part of the status that servers send each other. */
 export interface History {
@@ -78,14 +83,24 @@ export function mayElect(
   });
 }
 
-/** H4: whether it is time for that. */
-export function mustResume(known: Electorate): boolean {
+/**
+ * H4: where the log has to go on now; null if it need not. `savedAtStart`: the index of the state then.
+ * A state that has come since then is ahead of the log only until the leader has sent the rest.
+ */
+export function resumePoint(
+  known: Electorate & { readonly state: Pick<SavedFleet, "snapshot"> },
+  savedAtStart: number,
+): SnapshotMeta | null {
   const { raft, state, statuses } = known;
-  const last = lastIndexOf(raft.log);
-  if (last === 0 || last >= state.index || raft.leader !== "" || mustWait(known)) return false;
-  return [...statuses.values()].every(
-    ({ history }) => (history?.committed.index ?? 0) < state.index,
-  );
+  const { log } = raft;
+  const isShort = lastIndexOf(log) > 0 && lastIndexOf(log) < savedAtStart;
+  if (!isShort || raft.leader !== "" || mustWait(known)) return null;
+  const { index, snapshot } = state;
+  const isElsewhere = ({ history }: { readonly history?: History }): boolean =>
+    (history?.committed.index ?? 0) >= index;
+  if ([...statuses.values()].some(isElsewhere)) return null;
+  // Earlier versions have saved the index alone.
+  return snapshot ?? { index, term: lastTermOf(log), members: membersOf(log) };
 }
 
 /** H3. */

@@ -48,7 +48,8 @@ export function createKnowledge(options: KnowledgeOptions) {
   const own = () => {
     const { peers: _, ...measured } = options.present();
     const isMember = lastIndex(raft.log) > 0;
-    return { ...served, id: raft.id, isMember, history: historyOf(raft, state), ...measured };
+    const ofState = { history: historyOf(raft, state), servers: state.servers };
+    return { ...served, id: raft.id, isMember, ...ofState, ...measured };
   };
   const known = (): Known => {
     const { peers } = options.present();
@@ -77,7 +78,7 @@ export function createKnowledge(options: KnowledgeOptions) {
     own,
     known,
     /** Whom to speak with. */
-    connected: () => connectedServers(cluster.servers, state.servers, raft),
+    connected: (now = known()) => connectedServers(cluster.servers, latestServers(now), raft),
     /** Whether a message may be sent or taken in. */
     passes(message: Message): boolean {
       if (message.kind !== "prevote" && message.kind !== "vote") return true;
@@ -99,4 +100,15 @@ export function createKnowledge(options: KnowledgeOptions) {
       served = servedAfter(served, loaded);
     },
   };
+}
+
+/**
+ * By the server that is furthest ahead. The leader may have been added while this one was away, and only
+ * the leader could send the entry that says so.
+ */
+function latestServers({ own, state, statuses }: Known): FleetState["servers"] {
+  const indexOf = ({ history }: ServerStatus): number => history?.committed.index ?? 0;
+  const latest = [...statuses.values()].reduce((a, b) => (indexOf(b) > indexOf(a) ? b : a), own);
+  const newer = (latest.servers ?? []).filter(({ removed }) => !removed);
+  return [...state.servers.filter(({ name }) => !newer.some((one) => one.name === name)), ...newer];
 }

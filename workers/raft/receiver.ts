@@ -14,6 +14,7 @@
 import { decode } from "@msgpack/msgpack";
 import { reasonOf } from "../../src/base/reason.ts";
 import { sameValue } from "../../src/base/same-value.ts";
+import { currentNumber } from "../../src/fleet/changes.ts";
 import { compareGenerations, generationText } from "../../src/fleet/generation.ts";
 import type { FollowedReport } from "../../src/server/messages.ts";
 import type { Published, PublisherFrame, Signed, StateTable } from "./follow-frames.ts";
@@ -57,6 +58,8 @@ export function createReceiver(options: ReceiverOptions): Receiver {
   const isNewer = createOrder(options, refusals);
   let files: readonly Uint8Array[] = [];
   let last: StateTable["beliefs"] | null = null;
+  /** The revision that was sent last: if the cluster is further, its sender was only behind. */
+  let offered = 0;
 
   const takeTable = (signed: Signed, { generation, beliefs }: StateTable): void => {
     const mark = kept.marks().generation;
@@ -74,6 +77,7 @@ export function createReceiver(options: ReceiverOptions): Receiver {
     const { revision } = generation;
     announce({ kind: "followed", revision, beliefs, unixMs, own: kept.kept.own });
     refusals.clear("health", "signature");
+    if (revision > offered) refusals.clear("older");
   };
   const takeRevision = createRevisionTaker(options, refusals, isNewer);
 
@@ -91,7 +95,10 @@ export function createReceiver(options: ReceiverOptions): Receiver {
       }
       const published = decode(frame.payload) as Published;
       if (published.kind === "table") takeTable(frame, published);
-      else void takeRevision({ published, signed: frame, files });
+      else {
+        offered = currentNumber(published.saved);
+        void takeRevision({ published, signed: frame, files });
+      }
       files = [];
     },
     newerThanNow() {
@@ -168,6 +175,8 @@ function createRevisionTaker(
 }
 
 type About = "health" | "configuration" | "signature";
+/** What ends a refusal: that of an older revision also ends without a newer one. */
+type Kind = About | "older";
 
 /** R2: whether a message is newer than what is here; `compare` is below 0 if it is older. */
 function createOrder(
@@ -178,8 +187,10 @@ function createOrder(
     // Before anything is accepted, which would write the file again.
     if (kept.lookForWayOut()) onReset();
     const order = compare();
-    const wayOut = `If the cluster was set up anew or restored from a backup, remove ${kept.marksFile}`;
-    if (order < 0) refusals.add(about, `${what} is older than ${than}. ${wayOut}`);
+    const wayOut = `A server that is behind catches up by itself. Only if the cluster was set up anew or restored from a backup, remove ${kept.marksFile}`;
+    const kind = about === "configuration" ? "older" : about;
+    if (order < 0) refusals.add(about, `${what} is older than ${than}. ${wayOut}`, kind);
+    else if (kind === "older") refusals.clear(kind);
     return order > 0;
   };
 }
@@ -187,17 +198,17 @@ function createOrder(
 /** Counts what is refused, and has the reason of the last refusal while that goes on. */
 function createRefusals(onRefused: (reason: string) => void) {
   let count = 0;
-  const reasons = new Map<About, string>();
+  const reasons = new Map<Kind, string>();
   return {
-    add(about: About, why: string): void {
+    add(about: About, why: string, kind: Kind = about): void {
       count += 1;
       const reason = `${about}: ${why}`;
       // Such messages may come every second, and are worth one line.
-      if (!reasons.delete(about)) onRefused(reason);
-      reasons.set(about, reason);
+      if (!reasons.delete(kind)) onRefused(reason);
+      reasons.set(kind, reason);
     },
-    clear(...abouts: readonly About[]): void {
-      for (const about of abouts) reasons.delete(about);
+    clear(...kinds: readonly Kind[]): void {
+      for (const kind of kinds) reasons.delete(kind);
     },
     state: () => ({ count, reason: [...reasons.values()].at(-1) ?? "" }),
   };

@@ -15,7 +15,7 @@ import type { RaftCluster } from "../../src/config/node-cluster.ts";
 import { type Command, currentNumber, finishedIndex } from "../../src/fleet/changes.ts";
 import type { FleetQuestion } from "../../src/fleet/documents.ts";
 import { CLUSTER_SOCKET_NAME } from "../../src/fleet/revision.ts";
-import { lastIndex, membersOf } from "../../src/raft/log.ts";
+import { lastIndex, membersOf, snapshotAt, termAt } from "../../src/raft/log.ts";
 import { serverOf } from "../../src/raft/members.ts";
 import { createRaft, leads } from "../../src/raft/raft.ts";
 import type { Raft } from "../../src/raft/state.ts";
@@ -31,7 +31,7 @@ import { createChangeService } from "./changes.ts";
 import { createDriver, type Driver } from "./driver.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
 import { fleetDocument, isOutsider, type Known, rolloutOf } from "./fleet-status.ts";
-import { mustResume } from "./history.ts";
+import { resumePoint } from "./history.ts";
 import { installFrom } from "./install.ts";
 import { createKnowledge } from "./knowledge.ts";
 import { openLogFile } from "./log-file.ts";
@@ -68,6 +68,7 @@ export async function runRaft(
   const { stateFolder } = data;
   const log = createLog({ thread: "raft", level: data.logLevel });
   const store = await openStore(stateFolder);
+  const savedAtStart = store.state.index;
   const parts = await assemble(data, store, post, log);
   const { board, driver, peers, changes, known, publishing, rollout } = parts;
   const closeOperators = await listenToOperators(
@@ -83,10 +84,10 @@ export async function runRaft(
     },
   );
   const look = (): void => {
-    peers.follow(parts.connected());
     const present = known();
+    peers.follow(parts.connected(present));
     parts.lookAtHistory(present);
-    resumeIfLost(driver, present, log);
+    resumeIfLost(driver, present, savedAtStart, log);
     lookAtMembers(driver, present, now());
     const figures = figuresOf(driver, present, rollout.withdrawn());
     board.write({ ...figures, subscribers: publishing.count() });
@@ -155,7 +156,7 @@ async function assemble(
     driver.step(message);
   };
   // A cluster of one elects itself without a message.
-  resumeIfLost(driver, known(), log);
+  resumeIfLost(driver, known(), state.index, log);
   const answering = { driver, store, vantages, known, own, publishing };
   peers = await openPeers({
     ...{ name, cluster, onCall: driver.called, onLeft: driver.left },
@@ -200,11 +201,11 @@ async function openRaft(
 }
 
 /** H4 of history.ts. */
-function resumeIfLost(driver: Driver, known: Known, log: Log): void {
-  if (isOutsider(known) || !mustResume(known)) return;
-  const { index, term = 0 } = known.state;
+function resumeIfLost(driver: Driver, known: Known, savedAtStart: number, log: Log): void {
+  const snapshot = isOutsider(known) ? null : resumePoint(known, savedAtStart);
+  if (snapshot === null) return;
   log.warn("no server has the lost end of the log; it goes on with the saved revisions");
-  driver.resumeAt(index, term);
+  driver.resumeAt(snapshot);
 }
 
 /** What the servers find out about endpoints. */
@@ -224,7 +225,10 @@ function openVantages(
 /** Carries out an entry of the log that is agreed on. */
 async function applyEntry(entry: Entry, { store, raft, news, submitter }: Applying): Promise<void> {
   const command = entry.kind === "data" ? (decode(entry.data) as Command) : null;
-  const outcome = command === null ? null : await store.apply(entry.index, command, entry.term);
+  // A snapshot may have replaced the log meanwhile; then the state is beyond this entry.
+  const isInLog = termAt(raft.log, entry.index) === entry.term;
+  const snapshot = isInLog ? snapshotAt(raft.log, entry.index) : null;
+  const outcome = command === null ? null : await store.apply(entry.index, command, snapshot);
   await news.after(outcome, entry.index >= raft.applied);
   if (outcome !== null) submitter.settle(outcome);
 }

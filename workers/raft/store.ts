@@ -55,7 +55,11 @@ import { type Files, openFiles, writeDurable } from "./files.ts";
 export interface Store extends Omit<Files, "retain"> {
   readonly state: FleetState;
   /** Takes an entry in; resolves when what it made is on disk. To be called one after the other. */
-  apply(index: number, command: Command, term?: number): Promise<Outcome | null>;
+  apply(
+    index: number,
+    command: Command,
+    snapshot?: SavedFleet["snapshot"],
+  ): Promise<Outcome | null>;
   /** Makes config/ the revision in force; false if it was. Files that are no part of it stay. */
   show(): Promise<boolean>;
   /** Makes staged/ the revision that is rolled out; null without one. Its files stay for a while. */
@@ -132,10 +136,10 @@ async function readStore(stateFolder: string): Promise<Store> {
     state,
     ...files,
     treeOf,
-    async apply(index, command, term = 0) {
+    async apply(index, command, snapshot = null) {
       const { revisions } = state;
       const outcome = applyCommand(state, index, command);
-      if (state.index === index) state.term = term;
+      if (state.index === index) state.snapshot = snapshot;
       if (outcome?.kind === "done" || outcome?.kind === "moved") save();
       if (outcome?.kind !== "accepted") return outcome;
       await inTurn([...outcome.files], ([digest, octets]) => keep(digest, octets));

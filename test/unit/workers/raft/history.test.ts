@@ -12,7 +12,13 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { type History, isForeign, mayElect } from "../../../../workers/raft/history.ts";
+import { createLog } from "../../../../src/raft/log.ts";
+import {
+  type History,
+  isForeign,
+  mayElect,
+  resumePoint,
+} from "../../../../workers/raft/history.ts";
 import { openStore } from "../../../../workers/raft/store.ts";
 import { skipTls } from "../../../support/certificates.ts";
 import { changeFiles } from "../../../support/cluster.ts";
@@ -230,4 +236,17 @@ test("H2: a log that lacks a committed entry gets no vote", () => {
     );
   assert.deepEqual([may(3, 6), may(2, 9), may(3, 7), may(4, 8)], [false, false, true, true]);
   assert.deepEqual([may(4, 8, 8), may(4, 8, 9)], [true, false], "H4");
+});
+
+test("H4: the log goes on with the members of the saved state, and only if its end was lost", () => {
+  const of = (...voters: string[]) => ({ voters, learners: [] });
+  const log = createLog({ index: 5, term: 1, members: of("ns1/a", "ns2/b") }, []);
+  const snapshot = { index: 9, term: 2, members: of("ns1/a", "ns2/b", "ns3/c") };
+  const raft = { id: "ns1/a", leader: "", log } as never;
+  const known = { raft, state: { index: 9, snapshot }, statuses: new Map(), isSuspect: false };
+  assert.equal(resumePoint(known, 9), snapshot);
+  assert.equal(resumePoint(known, 5), null, "the state has come from a leader");
+  assert.equal(resumePoint({ ...known, isSuspect: true }, 9), null);
+  const ahead = { history: { ...history, committed: { index: 9, term: 2 } } };
+  assert.equal(resumePoint({ ...known, statuses: new Map([["ns2", ahead]]) }, 9), null);
 });

@@ -23,8 +23,8 @@ const table = (revision: number, term: number, tick: number, statuses = "u"): Si
     beliefs: { digest: "1-a", statuses, loads: null },
   });
 
-const change = (index: number): Signed =>
-  sign({ kind: "revision", saved: { ...NOTHING_SAVED, index } });
+const change = (index: number, number = 9): Signed =>
+  sign({ kind: "revision", saved: { ...NOTHING_SAVED, index, revisions: [{ number }] as never } });
 
 /** A start with this state folder. */
 function start(folder: string, index = 7) {
@@ -72,6 +72,20 @@ test("what another server sends can be compared with what is here, and changes n
   const strange = { ...table(3, 1, 1), author: "edge9" };
   assert.deepEqual([isNewer(strange), isNewer({ kind: "files", files: [] })], [false, false]);
   assert.deepEqual([announced.length, told], [2, []]);
+});
+
+test("a server that was only behind is no reason for a warning when it has caught up", async (t) => {
+  const { folder } = createFolder(t);
+  await openStore(folder);
+  const { receiver } = start(folder);
+  receiver.take(change(7));
+  await turn();
+  for (const caughtUp of [change(7), table(2, 1, 1)]) {
+    receiver.take(change(6, 1));
+    assert.match(receiver.refused().reason, /is older.*catches up by itself/);
+    receiver.take(caughtUp);
+    assert.equal(receiver.refused().reason, "");
+  }
 });
 
 test("R2: nothing older is accepted, also after a restart, until an operator wants it", async (t) => {

@@ -149,3 +149,29 @@ test("a server is added, removed, and comes back", { skip: skipTls }, async (t) 
   await untilIs(leader, leader, "follower");
   await untilOn(threads, leader, "two");
 });
+
+test("a server catches up under a leader that was added while it was away", {
+  skip: skipTls,
+}, async (t) => {
+  const threads = await createRaftThreads(t, 3, 1);
+  for (const name of threads.names) threads.start(name);
+  await threads.agree(["ns1", "ns2", "ns3"]);
+  await threads.stop("ns3");
+  const order = async (name: string, removed: boolean, members: readonly string[]) => {
+    await threads.agree(members);
+    const address = removed ? "" : threads.address(name);
+    await threads.ask("ns1", { kind: "server", name, address, removed, author: "ada" });
+  };
+  await order("ns4", false, ["ns1", "ns2"]);
+  await order("ns2", true, ["ns1", "ns2", "ns4"]);
+  await until("ns4 leads", async () => {
+    if ((await threads.leaderOf(["ns1", "ns4"])) === "ns4") return true;
+    // A leader that stops hands over.
+    await threads.stop("ns1");
+    threads.start("ns1");
+    return false;
+  });
+  assert.equal((await change(threads, "ns4", 0, "one")).kind, "accepted");
+  threads.start("ns3");
+  await untilOn(threads, "ns3", "one");
+});
