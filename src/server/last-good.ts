@@ -19,7 +19,7 @@ import { octetsDigest } from "../config/text-digest.ts";
 import { defaultCountryFile } from "../io/default-country.ts";
 import { writePieces } from "../io/zone-file.ts";
 import { changeState, type StateChanges, stateChanges } from "../resource/changes.ts";
-import type { LastGood } from "./messages.ts";
+import type { LastGood, Packed } from "./messages.ts";
 import { version } from "./version.ts";
 
 export const LAST_GOOD_NAME = "configuration.last";
@@ -32,10 +32,9 @@ interface Kept {
   readonly reader?: string;
 }
 
-/** A configuration as the changes to an earlier one. */
+/** A configuration as the changes to an earlier one, whose octets follow. */
 interface KeptEdit {
-  /** The octets of a Kept. */
-  readonly base: Uint8Array;
+  readonly baseSize: number;
   readonly changes: StateChanges;
   readonly digest: string;
   readonly faults: readonly Fault[];
@@ -72,17 +71,23 @@ export function packLastGood(configFile: string, lastGood: LastGood): Uint8Array
   return serialize(kept);
 }
 
-/** The same for one configuration after the other: of one with a few other rows only these are packed. */
-export function createPacker(configFile: string): (lastGood: LastGood) => Uint8Array {
+/**
+ * The same for one configuration after the other: of one with a few other rows only these are packed.
+ * The others stay in shared memory, because copies of megabytes would cause a collection of garbage.
+ */
+export function createPacker(configFile: string): (lastGood: LastGood) => Packed {
   let whole: { readonly lastGood: LastGood; readonly octets: Uint8Array } | null = null;
   return (lastGood) => {
     const changes = whole && fewChanges(whole.lastGood, lastGood);
     if (whole === null || changes === null) {
-      whole = { lastGood, octets: packLastGood(configFile, lastGood) };
-      return whole.octets;
+      const packed = packLastGood(configFile, lastGood);
+      whole = { lastGood, octets: new Uint8Array(new SharedArrayBuffer(packed.length)) };
+      whole.octets.set(packed);
+      return [whole.octets];
     }
     const { digest, faults = [] } = lastGood;
-    return serialize({ base: whole.octets, changes, digest, faults } satisfies KeptEdit);
+    const edit: KeptEdit = { baseSize: whole.octets.length, changes, digest, faults };
+    return [serialize(edit), whole.octets];
   };
 }
 
@@ -104,22 +109,22 @@ export function openLastGood(octets: Uint8Array, configFile: string): LastGood |
 function open(octets: Uint8Array, configFile: string): Kept | null {
   try {
     const found = deserialize(octets) as Kept | KeptEdit;
-    const kept = "base" in found ? edited(found) : found;
+    const kept = "baseSize" in found ? edited(found, octets.subarray(-found.baseSize)) : found;
     return kept.version === version && kept.configFile === configFile ? kept : null;
   } catch {
     return null;
   }
 }
 
-function edited({ base, changes, digest, faults }: KeptEdit): Kept {
+function edited({ changes, digest, faults }: KeptEdit, base: Uint8Array): Kept {
   const kept = deserialize(base) as Kept;
   const state = changeState(kept.lastGood.state, changes);
   return { ...kept, lastGood: { ...kept.lastGood, state, digest, faults } };
 }
 
 /** Throws if it cannot be written. */
-export function writeLastGood(folder: string, octets: Uint8Array): void {
-  writePieces(join(folder, LAST_GOOD_NAME), [octets]);
+export function writeLastGood(folder: string, ...pieces: Packed): void {
+  writePieces(join(folder, LAST_GOOD_NAME), pieces);
 }
 
 /** Null if there is none for this file. */

@@ -26,6 +26,9 @@ export interface LastGood extends Omit<Loaded, "placeOf"> {
   readonly faults?: readonly Fault[];
 }
 
+/** A LastGood as octets, in pieces that follow each other (last-good.ts). */
+export type Packed = Uint8Array[];
+
 /** Main → a control thread without data: reads the configuration, and keeps what it says. */
 export interface ConfigurationOrder {
   readonly kind: "read";
@@ -48,7 +51,7 @@ export interface ControlData {
    * What the main thread has read, or the octets of the last report (last-good.ts); null for none, and
    * if this thread has read it by a ConfigurationOrder.
    */
-  readonly lastGood: LastGood | Uint8Array | null;
+  readonly lastGood: LastGood | Packed | null;
   readonly startedAtMs: number;
   /** False if the state folder could not be written at the start. */
   readonly isClaimed: boolean;
@@ -96,7 +99,7 @@ export type ControlReport =
   /** The API listens; sent once. */
   | { readonly kind: "ready"; readonly api: readonly string[] }
   /** A configuration came into force; its octets (last-good.ts), or null if it is the one before. */
-  | { readonly kind: "configured"; readonly lastGood: Uint8Array | null }
+  | { readonly kind: "configured"; readonly lastGood: Packed | null }
   | ClusterNews
   /** There is something to probe; sent whenever that is so anew. */
   | { readonly kind: "probes" }

@@ -18,7 +18,7 @@ import { type PlaceOf, placeNowhere } from "../../src/resource/place.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
 import { fileFaults } from "../../src/server/certificates.ts";
 import { createPacker, openLastGood, writeLastGood } from "../../src/server/last-good.ts";
-import type { ControlData, LastGood } from "../../src/server/messages.ts";
+import type { ControlData, LastGood, Packed } from "../../src/server/messages.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { TransitionRing } from "../../src/telemetry/transitions.ts";
 import type { Catalogs } from "./catalogs.ts";
@@ -65,7 +65,7 @@ export interface ConfigurationOptions {
   /** A saved table is served: a start without any good configuration is possible. */
   readonly servesSaved: boolean;
   /** Brings `loaded` into force. `keep` saves it, and gives it for the next thread; null if that has it. */
-  readonly onApply: (loaded: LastGood, keep: () => Uint8Array | null) => void;
+  readonly onApply: (loaded: LastGood, keep: () => Packed | null) => void;
 }
 
 const LAST_GOOD = "the last good one stays in use";
@@ -166,7 +166,7 @@ function readCredentials(
 }
 
 function lastGoodOf({ lastGood, configFile }: ConfigurationOptions["data"]): LastGood | null {
-  return lastGood instanceof Uint8Array ? openLastGood(lastGood, configFile) : lastGood;
+  return Array.isArray(lastGood) ? openLastGood(Buffer.concat(lastGood), configFile) : lastGood;
 }
 
 /** The last good configuration of a thread before this one has lost its lines. */
@@ -191,19 +191,19 @@ function nothingLoaded(node: NodeConfig, configFile: string): LastGood {
 function createKeeper(
   { data, log }: ConfigurationOptions,
   kept: LastGood | null,
-): (loaded: LastGood) => Uint8Array | null {
+): (loaded: LastGood) => Packed | null {
   const pack = createPacker(data.configFile);
   let last = kept;
   return (loaded) => {
     if (last === loaded) return null;
     last = loaded;
-    const octets = pack(loaded);
+    const pieces = pack(loaded);
     try {
-      writeLastGood(data.node.stateFolder, octets);
+      writeLastGood(data.node.stateFolder, ...pieces);
     } catch (error) {
       log.error({ reason: reasonOf(error) }, "the last good configuration could not be saved");
     }
-    return octets;
+    return pieces;
   };
 }
 

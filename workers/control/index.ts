@@ -69,7 +69,7 @@ async function dataToCome(): Promise<ControlData> {
 /** Whether the start has more to compile than this thread does by itself (J9 of compilers.ts). */
 function hasMuch({ lastGood }: ControlData): boolean {
   // Octets are from a thread of this kind before: there is a table.
-  if (lastGood === null || lastGood instanceof Uint8Array) return false;
+  if (lastGood === null || Array.isArray(lastGood)) return false;
   const { maps, zones } = lastGood.state;
   if (maps.length > 0) return true;
   // Most will turn out not to have changed (known-zones.ts).

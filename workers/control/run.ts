@@ -32,6 +32,7 @@ import type {
   ControlData,
   ControlReport,
   LastGood,
+  Packed,
 } from "../../src/server/messages.ts";
 import { createNodeSettings, zoneKinds } from "../../src/server/node-settings.ts";
 import { version } from "../../src/server/version.ts";
@@ -433,12 +434,7 @@ function wantedBy({ state, desired }: Parts["configuration"], log: Parts["log"])
 type EarlyParts = Omit<Parts, "lookAtCatalogs" | "servesSaved" | "firstTable">;
 
 /** Brings a configuration into force. */
-function apply(
-  parts: EarlyParts,
-  post: Post,
-  loaded: LastGood,
-  keep: () => Uint8Array | null,
-): void {
+function apply(parts: EarlyParts, post: Post, loaded: LastGood, keep: () => Packed | null): void {
   const { catalogs, configuration, files, log, loop, memory, publisher, settings } = parts;
   const root = currentRoot(memory.control);
   // Members of a saved table's catalogs are wanted from the first moment.

@@ -36,15 +36,16 @@ test("of an edit only its rows are packed anew, and it comes back whole", (t) =>
   const config = createFolder(t).write("azimuth.yaml", CONFIG);
   const { placeOf: _, zoneFiles, ...good } = loadConfig(config, { defaultCountryFile: "" }).value!;
   const pack = createPacker(config);
-  const whole = pack(good);
+  const [whole] = pack(good);
   let { state } = good;
   const packEdit = (changes: Parameters<typeof changeState>[1]) => {
     state = changeState(state, changes);
     const edited = { ...good, state, digest: "another", faults: [] };
-    const octets = pack(edited);
+    const pieces = pack(edited);
+    const octets = Buffer.concat(pieces);
     assert.deepEqual(openLastGood(octets, config), edited);
     assert.equal(openLastGood(octets, `${config}.other`), null);
-    return Buffer.from(octets).includes(Buffer.from(whole));
+    return pieces.includes(whole!);
   };
   const zones = (length: number) =>
     Array.from({ length }, (_, i) => ({ ...state.zones[0]!, apex: `z${i}.example.` }));
