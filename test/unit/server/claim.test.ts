@@ -63,11 +63,16 @@ test("who died, or had its number before another process, holds nothing", async 
 
 test("who has ended holds nothing, though its parent does not look", async (t) => {
   const { folder } = createFolder(t);
-  const parent = spawn("sh", ["-c", "sleep 0 & echo $!; exec sleep 100"]);
+  const parent = spawn("sh", ["-c", "sleep 100 & echo $!; exec sleep 100"]);
   t.after(() => parent.kill("SIGKILL"));
   const [said] = await once(parent.stdout, "data");
   const pid = Number(said);
   const words = () => readFileSync(`/proc/${pid}/stat`, "utf8").split(" ");
+  // Until then the shell would wait for its child.
+  await until("the shell is replaced", () => {
+    return readFileSync(`/proc/${parent.pid}/comm`, "utf8") === "sleep\n";
+  });
+  process.kill(pid, "SIGKILL");
   await until("it has ended", () => words()[2] === "Z");
   const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
   writeFileSync(join(folder, CLAIM_NAME), `${pid} ${boot}/${words()[21]}\n`);
