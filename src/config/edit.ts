@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Loads a configuration that differs from the last one in a few zones or policies, without reading
- * its other rows again. So such an edit costs as much beside ten thousand others as beside ten.
+ * Loads a configuration that differs from the last one in a few zones or policies, without parsing
+ * its other rows again. They are only compared as text.
  *
  * Only edits without a finding are loaded here. For all others the result is null, and load.ts reads
  * the whole text, so errors and warnings have one source.
