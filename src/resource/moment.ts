@@ -3,11 +3,12 @@
  * Points in time as operators write them: `2026-12-31`, `2026-12-31 18:00`,
  * `2026-12-31T18:00:00+01:00`. Without a time zone the time is UTC, since the servers of a fleet
  * may be in different zones. Other orders of day and month are refused: 03/04 is ambiguous.
+ * Fractions of a second, which logs and `azimuth transitions` have, are dropped.
  */
 import { daysTo, momentAt } from "./time-zone.ts";
 
 const MOMENT =
-  /^(\d{4})-(\d{2})-(\d{2})(?:[Tt ](\d{2}):(\d{2})(?::(\d{2}))? ?(?:([Zz]|UTC)|([+-])(\d{2}):?(\d{2}))?)?$/;
+  /^(\d{4})-(\d{2})-(\d{2})(?:[Tt ](\d{2}):(\d{2})(?::(\d{2})(?:[.,]\d+)?)? ?(?:([Zz]|UTC)|([+-])(\d{2}):?(\d{2}))?)?$/;
 
 const MONTH_DAYS = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
 
