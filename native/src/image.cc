@@ -313,7 +313,7 @@ Opened read_image_header(std::span<const uint8_t> file, ImageHeader& header) noe
   if (header.used % 4 != 0 || header.used > table_size_max) return refused;
   if (header.root % segment_align != 0) return refused;
   const uint64_t rows = uint64_t{header.plan_rows} * Plans::row_words * 4;
-  return file.size() == image_header_size + header.used + rows ? nothing : refused;
+  return file.size() >= image_header_size + header.used + rows ? nothing : refused;
 }
 
 }  // namespace azimuth

@@ -89,7 +89,7 @@ struct ImageHeader {
 // Octets of the head: IMAGE_HEADER_SIZE of src/table/image.ts.
 constexpr size_t image_header_size = 56;
 
-// Reads the head of a saved table; `file` is the whole of it.
+// Reads the head of a saved table; `file` is the whole of it. Increments after the image are not read.
 Opened read_image_header(std::span<const uint8_t> file, ImageHeader& header) noexcept;
 
 }  // namespace azimuth

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps earlier tables for `azimuth explain --at`. Each saved table stays as a hard link to its
- * file, until the folder exceeds its size limit. A link writes no data; the disk space is that of
- * the copies.
+ * Keeps earlier tables for `azimuth explain --at`. Each table that is saved whole stays as a hard link
+ * to its file, until the folder exceeds its size limit. A link writes no data, and it also has the
+ * increments that are appended later, each with its time.
  */
 import { linkSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -38,7 +38,7 @@ export function keepTable(
   }
 }
 
-/** The table that was in force at a time; null if it is not kept any more. */
+/** The file with the table that was in force at a time; null if it is not kept any more. */
 export function tableAt(stateFolder: string, atSecs: number): Kept | null {
   return keptTables(stateFolder).find(({ savedAtSecs }) => savedAtSecs <= atSecs) ?? null;
 }

@@ -10,6 +10,7 @@
  *   U3  After a refusal nothing has changed: the last good root stays in use.
  *   U4  While a hold is in force, nothing that the root reached when the hold was taken is reused
  *       or written, except words of plans. So code that saves a table is a reader like others.
+ *   U5  Every segment and row that is written is noted in `unsaved`.
  */
 import { type Fault, fault } from "../base/faults.ts";
 import type { Epoch, Ref } from "../base/units.ts";
@@ -55,6 +56,7 @@ import {
   tallyOf,
   tallyRunFor,
 } from "./tallies.ts";
+import { createUnsaved, noteRows, noteSegments, type Unsaved } from "./unsaved.ts";
 import {
   changeTallies,
   createZoneTallies,
@@ -92,6 +94,8 @@ export interface Publisher {
   /** Rows that a restored directory names, until the first publication replaces them. */
   orphans: readonly RowRun[];
   readonly holds: Set<Hold>;
+  /** Replaced by whoever saves the table (U5). */
+  unsaved: Unsaved;
 }
 
 /** Keeps the space of the root that was in force when it was taken (U4). */
@@ -115,6 +119,7 @@ export function createPublisher(memory: Memory): Publisher {
     zoneTallies: createZoneTallies(memory.shared, image),
     orphans,
     holds: new Set(),
+    unsaved: createUnsaved(true),
   };
 }
 
@@ -186,6 +191,7 @@ export function publish(p: Publisher, change: Publication): Published | readonly
     writeStale(p.memory.settings, 0);
   }
   retireAll(p.image, retired, epoch);
+  noteSegments(p.unsaved, placed, retired);
   tallies.keep(epoch);
   if (plans !== undefined && fresh !== null) replacePlans(p, plans, fresh, epoch);
   return { epoch, root, digest, placedOctets: placed.reduce((sum, one) => sum + one.size, 0) };
@@ -219,7 +225,14 @@ function writeRow(
 ): number {
   const tally = regionTally(tallies, rule.tally, region, count);
   const other = content.by === undefined ? {} : answerRule(content.by);
-  return setPlan(p.plans, row + region, { ...rule, ...other, tally }, inMemory(groups, content));
+  const words = setPlan(
+    p.plans,
+    row + region,
+    { ...rule, ...other, tally },
+    inMemory(groups, content),
+  );
+  if (words > 0) noteRows(p.unsaved, row + region, 1);
+  return words;
 }
 
 function writeGroup(
@@ -229,7 +242,21 @@ function writeGroup(
   form: GroupForm,
   shares: GroupChange["shares"],
 ): number {
-  return setGroup(p.plans.words, groups.rows[group]! * PLAN_ROW_WORDS, form, shares);
+  const row = groups.rows[group]!;
+  const words = setGroup(p.plans.words, row * PLAN_ROW_WORDS, form, shares);
+  if (words > 0) noteRows(p.unsaved, row, rowsOfGroup(form));
+  return words;
+}
+
+function rowsOfGroup(form: GroupForm): number {
+  return Math.ceil(groupWords(form) / PLAN_ROW_WORDS);
+}
+
+/** The first of `count` empty rows; null if plan memory is full. */
+function takeRows(p: Publisher, count: number): number | null {
+  const row = allocateRows(p.plans, count);
+  if (row !== null) noteRows(p.unsaved, row, count);
+  return row;
 }
 
 /** The content with the places of its groups in plan memory. */
@@ -310,9 +337,9 @@ function groupsFor(
   const key = JSON.stringify(members);
   if (key === p.groups.key) return p.groups;
   const forms = members.map(formGroup);
-  const sizes = forms.map((form) => Math.ceil(groupWords(form) / PLAN_ROW_WORDS));
+  const sizes = forms.map(rowsOfGroup);
   const count = sizes.reduce((sum, size) => sum + size, 0);
-  const row = count === 0 ? 0 : allocateRows(p.plans, count);
+  const row = count === 0 ? 0 : takeRows(p, count);
   if (row === null) return null;
   let next = row;
   const rows = sizes.map((size) => (next += size) - size);
@@ -331,7 +358,7 @@ function rowsFor(
   rule: PlanRule,
   tallies: TallyRun | null,
 ): HeldRows | null {
-  const row = allocateRows(p.plans, one.rows.length);
+  const row = takeRows(p, one.rows.length);
   if (row === null) return null;
   const run = { row, count: one.rows.length, rule, tallies, rows: one.rows };
   one.rows.forEach((content, region) => {

@@ -8,18 +8,26 @@
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { join } from "node:path";
-import { type Fault, fault } from "../base/faults.ts";
+import type { Fault } from "../base/faults.ts";
 import {
   checkImage,
   IMAGE_HEADER_SIZE,
   type ImageHeader,
+  imageFault,
   imageFits,
+  imageSize,
   readImageHeader,
 } from "../table/image.ts";
+import {
+  applyIncrement,
+  headerAfter,
+  INCREMENT_HEAD_SIZE,
+  incrementSize,
+} from "../table/increment.ts";
 import { EARLIER_LAYOUTS, migrateTable } from "../table/migrate.ts";
 import { sha256 } from "./digest.ts";
 import type { Memory } from "./memory.ts";
-import { clearTable, partsOf, type TableRead } from "./saved.ts";
+import { clearTable, memoriesOf, partsOf, type TableRead } from "./saved.ts";
 import { SAVED_TABLE_NAME } from "./saved-name.ts";
 
 /** Octets that are read and hashed at once; four times as many take a tenth longer. */
@@ -34,8 +42,12 @@ export function readTable(memory: Memory, folder: string): TableRead {
   return readTableFile(memory, join(folder, SAVED_TABLE_NAME));
 }
 
-/** The same of any file. */
-export function readTableFile(memory: Memory, file: string): TableRead {
+/** The same of any file, without the increments that came into force after `untilSecs`. */
+export function readTableFile(
+  memory: Memory,
+  file: string,
+  untilSecs = Number.POSITIVE_INFINITY,
+): TableRead {
   let fd: number;
   try {
     fd = openSync(file, "r");
@@ -53,14 +65,49 @@ export function readTableFile(memory: Memory, file: string): TableRead {
     if (small !== null) return { header: null, faults: [small] };
     const { table, rows } = partsOf(memory, header);
     const digests = [hashed(table), hashed(rows)] as const;
-    const wrong = checkImage(header, ...digests, sha256);
-    const present = wrong === null ? bringUpToDate(memory, header) : null;
+    const damage = checkImage(header, ...digests, sha256);
+    const left = damage === null ? size - imageSize(header) : 0;
+    const { last, wrong = damage } = readIncrements(fd, left, memory, header, untilSecs);
+    const present = wrong === null ? bringUpToDate(memory, last) : null;
     if (present !== null) return { header: present, octets: size };
-    clearTable(memory, header);
+    clearTable(memory, last);
     return { header: null, faults: [wrong ?? tooOld(header)] };
   } finally {
     closeSync(fd);
   }
+}
+
+/** Applies the increments in the next `size` octets of the file; gives the header after the last one. */
+function readIncrements(
+  fd: number,
+  size: number,
+  memory: Memory,
+  image: ImageHeader,
+  untilSecs: number,
+): { readonly last: ImageHeader; readonly wrong?: Fault } {
+  let last = image;
+  const damaged = () => ({ last, wrong: imageFault("TABLE_IMAGE", "a saved change is damaged") });
+  for (let left = size; left > 0; ) {
+    const head = new Uint8Array(INCREMENT_HEAD_SIZE);
+    readFully(fd, head);
+    const length = incrementSize(head, left);
+    if (length === "unfinished") break;
+    if (length === "damaged") return damaged();
+    const octets = new Uint8Array(length);
+    octets.set(head);
+    readFully(fd, octets.subarray(head.length));
+    left -= length;
+    const next = headerAfter(octets, last, sha256);
+    if (next === null && left > 0) return damaged();
+    if (next === null || next.savedAtSecs > untilSecs) break;
+    const small = imageFits(next, memory.table, memory.plans);
+    if (small !== null) return { last, wrong: small };
+    // As in an image, what lies beyond the table is zero.
+    clearTable(memory, last, next);
+    last = next;
+    if (!applyIncrement(octets, next, memoriesOf(memory))) return damaged();
+  }
+  return { last };
 }
 
 /** The header of what now stands in the memories; null if an earlier layout cannot be converted. */
@@ -71,7 +118,7 @@ function bringUpToDate(memory: Memory, header: ImageHeader): ImageHeader | null 
 
 function tooOld({ layout }: ImageHeader): Fault {
   const detail = `its layout ${layout.toString(16)} is not supported by this version`;
-  return fault("TABLE_FINGERPRINT", { file: "", line: 0, column: 0 }, detail);
+  return imageFault("TABLE_FINGERPRINT", detail);
 }
 
 /** Fills `octets` from the file; gives their SHA-256. */

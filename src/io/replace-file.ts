@@ -9,21 +9,18 @@ import { type FileHandle, open, rename, rm } from "node:fs/promises";
  * Has `write` fill a new version, and puts it in the place of the old one. Only one at a time of a file.
  * Rejects with what `write` or the system says; the old file is there then as it was.
  */
-export async function replaceFile(
+export async function replaceFile<T>(
   file: string,
   mode: number,
-  write: (handle: FileHandle) => Promise<void>,
-): Promise<void> {
+  write: (handle: FileHandle) => Promise<T>,
+): Promise<T> {
   // One name for all: what a power cut leaves behind is written over and does not pile up.
   const temporary = `${file}.tmp`;
   try {
     const handle = await open(temporary, "w", mode);
-    try {
-      await write(handle);
-    } finally {
-      await handle.close();
-    }
+    const result = await write(handle).finally(() => handle.close());
     await rename(temporary, file);
+    return result;
   } catch (error) {
     // On a full disk the half that was written would keep it full.
     await rm(temporary, { force: true });

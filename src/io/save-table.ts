@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes the current table to the disk in the background.
+ * Writes the whole table to the disk in the background.
  *
  * The file is replaced by rename: after a power failure there is the old file or the new one. It is
  * only a cache, so a damaged file costs a slower start and a warning, never more.
@@ -14,8 +14,10 @@
  * half a millisecond of its time.
  */
 import { createHash } from "node:crypto";
+import type { BigIntStats } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
+import { DIGEST_SIZE } from "../table/digest.ts";
 import { buildImageHeader, IMAGE_HEADER_SIZE, outlineImage, planOctets } from "../table/image.ts";
 import { sha256 } from "./digest.ts";
 import { isHeld, type Publisher, planRuns, releaseHold, takeHold } from "./publisher.ts";
@@ -29,19 +31,26 @@ const SLICE_SIZE = 512 * 1024;
  */
 const HOLD_MS_MAX = 20_000;
 
+export interface SavedTable {
+  readonly octets: number;
+  /** That of its header. */
+  readonly digest: Uint8Array;
+  readonly stats: BigIntStats;
+}
+
 /**
- * Writes the table in force to `file` by way of a temporary one. Gives the octets written; 0 without
- * a table. `savedAtSecs`: UNIX time in seconds. Only one save of a file at a time. Rejects with the
+ * Writes the table in force to `file` by way of a temporary one. Gives null without a
+ * table. `savedAtSecs`: UNIX time in seconds. Only one save of a file at a time. Rejects with the
  * system's error if the disk refuses; the old file is there then as it was.
  */
 export async function saveTable(
   file: string,
   publisher: Publisher,
   savedAtSecs: number,
-): Promise<number> {
+): Promise<SavedTable | null> {
   const { image, plans } = publisher;
   const outline = outlineImage(image, planRuns(publisher));
-  if (outline === null) return 0;
+  if (outline === null) return null;
   const hold = takeHold(publisher);
   const release = (): void => releaseHold(publisher, hold);
   const timer = setTimeout(release, HOLD_MS_MAX);
@@ -49,21 +58,24 @@ export async function saveTable(
   const { used } = outline;
   const rows = planOctets(outline);
   try {
-    await replaceFile(file, 0o640, async (handle) => {
+    const saved = await replaceFile(file, 0o640, async (handle) => {
       const { buffer, byteOffset } = plans.words;
       const table = await copyOut(handle, image.views.u8.subarray(0, used), HEAD, mayRead);
       const words = new Uint8Array(buffer, byteOffset, rows);
       const digests = [table, await copyOut(handle, words, HEAD + used, mayRead)] as const;
       release();
-      await writeAll(handle, buildImageHeader(outline, savedAtSecs, ...digests, sha256), 0);
+      const header = buildImageHeader(outline, savedAtSecs, ...digests, sha256);
+      await writeAll(handle, header, 0);
       await handle.sync();
+      const stats = await handle.stat({ bigint: true });
+      return { octets: HEAD + used + rows, digest: header.slice(-DIGEST_SIZE), stats };
     });
+    await syncFolder(dirname(file));
+    return saved;
   } finally {
     clearTimeout(timer);
     release();
   }
-  await syncFolder(dirname(file));
-  return HEAD + used + rows;
 }
 
 const HEAD = IMAGE_HEADER_SIZE;

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import type { Fault } from "../base/faults.ts";
 import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../layout/gen/control.ts";
 import { type ImageHeader, planOctets } from "../table/image.ts";
+import type { Memories } from "../table/increment.ts";
 import { publishRoot } from "../table/publish.ts";
 import type { Memory } from "./memory.ts";
 import { SAVED_TABLE_NAME } from "./saved-name.ts";
@@ -21,16 +22,17 @@ export type TableRead =
   /** No faults if there is no such file. */
   | { readonly header: null; readonly faults: readonly Fault[] };
 
+export function memoriesOf({ table, plans }: Memory): Memories {
+  return [table.u8, new Uint8Array(plans.buffer, plans.byteOffset, plans.byteLength)];
+}
+
 /** Where in the memories the two parts of the file belong, which fit (imageFits). */
 export function partsOf(
   memory: Memory,
   header: ImageHeader,
 ): { table: Uint8Array; rows: Uint8Array } {
-  const { buffer, byteOffset } = memory.plans;
-  return {
-    table: memory.table.u8.subarray(0, header.used),
-    rows: new Uint8Array(buffer, byteOffset, planOctets(header)),
-  };
+  const [table, plans] = memoriesOf(memory);
+  return { table: table.subarray(0, header.used), rows: plans.subarray(0, planOctets(header)) };
 }
 
 /** Puts what readTable gave in force. For the thread that stands for the control thread. */
@@ -40,11 +42,11 @@ export function publishTable(memory: Memory, header: ImageHeader): void {
   publishRoot(memory.control, header.root);
 }
 
-/** Empties the memories of what readTable gave. No reader may be there. */
-export function clearTable(memory: Memory, header: ImageHeader): void {
+/** Empties the memories of what readTable gave, or of its part beyond `kept`. No reader may be there. */
+export function clearTable(memory: Memory, header: ImageHeader, kept?: ImageHeader): void {
   const { table, rows } = partsOf(memory, header);
-  table.fill(0);
-  rows.fill(0);
+  table.fill(0, kept?.used);
+  rows.fill(0, kept && planOctets(kept));
 }
 
 /** Removes the saved table, so that no start meets it again. */

@@ -60,7 +60,7 @@ export async function compileConfig(config: string, wanted: string | null): Prom
   if (compiled === null || hasError(faults)) return { faults, written: null };
   const { publisher, loaded } = compiled;
   const out = wanted === null ? ownTable(loaded.node.stateFolder) : fileAt(resolve(wanted));
-  const octets = await saveTable(out, publisher, Math.floor(Date.now() / 1000));
+  const octets = (await saveTable(out, publisher, Math.floor(Date.now() / 1000)))?.octets ?? 0;
   const digest = publisher.image.directory?.digest;
   return {
     faults,
@@ -123,7 +123,8 @@ export async function explainPast(
   const { value, faults } = loadConfig(resolve(config), { defaultCountryFile: "" });
   const node = value?.node ?? salvageNode(config);
   if (node === null) return { error: `${config} has errors`, faults };
-  const kept = tableAt(node.stateFolder, Math.floor(atMs / 1000));
+  const atSecs = Math.floor(atMs / 1000);
+  const kept = tableAt(node.stateFolder, atSecs);
   if (kept === null) {
     const oldest = keptTables(node.stateFolder).at(-1);
     const since = oldest && new Date(oldest.savedAtSecs * 1000).toISOString();
@@ -131,7 +132,7 @@ export async function explainPast(
     return { error: `no table of that time is kept in ${node.stateFolder}: ${what}` };
   }
   const memory = createMemory(Math.max(node.limits.tableMiB, Math.ceil(kept.octets / 2 ** 20)));
-  const { header, ...read } = readTableFile(memory, kept.file);
+  const { header, ...read } = readTableFile(memory, kept.file, atSecs);
   if (header === null) return { error: `${kept.file} cannot be read`, ...read };
   publishTable(memory, header);
   return createExplainer(memory, null, node.udpPayloadSizeMax).explain(query);

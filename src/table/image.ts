@@ -2,7 +2,7 @@
 /**
  * The saved table: the contents of table and plan memory in one file, for a start in milliseconds.
  *
- *   ImageHeader │ table memory [0, used) │ plan memory [0, planRows)
+ *   ImageHeader │ table memory [0, used) │ plan memory [0, planRows) │ increments (increment.ts)
  *
  * The octets are loaded to the same offsets, so absolute refs stay valid and nothing is parsed. The
  * file is a cache and not an archive: a program with another layout refuses it and builds the table
@@ -17,7 +17,7 @@
  *   verifyImage   the structure: a sound writer saved them (open-image.ts)
  *
  * Invariants
- *   F1  checkImage refuses a file that was truncated or damaged anywhere: the header's digest
+ *   F1  checkImage refuses an image that was truncated or damaged anywhere: the header's digest
  *       covers the header itself and the digests of both memories.
  *   F2  A file with a correct digest is still verified like any table: a digest detects damage, but
  *       not a faulty writer. Only after verifyImage is the control side's index built from it
@@ -66,6 +66,11 @@ export interface ImageHeader {
 /** Octets of plan memory in the file. */
 export function planOctets(header: Pick<ImageHeader, "planRows">): number {
   return header.planRows * PLAN_ROW_SIZE;
+}
+
+/** Octets of the file in front of its increments. */
+export function imageSize(header: Pick<ImageHeader, "used" | "planRows">): number {
+  return IMAGE_HEADER_SIZE + header.used + planOctets(header);
 }
 
 /** Which octets an image consists of, beside its header. */
@@ -143,7 +148,7 @@ export function readImageHeader(
   if (used % 4 !== 0 || used > TABLE_SIZE_MAX || word(ROOT) % SEGMENT_ALIGN !== 0) {
     return refuse("its sizes are not possible");
   }
-  if (fileSize !== IMAGE_HEADER_SIZE + used + planRows * PLAN_ROW_SIZE) {
+  if (fileSize < imageSize({ used, planRows })) {
     return refuse(`it has ${fileSize} octets`);
   }
   return good({
@@ -196,7 +201,7 @@ function fileDigest(
   return digest(input).slice(0, DIGEST_SIZE);
 }
 
-function imageFault(
+export function imageFault(
   key: "TABLE_IMAGE" | "TABLE_FINGERPRINT" | "TABLE_FULL",
   detail: string,
 ): Fault {

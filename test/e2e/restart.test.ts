@@ -4,7 +4,15 @@
  * long: whoever scans it is ended when the file changes.
  */
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync, rmSync, watch, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  watch,
+  writeFileSync,
+} from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { basename } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -202,7 +210,7 @@ test("killed while it saves, a server starts again from a whole table", async (t
     newest += 1;
     // Another moment each time: when it is opened, and a little later.
     const watcher = watch(site.path("state"), (_event, name) => {
-      if (name !== `${basename(SAVED)}.tmp`) return;
+      if (!name?.startsWith(basename(SAVED))) return;
       watcher.close();
       setTimeout(() => server.child.kill("SIGKILL"), (round % 3) * 7);
     });
@@ -216,6 +224,37 @@ test("killed while it saves, a server starts again from a whole table", async (t
   const [address] = await ask(last.v4, "v.example.org.");
   const found = Number(address!.split(".")[3]);
   assert.ok(found >= 1 && found <= newest, address);
+});
+
+test("an edit is appended to the saved table; it outlasts a kill, and its time is kept", async (t) => {
+  const site = createSite(t, {
+    node: { log: { level: "info" } },
+    zones: { "example.org": { file: "example.org.zone" } },
+  });
+  const edit = (n: number) => site.replace("example.org.zone", zoneText(n, `v A 192.0.2.${n}`));
+  const saved = () => statSync(site.path(SAVED));
+  edit(1);
+  const server = await startProcess(site);
+  const first = await until("the table is saved", saved);
+  const times: string[] = [];
+  for (const n of [2, 3]) {
+    const { size, mtimeMs } = saved();
+    // The history counts in seconds.
+    const before = Math.ceil(mtimeMs / 1000) * 1000;
+    times.push(new Date(before).toISOString());
+    await until("a later second has begun", () => Date.now() > before + 1000);
+    edit(n);
+    await until("the edit is saved", () => saved().size > size);
+  }
+  assert.equal(saved().ino, first.ino);
+  server.child.kill("SIGKILL");
+  await server.ended;
+  for (const [i, time] of times.entries()) {
+    const { out, err } = await runVerb(site, "explain", "v.example.org", "--at", time);
+    assert.match(out + err, new RegExp(`192\\.0\\.2\\.${i + 1}`));
+  }
+  rmSync(site.path("example.org.zone"));
+  assert.deepEqual(await ask((await startProcess(site)).v4, "v.example.org."), ["192.0.2.3"]);
 });
 
 test("SIGTERM: the last answers are given, the table is saved, the exit code is 0", async (t) => {

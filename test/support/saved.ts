@@ -23,7 +23,7 @@ export function published(file: string, tableMiB = 16): Publisher {
 export async function saved(folder: string): Promise<{ file: string; octets: number }> {
   const file = join(folder, SAVED_TABLE_NAME);
   const publisher = published(join(folder, "example.org.zone"));
-  return { file, octets: await saveTable(file, publisher, 1234) };
+  return { file, octets: (await saveTable(file, publisher, 1234))!.octets };
 }
 
 /** Reads, proves and publishes what is in the folder, which must be sound. */

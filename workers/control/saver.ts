@@ -2,22 +2,22 @@
 /**
  * Saves the table shortly after each change, and once more at the end.
  *
- * A save runs in parallel with the other work of the control thread (io/save-table.ts) and does not
+ * A save runs in parallel with the other work of the control thread (io/table-file.ts) and does not
  * affect the data plane. The pause between two saves grows with their duration, so a large table
  * that changes constantly is not saved constantly.
  *
  * Invariants
  *   S1  One save runs at a time. Changes during a save are saved by the next one.
  *   S2  After close(), the table that was in force at the call is on disk, or the log has the
- *       reason why not.
+ *       reason why not. It has no increments then, so a release without them can read it too.
  *   S3  A failed save is repeated automatically, so after a full disk no edit is needed.
  */
 import { join } from "node:path";
 import { reasonOf } from "../../src/base/reason.ts";
 import { keepTable } from "../../src/io/history.ts";
 import type { Publisher } from "../../src/io/publisher.ts";
-import { saveTable } from "../../src/io/save-table.ts";
 import { SAVED_TABLE_NAME } from "../../src/io/saved-name.ts";
+import { createTableFile } from "../../src/io/table-file.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 
 /** From a change to its save, at least. Milliseconds. */
@@ -50,6 +50,7 @@ export function createSaver(
   { retryMs = RETRY_MS, historyMiB = 0, onSaved = async () => {} }: SaverOptions = {},
 ): Saver {
   const file = join(folder, SAVED_TABLE_NAME);
+  const table = createTableFile(file, publisher);
   let timer: NodeJS.Timeout | null = null;
   let running: Promise<void> | null = null;
   let pauseMs = PAUSE_MS;
@@ -59,13 +60,18 @@ export function createSaver(
   let closed = false;
   let problem: string | null = null;
 
+  const saveWhole = async (): Promise<number> => {
+    const inForceSecs = changedAtSecs;
+    const octets = await table.replace(Math.floor(Date.now() / 1000));
+    if (octets > 0) keep(folder, inForceSecs, historyMiB, log);
+    return octets;
+  };
+
   const save = async (): Promise<void> => {
     dirty = false;
     const startedAt = performance.now();
     try {
-      const inForceSecs = changedAtSecs;
-      const octets = await saveTable(file, publisher, Math.floor(Date.now() / 1000));
-      if (octets > 0) keep(folder, inForceSecs, historyMiB, log);
+      const octets = (closed ? 0 : await table.append(changedAtSecs)) || (await saveWhole());
       await onSaved();
       const tookMs = performance.now() - startedAt;
       pauseMs = Math.max(PAUSE_MS, tookMs / SHARE_MAX);
@@ -105,7 +111,7 @@ export function createSaver(
       closed = true;
       if (timer !== null) clearTimeout(timer);
       await running;
-      if (dirty) await save();
+      if (dirty || table.hasIncrements()) await save();
       // What changed meanwhile.
       while (dirty && problem === null) await save();
     },

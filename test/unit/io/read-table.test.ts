@@ -44,5 +44,5 @@ test("any octet that differs, and any cut, is found; the memories stay empty", a
     refused(octets, `octet ${at}`);
     refused(sound.subarray(0, at), `cut at ${at}`);
   }
-  refused(Uint8Array.from([...sound, 0]), "an octet more");
+  refused(Buffer.concat([sound, Buffer.from("no increment")]), "something else follows");
 });

@@ -23,7 +23,7 @@ test("a table is one file, complete; without a table there is none", async (t) =
   assert.equal(readFileSync(file).length, octets);
   assert.equal(existsSync(`${file}.tmp`), false);
   const none = join(folder, "none");
-  assert.equal(await saveTable(none, createPublisher(createMemory(16)), 1), 0);
+  assert.equal(await saveTable(none, createPublisher(createMemory(16)), 1), null);
   assert.equal(existsSync(none), false);
 });
 

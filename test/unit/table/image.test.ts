@@ -4,7 +4,12 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { IMAGE_HEADER_SIZE, planOctets, readImageHeader } from "../../../src/table/image.ts";
+import {
+  IMAGE_HEADER_SIZE,
+  imageSize,
+  planOctets,
+  readImageHeader,
+} from "../../../src/table/image.ts";
 import { createPlans, PLAN_ROW_SIZE, setPlan } from "../../../src/table/plans.ts";
 import { tableViews } from "../../../src/table/reader.ts";
 import { restoreImage } from "../../../src/table/table-image.ts";
@@ -40,7 +45,7 @@ function load(file: Uint8Array, tableSize = 1 << 20, planRows = 10) {
   if (header === null) return { key: faults[0]!.key, views, plans, header };
   const table = file.subarray(IMAGE_HEADER_SIZE, IMAGE_HEADER_SIZE + header.used);
   if (header.used <= tableSize) views.u8.set(table);
-  const rows = file.subarray(IMAGE_HEADER_SIZE + header.used);
+  const rows = file.subarray(IMAGE_HEADER_SIZE + header.used, imageSize(header));
   assert.equal(rows.length, planOctets(header));
   if (header.planRows <= planRows) new Uint8Array(plans.buffer).set(rows);
   return { key: loadImage(header, views, plans, digest)[0]?.key ?? "", views, plans, header };
@@ -70,12 +75,11 @@ test("before the first change there is nothing to save", () => {
   assert.deepEqual(imageParts({ image, plans: plansOf(1), savedAtSecs: 0, digest }), []);
 });
 
-test("F1: a file that is cut or longer is refused", () => {
+test("F1: a file that is cut is refused", () => {
   const file = savedFile();
   for (const size of [0, 10, IMAGE_HEADER_SIZE, file.length - 4, file.length - 1]) {
     assert.equal(load(file.subarray(0, size)).key, "TABLE_IMAGE");
   }
-  assert.equal(load(Buffer.concat([file, new Uint8Array(4)])).key, "TABLE_IMAGE");
 });
 
 test("F1: a flipped bit anywhere is refused", () => {

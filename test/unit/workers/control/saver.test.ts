@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -8,10 +8,12 @@ import { compileZone } from "../../../../src/compile/zone.ts";
 import { createMemory } from "../../../../src/io/memory.ts";
 import { createPublisher, publish } from "../../../../src/io/publisher.ts";
 import { SAVED_TABLE_NAME } from "../../../../src/io/saved-name.ts";
+import { imageSize, readImageHeader } from "../../../../src/table/image.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createSaver } from "../../../../workers/control/saver.ts";
 import { createFolder } from "../../../support/control.ts";
-import { until } from "../../../support/daemon.ts";
+import { until, zoneText } from "../../../support/daemon.ts";
+import { loaded, published } from "../../../support/saved.ts";
 
 test("a change is saved a little later, and at the end at once; failures are only logged", async (t) => {
   const { folder } = createFolder(t);
@@ -58,6 +60,26 @@ test("a change is saved a little later, and at the end at once; failures are onl
   await third.close();
   assert.match(lines[0]!, /could not be saved/);
   assert.match(lines[0]!, /"reason":"no such file or folder"/);
+});
+
+test("S2: at the end the file has no increments", async (t) => {
+  const { folder, write } = createFolder(t);
+  const publisher = published(join(folder, "example.org.zone"));
+  const saver = createSaver(publisher, folder, createLog({ thread: "test", level: "silent" }));
+  const beyondImage = () => {
+    const octets = readFileSync(join(folder, SAVED_TABLE_NAME));
+    return octets.length - imageSize(readImageHeader(octets, octets.length).value!);
+  };
+  saver.soon();
+  await until("it is saved", () => beyondImage() === 0);
+  const file = write("example.org.zone", zoneText(2));
+  const { built } = compileZone({ apex: "example.org.", file, steered: [], known: null });
+  publish(publisher, { revision: 10, put: [built!] });
+  saver.soon();
+  await until("the change is appended", () => beyondImage() > 0);
+  await saver.close();
+  assert.equal(beyondImage(), 0);
+  assert.equal(createPublisher(loaded(folder).memory).image.revision, 10);
 });
 
 test("S3: a save that failed is tried again by itself", async (t) => {
