@@ -102,8 +102,6 @@ function readIncrements(
     if (next === null || next.savedAtSecs > untilSecs) break;
     const small = imageFits(next, memory.table, memory.plans);
     if (small !== null) return { last, wrong: small };
-    // As in an image, what lies beyond the table is zero.
-    clearTable(memory, last, next);
     last = next;
     if (!applyIncrement(octets, next, memoriesOf(memory))) return damaged();
   }

@@ -18,7 +18,13 @@ import type { BigIntStats } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { DIGEST_SIZE } from "../table/digest.ts";
-import { buildImageHeader, IMAGE_HEADER_SIZE, outlineImage, planOctets } from "../table/image.ts";
+import {
+  buildImageHeader,
+  IMAGE_HEADER_SIZE,
+  type ImageOutline,
+  outlineImage,
+  planOctets,
+} from "../table/image.ts";
 import { sha256 } from "./digest.ts";
 import { isHeld, type Publisher, planRuns, releaseHold, takeHold } from "./publisher.ts";
 import { replaceFile } from "./replace-file.ts";
@@ -33,6 +39,7 @@ const HOLD_MS_MAX = 20_000;
 
 export interface SavedTable {
   readonly octets: number;
+  readonly outline: ImageOutline;
   /** That of its header. */
   readonly digest: Uint8Array;
   readonly stats: BigIntStats;
@@ -68,7 +75,7 @@ export async function saveTable(
       await writeAll(handle, header, 0);
       await handle.sync();
       const stats = await handle.stat({ bigint: true });
-      return { octets: HEAD + used + rows, digest: header.slice(-DIGEST_SIZE), stats };
+      return { octets: HEAD + used + rows, outline, digest: header.slice(-DIGEST_SIZE), stats };
     });
     await syncFolder(dirname(file));
     return saved;

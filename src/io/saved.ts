@@ -42,11 +42,11 @@ export function publishTable(memory: Memory, header: ImageHeader): void {
   publishRoot(memory.control, header.root);
 }
 
-/** Empties the memories of what readTable gave, or of its part beyond `kept`. No reader may be there. */
-export function clearTable(memory: Memory, header: ImageHeader, kept?: ImageHeader): void {
+/** Empties the memories of what readTable gave. No reader may be there. */
+export function clearTable(memory: Memory, header: ImageHeader): void {
   const { table, rows } = partsOf(memory, header);
-  table.fill(0, kept?.used);
-  rows.fill(0, kept && planOctets(kept));
+  table.fill(0);
+  rows.fill(0);
 }
 
 /** Removes the saved table, so that no start meets it again. */

@@ -12,13 +12,13 @@
 import type { BigIntStats } from "node:fs";
 import { constants, open } from "node:fs/promises";
 import { DIGEST_SIZE } from "../table/digest.ts";
-import { outlineImage } from "../table/image.ts";
+import type { ImageOutline } from "../table/image.ts";
 import { buildIncrement } from "../table/increment.ts";
 import { sha256 } from "./digest.ts";
-import { type Publisher, planRuns } from "./publisher.ts";
+import type { Publisher } from "./publisher.ts";
 import { saveTable } from "./save-table.ts";
 import { memoriesOf } from "./saved.ts";
-import { createUnsaved, unsavedRanges } from "./unsaved.ts";
+import { createUnsaved, unsavedChange } from "./unsaved.ts";
 
 /** Only one call at a time. Times are UNIX time in seconds. */
 export interface TableFile {
@@ -32,6 +32,7 @@ export interface TableFile {
 /** The end of the file, as it was left. */
 interface End {
   readonly stamp: string;
+  readonly outline: ImageOutline;
   readonly digest: Uint8Array;
   /** Octets that may still be appended. */
   readonly room: number;
@@ -50,13 +51,14 @@ export function createTableFile(file: string, publisher: Publisher): TableFile {
     async append(savedAtSecs) {
       const before = end;
       end = null;
-      const octets = before && takeIncrement(publisher, savedAtSecs, before.digest);
-      if (before === null || octets === null) return 0;
+      const next = before && takeIncrement(publisher, savedAtSecs, before);
+      if (before === null || next === null) return 0;
+      const { octets, outline } = next;
       const room = before.room - Math.max(octets.length, COUNTED_SIZE_MIN);
       // The whole save that follows a failure reports its reason.
       const stamp = room < 0 ? null : await appendTo(file, before.stamp, octets).catch(() => null);
       if (stamp === null) return 0;
-      end = { stamp, digest: octets.slice(-DIGEST_SIZE), room };
+      end = { stamp, outline, digest: octets.slice(-DIGEST_SIZE), room };
       hasIncrements = true;
       return octets.length;
     },
@@ -65,8 +67,8 @@ export function createTableFile(file: string, publisher: Publisher): TableFile {
       publisher.unsaved = createUnsaved(false);
       const saved = await saveTable(file, publisher, savedAtSecs);
       if (saved === null) return 0;
-      const { octets, digest, stats } = saved;
-      end = { stamp: stampOf(stats), digest, room: Math.max(ROOM_MIN, octets / 2) };
+      const { octets, outline, digest, stats } = saved;
+      end = { stamp: stampOf(stats), outline, digest, room: Math.max(ROOM_MIN, octets / 2) };
       hasIncrements = false;
       return octets;
     },
@@ -77,14 +79,16 @@ export function createTableFile(file: string, publisher: Publisher): TableFile {
 function takeIncrement(
   publisher: Publisher,
   savedAtSecs: number,
-  previous: Uint8Array,
-): Uint8Array | null {
-  const outline = outlineImage(publisher.image, planRuns(publisher));
-  const ranges = outline && unsavedRanges(publisher.unsaved, outline);
-  if (outline === null || ranges === null) return null;
+  before: End,
+): { readonly octets: Uint8Array; readonly outline: ImageOutline } | null {
+  const change = unsavedChange(publisher.unsaved, before.outline);
+  if (change === null) return null;
   publisher.unsaved = createUnsaved(false);
+  const { ranges, ...sizes } = change;
+  const outline = { ...sizes, root: publisher.image.directory!.ref };
   const increment = { ...outline, savedAtSecs, ranges };
-  return buildIncrement(increment, memoriesOf(publisher.memory), previous, sha256);
+  const memories = memoriesOf(publisher.memory);
+  return { octets: buildIncrement(increment, memories, before.digest, sha256), outline };
 }
 
 /** Gives the new stamp; null if the file does not have the old one. */

@@ -7,7 +7,7 @@
  */
 import type { Extent } from "../table/arena.ts";
 import type { ImageOutline } from "../table/image.ts";
-import { INCREMENT_SIZE_MAX, type Range, sizeOfIncrement } from "../table/increment.ts";
+import { INCREMENT_SIZE_MAX, type Increment, sizeOfIncrement } from "../table/increment.ts";
 import { PLAN_ROW_SIZE } from "../table/plans.ts";
 
 export interface Unsaved {
@@ -47,19 +47,21 @@ function hasRoom(unsaved: Unsaved, more: number): boolean {
   return !unsaved.isAll;
 }
 
-/** What an increment to this outline must contain; null if that is too much. */
-export function unsavedRanges(
+/** What follows a table of the outline `before`; null if that is too much. */
+export function unsavedChange(
   { isAll, segments, rows }: Unsaved,
-  { planRows }: ImageOutline,
-): readonly Range[] | null {
+  before: Omit<ImageOutline, "root">,
+): Omit<Increment, "root" | "savedAtSecs"> | null {
   if (isAll) return null;
   const ranges = [...segments].map(([at, size]) => ({ memory: 0, at, size }));
-  for (const row of Uint32Array.from(rows).sort()) {
-    if (row >= planRows) break;
+  const used = ranges.reduce((most, { at, size }) => Math.max(most, at + size), before.used);
+  const sorted = Uint32Array.from(rows).sort();
+  for (const row of sorted) {
     const at = row * PLAN_ROW_SIZE;
     const last = ranges.at(-1);
     if (last?.memory === 1 && last.at + last.size === at) last.size += PLAN_ROW_SIZE;
     else ranges.push({ memory: 1, at, size: PLAN_ROW_SIZE });
   }
-  return sizeOfIncrement(ranges) > INCREMENT_SIZE_MAX ? null : ranges;
+  const planRows = Math.max(before.planRows, (sorted.at(-1) ?? -1) + 1);
+  return sizeOfIncrement(ranges) > INCREMENT_SIZE_MAX ? null : { used, planRows, ranges };
 }

@@ -11,6 +11,7 @@
  *   G2  An increment contains the digest of the one before it, or of the image, and fits nowhere else.
  *   G3  Each increment is on the disk before the next is begun. So only the last one can be
  *       unfinished, and it is ignored. Any other difference is damage.
+ *   G4  The outline only grows, so the last one covers all that was read.
  */
 import type { Ref } from "../base/units.ts";
 import { SEGMENT_ALIGN } from "../layout/limits.ts";
@@ -96,6 +97,7 @@ export function headerAfter(
     equalDigests(octets, end, digest(octets.subarray(0, end)), 0);
   const [root = 0, used = 0, planRows = 0, low = 0, high = 0] = wordsAt(octets, 8, 5);
   if (!isSound || used % 4 !== 0 || root % SEGMENT_ALIGN !== 0) return null;
+  if (used < before.used || planRows < before.planRows) return null;
   const savedAtSecs = low + high * 2 ** 32;
   return { ...before, root: root as Ref, used, planRows, savedAtSecs, digest: octets.slice(end) };
 }

@@ -43,6 +43,8 @@ export interface SaverOptions {
   readonly onSaved?: () => Promise<void>;
 }
 
+const nowSecs = (): number => Math.floor(Date.now() / 1000);
+
 export function createSaver(
   publisher: Publisher,
   folder: string,
@@ -60,18 +62,14 @@ export function createSaver(
   let closed = false;
   let problem: string | null = null;
 
-  const saveWhole = async (): Promise<number> => {
-    const inForceSecs = changedAtSecs;
-    const octets = await table.replace(Math.floor(Date.now() / 1000));
-    if (octets > 0) keep(folder, inForceSecs, historyMiB, log);
-    return octets;
-  };
-
   const save = async (): Promise<void> => {
     dirty = false;
     const startedAt = performance.now();
     try {
-      const octets = (closed ? 0 : await table.append(changedAtSecs)) || (await saveWhole());
+      const appended = closed ? 0 : await table.append(changedAtSecs);
+      const inForceSecs = changedAtSecs;
+      const octets = appended || (await table.replace(nowSecs()));
+      if (octets > appended) keep(folder, inForceSecs, historyMiB, log);
       await onSaved();
       const tookMs = performance.now() - startedAt;
       pauseMs = Math.max(PAUSE_MS, tookMs / SHARE_MAX);
@@ -88,21 +86,20 @@ export function createSaver(
 
   const wake = (): void => {
     if (closed || !dirty || timer !== null || running !== null) return;
-    timer = setTimeout(
-      () => {
-        timer = null;
-        running = save().finally(() => {
-          running = null;
-          wake();
-        });
-      },
-      problem === null ? pauseMs : retryMs,
-    );
+    timer = setTimeout(begin, problem === null ? pauseMs : retryMs);
+  };
+
+  const begin = (): void => {
+    timer = null;
+    running = save().finally(() => {
+      running = null;
+      wake();
+    });
   };
 
   return {
     soon() {
-      changedAtSecs = Math.floor(Date.now() / 1000);
+      changedAtSecs = nowSecs();
       dirty = true;
       wake();
     },
@@ -111,8 +108,9 @@ export function createSaver(
       closed = true;
       if (timer !== null) clearTimeout(timer);
       await running;
-      if (dirty || table.hasIncrements()) await save();
-      // What changed meanwhile.
+      if (dirty) await save();
+      // After a failure the increments stay, and nothing is lost.
+      else if (table.hasIncrements()) await table.replace(nowSecs()).catch(() => 0);
       while (dirty && problem === null) await save();
     },
   };
