@@ -2,7 +2,7 @@
 /**
  * What one edit costs beside few and beside many other zones or policies.
  *
- *     node bench/edits.ts [--edits 9] [--program <launcher>] [part of a name …]
+ *     node bench/edits.ts [--edits 31] [--program <launcher>] [part of a name …]
  *
  * Both servers run at the same time, and are edited in turns. Each edit is timed from its last rename
  * until a query gets its result.
@@ -40,12 +40,12 @@ interface Subject {
 interface Case {
   readonly name: string;
   readonly many: number;
-  readonly make: (folder: string, count: number) => Subject;
+  readonly make: (folder: string, count: number, edits: number) => Subject;
 }
 
 const FEW = 10;
 /** From one edit of a server to its next: the table is saved in between. Milliseconds. */
-const STEP_MS = 2500;
+const STEP_MS = 1200;
 /** After a start, until its compilers have ended and its garbage is collected. Milliseconds. */
 const REST_MS = 50_000;
 
@@ -79,6 +79,8 @@ function newZone(resources: Subject["resources"]): Subject {
 }
 
 const rows = (folder: string, count: number): string => writeZones(folder, count).join("");
+const newRows = (first: number, last: number): string =>
+  Array.from({ length: last - first + 1 }, (_, i) => zoneRow(`new${first + i}.example`)).join("");
 const TRANSFERS = "zoneDefaults: { allowTransfer: [127.0.0.1] }\n";
 
 function inZoneFolder(folder: string, count: number): string {
@@ -110,12 +112,26 @@ const CASES: readonly Case[] = [
     make: (at, n) => record(inZoneFolder(at, n)),
   },
   {
-    name: "a new zone",
+    name: "a new zone, all with transfers",
     many: 10_000,
     make(at, n) {
       const old = rows(at, n);
-      const added = (length: number) => Array.from({ length }, (_, i) => `new${i + 1}.example`);
-      return newZone((version) => `zones:\n${old}${added(version).map(zoneRow).join("")}`);
+      return newZone((version) => `${TRANSFERS}zones:\n${old}${newRows(1, version)}`);
+    },
+  },
+  {
+    name: "a removed zone, all with transfers",
+    many: 10_000,
+    make(at, n, edits) {
+      const old = rows(at, n);
+      for (let i = 1; i <= edits; i += 1) {
+        writeFileSync(join(at, `zones/new${i}.example.zone`), zoneText(1));
+      }
+      return {
+        resources: (version) => `${TRANSFERS}zones:\n${old}${newRows(version + 1, edits)}`,
+        probe: "www.z0.example",
+        isServed: (asker, version) => asker.isRefused(`www.new${version}.example`, 20),
+      };
     },
   },
   {
@@ -186,8 +202,8 @@ function measure({ name, many, make }: Case, program: string, edits: number) {
     inFolder(async (large) => {
       const sides: Side[] = [];
       try {
-        sides.push(await openSide(small, make(small, FEW), program));
-        sides.push(await openSide(large, make(large, many), program));
+        sides.push(await openSide(small, make(small, FEW, edits), program));
+        sides.push(await openSide(large, make(large, many, edits), program));
         const [few, ofMany] = await compare(sides, edits);
         say(`${name}: ${JSON.stringify([few, ofMany])}`);
         return { name, count: many, few: few!, many: ofMany! };
@@ -202,7 +218,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     program: { type: "string" },
-    edits: { type: "string", default: "9" },
+    edits: { type: "string", default: "31" },
     print: { type: "boolean", default: false },
   },
 });

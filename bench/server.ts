@@ -147,6 +147,8 @@ export interface Asker {
   ask(name: string, waitMs: number): Promise<string | null>;
   /** The TTL of that record. */
   askTtl(name: string, waitMs: number): Promise<number | null>;
+  /** Whether the answer is REFUSED; false without one. */
+  isRefused(name: string, waitMs: number): Promise<boolean>;
   close(): void;
 }
 
@@ -160,7 +162,7 @@ export async function openAsker(port: number): Promise<Asker> {
   socket.on("message", (message) => {
     if (((message[0]! << 8) | message[1]!) === id) waiting?.(message);
   });
-  const answerTo = async (name: string, waitMs: number): Promise<Buffer | null> => {
+  const replyTo = async (name: string, waitMs: number): Promise<Uint8Array | null> => {
     id = (id + 1) & 0xffff;
     const query = queryOctets(name);
     query[0] = id >> 8;
@@ -174,6 +176,10 @@ export async function openAsker(port: number): Promise<Asker> {
       socket.send(query, () => {});
     });
     waiting = null;
+    return got;
+  };
+  const answerTo = async (name: string, waitMs: number): Promise<Buffer | null> => {
+    const got = await replyTo(name, waitMs);
     if (got === null || got[7] === 0) {
       // A refusal comes at once: without a pause the wait would be a busy loop.
       if (got !== null) await new Promise((resolve) => setTimeout(resolve, waitMs));
@@ -185,6 +191,7 @@ export async function openAsker(port: number): Promise<Asker> {
     ask: async (name, waitMs) => (await answerTo(name, waitMs))?.subarray(-4).join(".") ?? null,
     askTtl: async (name, waitMs) =>
       (await answerTo(name, waitMs))?.subarray(-10).readUInt32BE() ?? null,
+    isRefused: async (name, waitMs) => (((await replyTo(name, waitMs))?.[3] ?? 0) & 0xf) === 5,
     close: () => socket.close(),
   };
 }
