@@ -54,7 +54,7 @@ export interface Compilers {
   /** What the first update of a zone would stand on; null if that is not known. */
   baseOf(apex: string): UpdateBase | null;
   /** Forgets what was kept for other zones than these. */
-  retain(apexes: readonly string[]): void;
+  retain(isKept: (apex: string) => boolean): void;
   close(): Promise<void>;
 }
 
@@ -335,9 +335,9 @@ export function createCompilers(
         .then(done, (error: Error) => done(failedMap(job, error)));
     },
     baseOf: updates.baseOf,
-    retain: (apexes) => {
-      sources.retain(apexes);
-      updates.retain(apexes);
+    retain: (isKept) => {
+      sources.retain(isKept);
+      updates.retain(isKept);
     },
     close: () => {
       closed = true;

@@ -97,7 +97,7 @@ export interface Sources {
   /** Keeps what came with a compiled zone; null forgets. */
   keep(apex: string, source: ZoneSource | null): void;
   /** Forgets all zones but these. */
-  retain(apexes: readonly string[]): void;
+  retain(isKept: (apex: string) => boolean): void;
   /**
    * What the file's present text, which may lie elsewhere for now, makes of the zone in force; null
    * if the whole must be compiled. The views must not be reclaimed meanwhile, so this is for the
@@ -119,9 +119,8 @@ export function createSources(): Sources {
       if (source === null) sources.delete(apex);
       else sources.set(apex, source);
     },
-    retain(apexes) {
-      const kept = new Set(apexes);
-      for (const apex of [...sources.keys()]) if (!kept.has(apex)) sources.delete(apex);
+    retain(isKept) {
+      for (const apex of [...sources.keys()]) if (!isKept(apex)) sources.delete(apex);
     },
     edit({ apex, file, text, steered }, inForce) {
       const source = sources.get(apex);

@@ -31,7 +31,7 @@ export interface ZoneUpdates {
   /** U3; null if it is not known. */
   baseOf(apex: string): UpdateBase | null;
   /** Forgets all zones but these. */
-  retain(apexes: readonly string[]): void;
+  retain(isKept: (apex: string) => boolean): void;
 }
 
 const NOTHING_FIXED: ReadonlySet<string> = new Set();
@@ -61,10 +61,9 @@ export function createZoneUpdates(): ZoneUpdates {
       else known.set(apex, { digests: built.shards.digests, children });
       return built;
     },
-    retain(apexes) {
-      const kept = new Set(apexes);
+    retain(isKept) {
       for (const one of [known, bases]) {
-        for (const apex of [...one.keys()]) if (!kept.has(apex)) one.delete(apex);
+        for (const apex of [...one.keys()]) if (!isKept(apex)) one.delete(apex);
       }
     },
   };

@@ -6,14 +6,15 @@
  * lines. A folder is read once, and its files are not opened or examined. An unreadable file is
  * reported later, when it is read.
  */
-import { globSync, readdirSync } from "node:fs";
-import { dirname, join, sep } from "node:path";
+import { globSync, lstatSync, readdirSync } from "node:fs";
+import { basename, dirname, join, matchesGlob, sep } from "node:path";
 import { append } from "../base/append.ts";
 import { type Fault, fault, type Place } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
+import { withChanges } from "../base/sorted-list.ts";
 import type { FoundZone } from "../resource/decode-zones.ts";
 import { check } from "../resource/issues.ts";
-import type { PlaceOf } from "../resource/place.ts";
+import { type PlaceOf, placeNowhere } from "../resource/place.ts";
 import { zoneFolderFields } from "./schema.ts";
 
 /** What editors and package managers leave beside a file, and hidden files. */
@@ -95,6 +96,49 @@ export function expandFolders(
     folders: [...folders].sort(),
     faults,
   };
+}
+
+/**
+ * The `files` of a section without findings, after `members` may have come or gone. Only these are
+ * examined. Null if there may be a finding now, or if a pattern reaches into other folders.
+ */
+export function updateFiles(
+  raw: unknown,
+  resolvePath: (path: string) => string,
+  files: readonly string[],
+  members: ReadonlySet<string>,
+): readonly string[] | null {
+  const matchers = [raw].flat().flatMap((row) => matcherOf(row, resolvePath) ?? []);
+  if (matchers.length !== [raw].flat().length) return null;
+  const paths = [...members].filter(
+    (path) => !LEFTOVER.test(basename(path)) && matchers.some((matches) => matches(path)),
+  );
+  let put: readonly string[];
+  try {
+    put = paths.filter(
+      (path) => lstatSync(path, { throwIfNoEntry: false })?.isDirectory() === false,
+    );
+  } catch {
+    return null;
+  }
+  if (put.some((file) => UNLIKELY.test(zoneOfFile(file)))) return null;
+  const removed = paths.filter((path) => !put.includes(path));
+  const next = withChanges(files, { removed, put }, (file) => file);
+  return matchers.every((matches) => next.some(matches)) ? next : null;
+}
+
+/** Says whether a row of the section has a file of this path. */
+function matcherOf(
+  row: unknown,
+  resolvePath: (path: string) => string,
+): ((path: string) => boolean) | null {
+  const long = typeof row === "string" ? { folder: row } : row;
+  const { folder, glob } = check(zoneFolderFields, long, [], placeNowhere("")).value ?? {};
+  const whole = resolvePath(folder ?? glob ?? "");
+  if (folder !== undefined) return (path) => dirname(path) === whole;
+  const place = dirname(whole);
+  if (glob === undefined || fixedFolder(whole) !== place || whole.includes("**")) return null;
+  return (path) => dirname(path) === place && matchesGlob(path, whole);
 }
 
 interface Listing {

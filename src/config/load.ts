@@ -53,6 +53,8 @@ export interface Loaded {
   readonly awaitsRevision?: true;
   /** Of the text that it was read from: an equal one says the same, unless it names folders. */
   readonly digest: string;
+  /** Of that text, for the limit of yaml.ts. Not given: unknown. */
+  readonly nodes?: number;
   readonly placeOf: PlaceOf;
 }
 
@@ -78,10 +80,10 @@ export function loadConfig(file: string, options: LoadOptions): Result<Loaded> {
   return octets === null ? bad(faults) : loadConfigText(file, octets, options);
 }
 
-export function readConfigFile(file: string): Result<Uint8Array> {
+export function readConfigFile(file: string, spare?: Uint8Array): Result<Uint8Array> {
   let octets: Uint8Array;
   try {
-    octets = readConfig(resolve(file));
+    octets = readConfig(resolve(file), spare);
   } catch (error) {
     return bad([fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, reasonOf(error))]);
   }
@@ -100,7 +102,7 @@ export function loadConfigText(
 ): Result<Loaded> {
   const folder = dirname(resolve(file));
   const resolvePath = (path: string) => resolve(folder, path);
-  const { value, placeOf: ownPlaceOf, faults: textFaults } = parseYaml(file, octets);
+  const { value, placeOf: ownPlaceOf, faults: textFaults, nodes = 0 } = parseYaml(file, octets);
   if (value === null && hasError(textFaults)) return bad(textFaults);
   const faults: Fault[] = [...textFaults];
   if (value !== null && (typeof value !== "object" || Array.isArray(value))) {
@@ -159,7 +161,7 @@ export function loadConfigText(
   const files = filesOf(resolve(file), node.node, state, folders.folders);
   const digest = textDigest(octets, isShared ? node.node : null);
   const listed = { folders: folders.folders, zoneFiles: folders.files };
-  const loaded: Loaded = { node: node.node, state, files, ...listed, digest, placeOf };
+  const loaded: Loaded = { node: node.node, state, files, ...listed, digest, nodes, placeOf };
   const isWaiting = isShared && !sections.isRevision && isOnlyNode(ownRaw);
   return good(isWaiting ? { ...loaded, awaitsRevision: true } : loaded, faults);
 }

@@ -9,13 +9,21 @@ import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 
 /** Octets of a configuration: 65,535 endpoints take about 5 MiB, and are read in some seconds. */
 export const CONFIG_SIZE_MAX = 8 * 1024 * 1024;
+/** Room for a later version that is a few rows longer. */
+const GROWTH_SIZE = 16 * 1024;
 
-/** All octets, or one more than are allowed: a device may never end, and says nothing of its size. */
-export function readConfig(path: string): Uint8Array {
+/**
+ * All octets, or one more than are allowed: a device may never end, and says nothing of its size.
+ * `spare`: an earlier result that is needed no more, and whose memory may be used.
+ */
+export function readConfig(path: string, spare?: Uint8Array): Uint8Array {
   const fd = openSync(path, "r");
   try {
     const { size } = fstatSync(fd);
-    let octets = new Uint8Array(Math.min(size, CONFIG_SIZE_MAX) + 1);
+    const isSpare = spare !== undefined && spare.buffer.byteLength > size;
+    let octets = isSpare
+      ? new Uint8Array(spare.buffer)
+      : new Uint8Array(Math.min(size + GROWTH_SIZE, CONFIG_SIZE_MAX) + 1);
     let at = 0;
     for (;;) {
       const got = readSync(fd, octets, at, octets.length - at, null);

@@ -38,7 +38,7 @@ import { keyOf, MERGE_KEY, parseText, placesIn, placesOf, startOf } from "./yaml
 import { type CutText, cutRows, MARK } from "./yaml-rows.ts";
 
 /** Nodes visited, about ten for an endpoint. */
-const NODES_MAX = 1_000_000;
+export const NODES_MAX = 1_000_000;
 /** The deepest path of the schema has seven steps. */
 export const DEPTH_MAX = 32;
 /** More faults than these help nobody. */
@@ -49,6 +49,8 @@ export interface Parsed {
   readonly value: unknown;
   readonly placeOf: PlaceOf;
   readonly faults: readonly Fault[];
+  /** Counted for NODES_MAX; not given without a value. */
+  readonly nodes?: number;
 }
 
 /** Reads one document. Broken syntax or excess leaves no value; other faults stand beside one. */
@@ -87,7 +89,7 @@ export function parseYaml(file: string, octets: Uint8Array): Parsed {
 
 /** The text with its plain sections read by themselves; null if it is to be read as a whole. */
 function readCut(file: string, text: string, cut: CutText): Parsed | null {
-  const { value, placeOf, faults } = readText(file, cut.rest, cut);
+  const { value, placeOf, faults, nodes = 0 } = readText(file, cut.rest, cut);
   if (value === null || typeof value !== "object" || hasError(faults)) return null;
   const raw = value as Record<string, unknown>;
   for (const [name, section] of cut.sections) {
@@ -95,7 +97,9 @@ function readCut(file: string, text: string, cut: CutText): Parsed | null {
     if (raw[name] !== MARK || placeOf([name], "key").column !== 1) return null;
     raw[name] = section.value;
   }
-  return { value, faults, placeOf: placesInRows(file, text, cut.sections, placeOf) };
+  const places = placesInRows(file, text, cut.sections, placeOf);
+  // Without the marks.
+  return { value, faults, placeOf: places, nodes: nodes - cut.sections.size };
 }
 
 /** Reads a text with the library: a whole one, or what is left of it. */
@@ -131,7 +135,12 @@ function readText(file: string, text: string, cut: CutText | null = null): Parse
   if (walk.isLost || faults.some((f) => f.key === "CONFIG_TOO_LARGE")) {
     return { value: null, placeOf: () => whole, faults };
   }
-  return { value, placeOf: placesOf(document, walk.targets, placeAt, whole), faults };
+  return {
+    value,
+    placeOf: placesOf(document, walk.targets, placeAt, whole),
+    faults,
+    nodes: walk.nodes,
+  };
 }
 
 /** Of a line with an error so much is searched for its cause. Characters. */

@@ -61,7 +61,7 @@ import type {
 import { follow, hearFollowed, probedHere } from "./following.ts";
 import { forcedTable, noteForced } from "./forced.ts";
 import { ageLoads, createLoadTable, reportLoads, wantLoads } from "./loads.ts";
-import { judgeAll, noteOverload, replan } from "./plan.ts";
+import { judgeAll, noteOverload, replan, retime } from "./plan.ts";
 import {
   isCompiling,
   publishIfReady,
@@ -131,6 +131,7 @@ export function createCore(): ControlCore {
     },
     steeringDirty: false,
     zonesDirty: false,
+    removed: new Set(),
     ...{ settleBy: null, firstRoundBy: null },
     policiesInForce: new Set(),
     publishing: null,
@@ -223,7 +224,7 @@ function onConfigured(core: ControlCore, event: Configured): readonly ControlEff
   const forced = forcedTable(state, core.forced);
   effects.push(...noteEffect(noteForced(forcedBefore, forced, "no longer configured")));
   effects.push(...wantZones(core, zoneChanges(before, state), event.zonesInForce));
-  if (retimed !== null) effects.push(...planEffects(replan(core, now, retimed)));
+  if (retimed !== null) effects.push(...planEffects(retime(core, now, retimed)));
   return [...effects, ...publishIfReady(core, now)];
 }
 
@@ -291,8 +292,11 @@ function wantZones(
   { removed, put }: ListChanges<Zone>,
   inForce: Configured["zonesInForce"],
 ): ControlEffect[] {
-  for (const apex of removed) dropZone(core.zones, apex);
-  core.zonesDirty ||= removed.length > 0;
+  for (const apex of removed) {
+    dropZone(core.zones, apex);
+    core.removed.add(apex);
+  }
+  for (const { apex } of put) core.removed.delete(apex);
   const wanted = put.filter((zone) => {
     const old = core.zones.get(zone.apex);
     if (old === undefined || !isSameZone(old.zone, zone)) return true;
@@ -545,13 +549,14 @@ function onPublicationDone(core: ControlCore, event: PublicationDone): readonly 
     if (record !== undefined) putZone(core.zones, apex, { ...record, held: true });
   }
   if (publishing.steering !== null) {
-    core.policies = publishing.steering.policies;
+    core.policies = new Map(publishing.steering.policies);
     core.policiesInForce = new Set(core.policies.keys());
     core.planned = publishing.steering.planned;
     core.steeringDirty = false;
     core.saved = null;
   }
   core.zonesDirty = false;
+  core.removed.clear();
   if (publishing.steering === null || core.serving === null) return [];
   core.serving = null;
   return [probe(core, event.now)];

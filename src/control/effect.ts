@@ -86,7 +86,9 @@ export type ControlEffect =
       readonly hold: readonly string[];
       readonly revision: number;
       readonly put: readonly BuiltZone[];
-      /** Apexes in text form that are to be gone; null: every zone that is not listed in `keep`. */
+      /** Apexes in text form of zones that are to be gone. */
+      readonly remove: readonly string[];
+      /** Unless it is null, so is every zone that is not listed here. */
       readonly keep: readonly string[] | null;
       readonly steering: SteeringChange | null;
     }

@@ -378,13 +378,11 @@ export function noteOverload(core: ControlCore, since: number | null): Transitio
 /**
  * Computes the strengths and rows that facts or time may have changed; gives what differs. A row is
  * looked at only if a group that it depends on has changed, or its own time has come: the death of a
- * machine costs one group, that of a POP the regions that it served. `retimed`: policies with other
- * TTLs (retime.ts).
+ * machine costs one group, that of a POP the regions that it served.
  */
 export function replan(
   core: ControlCore,
   now: number,
-  retimed: readonly Policy[] = [],
 ): {
   readonly groups: readonly GroupChange[];
   readonly rows: readonly RowChange[];
@@ -400,14 +398,12 @@ export function replan(
     nextChangeAt <= now ||
     looked.some((group) => changed[group] !== 0) ||
     gates.some((group) => (changed[group]! & LIVES_OTHERWISE) !== 0);
-  const newPolicies = new Map(retimed.map((policy) => [core.policies.get(policy.id), policy]));
   const present = [...core.policies.values()];
   const records = present.map((record) => {
-    const policy = newPolicies.size === 0 ? undefined : newPolicies.get(record);
-    if (!anything && record.nextChangeAt > now && policy === undefined) return record;
-    const structure = policy === undefined ? record.structure : { ...record.structure, policy };
+    if (!anything && record.nextChangeAt > now) return record;
+    const { structure } = record;
     const plan = createPlanner(structure, strengths, now, overloadedSince);
-    const plans = record.plans.map((old, region) => (policy || isDue(old) ? plan(region) : old));
+    const plans = record.plans.map((old, region) => (isDue(old) ? plan(region) : old));
     const isSame = plans.every((one, region) => one === record.plans[region]);
     const next = recordOf(structure, isSame ? record.plans : plans);
     return { ...next, rows: record.rows };
@@ -415,15 +411,41 @@ export function replan(
   const balance = balanceOf(core, core.planned, records, now);
   const isAll = anything || balance !== core.planned.balance;
   core.planned = { ...core.planned, balance, overloadedSince };
+  const due = isAll ? records : records.filter((record, i) => record !== present[i]);
+  return { groups, ...putRecords(core, due, now, anything) };
+}
+
+/** Plans these policies anew for their other TTLs (retime.ts), and looks at no other. */
+export function retime(
+  core: ControlCore,
+  now: number,
+  retimed: readonly Policy[],
+): ReturnType<typeof replan> {
+  const { strengths, overloadedSince } = core.planned;
+  const records = retimed.map((policy) => {
+    const structure = { ...core.policies.get(policy.id)!.structure, policy };
+    const plan = createPlanner(structure, strengths, now, overloadedSince);
+    return recordOf(
+      structure,
+      structure.regions.map((_, region) => plan(region)),
+    );
+  });
+  return { groups: [], ...putRecords(core, records, now, false) };
+}
+
+/** Puts records with new plans in the place of the old ones. `isTurned`: strengths are others. */
+function putRecords(
+  core: ControlCore,
+  records: readonly PolicyRecord[],
+  now: number,
+  isTurned: boolean,
+): { readonly rows: readonly RowChange[]; readonly notes: readonly TransitionNote[] } {
   const changes: RowChange[] = [];
   const notes: TransitionNote[] = [];
-  const due = isAll ? records : records.filter((record, i) => record !== present[i]);
-  if (due.length === 0) return { groups, rows: changes, notes };
-  const policies = new Map(core.policies);
-  for (const record of due) {
+  for (const record of records) {
     const { id } = record.structure.policy;
     const before = core.policies.get(id)!;
-    const next = shareRows(record, core.planned, now, before, anything);
+    const next = shareRows(record, core.planned, now, before, isTurned);
     if (next === before) continue;
     let turned = false;
     next.rows.forEach((content, region) => {
@@ -433,10 +455,9 @@ export function replan(
       turned ||= old.state !== content.state;
     });
     if (turned) notes.push(...noteOf(core, id, before.rows, next.rows));
-    policies.set(id, next);
+    core.policies.set(id, next);
   }
-  core.policies = policies;
-  return { groups, rows: changes, notes };
+  return { rows: changes, notes };
 }
 
 /** planStates, the worst last. */

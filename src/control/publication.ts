@@ -36,6 +36,11 @@ export function isCompiling(core: ControlCore): boolean {
   return core.zones.compiling.size > 0 || mapsCompiling(core);
 }
 
+/** The table has zones or data that it should not have, or lacks a placeholder. */
+export function areZonesOthers({ zonesDirty, removed }: ControlCore): boolean {
+  return zonesDirty || removed.size > 0;
+}
+
 function mapsCompiling(core: ControlCore): boolean {
   for (const map of core.maps.values()) if (map.compiling) return true;
   return false;
@@ -46,8 +51,8 @@ function mapsCompiling(core: ControlCore): boolean {
  * for.
  */
 export function publishIfReady(core: ControlCore, now: number): ControlEffect[] {
-  const { steeringDirty, zonesDirty } = core;
-  if (core.zones.waiting.size === 0 && !steeringDirty && !zonesDirty) return [];
+  const { steeringDirty } = core;
+  if (core.zones.waiting.size === 0 && !steeringDirty && !areZonesOthers(core)) return [];
   // Asked for after each result of a start, which has thousands of zones that wait.
   if (steeringDirty && isCompiling(core)) return publishSaved(core, now);
   const waiting = [...core.zones.waiting.values()];
@@ -95,7 +100,9 @@ export function publishSaved(core: ControlCore, now: number): ControlEffect[] {
   core.publishing = { put: [], hold: [], steering, isSaved: true };
   const { revision } = core;
   const change = steeringChange(by.desired, null, steering);
-  return [{ kind: "publish", revision, put: [], hold: [], keep: null, steering: change }];
+  return [
+    { kind: "publish", revision, put: [], hold: [], remove: [], keep: null, steering: change },
+  ];
 }
 
 /** core.ts N11: what is wanted still waits. Without room for new plans the saved ones serve on. */
@@ -106,7 +113,7 @@ export function savedPlanned(
 ): readonly ControlEffect[] {
   if (unchanged === true) core.revision -= 1;
   if (faults.length > 0) return [];
-  core.policies = policies;
+  core.policies = new Map(policies);
   core.planned = planned;
   return [];
 }
@@ -123,7 +130,7 @@ function steeringChange(
 export function publishUnsteered(core: ControlCore, now: number): ControlEffect[] {
   const able = [...core.zones.waiting.values()].filter((zone) => isSteeringInForce(core, zone));
   const nothing = able.length === 0 && wantHeld(core, able).length === 0;
-  if (nothing && !core.zonesDirty) return [];
+  if (nothing && !areZonesOthers(core)) return [];
   return [publishEffect(core, now, able, null)];
 }
 
@@ -159,6 +166,7 @@ function publishEffect(
     revision: core.revision,
     put: put.map((record) => record.waiting!),
     hold,
+    remove: [...core.removed],
     keep: core.zonesDirty || steering !== null ? zonesToKeep(core) : null,
     steering: steering === null ? null : steeringChange(core.desired, builtMaps(core), steering),
   };

@@ -3,7 +3,7 @@
  * Recognises a configuration that only has other TTLs, and so needs no publication.
  *
  * TTLs are words of plans, and the table has none of them. So the plans of these policies are
- * computed again (`replan` of plan.ts), and no other policy is touched.
+ * computed again (`retime` of plan.ts), and no other policy is touched.
  */
 import { sameValue } from "../base/same-value.ts";
 import { policyChanges } from "../resource/changes.ts";

@@ -187,12 +187,14 @@ export interface ControlCore extends Judged {
   readonly zones: ZoneTable;
   readonly maps: Map<string, MapRecord>;
   /** The policies in force, as they were published. */
-  policies: ReadonlyMap<string, PolicyRecord>;
+  policies: Map<string, PolicyRecord>;
   planned: PlannedWith;
   /** Maps, POPs, pools or policies differ from what was published. */
   steeringDirty: boolean;
-  /** Since the last publication zones went away, or came without data. */
+  /** Since the last publication zones lost their data, or came without. */
   zonesDirty: boolean;
+  /** Apexes that have left the configuration since the last publication. */
+  readonly removed: Set<string>;
   /** Until then plans wait for the first outcomes, because a good table serves; null: no wait. */
   settleBy: number | null;
   /** Until then the first round of probes may last (core.ts N12); null: it is over. */

@@ -96,7 +96,13 @@ export type TransferReport =
   /** How the resolvers of forwarded zones fare, a moment after some were asked. */
   | { readonly kind: "upstreams"; readonly list: readonly UpstreamStatus[] }
   /** How the secondaries fare, whenever something of it has changed. */
-  | { readonly kind: "secondaries"; readonly list: readonly SecondaryStatus[] };
+  | {
+      readonly kind: "secondaries";
+      /** Those that have changed; after an order `wanted`, all. */
+      readonly list: readonly SecondaryStatus[];
+      /** Apexes of zones that are no secondaries any more. */
+      readonly removed: readonly string[];
+    };
 
 /** A version of a zone that is what its file says, without any update. */
 export interface UpdateBase {

@@ -17,6 +17,12 @@ export type Path = readonly (string | number)[];
  */
 export type PlaceOf = (path: Path, part?: "key") => Place;
 
+/** Finds places by a function that is made when the first one is needed. */
+export function placesWhenAsked(make: () => PlaceOf): PlaceOf {
+  let placeOf: PlaceOf | null = null;
+  return (path, part) => (placeOf ??= make())(path, part);
+}
+
 /** For input without lines: every path stands for the whole of `file`. */
 export function placeNowhere(file: string): PlaceOf {
   const place = { file, line: 0, column: 0 };

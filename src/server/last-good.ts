@@ -9,7 +9,8 @@
  * If the configuration file has not changed since, a start takes it from here, and saves the time to
  * import the parsers and the schema.
  */
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import { existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { availableParallelism, hostname } from "node:os";
 import { join } from "node:path";
 import { deserialize, serialize } from "node:v8";
@@ -23,6 +24,8 @@ import type { LastGood, Packed } from "./messages.ts";
 import { version } from "./version.ts";
 
 export const LAST_GOOD_NAME = "configuration.last";
+/** The rows that have changed since that file was written. */
+export const LAST_EDIT_NAME = "configuration.last-edit";
 
 interface Kept {
   readonly version: string;
@@ -30,11 +33,15 @@ interface Kept {
   readonly lastGood: LastGood;
   /** Who read it, and where; older files do not say. */
   readonly reader?: string;
+  /** Its edit has the same. */
+  readonly id?: string;
 }
 
-/** A configuration as the changes to an earlier one, whose octets follow. */
+/** A configuration as the changes to an earlier one, whose octets follow or are in their own file. */
 interface KeptEdit {
   readonly baseSize: number;
+  readonly baseId?: string;
+  readonly nodes?: number | undefined;
   readonly changes: StateChanges;
   readonly digest: string;
   readonly faults: readonly Fault[];
@@ -64,10 +71,14 @@ function stampsIn(path: string): readonly string[] {
 }
 
 /** As octets, for the file and for the main thread, which keeps them without a look. */
-export function packLastGood(configFile: string, lastGood: LastGood): Uint8Array {
-  const { node, state, files, folders, digest, faults = [] } = lastGood;
-  const own = { node, state, files, folders, digest, faults };
-  const kept: Kept = { version, configFile, lastGood: own, reader: thisReader() };
+export function packLastGood(
+  configFile: string,
+  lastGood: LastGood,
+  id = randomUUID(),
+): Uint8Array {
+  const { node, state, files, folders, digest, nodes, faults = [] } = lastGood;
+  const own = { node, state, files, folders, digest, faults, ...(nodes && { nodes }) };
+  const kept: Kept = { version, configFile, lastGood: own, reader: thisReader(), id };
   return serialize(kept);
 }
 
@@ -76,17 +87,19 @@ export function packLastGood(configFile: string, lastGood: LastGood): Uint8Array
  * The others stay in shared memory, because copies of megabytes would cause a collection of garbage.
  */
 export function createPacker(configFile: string): (lastGood: LastGood) => Packed {
-  let whole: { readonly lastGood: LastGood; readonly octets: Uint8Array } | null = null;
+  let whole: { lastGood: LastGood; octets: Uint8Array; id: string } | null = null;
   return (lastGood) => {
     const changes = whole && fewChanges(whole.lastGood, lastGood);
     if (whole === null || changes === null) {
-      const packed = packLastGood(configFile, lastGood);
-      whole = { lastGood, octets: new Uint8Array(new SharedArrayBuffer(packed.length)) };
+      const id = randomUUID();
+      const packed = packLastGood(configFile, lastGood, id);
+      whole = { lastGood, id, octets: new Uint8Array(new SharedArrayBuffer(packed.length)) };
       whole.octets.set(packed);
       return [whole.octets];
     }
-    const { digest, faults = [] } = lastGood;
-    const edit: KeptEdit = { baseSize: whole.octets.length, changes, digest, faults };
+    const { digest, nodes, faults = [] } = lastGood;
+    const base = { baseSize: whole.octets.length, baseId: whole.id };
+    const edit: KeptEdit = { ...base, changes, digest, nodes, faults };
     return [serialize(edit), whole.octets];
   };
 }
@@ -106,31 +119,57 @@ export function openLastGood(octets: Uint8Array, configFile: string): LastGood |
   return open(octets, configFile)?.lastGood ?? null;
 }
 
-function open(octets: Uint8Array, configFile: string): Kept | null {
+/** `later`: an edit that may be one of another configuration. */
+function open(octets: Uint8Array, configFile: string, later: KeptEdit | null = null): Kept | null {
   try {
     const found = deserialize(octets) as Kept | KeptEdit;
-    const kept = "baseSize" in found ? edited(found, octets.subarray(-found.baseSize)) : found;
+    const isEdit = "baseSize" in found;
+    const base = isEdit ? (deserialize(octets.subarray(-found.baseSize)) as Kept) : found;
+    const edit = isEdit ? found : later;
+    const kept = edit !== null && edit.baseId === base.id ? edited(base, edit) : base;
     return kept.version === version && kept.configFile === configFile ? kept : null;
   } catch {
     return null;
   }
 }
 
-function edited({ changes, digest, faults }: KeptEdit, base: Uint8Array): Kept {
-  const kept = deserialize(base) as Kept;
+function edited(kept: Kept, { changes, digest, nodes, faults }: KeptEdit): Kept {
   const state = changeState(kept.lastGood.state, changes);
-  return { ...kept, lastGood: { ...kept.lastGood, state, digest, faults } };
+  return {
+    ...kept,
+    lastGood: { ...kept.lastGood, state, digest, faults, ...(nodes && { nodes }) },
+  };
 }
 
 /** Throws if it cannot be written. */
-export function writeLastGood(folder: string, ...pieces: Packed): void {
-  writePieces(join(folder, LAST_GOOD_NAME), pieces);
+export function writeLastGood(folder: string, whole: Uint8Array): void {
+  writePieces(join(folder, LAST_GOOD_NAME), [whole]);
+  rmSync(join(folder, LAST_EDIT_NAME), { force: true });
+}
+
+/** Writes what a packer gives; of an edit only its rows, if the others are there. Throws like `writeLastGood`. */
+export function createLastGoodWriter(folder: string): (pieces: Packed) => void {
+  let written: Uint8Array | null = null;
+  return (pieces) => {
+    const whole = pieces.at(-1)!;
+    if (whole !== written || !existsSync(join(folder, LAST_GOOD_NAME)))
+      writeLastGood(folder, whole);
+    written = whole;
+    if (pieces.length > 1) writePieces(join(folder, LAST_EDIT_NAME), pieces.slice(0, -1));
+  };
+}
+
+/** Throws if there is none, or its edit is damaged. */
+function readKept(folder: string, configFile: string): Kept | null {
+  const file = join(folder, LAST_EDIT_NAME);
+  const edit = existsSync(file) ? (deserialize(readFileSync(file)) as KeptEdit) : null;
+  return open(readFileSync(join(folder, LAST_GOOD_NAME)), configFile, edit);
 }
 
 /** Null if there is none for this file. */
 export function readLastGood(folder: string, configFile: string): LastGood | null {
   try {
-    return openLastGood(readFileSync(join(folder, LAST_GOOD_NAME)), configFile);
+    return readKept(folder, configFile)?.lastGood ?? null;
   } catch {
     return null;
   }
@@ -143,7 +182,7 @@ export function readLastGood(folder: string, configFile: string): LastGood | nul
  */
 export function readUnchanged(folder: string, configFile: string): LastGood | null {
   try {
-    const kept = open(readFileSync(join(folder, LAST_GOOD_NAME)), configFile);
+    const kept = readKept(folder, configFile);
     if (kept === null || kept.reader !== thisReader()) return null;
     const { folders, node, digest } = kept.lastGood;
     const isWhole = folders.length === 0 && !node.cluster && node.stateFolder === folder;

@@ -43,15 +43,16 @@ export interface NotifyPlan {
   answered(apex: string, remote: string, rcode: number): void;
   /** When something is to be done next; null if nothing is under way. */
   nextAt(): number | null;
-  /** Drops the tasks of zones and servers that are wanted no more. */
-  retain(keep: (apex: string, remote: string) => boolean): void;
+  /** Drops the tasks of a zone for all servers but these. */
+  retain(apex: string, remotes: readonly string[]): void;
 }
 
 export function createNotifyPlan(inFlightMax: number): NotifyPlan {
   const tasks = new Map<string, NotifyTask>();
-  const keyOf = (apex: string, remote: string): string => `${apex} ${remote}`;
   /** Those of `tasks` that wait, or wait for an answer. */
   const open = new Set<NotifyTask>();
+  /** All servers that ever had a task. */
+  const told = new Set<string>();
   const end = (task: NotifyTask, state: NotifyState): void => {
     task.state = state;
     open.delete(task);
@@ -66,6 +67,7 @@ export function createNotifyPlan(inFlightMax: number): NotifyPlan {
         const fresh = { state: "waiting", tries: 0, dueAt: now, rcode: -1 } as const;
         const task = { apex, remote, serial, ...fresh };
         tasks.set(key, task);
+        told.add(remote);
         open.add(task);
       }
     },
@@ -105,15 +107,18 @@ export function createNotifyPlan(inFlightMax: number): NotifyPlan {
       }
       return next;
     },
-    retain(keep) {
-      for (const [key, task] of tasks) {
-        if (keep(task.apex, task.remote)) continue;
-        tasks.delete(key);
+    retain(apex, remotes) {
+      for (const remote of told) {
+        const task = tasks.get(keyOf(apex, remote));
+        if (task === undefined || remotes.includes(remote)) continue;
+        tasks.delete(keyOf(apex, remote));
         open.delete(task);
       }
     },
   };
 }
+
+const keyOf = (apex: string, remote: string): string => `${apex} ${remote}`;
 
 /** Tasks that wait for an answer. */
 function countAsked(open: ReadonlySet<NotifyTask>): number {

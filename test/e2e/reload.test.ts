@@ -2,7 +2,7 @@
 /** Files that change under a running server: what is good comes into force, what is bad changes nothing. */
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
-import { appendFileSync, readFileSync, rmSync, utimesSync } from "node:fs";
+import { appendFileSync, readdirSync, readFileSync, rmSync, utimesSync } from "node:fs";
 import { test } from "node:test";
 import { SAVED_TABLE_NAME } from "../../src/io/saved-name.ts";
 import { readLastGood } from "../../src/server/last-good.ts";
@@ -16,6 +16,7 @@ import {
 } from "../support/daemon.ts";
 import { ask, askUdp, frame, openStream } from "../support/daemon-client.ts";
 import { rounds } from "../support/long.ts";
+import { freePort } from "../support/ports.ts";
 import { startReceiver } from "../support/receiver.ts";
 
 const ZONES = rounds(2000, 5000);
@@ -261,6 +262,31 @@ test("edits of single rows are served and transferred, and saved for a restart",
     const { policies, zones } = readLastGood(site.path("state"), site.configFile)!.state;
     return policies[0]!.ttlSecs === 32 && zones.length === 2;
   });
+
+  const journals = () => readdirSync(site.path("state/journal"));
+  await until("the edit is in a journal", () => journals().length === 1);
+  configure(32);
+  await until("the zone is gone", async () => (await transferred("new.example.")).length === 0);
+  await until("so is its journal", () => journals().length === 0);
+  await until("and its names", async () => (await ask(server.v4, "a.new.example.")).length === 0);
+});
+
+test("secondaries keep their status while others come and go", async (t) => {
+  const site = createSite(t, {});
+  site.write("own.zone", zoneText(1));
+  const remotes = { nobody: { addresses: [`127.0.0.1:${await freePort()}`] } };
+  const configure = (zones: object) => site.configure({ remotes, zones });
+  const [secondary, own] = [{ primaries: ["nobody"] }, { file: "own.zone" }];
+  configure({ "a.example": secondary, "b.example": secondary });
+  const server = await startTestDaemon(site);
+  const have = (...wanted: string[]) =>
+    until(`${wanted} have a status`, async () => {
+      const { body } = await server.api("/api/v1/zones");
+      return `${body.filter((one) => one.secondary).map((one) => one.zone)}` === `${wanted}`;
+    });
+  await have("a.example.", "b.example.");
+  configure({ "a.example": secondary, "b.example": own, "c.example": secondary });
+  await have("a.example.", "c.example.");
 });
 
 test("without watching, a reload takes up every changed file", async (t) => {

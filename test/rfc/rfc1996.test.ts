@@ -119,6 +119,16 @@ test("RFC 1996 §3.6: five tries, each wait twice the one before, then it is giv
   assert.equal([...plan.tasks.values()][0]!.state, "failed");
 });
 
+test("a server that a zone names no more is not asked again; other zones go on", () => {
+  const plan = createNotifyPlan(10);
+  for (const apex of [APEX, "other."]) plan.announce(apex, 1, ["a", "b"], 0);
+  plan.retain(APEX, ["b", "c"]);
+  assert.deepEqual(
+    plan.take(0).map(({ apex, remote }) => `${apex} ${remote}`),
+    [`${APEX} b`, "other. a", "other. b"],
+  );
+});
+
 test("RFC 1996 §4.8: any answer ends it, and a refusal is remembered", () => {
   const plan = createNotifyPlan(10);
   plan.announce(APEX, 1, ["a", "b"], 0);

@@ -7,11 +7,14 @@ import { zoneChanges } from "../../src/resource/changes.ts";
 import type { GeoMap, Zone } from "../../src/resource/types.ts";
 import type { LastGood } from "../../src/server/messages.ts";
 import type { Configuration } from "./configuration.ts";
+import type { Members } from "./folder-events.ts";
 import type { Loop } from "./loop.ts";
 import { AWAITED, createWatcher, type Watcher } from "./watch.ts";
 
 /** Jobs report what they have read one by one; the watcher hears it in groups. Milliseconds. */
 const GROUP_MS = 100;
+/** To find the files that nobody reads any more takes a look at all zones. So it waits for this part of their number. */
+const GONE_SHARE_MAX = 1 / 20;
 
 export interface ChangedFiles {
   readonly watcher: Watcher;
@@ -31,14 +34,16 @@ export interface ChangedFilesOptions {
 }
 
 export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
-  const watcher = createWatcher((files) => onChange(options, files), options.active);
+  const watcher = createWatcher((...news) => onChange(options, ...news), options.active);
   let timer: NodeJS.Timeout | null = null;
   let fresh: FileStamp[] = [];
-  let areGone = false;
+  /** Files that may be watched in vain. */
+  let gone = 0;
   let watched: LastGood | null = null;
   const watchAll = (): void => {
     const { loaded } = options.configuration().state;
     watched = loaded;
+    gone = 0;
     const { zones, maps } = options.loop().filesRead;
     const others = loaded.files.map((file) => ({ file, stamp: "" }));
     const list = [...others, ...awaitedFiles(loaded.state.zones)];
@@ -48,10 +53,9 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
   };
   const watchFresh = (): void => {
     timer = null;
-    if (areGone) watchAll();
+    if (gone > GONE_SHARE_MAX * options.loop().core.zones.size) watchAll();
     else watcher.addFiles(fresh);
     fresh = [];
-    areGone = false;
   };
   return {
     watcher,
@@ -64,9 +68,9 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     },
     read(files, before) {
       fresh.push(...files);
-      // What is read no more may still be read for another zone: only a look at all of them tells.
+      // What is read no more may still be read for another zone.
       const names = new Set(files.map(({ file }) => file));
-      areGone ||= before.some(({ file }) => !names.has(file));
+      gone += before.filter(({ file }) => !names.has(file)).length;
       timer ??= setTimeout(watchFresh, GROUP_MS);
     },
     close() {
@@ -76,14 +80,14 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
   };
 }
 
-function onChange(options: ChangedFilesOptions, files: readonly string[]): void {
+function onChange(options: ChangedFilesOptions, files: readonly string[], members: Members): void {
   const { state, reload, refresh } = options.configuration();
   const loop = options.loop();
   const changed = new Set(files);
   const { folders } = state.loaded;
   const isWhole =
     changed.has(resolve(options.configFile)) || folders.some((one) => changed.has(one));
-  const isInForce = isWhole && reload(false);
+  const isInForce = isWhole && reload(false, members);
   // Also beside a configuration that is refused: what is in force needs them.
   if (!isInForce && credentialFiles(state.loaded).some((one) => changed.has(one))) refresh();
   // Of what is compiled for the first time no job has reported yet, and its files may need a repair.

@@ -7,8 +7,11 @@
  * caused by a zone file. With fifty thousand zones, reading the configuration takes a second.
  *
  * Invariants
- *   C1  Zone folders are always listed, because their content belongs to the configuration.
+ *   C1  The content of zone folders belongs to the configuration. They are listed, unless the caller
+ *       knows which of their members may have changed.
  *   C2  Lines and columns of errors are looked up only when they are needed.
+ *   C3  The file is read into two buffers in turns. New ones for each edit would soon make the engine
+ *       collect the whole heap.
  */
 import { bad, type Result } from "../../src/base/result.ts";
 import { type LoadedText, loadEdit } from "../../src/config/edit.ts";
@@ -24,11 +27,12 @@ import type { NodeConfig } from "../../src/config/node.ts";
 import { sharedPlaces } from "../../src/config/shared.ts";
 import { parseYaml } from "../../src/config/yaml.ts";
 import { defaultCountryFile } from "../../src/io/default-country.ts";
-import { type PlaceOf, placeNowhere } from "../../src/resource/place.ts";
+import { type PlaceOf, placeNowhere, placesWhenAsked } from "../../src/resource/place.ts";
 import type { ConfigurationRead, LastGood } from "../../src/server/messages.ts";
+import { joinMembers, type Members } from "./folder-events.ts";
 
 /** Reads the file; the same value as before if its text is the same. */
-export type ConfigReader = () => Result<Loaded>;
+export type ConfigReader = (members?: Members) => Result<Loaded>;
 
 /** As a server reads it. To find the database takes longer than to read a file that does not need it. */
 export const AS_SERVED: LoadOptions = {
@@ -53,42 +57,50 @@ export function createConfigReader(
   options: LoadOptions,
   known: LastGood | null,
 ): ConfigReader {
-  let last: Omit<LoadedText, "octets"> | null = null;
-  /** The text of `last`, as soon as it was seen here. */
-  let text: Uint8Array | null = null;
+  /** Without octets until its text was seen here. */
+  let last: (Omit<LoadedText, "octets"> & Partial<LoadedText>) | null = null;
+  /** What may have changed in the zone folders since `last`. */
+  let unread: Members = null;
   if (known !== null) {
     const { faults = [], ...rest } = known;
-    last = { value: { ...rest, placeOf: placesWhenAsked(file, known) }, faults };
+    const placeOf = placesWhenAsked(() => placesOfKnown(file, known));
+    last = { value: { ...rest, placeOf }, faults };
   }
-  return () => {
-    const { value: octets, faults: unread } = readConfigFile(file);
-    if (octets === null) return bad(unread);
-    if (last !== null && isTextOf(octets, last.value)) {
-      text = octets;
-      if (last.value.folders.length === 0) return last;
-    }
-    const edited = last && text && loadEdit(file, { ...last, octets: text }, octets);
-    const { value, faults } = edited ?? loadConfigText(file, octets, options);
-    if (value !== null) [last, text] = [{ value, faults }, octets];
+  /** C3. */
+  let spare: Uint8Array | undefined;
+  return (members = null) => {
+    unread = joinMembers(unread, members);
+    const { value: read, faults: unreadable } = readConfigFile(file, spare);
+    if (read === null) return bad(unreadable);
+    const held = last?.octets;
+    const isSame = last !== null && isTextOf(read, last.value, held);
+    const octets = (isSame && held) || read;
+    if (last !== null && isSame) last = { ...last, octets };
+    const next = last && isSame && last.value.folders.length === 0 ? last : load(octets);
+    const { value, faults } = next;
+    if (value !== null) [last, unread] = [{ ...next, value, octets }, new Set()];
+    spare = last?.octets === read ? held : read;
     return { value, faults };
   };
+
+  function load(octets: Uint8Array): Result<Loaded> {
+    const edited = last?.octets && loadEdit(file, { ...last, octets: last.octets }, octets, unread);
+    // What a whole load gives may keep its octets.
+    return edited ?? loadConfigText(file, octets.slice(), options);
+  }
 }
 
-function isTextOf(octets: Uint8Array, { digest, node }: LastGood): boolean {
+/** To compare with `seen` is quicker than a digest, but in a cluster that also covers what is shared. */
+function isTextOf(octets: Uint8Array, { digest, node }: LastGood, seen?: Uint8Array): boolean {
+  if (seen !== undefined && !node.cluster) return Buffer.compare(octets, seen) === 0;
   return textDigest(octets, node) === digest;
 }
 
 /** C2. A text that has changed meanwhile has no places any more but itself. */
-function placesWhenAsked(file: string, known: LastGood): PlaceOf {
-  let placeOf: PlaceOf | null = null;
-  return (path, part) => {
-    if (placeOf === null) {
-      const { value: octets } = readConfigFile(file);
-      const isKnown = octets !== null && isTextOf(octets, known);
-      placeOf = isKnown ? placesIn(file, octets, known.node) : placeNowhere(file);
-    }
-    return placeOf(path, part);
-  };
+function placesOfKnown(file: string, known: LastGood): PlaceOf {
+  const { value: octets } = readConfigFile(file);
+  const isKnown = octets !== null && isTextOf(octets, known);
+  return isKnown ? placesIn(file, octets, known.node) : placeNowhere(file);
 }
 
 function placesIn(file: string, octets: Uint8Array, { cluster, stateFolder }: NodeConfig): PlaceOf {

@@ -17,12 +17,13 @@ import { applyPeriods } from "../../src/resource/periods.ts";
 import { type PlaceOf, placeNowhere } from "../../src/resource/place.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
 import { fileFaults } from "../../src/server/certificates.ts";
-import { createPacker, openLastGood, writeLastGood } from "../../src/server/last-good.ts";
+import { createLastGoodWriter, createPacker, openLastGood } from "../../src/server/last-good.ts";
 import type { ControlData, LastGood, Packed } from "../../src/server/messages.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { TransitionRing } from "../../src/telemetry/transitions.ts";
 import type { Catalogs } from "./catalogs.ts";
 import { AS_SERVED, createConfigReader } from "./config-reader.ts";
+import type { Members } from "./folder-events.ts";
 import { faultLine } from "./view.ts";
 
 export interface ConfigurationState {
@@ -48,7 +49,7 @@ export interface Configuration {
   /** Applies what was read when it was opened, if that was good. */
   begin(): void;
   /** Reads the file and applies it; false if it was refused. `asked`: by a person. */
-  reload(asked: boolean): boolean;
+  reload(asked: boolean, members?: Members): boolean;
   /** Reads certificates and secrets of the configuration in force again, and not its file. */
   refresh(): void;
   /** Applies it once more if something of it began or ended to be active. To be called now and then. */
@@ -116,8 +117,8 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       }
       if (state.isConfigured) apply();
     },
-    reload(asked) {
-      const next = read();
+    reload(asked, members) {
+      const next = read(members);
       // A catalog's row that goes takes its members along, and what was kept of them.
       const removal =
         next.value === null || asked
@@ -193,13 +194,14 @@ function createKeeper(
   kept: LastGood | null,
 ): (loaded: LastGood) => Packed | null {
   const pack = createPacker(data.configFile);
+  const write = createLastGoodWriter(data.node.stateFolder);
   let last = kept;
   return (loaded) => {
     if (last === loaded) return null;
     last = loaded;
     const pieces = pack(loaded);
     try {
-      writeLastGood(data.node.stateFolder, ...pieces);
+      write(pieces);
     } catch (error) {
       log.error({ reason: reasonOf(error) }, "the last good configuration could not be saved");
     }

@@ -9,8 +9,8 @@ export interface FilesRead {
   /** Files of the last job for `id`; undefined before the first. */
   get(id: string): readonly FileStamp[] | undefined;
   set(id: string, files: readonly FileStamp[]): void;
-  /** Forgets all but these; gives the files that were read for the others. */
-  retain(ids: { has(id: string): boolean }): readonly FileStamp[];
+  /** Gives the files that were read for these. */
+  forget(ids: readonly string[]): readonly FileStamp[];
   /** For whom any of these files was read. */
   readersOf(files: Iterable<string>): readonly string[];
   all(): Iterable<readonly FileStamp[]>;
@@ -38,10 +38,9 @@ export function createFilesRead(): FilesRead {
       files.set(id, list);
       for (const { file } of list) add(file, id);
     },
-    retain(ids) {
-      return [...files.keys()].flatMap((id) => {
-        if (ids.has(id)) return [];
-        const list = files.get(id)!;
+    forget(ids) {
+      return ids.flatMap((id) => {
+        const list = files.get(id) ?? [];
         for (const { file } of list) remove(file, id);
         files.delete(id);
         return list;

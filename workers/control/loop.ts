@@ -280,17 +280,13 @@ function publishTable(
   effect: ControlEffect & { kind: "publish" },
 ): PublicationReport {
   const { publisher, log, onTableChanged } = s.options;
-  const { steering, keep, revision, put } = effect;
+  const { steering, revision, put } = effect;
   const refused = (faults: readonly Fault[]): PublicationReport => {
     s.last.refused += 1;
     logFaults(log, "publication refused", faults);
     return { faults };
   };
-  if (keep !== null) {
-    s.compilers.retain(keep);
-    const unread = s.filesRead.zones.retain(s.core.zones);
-    if (unread.length > 0) s.options.onFiles([], unread);
-  }
+  const remove = forgetZones(s, effect);
   const built = steering === null ? null : builtSteering(steering, publisher);
   if (built !== null && !("steering" in built)) return refused(built);
   const epochBefore = currentEpoch(publisher.memory.control);
@@ -298,7 +294,7 @@ function publishTable(
     revision,
     put,
     hold: effect.hold.flatMap((apex) => nameFromText(apex) ?? []),
-    remove: keep === null ? [] : zonesBeyond(publisher, keep),
+    remove,
     ...built,
   });
   if (!("epoch" in done)) return refused(done);
@@ -347,9 +343,25 @@ function versionBefore(publisher: Publisher, core: ControlCore, apex: string): Z
   return { serial: zone.header.serial, digests: zone.header.shardDigests };
 }
 
-/** Zones of the table that are not in `keep`. */
-function zonesBeyond(publisher: Publisher, keep: readonly string[]): Uint8Array[] {
+/** Drops what was kept about zones that leave the table; gives their apexes. */
+function forgetZones(
+  { compilers, filesRead, options }: LoopState,
+  { keep, remove }: ControlEffect & { kind: "publish" },
+): readonly Uint8Array[] {
+  const unread = filesRead.zones.forget(remove);
+  if (unread.length > 0) options.onFiles([], unread);
+  if (keep === null) {
+    const removed = new Set(remove);
+    if (removed.size > 0) compilers.retain((apex) => !removed.has(apex));
+    return remove.flatMap((apex) => nameFromText(apex) ?? []);
+  }
   const kept = new Set(keep);
+  compilers.retain((apex) => kept.has(apex));
+  return zonesBeyond(options.publisher, kept);
+}
+
+/** Zones of the table that are not in `kept`. */
+function zonesBeyond(publisher: Publisher, kept: ReadonlySet<string>): Uint8Array[] {
   const gone: Uint8Array[] = [];
   for (const shard of publisher.image.index) {
     for (const zone of shard.zones.values()) {

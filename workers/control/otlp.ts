@@ -32,8 +32,8 @@ export function tracedReloads(
   service: OtlpService | null,
 ): Configuration {
   if (service === null) return configuration;
-  const reload = (asked: boolean): boolean =>
-    service.tracer.reload(() => configuration.reload(asked));
+  const reload: Configuration["reload"] = (...how) =>
+    service.tracer.reload(() => configuration.reload(...how));
   return { ...configuration, reload };
 }
 

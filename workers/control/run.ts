@@ -108,15 +108,16 @@ type Parts = ReturnType<typeof assemble>;
 
 /** What others report about themselves, for status and metrics. */
 interface Reported {
-  secondaries: readonly SecondaryStatus[];
+  /** By apex. */
+  readonly secondaries: Map<string, SecondaryStatus>;
   upstreams: readonly UpstreamStatus[];
   threads: readonly ThreadReport[];
   xdp: XdpStatus | null;
   upgrade: UpgradeStatus;
 }
 
-const NOTHING_REPORTED: Reported = {
-  ...{ secondaries: [], upstreams: [], threads: [], xdp: null, upgrade: noUpgrade },
+const NOTHING_REPORTED: Omit<Reported, "secondaries"> = {
+  ...{ upstreams: [], threads: [], xdp: null, upgrade: noUpgrade },
 };
 
 const now = (): number => Number(process.hrtime.bigint()) / 1e6;
@@ -301,7 +302,7 @@ function assemble(data: ControlData, entries: ThreadEntries, post: Post) {
     configuration: () => configuration,
     loop: () => loop,
   });
-  const reported: Reported = { ...NOTHING_REPORTED };
+  const reported: Reported = { ...NOTHING_REPORTED, secondaries: new Map() };
   const transfer = createControlTransfer(wantedBy(configuration, log), {
     onReport: (report) => onTransferReport(parts, report),
     check: (apex, text) => checkReceivedZone(parts, apex, text),
@@ -473,7 +474,8 @@ function onTransferReport(
 ): void {
   switch (report.kind) {
     case "secondaries":
-      reported.secondaries = report.list;
+      for (const apex of report.removed) reported.secondaries.delete(apex);
+      for (const one of report.list) reported.secondaries.set(one.apex, one);
       break;
     case "upstreams":
       reported.upstreams = report.list;
@@ -536,7 +538,7 @@ function viewOf(
     transitions: parts.transitions,
     points: parts.points,
     explainer: createExplainer(memory, loop.core, node.udpPayloadSizeMax),
-    secondaries: () => reported.secondaries,
+    secondaries: reported.secondaries,
     upstreams: () => upstreamStatuses(loop.core.zones.values(), reported.upstreams),
     threads: () => reported.threads,
     xdp: () => reported.xdp,

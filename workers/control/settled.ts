@@ -4,6 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { severityOf } from "../../src/base/faults.ts";
 import type { ReloadResult } from "../../src/control/documents.ts";
 import { mapsComplete } from "../../src/control/plan.ts";
+import { areZonesOthers } from "../../src/control/publication.ts";
 import type { ControlCore } from "../../src/control/state.ts";
 import { type ConfigurationState, NEEDS_RESTART } from "./configuration.ts";
 import { faultLine } from "./view.ts";
@@ -27,7 +28,7 @@ function isBusy(core: ControlCore): boolean {
   }
   for (const map of core.maps.values()) if (map.compiling) return true;
   if (core.refusal.length > 0) return false;
-  return core.zonesDirty || (core.steeringDirty && mapsComplete(core));
+  return areZonesOthers(core) || (core.steeringDirty && mapsComplete(core));
 }
 
 /** Of a reload whose configuration was good. */

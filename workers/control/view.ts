@@ -103,7 +103,7 @@ export interface ViewInput {
   /** Null without the program at XDP. */
   readonly xdpReader: number | null;
   readonly xdp: () => XdpStatus | null;
-  readonly secondaries: () => readonly SecondaryStatus[];
+  readonly secondaries: ReadonlyMap<string, SecondaryStatus>;
   readonly upstreams: () => readonly UpstreamStatus[];
   readonly catalogs: Pick<Catalogs, "memberOf" | "statusOf">;
   readonly dataPlane: DataPlane;
@@ -479,11 +479,10 @@ function zoneCounts(loop: Loop) {
 function zones(input: ViewInput): readonly ZoneStatus[] {
   const counted = answersByZone(input.loop.publisher.zoneTallies, readersEnd(input)).zones;
   const answers = new Map(counted.map((one) => [nameToText(one.apex), one.answers]));
-  const secondaries = new Map(input.secondaries().map((one) => [one.apex, one]));
   return [...input.loop.core.zones.values()].map((record) => ({
     zone: record.zone.apex,
     source: sourceOf(record.zone),
-    secondary: secondaryOf(secondaries.get(record.zone.apex)),
+    secondary: secondaryOf(record.zone, input),
     member: input.catalogs.memberOf(record.zone.apex),
     catalog: catalogOf(input.catalogs.statusOf(record.zone.apex)),
     serial: record.serial,
@@ -520,8 +519,9 @@ function sourceOf({ transfer, forward }: Zone): ZoneStatus["source"] {
   return transfer.allowUpdate.length > 0 ? "dynamic" : "file";
 }
 
-function secondaryOf(status: SecondaryStatus | undefined): ZoneStatus["secondary"] {
-  if (status === undefined) return null;
+function secondaryOf(zone: Zone, { secondaries }: ViewInput): ZoneStatus["secondary"] {
+  const status = secondaries.get(zone.apex);
+  if (status === undefined || sourceOf(zone) !== "secondary") return null;
   const time = (ms: number | null): string | null => (ms ? new Date(ms).toISOString() : null);
   return {
     primary: status.primary,

@@ -25,11 +25,15 @@
  *       that name is ignored from then on; the regular comparison goes on.
  *   W7  A job that is about to read a file reports its stamp, so that the file is not opened twice.
  *       If it changes before, it counts as changed.
+ *   W8  With each report go the members of folders that may have come or gone (folder-events.ts).
  */
 import { closeSync, type FSWatcher, fstatSync, lstatSync, readSync, watch } from "node:fs";
 import { basename, dirname, join, sep } from "node:path";
 import { type FileStamp, stampOf } from "../../src/compile/zone.ts";
 import { openRegular } from "../../src/io/file.ts";
+import { createFolderEvents, type FolderEvents, type Members } from "./folder-events.ts";
+
+export type OnChange = (files: readonly string[], members: Members) => void;
 
 export interface Watcher {
   /**
@@ -79,7 +83,8 @@ interface Pending {
 
 /** What a watcher knows. */
 interface WatchState {
-  readonly onChange: (files: readonly string[]) => void;
+  readonly onChange: OnChange;
+  readonly events: FolderEvents;
   readonly active: boolean;
   readonly timers: LookTimers;
   readonly files: Map<string, Known>;
@@ -105,13 +110,11 @@ interface WatchState {
  * Calls `onChange` with the files whose stamps changed; a folder counts as changed by its members.
  * Not `active`, it looks only when it is told to.
  */
-export function createWatcher(
-  onChange: (files: readonly string[]) => void,
-  active = true,
-): Watcher {
+export function createWatcher(onChange: OnChange, active = true): Watcher {
   const timers = createTimers(active, (isSlow) => lookInTime(state, isSlow));
   const state: WatchState = {
     onChange,
+    events: createFolderEvents(),
     active,
     timers,
     files: new Map(),
@@ -173,7 +176,7 @@ function lookInTime(s: WatchState, isSlow: boolean): void {
 
 /** Looks at `only` these, or at all that may differ; `careful`: at what may be half written, later. */
 function look(s: WatchState, careful: boolean, only: Iterable<string> | null = null): void {
-  const { files, pending, written } = s;
+  const { events, files, pending, written } = s;
   const now = performance.now();
   const wanted = only ?? (careful ? candidates(s) : [...files.keys()]);
   const named = s.touched;
@@ -182,6 +185,8 @@ function look(s: WatchState, careful: boolean, only: Iterable<string> | null = n
   const changed: string[] = [];
   let wait = Number.POSITIVE_INFINITY;
   let leftOut = 0;
+  // Such a look does not see the folders.
+  let holdsFolder = only !== null;
   for (const file of wanted) {
     const known = files.get(file);
     if (known === undefined) continue;
@@ -192,15 +197,18 @@ function look(s: WatchState, careful: boolean, only: Iterable<string> | null = n
       continue;
     }
     const stamp = stampOf(file);
-    if (stamp === known.stamp) {
+    if (stamp === known.stamp && !(known.isFolder && isDue(s, file, now))) {
       pending.delete(file);
       continue;
     }
     const left = careful ? waitFor(s, file, known, stamp, now) : 0;
     if (left > 0) {
       wait = Math.min(wait, left);
+      holdsFolder ||= known.isFolder;
       continue;
     }
+    if (known.isFolder)
+      events.changed(file, careful && inodeOf(stamp) === inodeOf(known.stamp), now);
     pending.delete(file);
     files.set(file, knownAs(file, stamp, known.isFolder));
     changed.push(file);
@@ -213,7 +221,13 @@ function look(s: WatchState, careful: boolean, only: Iterable<string> | null = n
     s.strangers.clear();
   }
   if (wait < Number.POSITIVE_INFINITY) s.timers.within(wait);
-  if (changed.length > 0) s.onChange(changed);
+  if (changed.length > 0) s.onChange(changed, events.take(holdsFolder));
+}
+
+/** W8. A report has the configuration read, so one that can wait does not come while a file is written. */
+function isDue({ events, files, written }: WatchState, folder: string, now: number): boolean {
+  if (events.isNamed(folder)) return true;
+  return events.isRecheck(folder, now) && ![...written.keys()].some((path) => files.has(path));
 }
 
 /** W6. */
@@ -259,6 +273,8 @@ function onEvent(
   name: string | null,
 ): void {
   const path = name === null ? null : join(place, name);
+  const isMember = event === "rename" && s.files.get(place)?.isFolder === true;
+  s.events.note(isMember || path === null ? path : undefined);
   if (event === "change" && path !== null) {
     if (s.unrelated.has(path)) return;
     if (s.strangers.size < WRITTEN_MAX && !s.files.has(path)) s.strangers.add(path);
@@ -285,7 +301,7 @@ function lookAlone(s: WatchState, file: string): void {
   s.aloneAt = now;
   s.pending.delete(file);
   s.files.set(file, knownAs(file, stamp, false));
-  s.onChange([file]);
+  s.onChange([file], s.events.take(true));
 }
 
 function addFile(s: WatchState, { file, stamp, endsLine: ends }: FileStamp): void {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the handlers of the transfer thread share. */
+import type { ListChanges } from "../../src/base/sorted-list.ts";
 import type { TsigKey } from "../../src/dns/tsig.ts";
 import type { Memory } from "../../src/io/memory.ts";
 import type { TransferReport, TransferWanted, WantedZone } from "../../src/io/transfer-link.ts";
@@ -7,6 +8,12 @@ import type { Remote } from "../../src/resource/types.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Asked } from "./questions.ts";
 import type { TableWatch } from "./table-watch.ts";
+
+/** How the wanted zones differ from those before. */
+export interface WantedChanges extends ListChanges<WantedZone> {
+  /** `put` has all zones, as after a start of either thread. */
+  readonly isWhole: boolean;
+}
 
 export interface TransferContext extends Asked {
   readonly memory: Memory;

@@ -22,7 +22,7 @@ import {
 } from "../../src/layout/gen/counters.ts";
 import type { Remote } from "../../src/resource/types.ts";
 import { createNotifyPlan, type NotifyTask } from "../../src/transfer/notify.ts";
-import type { TransferContext } from "./context.ts";
+import type { TransferContext, WantedChanges } from "./context.ts";
 import { tsigCrypto } from "./tsig.ts";
 
 const IN_FLIGHT_MAX = 64;
@@ -31,7 +31,7 @@ export interface Notifier {
   /** A zone has a new serial, or is to be announced again. */
   announce(apex: string, serial: number): void;
   /** What is wanted has changed. */
-  wanted(): void;
+  wanted(changes: WantedChanges): void;
   close(): void;
 }
 
@@ -132,13 +132,9 @@ export function createNotifier(context: TransferContext): Notifier {
       plan.announce(apex, serial, zone.transfer.notify, performance.now());
       runSoon();
     },
-    wanted() {
-      const pairs = new Set(
-        context
-          .wanted()
-          .zones.flatMap(({ apex, transfer }) => transfer.notify.map((id) => `${apex} ${id}`)),
-      );
-      plan.retain((apex, remote) => pairs.has(`${apex} ${remote}`));
+    wanted({ removed, put }) {
+      for (const apex of removed) plan.retain(apex, []);
+      for (const { apex, transfer } of put) plan.retain(apex, transfer.notify);
       run();
     },
     close() {

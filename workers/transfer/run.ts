@@ -9,7 +9,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MessagePort } from "node:worker_threads";
-import { withChanges } from "../../src/base/sorted-list.ts";
+import { changesOf, withChanges } from "../../src/base/sorted-list.ts";
 import type { ChangeResult } from "../../src/control/documents.ts";
 import { Rcode, Type } from "../../src/dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
@@ -32,7 +32,7 @@ import { apexOf } from "../../src/resource/changes.ts";
 import type { Remote } from "../../src/resource/types.ts";
 import type { TransferCommand, TransferData, TransferMessage } from "../../src/server/messages.ts";
 import { createLog, type Log } from "../../src/telemetry/log.ts";
-import type { TransferContext } from "./context.ts";
+import type { TransferContext, WantedChanges } from "./context.ts";
 import { createForwarder } from "./forwarder.ts";
 import { createNotifier, type Notifier } from "./notifier.ts";
 import { createNotifyHandler } from "./notify-in.ts";
@@ -76,7 +76,7 @@ export async function runTransfer(
   let wanted = NOTHING;
   const configured = Promise.withResolvers<void>();
   let keys = new Map<string, TsigKey>();
-  let zones = new Map<string, WantedZone>();
+  const zones = new Map<string, WantedZone>();
   let remotes = new Map<string, Remote>();
   const link: { control: MessagePort | null } = { control: null };
   const questions = createQuestions(() => link.control);
@@ -147,14 +147,13 @@ export async function runTransfer(
   const onOrder = (order: TransferOrder): void => {
     if (order.kind === "checked" || order.kind === "base") return void questions.answered(order);
     if (order.kind === "wanted" || order.kind === "wanted-zones") {
+      const changes = zoneChangesOf(order, wanted);
       wanted = wantedAfter(order, wanted);
       keys = keysOf(wanted);
-      zones = new Map(wanted.zones.map((zone) => [zone.apex, zone]));
+      for (const apex of changes.removed) zones.delete(apex);
+      for (const zone of changes.put) zones.set(zone.apex, zone);
       remotes = new Map(wanted.remotes.map((remote) => [remote.id, remote]));
-      versions.wanted();
-      notifier.wanted();
-      secondaries.configured();
-      updates.wanted();
+      for (const one of [versions, notifier, secondaries, updates]) one.wanted(changes);
       configured.resolve();
     } else if (order.kind === "refused") updates.refused(order.apex);
     else if (order.kind === "forget") secondaries.forget(order.files);
@@ -305,10 +304,15 @@ function keysOf({ keys }: TransferWanted): Map<string, TsigKey> {
   );
 }
 
-function wantedAfter(
-  order: Extract<TransferOrder, { readonly kind: "wanted" | "wanted-zones" }>,
-  before: TransferWanted,
-): TransferWanted {
+type WantedOrder = Extract<TransferOrder, { readonly kind: "wanted" | "wanted-zones" }>;
+
+function zoneChangesOf(order: WantedOrder, before: TransferWanted): WantedChanges {
+  if (order.kind === "wanted-zones") return { ...order.changes, isWhole: false };
+  const { zones } = order.wanted;
+  return { removed: changesOf(before.zones, zones, apexOf).removed, put: zones, isWhole: true };
+}
+
+function wantedAfter(order: WantedOrder, before: TransferWanted): TransferWanted {
   if (order.kind === "wanted") return order.wanted;
   return { ...before, zones: withChanges(before.zones, order.changes, apexOf) };
 }

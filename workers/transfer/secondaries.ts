@@ -34,6 +34,7 @@ import {
   writeKept,
   type ZoneFileWriter,
 } from "../../src/io/zone-file.ts";
+import { apexOf } from "../../src/resource/changes.ts";
 import { servedZone, zoneRRsets } from "../../src/table/zone-records.ts";
 import type { Receipt, TransferRecord, TransferStep } from "../../src/transfer/receive.ts";
 import {
@@ -50,7 +51,7 @@ import { diffOfSteps, patchRRsets } from "../../src/transfer/steps.ts";
 import { viewForSteps } from "../../src/transfer/zone-view.ts";
 import { lineOfReceived, masterFile } from "../../src/zone/master.ts";
 import { serialNewer, soaSerial } from "../../src/zone/serial.ts";
-import type { TransferContext } from "./context.ts";
+import type { TransferContext, WantedChanges } from "./context.ts";
 import { checkReceived } from "./received.ts";
 import { soaInForce } from "./served-soa.ts";
 import { askSoa, CLIENT_LIMITS, fetchZone, type ZoneServer } from "./zone-client.ts";
@@ -66,7 +67,7 @@ const setByMs = (): number => Date.now() - steadyNow();
 
 export interface Secondaries {
   /** The configuration came into force; `wanted` of the context is new. */
-  configured(): void;
+  wanted(changes: WantedChanges): void;
   /**
    * A NOTIFY that may be heeded: `primary` is the number of the primary that sent it, −1 for somebody
    * else. Nothing if the zone is no secondary.
@@ -93,7 +94,8 @@ export function createSecondaries(
   const zones = new Map<string, Held>();
   const waiting: (() => Promise<void>)[] = [];
   let running = 0;
-  let changed = false;
+  /** Zones whose status the control thread does not have. */
+  const changed = new Set<string>();
 
   const say = (apex: string, event: SecondaryNews): void => {
     const held = zones.get(apex);
@@ -103,7 +105,7 @@ export function createSecondaries(
   const sayTo = (held: Held, event: SecondaryNews): void => {
     const timed = { ...event, now: steadyNow(), chance: Math.random() };
     const step = stepSecondary(held.machine, timed);
-    if (step.secondary !== held.machine) changed = true;
+    if (step.secondary !== held.machine) changed.add(held.zone.apex);
     held.machine = step.secondary;
     for (const effect of step.effects) carryOut(held, effect);
   };
@@ -160,33 +162,31 @@ export function createSecondaries(
     }
   };
 
+  const take = (zone: WantedZone): void => {
+    const { apex } = zone;
+    const before = zones.get(apex);
+    const held = before && isSame(before.zone, zone) ? before : { zone, machine: machineOf(zone) };
+    held.zone = zone;
+    zones.set(apex, held);
+    changed.add(apex);
+    if (held.machine.expired) context.report({ kind: "zone-expired", apex, expired: true });
+    sayTo(held, { kind: "tick" });
+  };
+
   const tick = (): void => {
-    for (const apex of zones.keys()) say(apex, { kind: "tick" });
-    if (!changed) return;
-    changed = false;
-    context.report({ kind: "secondaries", list: [...zones.values()].map(statusOf) });
+    for (const held of zones.values()) sayTo(held, { kind: "tick" });
+    report(context, zones, changed);
   };
   const timer = setInterval(tick, TICK_MS);
 
   return {
-    configured() {
-      const wanted = context.wanted().zones.filter((zone) => zone.transfer.primaries.length > 0);
-      const apexes = new Set(wanted.map((zone) => zone.apex));
-      for (const apex of [...zones.keys()]) if (!apexes.has(apex)) zones.delete(apex);
-      for (const zone of wanted) {
-        const before = zones.get(zone.apex);
-        if (before !== undefined && isSame(before.zone, zone)) before.zone = zone;
-        else zones.set(zone.apex, { zone, machine: machineOf(zone) });
-        if (zones.get(zone.apex)!.machine.expired) {
-          context.report({ kind: "zone-expired", apex: zone.apex, expired: true });
-        }
-      }
-      changed = true;
-      tick();
+    wanted({ removed, put }) {
+      const own = put.filter(({ transfer }) => transfer.primaries.length === 0).map(apexOf);
+      for (const apex of [...removed, ...own]) if (zones.delete(apex)) changed.add(apex);
+      for (const zone of put) if (zone.transfer.primaries.length > 0) take(zone);
+      report(context, zones, changed);
     },
-    notified(apex, primary, serial) {
-      say(apex, { kind: "notified", primary, serial });
-    },
+    notified: (apex, primary, serial) => say(apex, { kind: "notified", primary, serial }),
     forget(files) {
       for (const file of files) removeKept(file);
     },
@@ -203,6 +203,19 @@ export function createSecondaries(
       zones.clear();
     },
   };
+}
+
+/** Sends the status of the zones in `changed`, and empties it. */
+function report(
+  context: TransferContext,
+  zones: ReadonlyMap<string, Held>,
+  changed: Set<string>,
+): void {
+  if (changed.size === 0) return;
+  const list = [...changed].flatMap((apex) => zones.get(apex) ?? []).map(statusOf);
+  const removed = [...changed].filter((apex) => !zones.has(apex));
+  changed.clear();
+  context.report({ kind: "secondaries", list, removed });
 }
 
 function isBehind(serial: number, have: number): boolean {

@@ -21,7 +21,7 @@ import type { ZoneHeader } from "../../src/table/table-image.ts";
 import { servedZone } from "../../src/table/zone-records.ts";
 import { addressOf, askerOf, mayAsk } from "./asker.ts";
 import { type Applied, applyChange, type Journals, type Wish } from "./change.ts";
-import type { TransferContext } from "./context.ts";
+import type { TransferContext, WantedChanges } from "./context.ts";
 import type { Asked, Handler } from "./requests.ts";
 import { createServedUpdates } from "./update-served.ts";
 import { createUpdateStore } from "./update-store.ts";
@@ -36,7 +36,7 @@ export interface Updates {
   /** Writes the updates of a zone to its master file; why not, in words, or null. */
   flush(apex: string): string | null;
   /** What is wanted has changed: what a journal has and the table has not is to be compiled. */
-  wanted(): void;
+  wanted(changes: WantedChanges): void;
   /** A table was published. */
   published(): void;
   /** A zone could not be compiled. */
@@ -92,10 +92,10 @@ export function createUpdates(context: TransferContext): Updates {
         return reason;
       });
     },
-    wanted() {
+    wanted({ put }) {
       served.reset();
       const journalOf = updatesFinder(context.stateFolder);
-      for (const { apex } of context.wanted().zones) {
+      for (const { apex } of put) {
         if (journalOf(apex) !== null) changed.add(apex);
       }
       look(updated(), served.look);

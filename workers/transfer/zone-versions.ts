@@ -27,19 +27,20 @@ import {
   COUNTER_JOURNAL_DAMAGED,
   COUNTER_JOURNAL_RESTARTED,
 } from "../../src/layout/gen/counters.ts";
+import { apexOf } from "../../src/resource/changes.ts";
 import { changedZones, findZoneHeader } from "../../src/table/find-zone.ts";
 import { readZoneHeader, type ZoneHeader } from "../../src/table/table-image.ts";
 import { differenceOf } from "../../src/transfer/difference.ts";
 import { MARK_SIZE } from "../../src/transfer/journal.ts";
 import { serialNewer } from "../../src/zone/serial.ts";
-import type { TransferContext } from "./context.ts";
+import type { TransferContext, WantedChanges } from "./context.ts";
 
 /** A secondary that was away for so many edits fetches the whole zone. */
 const JOURNAL_BOUNDS: JournalBounds = { octetsMax: 16 * 1024 * 1024, versionsMax: 256 };
 
 export interface ZoneVersions {
   /** What is wanted has changed. */
-  wanted(): void;
+  wanted(changes: WantedChanges): void;
   /** Something may have been published. */
   published(): void;
   /** The journal of a zone; null if it keeps none. */
@@ -50,7 +51,6 @@ export interface ZoneVersions {
 
 interface Kept {
   readonly apex: Uint8Array;
-  zone: WantedZone;
   journal: ZoneJournal | null;
   /** Of the version that was seen last; null before. */
   serial: number | null;
@@ -113,31 +113,23 @@ export function createZoneVersions(
     }
   };
 
+  const lookAtNew = (root: number, among: readonly WantedZone[]): void => {
+    for (const { apex } of among) {
+      const kept = zones.get(apex);
+      if (kept?.serial === null) look(apex, kept, 0, root);
+    }
+  };
+
   return {
-    wanted() {
-      const wanted = context.wanted().zones.filter(concerns);
-      const names = new Set(wanted.map(({ apex }) => apex));
-      for (const apex of zones.keys()) if (!names.has(apex)) zones.delete(apex);
-      for (const zone of wanted) {
-        const known = zones.get(zone.apex);
-        const keeps = keepsJournal(zone);
-        const kept = known ?? {
-          apex: nameFromText(zone.apex)!,
-          zone,
-          journal: null,
-          serial: null,
-        };
-        kept.zone = zone;
-        if (!keeps) kept.journal = null;
-        else kept.journal ??= journalFor(context, folder, zone.apex);
-        zones.set(zone.apex, kept);
+    wanted({ removed, put, isWhole }) {
+      for (const apex of removed) {
+        zones.get(apex)?.journal?.restart();
+        zones.delete(apex);
       }
-      sweepJournals(
-        folder,
-        wanted.filter(keepsJournal).map(({ apex }) => apex),
-      );
+      for (const zone of put) take(zones, zone, () => journalFor(context, folder, zone.apex));
+      if (isWhole) sweepJournals(folder, put.filter(keepsJournal).map(apexOf));
       // New zones are seen for the first time: with the root in force, as at the start.
-      if (zones.size > 0) watch.read((root) => lookAtNew(root));
+      if (zones.size > 0) watch.read((root) => lookAtNew(root, put));
     },
     published() {
       if (zones.size === 0) watch.release();
@@ -146,9 +138,17 @@ export function createZoneVersions(
     serialOf: (apex) => zones.get(apex)?.serial ?? null,
     journalOf: (apex) => zones.get(apex)?.journal ?? null,
   };
+}
 
-  function lookAtNew(root: number): void {
-    for (const [apex, kept] of zones) if (kept.serial === null) look(apex, kept, 0, root);
+/** Keeps what a zone needs now; the journal of one that needs none any more is removed. */
+function take(zones: Map<string, Kept>, zone: WantedZone, open: () => ZoneJournal): void {
+  const { apex } = zone;
+  const before = zones.get(apex);
+  if (!keepsJournal(zone)) before?.journal?.restart();
+  if (!concerns(zone)) zones.delete(apex);
+  else {
+    const journal = keepsJournal(zone) ? (before?.journal ?? open()) : null;
+    zones.set(apex, { apex: nameFromText(apex)!, serial: null, ...before, journal });
   }
 }
 

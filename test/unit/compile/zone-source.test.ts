@@ -118,7 +118,7 @@ test("Z1: a source is of no use for another table, other steering or another fil
     sources.edit(zone, () => force),
     null,
   );
-  sources.retain([]);
+  sources.retain(() => false);
   assert.equal(
     sources.edit(zone, () => force),
     null,

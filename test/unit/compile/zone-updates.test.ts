@@ -38,7 +38,7 @@ test("U1, U2: updates in a row cost the shards that they touch, and give the zon
     assert.equal(updates.put(update, inForce()), null, "it was made for another version");
     assert.equal(updates.put(update, null), null);
   }
-  updates.retain([]);
+  updates.retain(() => false);
 });
 
 test("U3: the base is that of the last result, and none once an update is on top", () => {
@@ -52,6 +52,6 @@ test("U3: the base is that of the last result, and none once an update is on top
   updates.note(result);
   assert.equal(updates.baseOf("example.org."), null);
   updates.note({ ...result, base });
-  updates.retain([]);
+  updates.retain(() => false);
   assert.equal(updates.baseOf("example.org."), null);
 });

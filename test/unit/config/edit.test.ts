@@ -5,7 +5,9 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import fc from "fast-check";
 import { type LoadedText, loadEdit } from "../../../src/config/edit.ts";
+import { plainText, sectionsIn } from "../../../src/config/edited-rows.ts";
 import { loadConfigText } from "../../../src/config/load.ts";
+import { NODES_MAX } from "../../../src/config/yaml.ts";
 import { createFolder } from "../../support/control.ts";
 import { rounds } from "../../support/long.ts";
 
@@ -28,7 +30,7 @@ policies:
   b:
     pools: [us, eu]
     ttlSecs: 40
-  # near this server
+  # near this server, in Zürich
   c: { pool: eu, client: site, ttlSecs: 50 }
   inner: { pool: us, ttlSecs: 60 }
   outer: { pool: "policy:inner" }
@@ -60,17 +62,18 @@ function open(t: TestContext) {
     return { octets, value: value!, faults };
   };
   /** Null if the edit was left to a whole load. */
-  const edit = (before: LoadedText, text: string | Uint8Array): LoadedText | null => {
+  const edit = (before: LoadedText, text: string | Uint8Array, members = null) => {
     const octets = Buffer.from(text);
-    const edited = loadEdit(file, before, octets);
+    const edited = loadEdit(file, before, octets, members);
     if (edited === null) return null;
     const whole = load(octets);
     assert.deepEqual(edited.faults, whole.faults);
     assert.deepEqual({ ...edited.value, placeOf: null }, { ...whole.value, placeOf: null });
-    return { octets, value: edited.value!, faults: edited.faults };
+    assert.deepEqual(edited.sections, sectionsIn(plainText(octets)!));
+    return edited;
   };
   const remove = (name: string) => rmSync(join(folder, name), { force: true });
-  return { load, edit, write, remove };
+  return { folder, load, edit, write, remove };
 }
 
 test("D2: after another TTL all but that policy is as it was, and warnings move with their lines", (t) => {
@@ -160,6 +163,43 @@ test("files come and go in a zone folder; one that a row needs, or a second one,
   assert.equal(edit(after, TEXT), null);
 });
 
+test("with the names of changed members, no other file of a folder or a pattern is looked at", (t) => {
+  for (const row of ["zones.d", "{ glob: zones.d/*.zone }"]) {
+    const { folder, load, edit, write, remove } = open(t);
+    const text = TEXT.replace("[zones.d]", `[${row}]`);
+    const named = (...names: string[]) =>
+      new Set(names.map((name) => join(folder, "zones.d", name)));
+    const before = load(text);
+    for (const name of ["g.example.zone", "g.example.zone.tmp", "sub.zone/x"])
+      write(`zones.d/${name}`, "");
+    remove("zones.d/f.example.zone");
+    const members = named(
+      "g.example.zone",
+      "g.example.zone.tmp",
+      "sub.zone",
+      "f.example.zone",
+      "x",
+    );
+    const after = edit(before, text, members)!;
+    write("zones.d/h.example.zone", "");
+    const apexes = (members) =>
+      loadEdit(join(folder, "azimuth.yaml"), after, after.octets, members)!
+        .value.state.zones.slice(5)
+        .map(({ apex }) => apex);
+    assert.deepEqual(apexes(named()), ["g.example."]);
+    assert.deepEqual(apexes(null), ["g.example.", "h.example."]);
+  }
+});
+
+test("an edit that passes the limit of nodes is left to a whole load", (t) => {
+  const { load, edit } = open(t);
+  const before = load(TEXT);
+  const full = { ...before, value: { ...before.value, nodes: NODES_MAX } };
+  const text = TEXT.replace("ttlSecs: 40", "ttlSecs: 40\n    spread: 2");
+  assert.equal(edit(before, text)!.value.nodes, before.value.nodes! + 1);
+  assert.equal(edit(full, text), null);
+});
+
 const PIECES = [
   ...[
     "",
@@ -177,6 +217,8 @@ const PIECES = [
     "1",
     "a",
     "b",
+    "ü",
+    "\r",
     "&x ",
     "*x",
     "- ",
@@ -208,13 +250,14 @@ const step = fc.record({
 });
 
 test("D1: whatever is typed, an edit that is loaded gives what a whole load gives", (t) => {
-  const { load, edit, write, remove } = open(t);
+  const { folder, load, edit, write, remove } = open(t);
   let taken = 0;
   const run = (steps: readonly Step[], lineEnd: string): void => {
     for (const name of FILES) remove(`zones.d/${name}`);
     for (const name of ["d.example.zone", "f.example.zone"]) write(`zones.d/${name}`, "");
     let text = TEXT;
     let before = load(text.replaceAll("\n", lineEnd));
+    const members = new Set<string>();
     for (const { kind, at, cut, pick } of steps) {
       const splice = (from: number, to: number, piece: string) =>
         text.slice(0, from) + piece + text.slice(to);
@@ -224,12 +267,17 @@ test("D1: whatever is typed, an edit that is loaded gives what a whole load give
       if (kind === "characters") next = splice(at, at + cut, PIECES[pick % PIECES.length]!);
       if (kind === "digit") next = text.slice(0, at) + text.slice(at).replace(/\d/, `${pick % 10}`);
       if (kind === "line") next = splice(start, end, cut === 2 ? "" : LINES[pick % LINES.length]!);
-      if (kind === "file")
-        (cut === 0 ? remove : write)(`zones.d/${FILES[pick % FILES.length]}`, "");
-      const edited = edit(before, next.replaceAll("\n", lineEnd));
+      if (kind === "file") {
+        const name = `zones.d/${FILES[pick % FILES.length]}`;
+        (cut === 0 ? remove : write)(name, "");
+        members.add(join(folder, name));
+      }
+      const edited = edit(before, next.replaceAll("\n", lineEnd), at % 4 === 0 ? null : members);
       if (edited !== null && edited.value !== before.value) taken += 1;
       const loaded = edited ?? load(next.replaceAll("\n", lineEnd));
-      if (loaded.value !== null) [text, before] = [next, loaded];
+      if (loaded.value === null) continue;
+      [text, before] = [next, loaded];
+      members.clear();
     }
   };
   const steps = fc.array(step, { minLength: 8, maxLength: 8 });

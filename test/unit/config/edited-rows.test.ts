@@ -17,19 +17,21 @@ zones: # all
 pops: {}
 `;
 
+const sectionsOf = (text: string) => sectionsIn(Buffer.from(text));
+
 /** The section, its old rows and its new ones. */
 function edited(after: string, before = TEXT) {
-  const found = editedRows(before, after, sectionsIn(before)!);
-  return found && [found.section, before.slice(found.span.at, found.span.end), found.rows];
+  const found = editedRows(Buffer.from(before), Buffer.from(after), sectionsOf(before)!);
+  return found && [found.section, before.slice(found.span.at, found.span.end), `${found.rows}`];
 }
 
 test("sections begin at keys in the first column; other texts have none", () => {
-  const sections = sectionsIn(TEXT)!;
+  const sections = sectionsOf(TEXT)!;
   assert.deepEqual([...sections.keys()], ["zoneFolders", "zones", "pops"]);
   const { at, end } = sections.get("zoneFolders")!;
   assert.equal(TEXT.slice(at, end), "zoneFolders:\n- zones.d\n");
   for (const text of ['{\n"zones": {}\n}', "%YAML 1.1\n---\nzones:", "<<: {}", "zones:\n...\n"]) {
-    assert.equal(sectionsIn(text), null, text);
+    assert.equal(sectionsOf(text), null, text);
   }
 });
 

@@ -155,8 +155,23 @@ test("a zone that leaves the configuration leaves the table", (t) => {
   drive(core, configured(desiredState(folder)));
   const less = CONFIG.replace(/ {2}plain\.example: .*\n/, "");
   const [only] = publications(drive(core, configured(desiredState(folder, less), 1)));
-  assert.deepEqual(only!.keep, ["example.org."]);
+  assert.deepEqual([only!.remove, only!.keep], [["plain.example."], null]);
   assert.equal(core.zones.has("plain.example."), false);
+  assert.deepEqual(publications(drive(core, { kind: "tick", now: 2 })), []);
+});
+
+test("a removal that was refused is asked for again, unless the zone is back", (t) => {
+  const { folder } = createFolder(t);
+  const core = createCore();
+  drive(core, configured(desiredState(folder)));
+  const less = desiredState(folder, CONFIG.replace(/ {2}plain\.example: .*\n/, ""));
+  const removals = (state, now: number) =>
+    publications(drive(core, configured(state, now), { refuse: () => true })).map(
+      (one) => one.remove,
+    );
+  assert.deepEqual(removals(less, 1), [["plain.example."]]);
+  assert.deepEqual(removals(less, 2), [["plain.example."]]);
+  assert.deepEqual(removals(desiredState(folder), 3), [[]]);
 });
 
 test("N3: what was refused stays visible and is not tried again and again", (t) => {

@@ -112,13 +112,13 @@ test("another TTL makes new plans of one policy, and another POP of all", (t) =>
   const kept = (before: typeof core.policies) =>
     ids.filter((id) => core.policies.get(id) === before.get(id));
   configure(many);
-  let before = core.policies;
+  let before = new Map(core.policies);
   assert.deepEqual([...before.keys()], ids);
   const policies = many.policies.map((one) => (one.id === "b" ? { ...one, ttlSecs: 77 } : one));
   configure(structuredClone({ ...many, policies }));
   assert.deepEqual(kept(before), ["a", "c"]);
   assert.equal(core.policies.get("b")!.structure.policy.ttlSecs, 77);
-  before = core.policies;
+  before = new Map(core.policies);
   const pops = many.pops.map((one, i) => (i === 0 ? { ...one, latitude: 1 } : one));
   configure(structuredClone({ ...many, policies, pops }));
   assert.deepEqual(kept(before), []);

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { readFileSync, statSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { deserialize, serialize } from "node:v8";
 import { loadConfig } from "../../../src/config/load.ts";
 import { changeState } from "../../../src/resource/changes.ts";
 import {
+  createLastGoodWriter,
   createPacker,
+  LAST_EDIT_NAME,
   LAST_GOOD_NAME,
   openLastGood,
   packLastGood,
@@ -52,6 +54,31 @@ test("of an edit only its rows are packed anew, and it comes back whole", (t) =>
   assert.ok(packEdit({ policies: { removed: [], put: [{ ...state.policies[0]!, ttlSecs: 7 }] } }));
   assert.ok(packEdit({ zones: { removed: ["plain.example."], put: zones(2) } }));
   assert.ok(!packEdit({ zones: { removed: [], put: zones(300) } }));
+});
+
+test("of an edit only its rows are written, and they belong to no other configuration", (t) => {
+  const { folder, write } = createFolder(t);
+  const config = write("azimuth.yaml", CONFIG);
+  const { placeOf: _, zoneFiles, ...good } = loadConfig(config, { defaultCountryFile: "" }).value!;
+  const [pack, keep] = [createPacker(config), createLastGoodWriter(folder)];
+  const keepTtl = (ttlSecs: number) => {
+    const policies = { removed: [], put: [{ ...good.state.policies[0]!, ttlSecs }] };
+    keep(pack({ ...good, state: changeState(good.state, { policies }) }));
+  };
+  const keptTtl = () => readLastGood(folder, config)!.state.policies[0]!.ttlSecs;
+  const [whole, edit] = [join(folder, LAST_GOOD_NAME), join(folder, LAST_EDIT_NAME)];
+  keepTtl(5);
+  const { ino } = statSync(whole);
+  keepTtl(6);
+  assert.deepEqual([keptTtl(), statSync(whole).ino, statSync(edit).mode & 0o777], [6, ino, 0o600]);
+  rmSync(whole);
+  keepTtl(7);
+  assert.equal(keptTtl(), 7);
+  // As after a power failure between the two steps of a whole save.
+  const earlier = readFileSync(edit);
+  writeLastGood(folder, packLastGood(config, good));
+  writeFileSync(edit, earlier);
+  assert.equal(keptTtl(), good.state.policies[0]!.ttlSecs);
 });
 
 test("an unchanged configuration is not read again", (t) => {

@@ -42,6 +42,36 @@ test("after a start on what another thread has read, an edit keeps all other row
   assert.equal(state.zones, known.state.zones);
 });
 
+test("C3: what is in force keeps its places while other texts are read", (t) => {
+  const { write } = createFolder(t);
+  const file = write("azimuth.yaml", CONFIG);
+  const read = createConfigReader(file, options, null);
+  const readAs = (text: string) => write("azimuth.yaml", text) && read().value;
+  const withTtl = (secs: number) => CONFIG.replace("order: nearest", `ttlSecs: ${secs}`);
+  const { line } = readAs(CONFIG)!.placeOf(["zones"], "key");
+  for (const secs of [7, 7, 8, 900, 900]) {
+    const { state, placeOf } = readAs(withTtl(secs))!;
+    assert.equal(state.policies[0]!.ttlSecs, secs);
+    for (const text of [withTtl(secs), "zones: [", "zones: {"]) readAs(text);
+    assert.equal(placeOf(["zones"], "key").line, line);
+  }
+});
+
+test("C1: members that were named count until a configuration with them is accepted", (t) => {
+  const { write } = createFolder(t);
+  const text = "zoneFolders: [zones]\n";
+  const file = write("azimuth.yaml", text);
+  write("zones/a.example.zone", "");
+  const read = createConfigReader(file, options, null);
+  read();
+  write("azimuth.yaml", "zones: [");
+  assert.equal(read(new Set([write("zones/b.example.zone", "")])).value, null);
+  write("azimuth.yaml", text);
+  write("zones/unnamed.example.zone", "");
+  assert.equal(read(new Set()).value!.state.zones.length, 2);
+  assert.equal(read().value!.state.zones.length, 3);
+});
+
 test("C1: a text that names a folder is read each time", (t) => {
   const { folder, write } = createFolder(t);
   const file = write("azimuth.yaml", `zoneFolders: [{ folder: ${folder}/zones }]\n`);

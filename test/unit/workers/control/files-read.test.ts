@@ -24,6 +24,6 @@ test("what was read for a removed zone is forgotten, and given back", () => {
   const read = createFilesRead();
   read.set("a", stamps("a.zone", "common"));
   read.set("b", stamps("b.zone", "common"));
-  assert.deepEqual(read.retain(new Set(["b"])), stamps("a.zone", "common"));
+  assert.deepEqual(read.forget(["a", "unknown"]), stamps("a.zone", "common"));
   assert.deepEqual([read.get("a"), read.readersOf(["a.zone", "common"])], [undefined, ["b"]]);
 });

@@ -98,7 +98,7 @@ test("a version that the table refuses is not called loaded", () => {
   const statesWith = (refusal: readonly unknown[]) => {
     const input = {
       loop: { core: { zones, refusal }, publisher: { zoneTallies } },
-      ...{ secondaries: () => [], acme: {} },
+      ...{ secondaries: new Map(), acme: {} },
       ...{ readers: [], transferReader: 0, xdpReader: null },
       catalogs: { memberOf: () => null, statusOf: () => null },
       acme: {},

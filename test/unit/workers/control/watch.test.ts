@@ -42,6 +42,20 @@ test("a change, a removal and a new member of a folder are noticed by themselves
   await until("the removal", () => seen.includes(file));
 });
 
+test("W8: a folder is reported with the members that came or went; on request, without", async (t) => {
+  const { folder, write } = createFolder(t);
+  const reports: (string[] | null)[] = [];
+  const watcher = createWatcher((_, members) => reports.push(members && [...members].sort()));
+  t.after(() => watcher.close());
+  watcher.setFiles([], [folder]);
+  const [from, to] = [join(folder, "plain.example.zone"), join(folder, "other.example.zone")];
+  renameSync(from, to);
+  await until("it is reported", () => reports.length > 0);
+  write("new", "");
+  watcher.look();
+  assert.deepEqual(reports, [[to, from], null]);
+});
+
 test("a file that changed between its reading and its watching counts as changed", async (t) => {
   const { write } = createFolder(t);
   const file = write("a", "1");

@@ -191,7 +191,6 @@ test("S6: a clock that was ahead and is put right delays neither refresh nor exp
   const zone = wantedZone("example.org.", { primaries: ["p"] }, { file });
   const context = {
     ...{ stateFolder: folder, remoteOf: () => undefined },
-    wanted: () => ({ keys: [], remotes: [], zones: [zone] }),
     log: { warn: (_: unknown, text: string) => void (text === "transfer failed" && failures++) },
     report: (one: { kind: string }) => reported.push(one.kind),
   };
@@ -199,7 +198,7 @@ test("S6: a clock that was ahead and is put right delays neither refresh nor exp
   t.after(() => secondaries.close());
   const { now } = Date;
   const ahead = t.mock.method(Date, "now", () => now() + hour);
-  secondaries.configured();
+  secondaries.wanted({ removed: [], put: [zone], isWhole: true });
   await until("the first look has failed", () => failures === 1);
   ahead.mock.restore();
   await until("it looks again", () => failures >= 3);
