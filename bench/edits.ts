@@ -233,9 +233,18 @@ const results = await inFolder(async (folder) => {
 });
 const table = tableText({
   title: `One edit beside ${FEW} others and beside many, milliseconds`,
-  head: ["edit", "many", "served, few", "served, many", "processor, few", "processor, many"],
+  head: ["edit", "many", "served, few", "many", "first, few", "many", "processor, few", "many"],
   rows: results.map(({ name, count, few, many }) => {
-    return [name, count, few.servedMs, many.servedMs, few.cpuMs, many.cpuMs];
+    return [
+      name,
+      count,
+      few.servedMs,
+      many.servedMs,
+      few.firstMs,
+      many.firstMs,
+      few.cpuMs,
+      many.cpuMs,
+    ];
   }),
 });
 process.stdout.write(`${table}\n`);

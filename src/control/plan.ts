@@ -393,6 +393,7 @@ export function replan(
   const { overloadedSince } = core;
   const isOtherwise = overloadedSince !== core.planned.overloadedSince;
   const anything = isOtherwise || changed.some((one) => one !== 0);
+  if (!anything && isAtRest(core, now)) return { groups, rows: [], notes: [] };
   const isDue = ({ looked, gates, nextChangeAt }: RegionPlan): boolean =>
     isOtherwise ||
     nextChangeAt <= now ||
@@ -413,6 +414,13 @@ export function replan(
   core.planned = { ...core.planned, balance, overloadedSince };
   const due = isAll ? records : records.filter((record, i) => record !== present[i]);
   return { groups, ...putRecords(core, due, now, anything) };
+}
+
+/** Neither time nor a balance can change a plan. Most ticks end here, and allocate nothing. */
+function isAtRest({ loads, planned, policies }: ControlCore, now: number): boolean {
+  if (planned.balance !== null || loads.size > 0) return false;
+  for (const { nextChangeAt } of policies.values()) if (nextChangeAt <= now) return false;
+  return true;
 }
 
 /** Plans these policies anew for their other TTLs (retime.ts), and looks at no other. */

@@ -64,35 +64,37 @@ interface Watched {
   readonly variance: Float64Array;
 }
 
-export type ShareWatch = ReadonlyMap<string, Watched>;
+export type ShareWatch = Map<string, Watched>;
 
-/** The next step after `before`, whose sums it goes on with. */
+/**
+ * Takes the next step. It changes `watch` in place, and keeps nothing of `cells`: new objects for ten
+ * thousand policies every few seconds would make the engine collect the whole heap.
+ */
 export function watchShares(
   core: Pick<ControlCore, "policies" | "planned">,
-  before: ShareWatch,
+  watch: ShareWatch,
   { pops, cells }: AnswerCells,
-): ShareWatch {
-  const next = new Map<string, Watched>();
+): void {
   const sharesOf = createWishes(core, pops);
   const { strengths } = core.planned;
-  for (const [policy, counts] of cells) {
+  for (const policy of watch.keys()) if (!cells.has(policy)) watch.delete(policy);
+  cells.forEach((counts, policy) => {
     const record = core.policies.get(policy);
-    if (record === undefined || pickersOf(record).some(isUnweighted)) continue;
-    const { rows } = record;
-    const old = before.get(policy);
+    const old = watch.get(policy);
     const isSame = old !== undefined && sameValue(old.pops, pops);
     const isAlike = isSame && old.cells.length === counts.length;
-    const isCurrent = isAlike && old.rows === rows && old.strengths === strengths;
-    const parts = counts.length / pops.length;
-    const wanted = isCurrent ? old.wanted : wishesOf(rows, parts, sharesOf);
-    const sums = isSame ? old : emptySums(pops.length);
-    const { given, expected, variance } = sums;
-    const watched = { rows, strengths, pops, cells: counts, wanted, given, expected, variance };
-    next.set(policy, watched);
-    // While plans change, nobody knows which one an answer followed.
-    if (isAlike && sameWishes(old.wanted, wanted)) addAnswers(watched, old.cells);
-  }
-  return next;
+    if (isAlike && old.rows === record?.rows && old.strengths === strengths) {
+      addAnswers(old, counts);
+    } else if (record === undefined || pickersOf(record).some(isUnweighted)) watch.delete(policy);
+    else {
+      const { rows } = record;
+      const wanted = wishesOf(rows, counts.length / pops.length, sharesOf);
+      // While plans change, nobody knows which one an answer followed.
+      if (isAlike && sameWishes(old.wanted, wanted)) addAnswers(old, counts);
+      const sums = isSame ? old : emptySums(pops.length);
+      watch.set(policy, { ...sums, rows, strengths, pops, cells: counts.slice(), wanted });
+    }
+  });
 }
 
 /** All that may answer for a policy. */
@@ -107,28 +109,31 @@ function emptySums(pops: number): Pick<Watched, "given" | "expected" | "variance
   return { given: given!, expected: expected!, variance: variance! };
 }
 
-/** Adds what was answered since `before`. */
+/** Adds what was answered since the last counts, and keeps these. */
 function addAnswers(
-  { cells, wanted, given, expected, variance }: Watched,
-  before: Float64Array,
+  { cells: before, wanted, given, expected, variance }: Watched,
+  cells: Float64Array,
 ): void {
   const { length } = given;
-  for (const sums of [given, expected, variance]) {
-    for (let pop = 0; pop < length; pop += 1) sums[pop]! *= KEPT;
+  for (let pop = 0; pop < length; pop += 1) {
+    given[pop]! *= KEPT;
+    expected[pop]! *= KEPT;
+    variance[pop]! *= KEPT;
   }
-  wanted.forEach((shares, part) => {
-    if (shares === null) return;
+  for (let part = 0; part < wanted.length; part += 1) {
+    const shares = wanted[part]!;
     const first = part * length;
     let all = 0;
     for (let pop = 0; pop < length; pop += 1) all += cells[first + pop]! - before[first + pop]!;
-    if (all <= 0) return;
+    if (shares === null || all <= 0) continue;
     for (let pop = 0; pop < length; pop += 1) {
       const share = shares[pop]!;
       given[pop]! += cells[first + pop]! - before[first + pop]!;
       expected[pop]! += all * share;
       variance[pop]! += all * share * (1 - share);
     }
-  });
+  }
+  before.set(cells);
 }
 
 type Wishes = (row: RegionPlan) => Float64Array | null;
@@ -179,7 +184,7 @@ function isEqual(a: Float64Array | null, b: Float64Array | null): boolean {
 /** Of all policies that share clients among POPs, and have been asked of late. */
 export function popShares(
   { policies }: Pick<ControlCore, "policies">,
-  watch: ShareWatch,
+  watch: ReadonlyMap<string, Watched>,
 ): readonly PopShare[] {
   return [...watch].flatMap(([id, { pops, given, expected, variance }]): PopShare[] => {
     const record = policies.get(id);

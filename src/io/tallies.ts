@@ -161,12 +161,21 @@ export function answersByPart(
   );
 }
 
-/** The same by run of regions and POP: for each run a count for each of `pops`. */
+/** The last result of `answersByCell` for each run. */
+const lastCells = new WeakMap<TallyRun, Map<string, Float64Array>>();
+
+/**
+ * The same by run of regions and POP: for each run a count for each of `pops`. The next call writes
+ * into the same lists.
+ */
 export function answersByCell({ shared, present }: Tallies, readers: number): AnswerCells {
   if (present === null) return { pops: [], cells: new Map() };
   const { first, policies, parts, pops } = present;
   const size = parts * pops.length;
-  const cells = new Map(policies.map(({ id }) => [id, new Float64Array(size)]));
+  const cells =
+    lastCells.get(present) ?? new Map(policies.map(({ id }) => [id, new Float64Array(size)]));
+  lastCells.set(present, cells);
+  for (const counts of cells.values()) counts.fill(0);
   for (let reader = 0; reader < readers; reader += 1) {
     const words = counterBlock(shared, reader);
     let at = first;

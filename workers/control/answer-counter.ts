@@ -34,7 +34,7 @@ export function createAnswerCounter(
   const { tallies } = publisher;
   const end = Math.max(xdpReader ?? 0, ...readers.map(({ reader }) => reader)) + 1;
   let countedAt = Number.NEGATIVE_INFINITY;
-  let watch: ShareWatch = new Map();
+  const watch: ShareWatch = new Map();
   const overloadedSince = createOverloadWatch();
   const droppedLate = (): number =>
     readers.reduce((sum, { reader }) => {
@@ -46,7 +46,7 @@ export function createAnswerCounter(
       countedAt = now;
       const since = overloadedSince(droppedLate(), now);
       if (since !== core.overloadedSince) feed({ kind: "overloaded", now, since });
-      watch = watchShares(core, watch, answersByCell(tallies, end));
+      watchShares(core, watch, answersByCell(tallies, end));
       if (core.loads.size === 0) return;
       feed({ kind: "answers-counted", now, answers: answersByPart(tallies, end) });
     },

@@ -21,11 +21,13 @@ function created(t: TestContext, order: string): ControlCore {
 
 /** What is known after these counts. */
 function after(core: ControlCore, ...counts: readonly Cells[]): readonly PopShare[] {
-  const all = counts.map((cells) => new Map([["nearest", Float64Array.from(cells)]]));
-  const start = watchShares(core, new Map(), { pops: POPS, cells: all[0]! });
-  const watch = all.slice(1).reduce((before, cells) => {
-    return watchShares(core, before, { pops: POPS, cells });
-  }, start);
+  const watch = new Map();
+  // One list for all steps, as the counters give it.
+  const list = new Float64Array(counts[0]!.length);
+  for (const cells of counts) {
+    list.set(cells);
+    watchShares(core, watch, { pops: POPS, cells: new Map([["nearest", list]]) });
+  }
   return popShares(core, watch);
 }
 
@@ -47,13 +49,14 @@ test("where each region has one POP, there is nothing to compare", (t) => {
 
 test("a failover makes no difference: each answer is compared with the plans of its time", (t) => {
   const core = created(t, "order: weight");
-  let watch = watchShares(core, new Map(), at(0, 0));
-  watch = watchShares(core, watch, at(500, 500));
+  const watch = new Map();
+  watchShares(core, watch, at(0, 0));
+  watchShares(core, watch, at(500, 500));
   const by = { source: "verb", author: "", reason: "", since: null, until: null } as const;
   const forced = [{ scope: "pop", id: "fra", state: "down", ...by } as const];
   drive(core, { kind: "forced", now: 1, unixMs: 1, states: forced, why: null });
-  watch = watchShares(core, watch, at(520, 900));
-  for (let n = 1; n < 20; n += 1) watch = watchShares(core, watch, at(520, 900 + n * 500));
+  watchShares(core, watch, at(520, 900));
+  for (let n = 1; n < 20; n += 1) watchShares(core, watch, at(520, 900 + n * 500));
   const [fra, iad] = popShares(core, watch);
   assert.ok(Math.abs(fra!.wanted - fra!.given) < 1e-9 && fra!.given < 0.1);
   assert.deepEqual([fra!.differs, iad!.differs], [false, false]);
