@@ -60,6 +60,25 @@ export function withChanges<T>(
   return next;
 }
 
+/** Gives the rows that pass `test`, of one version of a list after the other. Only new rows are tested. */
+export function createFilter<T>(
+  keyOf: KeyOf<T>,
+  test: (row: T) => boolean,
+): (list: readonly T[]) => ReadonlyMap<string, T> {
+  const passed = new Map<string, T>();
+  let before: readonly T[] = [];
+  return (list) => {
+    const { removed, put } = changesOf(before, list, keyOf);
+    before = list;
+    for (const key of removed) passed.delete(key);
+    for (const row of put) {
+      if (test(row)) passed.set(keyOf(row), row);
+      else passed.delete(keyOf(row));
+    }
+    return passed;
+  };
+}
+
 export function findRow<T>(list: readonly T[], key: string, keyOf: KeyOf<T>): T | undefined {
   const row = list[placeOf(list, key, keyOf)];
   return row !== undefined && keyOf(row) === key ? row : undefined;

@@ -20,12 +20,14 @@ export interface ZoneTable extends ReadonlyMap<string, ZoneRecord> {
   readonly waiting: ReadonlyMap<string, ZoneRecord>;
   /** Neither data nor a placeholder of them is in the table. */
   readonly absent: ReadonlyMap<string, ZoneRecord>;
+  /** Those with a new record since `takeTouched`. */
+  readonly touched: ReadonlyMap<string, ZoneRecord>;
 }
 
 type Writable = Map<string, ZoneRecord>;
 
 export function createZoneTable(): ZoneTable {
-  const parts = { compiling: new Map(), waiting: new Map(), absent: new Map() };
+  const parts = { compiling: new Map(), waiting: new Map(), absent: new Map(), touched: new Map() };
   return Object.assign(new Map<string, ZoneRecord>(), parts);
 }
 
@@ -34,10 +36,17 @@ export function putZone(table: ZoneTable, apex: string, record: ZoneRecord): voi
   sort(table.compiling, apex, record, record.compiling);
   sort(table.waiting, apex, record, record.waiting !== null);
   sort(table.absent, apex, record, !record.inForce && !record.held);
+  sort(table.touched, apex, record, true);
+}
+
+export function takeTouched({ touched }: ZoneTable): readonly ZoneRecord[] {
+  const records = [...touched.values()];
+  (touched as Writable).clear();
+  return records;
 }
 
 export function dropZone(table: ZoneTable, apex: string): void {
-  for (const part of [table, table.compiling, table.waiting, table.absent]) {
+  for (const part of [table, table.compiling, table.waiting, table.absent, table.touched]) {
     (part as unknown as Writable).delete(apex);
   }
 }

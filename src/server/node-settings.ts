@@ -12,6 +12,7 @@
  */
 import { createHash, randomBytes } from "node:crypto";
 import { reasonOf } from "../base/reason.ts";
+import { createFilter } from "../base/sorted-list.ts";
 import type { EdnsConfig, NodeConfig } from "../config/node.ts";
 import { lowerName, nameFromText } from "../dns/names.ts";
 import {
@@ -22,6 +23,7 @@ import {
 } from "../io/settings.ts";
 import { COOKIE_SECRET_SIZE, IDENTITY_SIZE_MAX } from "../layout/limits.ts";
 import { identityMarks, limitModes, requestActions, settingsFlags } from "../layout/settings.ts";
+import { apexOf } from "../resource/changes.ts";
 import type { Zone } from "../resource/types.ts";
 import { cookieSecrets } from "./keyring.ts";
 
@@ -39,11 +41,14 @@ export interface ZoneKinds {
   readonly forwarded: boolean;
 }
 
-export function zoneKinds(zones: readonly Zone[]): ZoneKinds {
-  return {
-    secondary: zones.some(({ transfer }) => transfer.primaries.length > 0),
-    forwarded: zones.some(({ forward }) => forward !== undefined),
-  };
+/** For one configuration after the other. */
+export function createZoneKinds(): (zones: readonly Zone[]) => ZoneKinds {
+  const secondary = createFilter<Zone>(apexOf, ({ transfer }) => transfer.primaries.length > 0);
+  const forwarded = createFilter<Zone>(apexOf, ({ forward }) => forward !== undefined);
+  return (zones) => ({
+    secondary: secondary(zones).size > 0,
+    forwarded: forwarded(zones).size > 0,
+  });
 }
 
 /** A secret for a process whose configuration names none. */

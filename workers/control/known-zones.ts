@@ -14,6 +14,7 @@ import { MANY_ZONES } from "../../src/compile/batches.ts";
 import { sizeOfStamp, stampOf } from "../../src/compile/zone.ts";
 import { SOURCE_SIZE_MIN, steeringKey } from "../../src/compile/zone-source.ts";
 import type { ZoneRecord } from "../../src/control/state.ts";
+import { takeTouched } from "../../src/control/zone-table.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import {
   appendKnownZones,
@@ -48,8 +49,7 @@ export function createKnownZones(
 ): KnownZones {
   let isTaken = false;
   let savedWith = 0;
-  /** Records that were looked at for the file, and how many more may be appended to it. */
-  const written = new WeakSet<ZoneRecord>();
+  /** How many more rows may be appended to the file. */
   let room = -1;
   let program: string | null = null;
   const programNow = (): string => (program ??= programOf(compilerEntry));
@@ -78,9 +78,8 @@ export function createKnownZones(
       const { core, last } = loop;
       if (core.zones.size < MANY_ZONES || last.publications === savedWith) return;
       savedWith = last.publications;
-      const fresh = [...core.zones.values()].filter((record) => !written.has(record));
-      const rows = (records: Iterable<ZoneRecord>) =>
-        rowsOf(records, loop, image, stateFolder, written);
+      const fresh = takeTouched(core.zones);
+      const rows = (records: Iterable<ZoneRecord>) => rowsOf(records, loop, image, stateFolder);
       room -= fresh.length;
       if (room >= 0 && (await appendKnownZones(stateFolder, [...rows(fresh)]))) return;
       try {
@@ -100,11 +99,9 @@ function* rowsOf(
   { filesRead }: Pick<Loop, "filesRead">,
   image: () => TableImage,
   stateFolder: string,
-  written: WeakSet<ZoneRecord>,
 ): Generator<KnownZone> {
   const updatesOf = updatesFinder(stateFolder);
   for (const record of records) {
-    written.add(record);
     const { zone, owners, faults } = record;
     const { apex } = zone;
     const isServed = record.phase === "loaded" && record.inForce;

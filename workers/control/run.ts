@@ -34,7 +34,7 @@ import type {
   LastGood,
   Packed,
 } from "../../src/server/messages.ts";
-import { createNodeSettings, zoneKinds } from "../../src/server/node-settings.ts";
+import { createNodeSettings, createZoneKinds } from "../../src/server/node-settings.ts";
 import { version } from "../../src/server/version.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 import { findZone, readZoneHeader, type TableImage } from "../../src/table/table-image.ts";
@@ -334,13 +334,20 @@ function assemble(data: ControlData, entries: ThreadEntries, post: Post) {
   const kept = openKept(node, { loop, stateFolder, ...shared });
   const cluster = createClusterService({ ...data, ...shared, ...kept, loop, post, onStaged });
   const acme = createChallengeService({ memory, transfer, stateFolder, log });
-  const settings = createNodeSettings(memory.settings, data.cookieSecret);
+  const settings = openSettings(memory.settings, data);
   const actions = createZoneActions({ desired: configuration.desired, loop, transfer, now });
   const api = createApiService({ node, configuration, log });
   const core = { api, post, log, memory, transitions, publisher, saver, catalogs, loop, ...kept };
   const others = { ...helpers, transfer, settings, actions, acme, reported, points };
   const parts = { ...core, ...others, webhooks, otlp, configuration, files, saved, cluster };
   return { ...parts, lookAtCatalogs, servesSaved, firstTable };
+}
+
+/** Writes what the kernels are told of a configuration; gives what is to be said of it, or null. */
+function openSettings(words: Int32Array, { cookieSecret }: ControlData) {
+  const { apply } = createNodeSettings(words, cookieSecret);
+  const kindsOf = createZoneKinds();
+  return (node: LastGood["node"], { zones }: LastGood["state"]) => apply(node, kindsOf(zones));
 }
 
 /** What the saved table steers by. */
@@ -441,7 +448,7 @@ function apply(parts: EarlyParts, post: Post, loaded: LastGood, keep: () => Pack
   // Members of a saved table's catalogs are wanted from the first moment.
   catalogs.look(loaded.state, memory.table, root);
   const state = configuration.desired();
-  const refusal = settings.apply(loaded.node, zoneKinds(state.zones));
+  const refusal = settings(loaded.node, state);
   if (refusal !== null) log.error(refusal);
   const { image } = publisher;
   loop.feed({

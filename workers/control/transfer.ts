@@ -5,7 +5,7 @@
  */
 import type { MessagePort } from "node:worker_threads";
 import type { Fault } from "../../src/base/faults.ts";
-import { changesOf } from "../../src/base/sorted-list.ts";
+import { changesOf, createFilter } from "../../src/base/sorted-list.ts";
 import type { ChangeResult } from "../../src/control/documents.ts";
 import {
   needsTransfer,
@@ -14,6 +14,7 @@ import {
   type TransferReport,
   type TransferWanted,
   type UpdateBase,
+  type WantedZone,
   type ZoneChange,
 } from "../../src/io/transfer-link.ts";
 import { apexOf } from "../../src/resource/changes.ts";
@@ -81,12 +82,13 @@ export function createControlTransfer(
   const changes = createChanges(insist);
   /** What the other end has: a reload mostly wants the same again. */
   let said: TransferWanted | null = null;
+  const needing = createFilter<WantedZone>(apexOf, (zone) => needsTransfer([zone]));
   const orders = {
     configured: () => {
       const now = wanted();
       if (now === null || now === said) return;
       if (link === null) {
-        if (needsTransfer(now.zones)) handlers.onNeeded();
+        if (needing(now.zones).size > 0) handlers.onNeeded();
         return;
       }
       say(orderFor(said, now));

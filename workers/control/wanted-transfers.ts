@@ -4,7 +4,7 @@
  * servers, the access rules of each zone, and the records that replace steered names in transfers.
  */
 import { sameValue } from "../../src/base/same-value.ts";
-import { withChanges } from "../../src/base/sorted-list.ts";
+import { createFilter, withChanges } from "../../src/base/sorted-list.ts";
 import { typeNumber } from "../../src/dns/iana.ts";
 import { lowerName, nameFromText } from "../../src/dns/names.ts";
 import { rdatasFromText } from "../../src/dns/rdata-text.ts";
@@ -43,9 +43,12 @@ function wantedZones(state: DesiredState, zones: readonly Zone[]): readonly Want
 /** The same value as long as state and keys are the same: whoever gets it can tell that it has it. */
 export function createWants(): typeof wantedOf {
   let before: { readonly state: DesiredState; readonly wanted: TransferWanted } | null = null;
+  const flattened = createFilter(apexOf, isFlattened);
   return (state, keys) => {
+    const steered = flattened(state.zones);
     const kept = before !== null && sameValue(before.wanted.keys, keys) ? before : null;
-    const wanted = (kept && editedWants(kept.state, kept.wanted, state)) ?? wantedOf(state, keys);
+    const wanted =
+      (kept && editedWants(kept.state, kept.wanted, state, steered)) ?? wantedOf(state, keys);
     before = { state, wanted };
     return wanted;
   };
@@ -56,11 +59,12 @@ function editedWants(
   before: DesiredState,
   wanted: TransferWanted,
   state: DesiredState,
+  allFlattened: ReadonlyMap<string, Zone>,
 ): TransferWanted | null {
   const changes = stateChanges(before, state);
   if (changes === null) return null;
   const { removed, put } = changes.zones;
-  const flattened = before.policies === state.policies ? [] : state.zones.filter(isFlattened);
+  const flattened = before.policies === state.policies ? [] : allFlattened.values();
   const fresh = wantedZones(state, [...put, ...flattened]);
   const zones = withChanges(wanted.zones, { removed, put: fresh }, apexOf);
   return zones === wanted.zones ? wanted : { ...wanted, zones };

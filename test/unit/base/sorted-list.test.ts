@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { changesOf, findRow, withChanges } from "../../../src/base/sorted-list.ts";
+import { changesOf, createFilter, findRow, withChanges } from "../../../src/base/sorted-list.ts";
 
 const keyOf = ({ key }: { key: string }) => key;
 const KEYS = [..."abcdefgh"];
@@ -38,4 +38,20 @@ test("without changes the list is the same one, and a missing key removes nothin
   const rows = ROWS[0]!;
   assert.equal(withChanges(rows, changesOf(rows, rows, keyOf), keyOf), rows);
   assert.deepEqual(withChanges(rows, { removed: ["bb", "z"], put: [] }, keyOf), rows);
+});
+
+test("a filter follows any versions of a list, and tests no row of the last one again", () => {
+  const passes = ({ version }) => version === 1;
+  const run = (lists): void => {
+    const tested: unknown[] = [];
+    const filter = createFilter(keyOf, (row) => tested.push(row) > 0 && passes(row));
+    for (const [i, rows] of lists.entries()) {
+      assert.deepEqual(new Set(filter(rows).values()), new Set(rows.filter(passes)));
+      assert.deepEqual(
+        tested.splice(0),
+        rows.filter((row) => !lists[i - 1]?.includes(row)),
+      );
+    }
+  };
+  fc.assert(fc.property(fc.array(list, { maxLength: 5 }), run));
 });
