@@ -24,8 +24,8 @@ import type { LastGood, Packed } from "./messages.ts";
 import { version } from "./version.ts";
 
 export const LAST_GOOD_NAME = "configuration.last";
-/** The rows that have changed since that file was written. */
-export const LAST_EDIT_NAME = "configuration.last-edit";
+/** The other rows, while that file has only edited ones. */
+export const LAST_BASE_NAME = "configuration.last-base";
 
 interface Kept {
   readonly version: string;
@@ -40,6 +40,7 @@ interface Kept {
 /** A configuration as the changes to an earlier one, whose octets follow or are in their own file. */
 interface KeptEdit {
   readonly baseSize: number;
+  /** Older files do not say, and have the octets in them. */
   readonly baseId?: string;
   readonly nodes?: number | undefined;
   readonly changes: StateChanges;
@@ -119,21 +120,22 @@ export function openLastGood(octets: Uint8Array, configFile: string): LastGood |
   return open(octets, configFile)?.lastGood ?? null;
 }
 
-/** `later`: an edit that may be one of another configuration. */
-function open(octets: Uint8Array, configFile: string, later: KeptEdit | null = null): Kept | null {
+/** `baseOf` gives the octets of the configuration that an edit refers to, unless they follow it. */
+function open(octets: Uint8Array, configFile: string, baseOf?: () => Uint8Array): Kept | null {
   try {
     const found = deserialize(octets) as Kept | KeptEdit;
-    const isEdit = "baseSize" in found;
-    const base = isEdit ? (deserialize(octets.subarray(-found.baseSize)) as Kept) : found;
-    const edit = isEdit ? found : later;
-    const kept = edit !== null && edit.baseId === base.id ? edited(base, edit) : base;
+    const baseIn = ({ baseId, baseSize }: KeptEdit): Uint8Array =>
+      baseOf === undefined || baseId === undefined ? octets.subarray(-baseSize) : baseOf();
+    const kept = "baseSize" in found ? edited(found, baseIn(found)) : found;
     return kept.version === version && kept.configFile === configFile ? kept : null;
   } catch {
     return null;
   }
 }
 
-function edited(kept: Kept, { changes, digest, nodes, faults }: KeptEdit): Kept {
+function edited({ baseId, changes, digest, nodes, faults }: KeptEdit, base: Uint8Array): Kept {
+  const kept = deserialize(base) as Kept;
+  if (kept.id !== baseId) throw new Error("the edit belongs to another configuration");
   const state = changeState(kept.lastGood.state, changes);
   return {
     ...kept,
@@ -144,26 +146,28 @@ function edited(kept: Kept, { changes, digest, nodes, faults }: KeptEdit): Kept 
 /** Throws if it cannot be written. */
 export function writeLastGood(folder: string, whole: Uint8Array): void {
   writePieces(join(folder, LAST_GOOD_NAME), [whole]);
-  rmSync(join(folder, LAST_EDIT_NAME), { force: true });
+  rmSync(join(folder, LAST_BASE_NAME), { force: true });
 }
 
-/** Writes what a packer gives; of an edit only its rows, if the others are there. Throws like `writeLastGood`. */
+/**
+ * Writes what a packer gives, and the rows that edits refer to only once. The edit is in the main file,
+ * so if a file is lost there is no configuration, and never an older one. Throws like `writeLastGood`.
+ */
 export function createLastGoodWriter(folder: string): (pieces: Packed) => void {
+  const baseFile = join(folder, LAST_BASE_NAME);
   let written: Uint8Array | null = null;
-  return (pieces) => {
-    const whole = pieces.at(-1)!;
-    if (whole !== written || !existsSync(join(folder, LAST_GOOD_NAME)))
-      writeLastGood(folder, whole);
-    written = whole;
-    if (pieces.length > 1) writePieces(join(folder, LAST_EDIT_NAME), pieces.slice(0, -1));
+  return ([first, base]) => {
+    if (base === undefined) return writeLastGood(folder, first!);
+    if (base !== written || !existsSync(baseFile)) writePieces(baseFile, [base]);
+    written = base;
+    writePieces(join(folder, LAST_GOOD_NAME), [first!]);
   };
 }
 
-/** Throws if there is none, or its edit is damaged. */
+/** Throws if there is none. */
 function readKept(folder: string, configFile: string): Kept | null {
-  const file = join(folder, LAST_EDIT_NAME);
-  const edit = existsSync(file) ? (deserialize(readFileSync(file)) as KeptEdit) : null;
-  return open(readFileSync(join(folder, LAST_GOOD_NAME)), configFile, edit);
+  const read = (name: string): Uint8Array => readFileSync(join(folder, name));
+  return open(read(LAST_GOOD_NAME), configFile, () => read(LAST_BASE_NAME));
 }
 
 /** Null if there is none for this file. */

@@ -72,6 +72,9 @@ export interface ConfigurationOptions {
 const LAST_GOOD = "the last good one stays in use";
 const SAVED = "there is no last good one, so only the saved table is served";
 
+/** From a failure to save the last good configuration to the next attempt. Milliseconds. */
+const RETRY_MS = 10_000;
+
 export const NEEDS_RESTART = "changes of section node take effect at the next start";
 
 /** Reads the file; throws if there is nothing at all that could be served. */
@@ -118,7 +121,8 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       if (state.isConfigured) apply();
     },
     reload(asked, members) {
-      const next = read(members);
+      // The folders of a refused configuration are not watched.
+      const next = read(state.isRefused ? null : members);
       // A catalog's row that goes takes its members along, and what was kept of them.
       const removal =
         next.value === null || asked
@@ -196,15 +200,22 @@ function createKeeper(
   const pack = createPacker(data.configFile);
   const write = createLastGoodWriter(data.node.stateFolder);
   let last = kept;
+  let retry: NodeJS.Timeout | undefined;
+  const save = (pieces: Packed, isRetry: boolean): void => {
+    clearTimeout(retry);
+    try {
+      write(pieces);
+    } catch (error) {
+      const reason = reasonOf(error);
+      if (!isRetry) log.error({ reason }, "the last good configuration could not be saved");
+      retry = setTimeout(() => save(pieces, true), RETRY_MS).unref();
+    }
+  };
   return (loaded) => {
     if (last === loaded) return null;
     last = loaded;
     const pieces = pack(loaded);
-    try {
-      write(pieces);
-    } catch (error) {
-      log.error({ reason: reasonOf(error) }, "the last good configuration could not be saved");
-    }
+    save(pieces, false);
     return pieces;
   };
 }

@@ -7,7 +7,7 @@
  * file system. So names count only under these rules.
  *
  * Invariants
- *   M1  After a flood of events, or one without a name, any member may have changed.
+ *   M1  After a flood of events, one without a name, or a gap in the watch, any member may have changed.
  *   M2  So it is if a folder has changed without an event, or is another folder now.
  *   M3  A folder that was reported with names is reported once more after RECHECK_MS, without.
  */

@@ -12,6 +12,7 @@
  *       reason why not. It has no increments then, so a release without them can read it too.
  *   S3  A failed save is repeated automatically, so after a full disk no edit is needed.
  */
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../src/base/reason.ts";
 import { keepTable } from "../../src/io/history.ts";
@@ -69,7 +70,7 @@ export function createSaver(
       const appended = closed ? 0 : await table.append(changedAtSecs);
       const inForceSecs = changedAtSecs;
       const octets = appended || (await table.replace(nowSecs()));
-      if (octets > appended) keep(folder, inForceSecs, historyMiB, log);
+      if (octets > 0) keep(folder, inForceSecs, historyMiB, log);
       await onSaved();
       const tookMs = performance.now() - startedAt;
       pauseMs = Math.max(PAUSE_MS, tookMs / SHARE_MAX);
@@ -119,7 +120,9 @@ export function createSaver(
 /** That a past answer cannot be explained is no reason to save again. */
 function keep(folder: string, inForceSecs: number, historyMiB: number, log: Log): void {
   try {
-    keepTable(folder, join(folder, SAVED_TABLE_NAME), inForceSecs, historyMiB * 2 ** 20);
+    const file = join(folder, SAVED_TABLE_NAME);
+    // Otherwise the history has this file already, with all that was appended.
+    if (statSync(file).nlink === 1) keepTable(folder, file, inForceSecs, historyMiB * 2 ** 20);
   } catch (error) {
     log.warn({ reason: reasonOf(error) }, "the table could not be kept for azimuth explain --at");
   }

@@ -128,7 +128,11 @@ export function createWatcher(onChange: OnChange, active = true): Watcher {
     unrelated: new Set(),
     aloneAt: Number.NEGATIVE_INFINITY,
   };
-  const places = createPlaces(active, (place, event, name) => onEvent(state, place, event, name));
+  const places = createPlaces(
+    active,
+    (place, event, name) => onEvent(state, place, event, name),
+    (place) => state.folderNames.includes(place) && state.events.note(null),
+  );
   const addFiles = (list: readonly FileStamp[]): void => {
     for (const one of list) addFile(state, one);
     places.add(placesOf(list));
@@ -406,11 +410,14 @@ interface WatchedPlaces {
 function createPlaces(
   active: boolean,
   onEvent: (place: string, event: "rename" | "change", name: string | null) => void,
+  /** A watch begins or ends, so events may be missing. A new folder often gets the inode of the old one. */
+  onGap: (place: string) => void,
 ): WatchedPlaces {
   const watchers = new Map<string, FSWatcher>();
   const drop = (place: string): void => {
     watchers.get(place)?.close();
     watchers.delete(place);
+    onGap(place);
   };
   const add = (place: string): void => {
     if (!active || watchers.has(place)) return;
@@ -423,8 +430,9 @@ function createPlaces(
         }
         onEvent(place, event, name);
       });
-      watcher.on("error", () => watchers.delete(place));
+      watcher.on("error", () => drop(place));
       watchers.set(place, watcher);
+      onGap(place);
     } catch {
       // A folder that is not there, or too many watches: the slow look serves alone.
     }

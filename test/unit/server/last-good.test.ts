@@ -9,7 +9,7 @@ import { changeState } from "../../../src/resource/changes.ts";
 import {
   createLastGoodWriter,
   createPacker,
-  LAST_EDIT_NAME,
+  LAST_BASE_NAME,
   LAST_GOOD_NAME,
   openLastGood,
   packLastGood,
@@ -65,20 +65,34 @@ test("of an edit only its rows are written, and they belong to no other configur
     const policies = { removed: [], put: [{ ...good.state.policies[0]!, ttlSecs }] };
     keep(pack({ ...good, state: changeState(good.state, { policies }) }));
   };
-  const keptTtl = () => readLastGood(folder, config)!.state.policies[0]!.ttlSecs;
-  const [whole, edit] = [join(folder, LAST_GOOD_NAME), join(folder, LAST_EDIT_NAME)];
+  const keptTtl = () => readLastGood(folder, config)?.state.policies[0]?.ttlSecs;
+  const [main, base] = [join(folder, LAST_GOOD_NAME), join(folder, LAST_BASE_NAME)];
   keepTtl(5);
-  const { ino } = statSync(whole);
   keepTtl(6);
-  assert.deepEqual([keptTtl(), statSync(whole).ino, statSync(edit).mode & 0o777], [6, ino, 0o600]);
-  rmSync(whole);
+  const { ino, mode } = statSync(base);
   keepTtl(7);
-  assert.equal(keptTtl(), 7);
-  // As after a power failure between the two steps of a whole save.
-  const earlier = readFileSync(edit);
-  writeLastGood(folder, packLastGood(config, good));
-  writeFileSync(edit, earlier);
-  assert.equal(keptTtl(), good.state.policies[0]!.ttlSecs);
+  assert.deepEqual([keptTtl(), statSync(base).ino, mode & 0o777], [7, ino, 0o600]);
+  assert.ok(statSync(main).size < statSync(base).size / 2);
+  // Without the right other file there is none, and not an older one.
+  rmSync(base);
+  assert.equal(keptTtl(), undefined);
+  writeFileSync(base, packLastGood(config, good));
+  assert.equal(keptTtl(), undefined);
+  rmSync(base);
+  keepTtl(8);
+  assert.equal(keptTtl(), 8);
+});
+
+test("an edit and its base in one file, as earlier versions wrote it, is read", (t) => {
+  const { folder, write } = createFolder(t);
+  const config = write("azimuth.yaml", CONFIG);
+  const { placeOf: _, ...good } = loadConfig(config, { defaultCountryFile: "" }).value!;
+  const { id, ...kept } = deserialize(packLastGood(config, good));
+  const base = serialize(kept);
+  const changes = { zones: { removed: ["plain.example."], put: [] } };
+  const edit = serialize({ baseSize: base.length, changes, digest: "", faults: [] });
+  write(LAST_GOOD_NAME, Buffer.concat([edit, base]));
+  assert.equal(readLastGood(folder, config)!.state.zones.length, 1);
 });
 
 test("an unchanged configuration is not read again", (t) => {

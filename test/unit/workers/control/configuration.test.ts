@@ -1,7 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { changesOfNode } from "../../../../workers/control/configuration.ts";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { loadConfig } from "../../../../src/config/load.ts";
+import { readLastGood } from "../../../../src/server/last-good.ts";
+import { createLog } from "../../../../src/telemetry/log.ts";
+import { changesOfNode, openConfiguration } from "../../../../workers/control/configuration.ts";
+import { createFolder } from "../../../support/control.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../../support/daemon.ts";
 
 test("a reload says what it is refused for, and what comes into force", async (t) => {
@@ -87,4 +93,47 @@ test("section node is compared with what runs", () => {
   assert.deepEqual(changesOfNode({ ...running, edns: {} as never }, running), []);
   assert.deepEqual(changesOfNode({ ...running, api: null }, running), ["node.api"]);
   assert.deepEqual(changesOfNode(running, { ...running, api: null }), ["node.api"]);
+});
+
+/** A configuration with the zone folder `old` and without a server; `keeps` save what was applied. */
+function openAlone(t: TestContext) {
+  const { folder, write } = createFolder(t);
+  for (const name of ["a", "b", "c"]) write(`old/${name}.example`, "");
+  const configFile = write("azimuth.yaml", "zoneFolders: [old]\n");
+  const { node } = loadConfig(configFile, { defaultCountryFile: "" }).value!;
+  const stateFolder = join(folder, "kept");
+  const keeps: (() => unknown)[] = [];
+  const configuration = openConfiguration({
+    data: { configFile, lastGood: null, node: { ...node, stateFolder } },
+    catalogs: { extend: (state) => state },
+    log: createLog({ thread: "test", level: "silent" }),
+    transitions: { record() {} },
+    servesSaved: false,
+    onApply: (_, keep) => void keeps.push(keep),
+  });
+  configuration.begin();
+  return { configuration, configFile, stateFolder, keeps, write };
+}
+
+test("the folders of a refused configuration are listed again: no event tells of them", (t) => {
+  const { configuration, write } = openAlone(t);
+  write("new/a.example", "");
+  write("azimuth.yaml", "zoneFolders: [new]\n");
+  assert.equal(configuration.reload(false, new Set()), false);
+  for (const name of ["b", "c"]) write(`new/${name}.example`, "");
+  assert.equal(configuration.reload(false, new Set()), true);
+  assert.equal(configuration.desired().zones.length, 3);
+});
+
+test("a last good configuration that could not be saved is saved later by itself", (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { configFile, stateFolder, keeps } = openAlone(t);
+  writeFileSync(stateFolder, "no folder");
+  keeps[0]!();
+  t.mock.timers.tick(10_000);
+  rmSync(stateFolder);
+  mkdirSync(stateFolder);
+  assert.equal(readLastGood(stateFolder, configFile), null);
+  t.mock.timers.tick(10_000);
+  assert.equal(readLastGood(stateFolder, configFile)!.state.zones.length, 3);
 });

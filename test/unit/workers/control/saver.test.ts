@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { compileZone } from "../../../../src/compile/zone.ts";
+import { keptTables } from "../../../../src/io/history.ts";
 import { createMemory } from "../../../../src/io/memory.ts";
 import { createPublisher, publish } from "../../../../src/io/publisher.ts";
 import { SAVED_TABLE_NAME } from "../../../../src/io/saved-name.ts";
@@ -65,18 +66,22 @@ test("a change is saved a little later, and at the end at once; failures are onl
 test("S2: at the end the file has no increments", async (t) => {
   const { folder, write } = createFolder(t);
   const publisher = published(join(folder, "example.org.zone"));
-  const saver = createSaver(publisher, folder, createLog({ thread: "test", level: "silent" }));
+  const saver = createSaver(publisher, folder, createLog({ thread: "test", level: "silent" }), {
+    historyMiB: 1,
+  });
   const beyondImage = () => {
     const octets = readFileSync(join(folder, SAVED_TABLE_NAME));
     return octets.length - imageSize(readImageHeader(octets, octets.length).value!);
   };
   saver.soon();
-  await until("it is saved", () => beyondImage() === 0);
+  await until("it is saved", () => keptTables(folder).length === 1);
+  rmSync(join(folder, "history"), { recursive: true });
   const file = write("example.org.zone", zoneText(2));
   const { built } = compileZone({ apex: "example.org.", file, steered: [], known: null });
   publish(publisher, { revision: 10, put: [built!] });
   saver.soon();
   await until("the change is appended", () => beyondImage() > 0);
+  await until("a history that was removed begins again", () => keptTables(folder).length === 1);
   await saver.close();
   assert.equal(beyondImage(), 0);
   assert.equal(createPublisher(loaded(folder).memory).image.revision, 10);

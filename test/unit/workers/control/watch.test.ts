@@ -50,10 +50,27 @@ test("W8: a folder is reported with the members that came or went; on request, w
   watcher.setFiles([], [folder]);
   const [from, to] = [join(folder, "plain.example.zone"), join(folder, "other.example.zone")];
   renameSync(from, to);
-  await until("it is reported", () => reports.length > 0);
+  await until("what happened before the watch is reported", () => reports.length === 1);
+  renameSync(to, from);
+  await until("it is reported", () => reports.length === 2);
   write("new", "");
   watcher.look();
-  assert.deepEqual(reports, [[to, from], null]);
+  assert.deepEqual(reports, [null, [to, from], null]);
+});
+
+test("W8: of a folder that is removed and made again, any member may be new", async (t) => {
+  const { write } = createFolder(t);
+  const folder = dirname(write("zones/a", ""));
+  const reports: unknown[] = [];
+  const watcher = createWatcher((_, members) => reports.push(members));
+  t.after(() => watcher.close());
+  watcher.setFiles([], [folder]);
+  renameSync(join(folder, "a"), join(folder, "b"));
+  await until("the first report", () => reports.length === 1);
+  rmSync(folder, { recursive: true });
+  write("zones/c", "");
+  await until("the second", () => reports.length === 2);
+  assert.equal(reports[1], null);
 });
 
 test("a file that changed between its reading and its watching counts as changed", async (t) => {
