@@ -18,12 +18,22 @@ let collect: Collect | null = null;
 export function collectGarbage(): void {
   if (collect === null) {
     setFlagsFromString("--expose-gc");
-    // The engine would mark an idle heap again 8 s after each collection, for up to 100 ms, and find
-    // nothing. On a shared processor that delays answers.
-    setFlagsFromString("--memory-reducer-gc-count=0");
+    stopIdleCollections();
     collect = runInNewContext("gc") as Collect;
   }
   collect({ type: "major", flavor: "last-resort" });
+}
+
+/** The engine collects no idle heap in the first 8 s of a process. Seconds. */
+const EARLY_SECS = 7;
+
+/**
+ * The engine would mark an idle heap again 8 s after each collection, for up to 100 ms, and find nothing.
+ * On a shared processor that delays answers. The flag is that of all threads, and the engine aborts the
+ * process if one of them is between two such collections when it changes. So it is set early or never.
+ */
+function stopIdleCollections(): void {
+  if (process.uptime() < EARLY_SECS) setFlagsFromString("--memory-reducer-gc-count=0");
 }
 
 let later: NodeJS.Timeout | null = null;
