@@ -251,7 +251,10 @@ test("clients change a zone of a server", { skip }, async (t) => {
     const before = await serialOf(server);
     const names = Array.from({ length: 40 }, (_, i) => `h${i}.example.org.`);
     const said = await Promise.all(
-      names.map((name) => nsupdate(server, [`update add ${name} 300 A 192.0.2.7`])),
+      // An address for each: two nsupdate may take the same port, and then one gets both answers.
+      names.map((name, i) =>
+        nsupdate(server, [`local 127.0.0.${10 + i}`, `update add ${name} 300 A 192.0.2.7`]),
+      ),
     );
     assert.deepEqual([...new Set(said)], [""]);
     await server.stop();
