@@ -247,11 +247,7 @@ export function planAll(
   const records = structures.map((structure) => {
     const before = known?.get(structure.policy.id);
     if (before !== undefined && isPlanOf(before, structure, now)) return before;
-    const plan = createPlanner(structure, strengths, now, overloadedSince);
-    return recordOf(
-      structure,
-      structure.regions.map((_, region) => plan(region)),
-    );
+    return planAnew(structure, planned, now);
   });
   const balance = balanceOf(core, planned, records, now);
   const shared = { ...planned, balance };
@@ -283,6 +279,17 @@ function isPlanOf(record: PolicyRecord, { policy, regions, named }: PolicyStruct
     sameValue(structure.policy, policy) &&
     sameValue(structure.named, named)
   );
+}
+
+/** The plans of all regions of a policy. */
+function planAnew(
+  structure: PolicyStructure,
+  { strengths, overloadedSince }: PlannedWith,
+  now: number,
+): PolicyRecord {
+  const plan = createPlanner(structure, strengths, now, overloadedSince);
+  const plans = structure.regions.map((_, region) => plan(region));
+  return recordOf(structure, plans);
 }
 
 function recordOf(structure: PolicyStructure, plans: readonly RegionPlan[]): PolicyRecord {
@@ -429,14 +436,9 @@ export function retime(
   now: number,
   retimed: readonly Policy[],
 ): ReturnType<typeof replan> {
-  const { strengths, overloadedSince } = core.planned;
   const records = retimed.map((policy) => {
     const structure = { ...core.policies.get(policy.id)!.structure, policy };
-    const plan = createPlanner(structure, strengths, now, overloadedSince);
-    return recordOf(
-      structure,
-      structure.regions.map((_, region) => plan(region)),
-    );
+    return planAnew(structure, core.planned, now);
   });
   return { groups: [], ...putRecords(core, records, now, false) };
 }

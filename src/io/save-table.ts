@@ -22,12 +22,13 @@ import {
   buildImageHeader,
   IMAGE_HEADER_SIZE,
   type ImageOutline,
+  imageSize,
   outlineImage,
-  planOctets,
 } from "../table/image.ts";
 import { sha256 } from "./digest.ts";
 import { isHeld, type Publisher, planRuns, releaseHold, takeHold } from "./publisher.ts";
 import { replaceFile } from "./replace-file.ts";
+import { partsOf } from "./saved.ts";
 
 /** Octets that are copied, hashed and written at once: half a millisecond of the thread. */
 const SLICE_SIZE = 512 * 1024;
@@ -55,27 +56,25 @@ export async function saveTable(
   publisher: Publisher,
   savedAtSecs: number,
 ): Promise<SavedTable | null> {
-  const { image, plans } = publisher;
-  const outline = outlineImage(image, planRuns(publisher));
+  const outline = outlineImage(publisher.image, planRuns(publisher));
   if (outline === null) return null;
   const hold = takeHold(publisher);
   const release = (): void => releaseHold(publisher, hold);
   const timer = setTimeout(release, HOLD_MS_MAX);
   const mayRead = (): boolean => isHeld(publisher, hold);
-  const { used } = outline;
-  const rows = planOctets(outline);
+  const { table, rows } = partsOf(publisher.memory, outline);
   try {
     const saved = await replaceFile(file, 0o640, async (handle) => {
-      const { buffer, byteOffset } = plans.words;
-      const table = await copyOut(handle, image.views.u8.subarray(0, used), HEAD, mayRead);
-      const words = new Uint8Array(buffer, byteOffset, rows);
-      const digests = [table, await copyOut(handle, words, HEAD + used, mayRead)] as const;
+      const digests = [
+        await copyOut(handle, table, HEAD, mayRead),
+        await copyOut(handle, rows, HEAD + table.length, mayRead),
+      ] as const;
       release();
       const header = buildImageHeader(outline, savedAtSecs, ...digests, sha256);
       await writeAll(handle, header, 0);
       await handle.sync();
       const stats = await handle.stat({ bigint: true });
-      return { octets: HEAD + used + rows, outline, digest: header.slice(-DIGEST_SIZE), stats };
+      return { octets: imageSize(outline), outline, digest: header.slice(-DIGEST_SIZE), stats };
     });
     await syncFolder(dirname(file));
     return saved;

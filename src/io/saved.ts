@@ -9,7 +9,7 @@ import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Fault } from "../base/faults.ts";
 import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../layout/gen/control.ts";
-import { type ImageHeader, planOctets } from "../table/image.ts";
+import { type ImageHeader, type ImageOutline, planOctets } from "../table/image.ts";
 import type { Memories } from "../table/increment.ts";
 import { publishRoot } from "../table/publish.ts";
 import type { Memory } from "./memory.ts";
@@ -29,7 +29,7 @@ export function memoriesOf({ table, plans }: Memory): Memories {
 /** Where in the memories the two parts of the file belong, which fit (imageFits). */
 export function partsOf(
   memory: Memory,
-  header: ImageHeader,
+  header: ImageOutline,
 ): { table: Uint8Array; rows: Uint8Array } {
   const [table, plans] = memoriesOf(memory);
   return { table: table.subarray(0, header.used), rows: plans.subarray(0, planOctets(header)) };

@@ -40,7 +40,7 @@ interface End {
 
 /** A small table has room for this many octets of increments, in spite of T2. */
 const ROOM_MIN = 1024 * 1024;
-/** A start spends as long on the smallest increment as on so many octets of the image. */
+/** Each increment counts as at least so many octets, which bounds their number. */
 const COUNTED_SIZE_MIN = 16 * 1024;
 
 export function createTableFile(file: string, publisher: Publisher): TableFile {

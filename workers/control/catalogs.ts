@@ -22,10 +22,11 @@
  */
 import { sameOctets } from "../../src/base/octets.ts";
 import { reasonOf } from "../../src/base/reason.ts";
+import { createFilter } from "../../src/base/sorted-list.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { type CatalogList, readCatalogs, writeCatalogs } from "../../src/io/catalog-file.ts";
 import { removeKept } from "../../src/io/zone-file.ts";
-import { zoneAt, zoneChanges } from "../../src/resource/changes.ts";
+import { apexOf, zoneAt } from "../../src/resource/changes.ts";
 import { keptFile } from "../../src/resource/decode-zones.ts";
 import type {
   CatalogTemplates,
@@ -141,10 +142,11 @@ export function createCatalogs(
     counts: new Map(),
     unsaved: false,
   };
+  const catalogsIn = createFilter<Zone>(apexOf, ({ transfer }) => Boolean(transfer.catalog));
   return {
     look(given, views, root) {
       const isGiven = given.zones !== s.given?.zones;
-      if (isGiven) s.apexes = catalogsIn(given, s);
+      if (isGiven) s.apexes = [...catalogsIn(given.zones).keys()].sort();
       s.given = given;
       const isNew = readAll(s, views, root);
       // Asked after each publication, and most of them are none of ours.
@@ -184,13 +186,6 @@ export function createCatalogs(
       };
     },
   };
-}
-
-/** Their apexes, in order. Only zones that differ from the last ones are looked at. */
-function catalogsIn(next: DesiredState, { given, apexes }: CatalogState): readonly string[] {
-  const { put } = zoneChanges(given ?? { zones: [] }, next);
-  const fresh = put.filter(({ transfer }) => transfer.catalog).map(({ apex }) => apex);
-  return [...new Set([...apexes, ...fresh])].filter((apex) => templatesOf(next, apex)).sort();
 }
 
 /** Reads each catalog whose version is new; true if any list is another one now. */
