@@ -1,9 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the country database that is installed with the program. */
+import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
 /** It has the licence CC0, and so needs no account and no attribution. */
+const DATABASE = "@ip-location-db/geo-whois-asn-country-mmdb/geo-whois-asn-country.mmdb";
+
 export function defaultCountryFile(): string {
-  const folder = "@ip-location-db/geo-whois-asn-country-mmdb";
-  return fileURLToPath(import.meta.resolve(`${folder}/geo-whois-asn-country.mmdb`));
+  return fileURLToPath(import.meta.resolve(DATABASE));
+}
+
+/** The database of this program in place of that of a removed installation; else `file`. */
+export function movedCountryFile(file: string): string {
+  return file.endsWith(`/${DATABASE}`) && !existsSync(file) ? defaultCountryFile() : file;
 }

@@ -29,7 +29,7 @@ import { type Early } from "./early.ts";
 import { threadEntries } from "./entries.ts";
 import { guessFolder } from "./guess.ts";
 import type { Predecessor } from "./handover.ts";
-import { readLastGood } from "./last-good.ts";
+import { findLastGood } from "./last-good.ts";
 import type { LastGood } from "./messages.ts";
 import { type Daemon, type DaemonOptions, startDaemon } from "./supervisor.ts";
 import type { ServiceManager } from "./systemd.ts";
@@ -132,8 +132,7 @@ async function salvagedNode(file: string, written: string): Promise<NodeConfig> 
 
 /** What was in force before the file had errors; a start is no stricter than a reload. */
 function lastReading(file: string): Reading {
-  const folder = guessFolder(file);
-  const lastGood = folder === null ? null : readLastGood(folder, file);
+  const lastGood = findLastGood(file);
   return { node: lastGood?.node ?? null, lastGood, isGood: false };
 }
 

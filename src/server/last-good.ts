@@ -4,7 +4,11 @@
  * azimuth.yaml has an error at a start, this configuration is used, as after a failed reload.
  *
  * It contains cookie secrets, so only the user of the server may read it. It is ignored if it comes
- * from another version of the program, or from another configuration file.
+ * from another configuration file.
+ *
+ * All versions share the file, so that it survives an upgrade and a rollback. It has the decoded
+ * configuration and not its text, because another version may refuse that text. So members of
+ * NodeConfig and DesiredState are only added, and a new one is optional or is filled in by `adopt`.
  *
  * If the configuration file has not changed since, a start takes it from here, and saves the time to
  * import the parsers and the schema.
@@ -12,25 +16,41 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { availableParallelism, hostname } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { deserialize, serialize } from "node:v8";
 import type { Fault } from "../base/faults.ts";
 import { readConfig } from "../config/read-text.ts";
 import { octetsDigest } from "../config/text-digest.ts";
-import { defaultCountryFile } from "../io/default-country.ts";
+import { defaultCountryFile, movedCountryFile } from "../io/default-country.ts";
 import { writePieces } from "../io/zone-file.ts";
 import { changeState, type StateChanges, stateChanges } from "../resource/changes.ts";
+import { guessFolder } from "./guess.ts";
 import type { LastGood, Packed } from "./messages.ts";
-import { version } from "./version.ts";
 
 export const LAST_GOOD_NAME = "configuration.last";
 /** The other rows, while that file has only edited ones. */
 export const LAST_BASE_NAME = "configuration.last-base";
 
+/** Names the format of the file. Release 0.2.0 reads it only with this value. */
+const FORMAT = "0.1.0";
+
+/** What holds only for the program that read the text: another one may judge it differently. */
+interface Verdict {
+  readonly digest: string;
+  readonly faults: readonly Fault[];
+}
+
+/** No text has this digest, so the file is read again. */
+const NO_VERDICT: Verdict = { digest: "", faults: [] };
+
 interface Kept {
+  /** FORMAT. */
   readonly version: string;
   readonly configFile: string;
+  /** Written with NO_VERDICT, because release 0.2.0 would trust it, and fail on unknown faults. */
   readonly lastGood: LastGood;
+  /** Missing in files of release 0.2.0. */
+  readonly verdict?: Verdict | undefined;
   /** Who read it, and where; older files do not say. */
   readonly reader?: string;
   /** Its edit has the same. */
@@ -38,21 +58,32 @@ interface Kept {
 }
 
 /** A configuration as the changes to an earlier one, whose octets follow or are in their own file. */
-interface KeptEdit {
+interface KeptEdit extends Verdict {
   readonly baseSize: number;
   /** Older files do not say, and have the octets in them. */
   readonly baseId?: string;
   readonly nodes?: number | undefined;
   readonly changes: StateChanges;
-  readonly digest: string;
-  readonly faults: readonly Fault[];
+  readonly verdict?: Verdict;
 }
 
 /** With more changed rows, the whole configuration is packed again. */
 const CHANGES_MAX = 256;
 
+let reader: string | undefined;
+
 /** Two that are equal read the same in one text: the program, and what defaults come from. */
 function thisReader(): string {
+  try {
+    reader ??= digestOfReader();
+    return reader;
+  } catch {
+    // The program was removed, or no descriptor is free. This value equals no other.
+    return randomUUID();
+  }
+}
+
+function digestOfReader(): string {
   const program = import.meta.url.endsWith(".ts")
     ? ["config", "resource", "geo"].flatMap((folder) => stampsIn(`../../src/${folder}/`))
     : readdirSync(new URL("../../src/shared/", import.meta.url)).sort(); // Each name has a digest.
@@ -78,8 +109,14 @@ export function packLastGood(
   id = randomUUID(),
 ): Uint8Array {
   const { node, state, files, folders, digest, nodes, faults = [] } = lastGood;
-  const own = { node, state, files, folders, digest, faults, ...(nodes && { nodes }) };
-  const kept: Kept = { version, configFile, lastGood: own, reader: thisReader(), id };
+  const kept: Kept = {
+    version: FORMAT,
+    configFile,
+    lastGood: { node, state, files, folders, ...NO_VERDICT, ...(nodes && { nodes }) },
+    verdict: { digest, faults },
+    reader: thisReader(),
+    id,
+  };
   return serialize(kept);
 }
 
@@ -100,7 +137,7 @@ export function createPacker(configFile: string): (lastGood: LastGood) => Packed
     }
     const { digest, nodes, faults = [] } = lastGood;
     const base = { baseSize: whole.octets.length, baseId: whole.id };
-    const edit: KeptEdit = { ...base, changes, digest, nodes, faults };
+    const edit: KeptEdit = { ...base, ...NO_VERDICT, changes, nodes, verdict: { digest, faults } };
     return [serialize(edit), whole.octets];
   };
 }
@@ -117,30 +154,40 @@ function fewChanges(before: LastGood, after: LastGood): StateChanges | null {
 
 /** Null if they are none for this file. */
 export function openLastGood(octets: Uint8Array, configFile: string): LastGood | null {
-  return open(octets, configFile)?.lastGood ?? null;
+  return open(octets, configFile);
 }
 
 /** `baseOf` gives the octets of the configuration that an edit refers to, unless they follow it. */
-function open(octets: Uint8Array, configFile: string, baseOf?: () => Uint8Array): Kept | null {
+function open(octets: Uint8Array, configFile: string, baseOf?: () => Uint8Array): LastGood | null {
   try {
     const found = deserialize(octets) as Kept | KeptEdit;
     const baseIn = ({ baseId, baseSize }: KeptEdit): Uint8Array =>
       baseOf === undefined || baseId === undefined ? octets.subarray(-baseSize) : baseOf();
     const kept = "baseSize" in found ? edited(found, baseIn(found)) : found;
-    return kept.version === version && kept.configFile === configFile ? kept : null;
+    if (kept.version !== FORMAT || kept.configFile !== configFile) return null;
+    const isOwn = kept.reader === thisReader();
+    return isOwn ? { ...kept.lastGood, ...kept.verdict } : adopt(kept.lastGood);
   } catch {
     return null;
   }
 }
 
-function edited({ baseId, changes, digest, nodes, faults }: KeptEdit, base: Uint8Array): Kept {
+/** A configuration that another program has read. The folder of that program may be gone. */
+function adopt(lastGood: LastGood): LastGood {
+  const { state } = lastGood;
+  const maps = state.maps.map((map) => ({
+    ...map,
+    countryFile: movedCountryFile(map.countryFile),
+  }));
+  const files = lastGood.files.map(movedCountryFile).sort();
+  return { ...lastGood, ...NO_VERDICT, state: { ...state, maps }, files };
+}
+
+function edited({ baseId, changes, nodes, verdict }: KeptEdit, base: Uint8Array): Kept {
   const kept = deserialize(base) as Kept;
   if (kept.id !== baseId) throw new Error("the edit belongs to another configuration");
   const state = changeState(kept.lastGood.state, changes);
-  return {
-    ...kept,
-    lastGood: { ...kept.lastGood, state, digest, faults, ...(nodes && { nodes }) },
-  };
+  return { ...kept, verdict, lastGood: { ...kept.lastGood, state, ...(nodes && { nodes }) } };
 }
 
 /** Throws if it cannot be written. */
@@ -164,16 +211,20 @@ export function createLastGoodWriter(folder: string): (pieces: Packed) => void {
   };
 }
 
-/** Throws if there is none. */
-function readKept(folder: string, configFile: string): Kept | null {
-  const read = (name: string): Uint8Array => readFileSync(join(folder, name));
-  return open(read(LAST_GOOD_NAME), configFile, () => read(LAST_BASE_NAME));
+/**
+ * What was last in force of a configuration file, whatever errors the file has now, and whichever
+ * version kept it. Null if there is none, or this user cannot read it.
+ */
+export function findLastGood(configFile: string): LastGood | null {
+  const folder = guessFolder(configFile);
+  return folder === null ? null : readLastGood(folder, resolve(configFile));
 }
 
 /** Null if there is none for this file. */
 export function readLastGood(folder: string, configFile: string): LastGood | null {
+  const read = (name: string): Uint8Array => readFileSync(join(folder, name));
   try {
-    return readKept(folder, configFile)?.lastGood ?? null;
+    return open(read(LAST_GOOD_NAME), configFile, () => read(LAST_BASE_NAME));
   } catch {
     return null;
   }
@@ -186,11 +237,11 @@ export function readLastGood(folder: string, configFile: string): LastGood | nul
  */
 export function readUnchanged(folder: string, configFile: string): LastGood | null {
   try {
-    const kept = readKept(folder, configFile);
-    if (kept === null || kept.reader !== thisReader()) return null;
-    const { folders, node, digest } = kept.lastGood;
+    const lastGood = readLastGood(folder, configFile);
+    if (lastGood === null) return null;
+    const { folders, node, digest } = lastGood;
     const isWhole = folders.length === 0 && !node.cluster && node.stateFolder === folder;
-    return isWhole && octetsDigest(readConfig(configFile)) === digest ? kept.lastGood : null;
+    return isWhole && octetsDigest(readConfig(configFile)) === digest ? lastGood : null;
   } catch {
     return null;
   }

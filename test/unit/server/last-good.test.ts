@@ -5,10 +5,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { deserialize, serialize } from "node:v8";
 import { loadConfig } from "../../../src/config/load.ts";
+import { defaultCountryFile } from "../../../src/io/default-country.ts";
 import { changeState } from "../../../src/resource/changes.ts";
 import {
   createLastGoodWriter,
   createPacker,
+  findLastGood,
   LAST_BASE_NAME,
   LAST_GOOD_NAME,
   openLastGood,
@@ -126,6 +128,26 @@ test("an unchanged configuration is not read again", (t) => {
   const kept = deserialize(readFileSync(join(folder, LAST_GOOD_NAME)));
   writeFileSync(join(folder, LAST_GOOD_NAME), serialize({ ...kept, reader: "another" }));
   assert.equal(readUnchanged(folder, config), null);
+});
+
+test("another version takes it over, without the verdict on its text", (t) => {
+  const { folder, write } = createFolder(t);
+  const config = write("azimuth.yaml", CONFIG);
+  const { placeOf: _, zoneFiles, ...good } = loadConfig(config, { defaultCountryFile: "" }).value!;
+  const removed = defaultCountryFile().replace(/.*(?=\/node_modules\/)/, join(folder, "removed"));
+  const withDatabase = (countryFile: string) => ({
+    ...good,
+    state: { ...good.state, maps: good.state.maps.map((map) => ({ ...map, countryFile })) },
+    files: [countryFile],
+  });
+  const kept = deserialize(packLastGood(config, withDatabase(removed)));
+  // What release 0.2.0 checks and trusts.
+  assert.deepEqual([kept.version, kept.lastGood.digest, kept.lastGood.faults], ["0.1.0", "", []]);
+  writeLastGood(folder, serialize({ ...kept, reader: "another" }));
+  write("azimuth.yaml", `node: { state: ${folder}, wrokers: 1 }\n`);
+  assert.ok(good.state.maps.length > 0);
+  const expected = { ...withDatabase(defaultCountryFile()), digest: "", faults: [] };
+  assert.deepEqual(findLastGood(config), expected);
 });
 
 test("a start with a faulty configuration serves the last good one, and says so", async (t) => {
