@@ -24,9 +24,11 @@ import { collectGarbage } from "../src/io/garbage.ts";
 import { giveWay, NICE_COMPILE } from "../src/io/priority.ts";
 import { FINGERPRINT } from "../src/layout/gen/enums.ts";
 import { currentRoot } from "../src/table/publish.ts";
+import { guardThread } from "../src/telemetry/guard.ts";
 
 // Imported by a test it is no thread.
 const data = isMainThread ? null : (workerData as CompilerData);
+if (!isMainThread) guardThread("zones");
 giveWayToReaders();
 
 /** Gives way to those who answer, as soon as there is something to answer from. */

@@ -23,7 +23,9 @@ import { collectAfterStart } from "../io/garbage.ts";
 import { loadCurrentNative } from "../io/native-sources.ts";
 import { hasSavedTable } from "../io/saved-name.ts";
 import { trimRegularly } from "../io/spare-memory.ts";
+import { guardThread } from "../telemetry/guard.ts";
 import { createLog } from "../telemetry/log.ts";
+import { writeStderr } from "../telemetry/stderr.ts";
 import { untilReleased } from "./claim.ts";
 import { type Early } from "./early.ts";
 import { threadEntries } from "./entries.ts";
@@ -112,7 +114,7 @@ async function tellFaults(faults: readonly Fault[]): Promise<void> {
   if (faults.length === 0) return;
   const { reportFaults, wantsColour } = await import("../cli/report.ts");
   const colour = wantsColour(process.stderr, process.env);
-  process.stderr.write(reportFaults(faults, { colour, folder: process.cwd() }));
+  writeStderr(reportFaults(faults, { colour, folder: process.cwd() }));
 }
 
 /**
@@ -141,6 +143,7 @@ function lastReading(file: string): Reading {
  * the installed program take over. Gives the exit code.
  */
 async function serve(configFile: string, early: Early | null): Promise<number> {
+  guardThread("main");
   // Before anything else: a signal that comes early must not end the process as it is by default.
   let daemon: Daemon | null = null;
   let reloadAsked = false;
@@ -150,7 +153,7 @@ async function serve(configFile: string, early: Early | null): Promise<number> {
   });
   process.on("SIGUSR2", () => {
     if (daemon !== null) void daemon.upgrader.then(({ upgrade }) => upgrade());
-    else process.stderr.write("azimuth: SIGUSR2 is ignored until the server has started\n");
+    else writeStderr("azimuth: SIGUSR2 is ignored until the server has started\n");
   });
   const stopAsked = new Promise<"stop">((done) => {
     process.once("SIGTERM", () => done("stop"));
@@ -165,7 +168,7 @@ async function serve(configFile: string, early: Early | null): Promise<number> {
     await predecessor?.refuse(reasonOf(error));
     // What the machine or the configuration does not allow is no mistake of the program.
     if (error instanceof Breach || error instanceof TypeError) throw error;
-    process.stderr.write(`azimuth: ${(error as Error).message}\n`);
+    writeStderr(`azimuth: ${(error as Error).message}\n`);
     return exitCodes.NEGATIVE;
   }
   collectAfterStart();
@@ -203,7 +206,7 @@ async function findPredecessor(): Promise<Predecessor | null> {
 async function serviceManager(): Promise<ServiceManager | null> {
   if (!process.env["NOTIFY_SOCKET"]) return null;
   const { connectServiceManager } = await import("./systemd.ts");
-  return connectServiceManager(process.env, (text) => process.stderr.write(`azimuth: ${text}\n`));
+  return connectServiceManager(process.env, (text) => writeStderr(`azimuth: ${text}\n`));
 }
 
 /** What the command line can do; `early` is what was begun for `serve`. */
@@ -213,8 +216,12 @@ export function createActions(early: Early | null): Actions {
     program: { script: resolve(process.argv[1] ?? ""), node: process.execPath },
     readers: async () => (await import("../api/schemas.ts")).readers,
     serve: (config) => serve(config, early),
-    agent: async (file) => (await import("../agent/main.ts")).runAgent(file),
+    agent: async (file) => {
+      guardThread("main");
+      return (await import("../agent/main.ts")).runAgent(file);
+    },
     announce: async (config) => {
+      guardThread("main");
       const { readNode } = await import("../config/salvage.ts");
       return (await import("../announce/main.ts")).runAnnouncer(() => readNode(config));
     },

@@ -5,6 +5,7 @@
  * Importing the program takes longer than reading a million records from the saved table, so
  * another thread does that meanwhile. bin/azimuth.mjs calls `main`.
  */
+import { guardThread } from "../telemetry/guard.ts";
 import type { Early } from "./early.ts";
 import { createSpares, threadEntries } from "./entries.ts";
 import type { Daemon } from "./supervisor.ts";
@@ -19,6 +20,7 @@ export async function main(args: readonly string[]): Promise<number | undefined>
   const [verb, ...rest] = args;
   // It has little memory to spend, and needs nothing of the server.
   if (verb === "agent" && rest.length <= 1 && !rest[0]?.startsWith("-")) {
+    guardThread("main");
     return (await import("../agent/main.ts")).runAgent(rest[0]);
   }
   // A server that takes over reads the table when the one before has saved it.

@@ -4,8 +4,8 @@
  *
  * Each thread makes its own log with `createLog` and writes to file descriptor 2 itself. The
  * obvious alternative, a logging thread, would lose the last lines of a thread that dies, which
- * matter most. Each line is one synchronous write, so lines of different threads do not mix. That
- * is fast enough because nothing is logged per packet.
+ * matter most. Each line is one write that never waits (stderr.ts), so lines of different threads
+ * do not mix. That is fast enough because nothing is logged per packet.
  *
  * Secrets are recognised by the name of the field, at any depth. A list of paths would be
  * incomplete as soon as a new object is logged.
@@ -18,6 +18,7 @@
 import { createRequire } from "node:module";
 import { isatty } from "node:tty";
 import { type DestinationStream, type Logger, pino } from "pino";
+import { writeStderr } from "./stderr.ts";
 
 export type Log = Logger;
 
@@ -101,7 +102,7 @@ function redactValue(value: unknown, depth: number): unknown {
 function destinationOf(options: LogOptions): DestinationStream {
   const format = options.format ?? "auto";
   const terminal = options.destination === undefined && isatty(2);
-  const destination = options.destination ?? pino.destination({ dest: 2, sync: true });
+  const destination = options.destination ?? { write: writeStderr };
   if (format === "pretty" || (format === "auto" && terminal)) {
     return prettyStream(destination, terminal) ?? destination;
   }

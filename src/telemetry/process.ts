@@ -8,6 +8,7 @@
  */
 import { availableParallelism } from "node:os";
 import { counter, type Family, gauge } from "./metrics.ts";
+import { mishapCount } from "./mishaps.ts";
 
 /** Facts that only the composition root knows. */
 export interface BuildFacts {
@@ -48,5 +49,15 @@ export function processFamilies(build: BuildFacts): readonly Family[] {
       memory.external,
     ),
     gauge("azimuth_cpus", "Processors that this process may use.", availableParallelism()),
+    counter(
+      "azimuth_log_lines_dropped_total",
+      "Log lines that could not be written, because the disk was full or the reader too slow.",
+      mishapCount("droppedLines"),
+    ),
+    counter(
+      "azimuth_unhandled_errors_total",
+      "Errors that the program did not expect, and survived. The log has them.",
+      mishapCount("unhandledErrors"),
+    ),
   ];
 }

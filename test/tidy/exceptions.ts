@@ -37,6 +37,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/api/fleet-routes.ts": "test/unit/cli/run-fleet.test.ts asks each of them",
   "src/cli/fleet-remote.ts": "test/unit/cli/run-fleet.test.ts asks over HTTP",
   "src/resource/edit.ts": "test/unit/config/edit.test.ts compares it with whole loads",
+  "src/telemetry/mishaps.ts": "test/unit/telemetry/guard.test.ts counts in several threads",
   "src/cli/words.ts": "test/unit/cli/program.test.ts gives wrong words",
   "src/cli/database-verbs.ts": "rows; test/unit/cli/verbs.test.ts checks those of all verbs",
   "src/config/schema-databases.ts": "rows; test/unit/config/node-databases.test.ts reads them",

@@ -21,6 +21,9 @@ import type {
   LastGood,
 } from "../../src/server/messages.ts";
 import { currentRoot } from "../../src/table/publish.ts";
+import { guardThread } from "../../src/telemetry/guard.ts";
+
+guardThread("control");
 
 const port = parentPort!;
 const ending = import.meta.url.endsWith(".ts") ? "ts" : "js";

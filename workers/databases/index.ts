@@ -6,6 +6,9 @@ import { readRegular } from "../../src/io/file.ts";
 import { giveWay, NICE_COMPILE } from "../../src/io/priority.ts";
 import type { DatabaseJob } from "../../src/server/database-thread.ts";
 import { putDatabase, rollbackDatabase, updateDatabase } from "../../src/server/databases.ts";
+import { guardThread } from "../../src/telemetry/guard.ts";
+
+guardThread("database");
 
 giveWay(NICE_COMPILE);
 const job = workerData as DatabaseJob;

@@ -17,7 +17,10 @@ import { createAuthorities } from "../../src/io/authorities.ts";
 import { collectAfterStart } from "../../src/io/garbage.ts";
 import { createTokens } from "../../src/io/token-file.ts";
 import { startProbes } from "../../src/plugins/registry.ts";
+import { guardThread } from "../../src/telemetry/guard.ts";
 import { createProber, type ProberCommand } from "./rounds.ts";
+
+guardThread("prober");
 
 /** What the thread is started with; `port` is also in the transfer list. */
 export interface ProberData {

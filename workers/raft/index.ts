@@ -7,7 +7,10 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { collectAfterStart } from "../../src/io/garbage.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../src/server/messages.ts";
+import { guardThread } from "../../src/telemetry/guard.ts";
 import { runRaft } from "./run.ts";
+
+guardThread("raft");
 
 const port = parentPort!;
 collectAfterStart();

@@ -14,6 +14,9 @@ import {
   strategyIn,
 } from "../../src/plugins/strategy.ts";
 import type { StrategyData, StrategyReport } from "../../src/server/strategy-thread.ts";
+import { guardThread } from "../../src/telemetry/guard.ts";
+
+guardThread("strategy");
 
 const port = parentPort!;
 const strategies = new Map<string, Strategy>();

@@ -33,6 +33,7 @@ import {
   TRANSPORT_TCP,
   TRANSPORT_TLS,
 } from "../../src/layout/gen/enums.ts";
+import { guardThread } from "../../src/telemetry/guard.ts";
 import { addCounts, askForTransfer, bootReader, openSockets, setReaderState } from "../boot.ts";
 import { createStreamAnswerer } from "./answer.ts";
 import { type Connection, createConnections } from "./connections.ts";
@@ -41,6 +42,8 @@ import { createHttps, HTTPS_PROTOCOLS } from "./https.ts";
 import { acceptProxy, listenProxyUdp as listenProxyDatagrams } from "./proxy.ts";
 import { createStreamTime } from "./time.ts";
 import { createTls } from "./tls.ts";
+
+guardThread("stream");
 
 /** Connections that wait to be accepted, by listener. */
 const BACKLOG = 1024;

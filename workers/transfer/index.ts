@@ -7,7 +7,10 @@ import { parentPort, workerData } from "node:worker_threads";
 import { collectAfterStart } from "../../src/io/garbage.ts";
 import { giveWay, NICE_CONTROL } from "../../src/io/priority.ts";
 import type { TransferData } from "../../src/server/messages.ts";
+import { guardThread } from "../../src/telemetry/guard.ts";
 import { runTransfer } from "./run.ts";
+
+guardThread("transfer");
 
 const port = parentPort!;
 giveWay(NICE_CONTROL);

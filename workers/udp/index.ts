@@ -8,9 +8,12 @@ import { parentPort } from "node:worker_threads";
 import { createSlowLink, SLOW_WAITING_MAX } from "../../src/io/slow-link.ts";
 import type { OpenSocket, ReaderOrder, ReaderReady } from "../../src/io/threads.ts";
 import { READER_STATE_SERVING, READER_STATE_STOPPED } from "../../src/layout/gen/enums.ts";
+import { guardThread } from "../../src/telemetry/guard.ts";
 import { addCounts, askForTransfer, bootReader, openSockets, setReaderState } from "../boot.ts";
 import { type Pump, startPump as startDgramPump } from "./dgram.ts";
 import { startPump as startNativePump } from "./native.ts";
+
+guardThread("udp");
 
 /** So long a resolver may take. Meanwhile new requests are taken, too. */
 const SLOW_MS_MAX = 3000;

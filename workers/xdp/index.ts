@@ -12,7 +12,10 @@ import { counterBlock, mapMemory } from "../../src/io/memory.ts";
 import { loadNative } from "../../src/io/native.ts";
 import type { XdpData, XdpReport, XdpStatus } from "../../src/io/threads.ts";
 import { loadXdp, type XdpProgram } from "../../src/io/xdp.ts";
+import { guardThread } from "../../src/telemetry/guard.ts";
 import { startXdpReader, type XdpReader } from "./reader.ts";
+
+guardThread("xdp");
 
 const port = parentPort!;
 const data = workerData as XdpData;

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Counts failures that the process survives, for all threads together.
+ *
+ * The counters are in shared memory that each thread inherits from the one that starts it. So the
+ * main thread imports this file before it starts any other.
+ */
+import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
+
+const KEY = "azimuth.mishaps";
+const INDEX = { droppedLines: 0, unhandledErrors: 1 } as const;
+
+export type Mishap = keyof typeof INDEX;
+
+const inherited = getEnvironmentData(KEY) as Int32Array | undefined;
+const words = inherited ?? new Int32Array(new SharedArrayBuffer(4 * Object.keys(INDEX).length));
+setEnvironmentData(KEY, words);
+
+export function countMishap(mishap: Mishap, count = 1): void {
+  Atomics.add(words, INDEX[mishap], count);
+}
+
+export function mishapCount(mishap: Mishap): number {
+  return Atomics.load(words, INDEX[mishap]) >>> 0;
+}
