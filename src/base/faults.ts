@@ -774,6 +774,11 @@ export const faults = {
     text: "clients should have endpoints at more than one POP, so that they can be moved when one fails",
     see: "docs/steer.md",
   },
+  STEER_NOT_PROBED: {
+    severity: "warning",
+    text: "an endpoint that has only a host name needs a `probeAddress` to be probed",
+    see: "docs/probes.md",
+  },
   STEER_POP_PASSED: {
     severity: "warning",
     text: "clients near a POP should be sent to it; if their region is too large, use a city database, `spread` or networks with a location",

@@ -90,6 +90,20 @@ export function failoverFaults(input: FailoverInput): readonly Fault[] {
   });
 }
 
+/** Warnings STEER_NOT_PROBED: endpoints of pools with probes that have no address to send them to. */
+export function unprobedFaults(
+  { pools }: Pick<DesiredState, "pools">,
+  placeOf: PlaceOf,
+): readonly Fault[] {
+  return pools.flatMap(({ id: pool, probes, endpoints }) =>
+    endpoints.flatMap(({ id, v4, v6, target, probeAddress }) => {
+      if (probes.length === 0 || target === null || (v4 ?? v6 ?? probeAddress) !== null) return [];
+      const detail = `endpoint ${pool}/${id} gets no probes: it stays in answers when ${target} fails`;
+      return [fault("STEER_NOT_PROBED", placeOf(["pools", pool, "endpoints", id], "key"), detail)];
+    }),
+  );
+}
+
 /** The location path of a POP's country; "" if it is not said. */
 function homeOf({ country }: Pop): string {
   const continent = continentOf(country);
