@@ -355,6 +355,7 @@ function restrengthen(
     const next = strengthOf(group, endpoints, verdicts, now, relief);
     const lives =
       next.thin === old.thin &&
+      next.partlyDown === old.partlyDown &&
       next.serves.every((flags, way) => flags === old.serves[way]) &&
       sameValue(next.absent, old.absent);
     changed[i] = lives ? CHANGED : CHANGED | LIVES_OTHERWISE;

@@ -15,6 +15,7 @@ import { planStates } from "../layout/plan.ts";
 import { endpointFlags } from "../layout/table.ts";
 import { innerPolicies, reachOf } from "../resource/chain.ts";
 import type { EndpointIndex } from "../steer/endpoints.ts";
+import { only } from "../steer/overlay.ts";
 import { createPlanner, type RegionEntry, type RegionPlan } from "../steer/plans.ts";
 import { type Strength, strengthOf, ways } from "../steer/strength.ts";
 import { type Delays, delayVerdicts } from "./delays.ts";
@@ -124,8 +125,8 @@ const service = { NONE: 0, DOWN: 1, DRAINING: 2, HEALTHY: 3 } as const;
 const LEFT_WORDS = ["no endpoint", "only endpoints that are down", "only draining endpoints"];
 
 const FAMILIES = [
-  { flag: endpointFlags.V4, words: "no IPv4 address" },
-  { flag: endpointFlags.V6, words: "no IPv6 address" },
+  { flag: endpointFlags.V4, name: "IPv4" },
+  { flag: endpointFlags.V6, name: "IPv6" },
 ];
 
 /** Moves of one policy's regions, and what is left for the clients who lose. */
@@ -149,9 +150,13 @@ function compare(
       const plan = planOf(region);
       const entries = answering(structure, plan);
       const level = serviceOf(plan, entries, strengths);
-      const flags = entries.reduce((all, { families }) => all | families, 0);
+      const levels = FAMILIES.map(({ flag }) =>
+        ((plan.failed ?? 0) & flag) === 0
+          ? serviceOf(plan, only(entries, flag), strengths)
+          : service.DOWN,
+      );
       const isSecond = plan.left !== undefined;
-      return { ...placesOf(structure, entries, strengths, index), level, flags, isSecond };
+      return { ...placesOf(structure, entries, strengths, index), level, levels, isSecond };
     });
     // Clients of a second name still have the first one, with the POP that is left out here.
     for (const words of next!.isSecond ? [] : leftWords(old!, next!)) {
@@ -176,8 +181,8 @@ function compare(
 interface Served {
   /** One of `service`. */
   readonly level: number;
-  /** endpointFlags that are answered. */
-  readonly flags: number;
+  /** The same for each of FAMILIES. */
+  readonly levels: readonly number[];
   /** Some answers are names, which stand for addresses of both families. */
   readonly named: boolean;
 }
@@ -185,10 +190,12 @@ interface Served {
 /** What is left for clients who had better; nothing if they lose nothing. */
 function leftWords(old: Served, next: Served): readonly string[] {
   if (next.level < old.level) return [LEFT_WORDS[next.level]!];
-  const gives = ({ flags, named }: Served, flag: number) => named || (flags & flag) !== 0;
-  return FAMILIES.flatMap(({ flag, words }) =>
-    gives(old, flag) && !gives(next, flag) ? [words] : [],
-  );
+  const levelOf = ({ level, levels, named }: Served, i: number) => (named ? level : levels[i]!);
+  return FAMILIES.flatMap(({ name }, i) => {
+    const left = levelOf(next, i);
+    if (left >= levelOf(old, i)) return [];
+    return [left === service.NONE ? `no ${name} address` : `${LEFT_WORDS[left]} for ${name}`];
+  });
 }
 
 /** Whose clients, by rows of `match`: `default` stands for those that no other row has. */

@@ -465,7 +465,7 @@ export const policyFields = z
     ).default("all"),
     families: oneOf(
       ["apart", "together"],
-      "`apart`: A and AAAA each return the best working endpoint. `together`: both return endpoints of the same POP.",
+      "`apart`: A and AAAA each return the best working endpoint. `together`: both return endpoints of the same POP, as long as one works in both.",
     ).default("apart"),
     fence: z.boolean().default(false).meta({
       description:

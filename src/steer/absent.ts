@@ -172,8 +172,9 @@ function dividedWholes(
   );
 }
 
-function familiesOf({ entries }: RegionPlan): number {
-  return entries.reduce((all, { families }) => all | families, 0);
+/** Those that live endpoints serve. */
+function familiesOf({ entries, failed = 0 }: RegionPlan): number {
+  return entries.reduce((all, { families }) => all | families, 0) & ~failed;
 }
 
 /** The choice among several plans follows from what each of them depends on. */

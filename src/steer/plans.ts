@@ -4,14 +4,19 @@
  *
  * The line of the region is followed until every address family is served: in each pool by
  * endpoints that are up, else by unknown ones. Pools of other rows come after those of the region's
- * own row, and draining endpoints are used only if nothing else serves in any family. So a plan
- * contains only live groups. When one fails, the next call finds its successor, however many have
- * failed before. If no group is live, the plan is marked so and contains the groups that would
- * serve if everything were up; then the policy's all-down rule decides.
+ * own row, and draining endpoints serve a family only if nothing else does. When a group fails, the
+ * next call finds its successor, however many have failed before. If no group is live, the plan is
+ * marked so and contains the groups that would serve if everything were up; then the policy's
+ * all-down rule decides.
  *
  * **Families.** Each is served by the best group that is live in it, so a problem with IPv6 moves
  * no IPv4 client. With `families: together` both are served by one rank: the nearest with all
- * families that its pool has.
+ * families that its pool has, or one of the next pool if its own has lost a family. A family that
+ * this rank cannot give is served as if they were apart.
+ *
+ * **One family down.** With `allDown: all`, a family without any live group gets addresses that are
+ * down, since its probes may be wrong. AAAA gets only those of endpoints that are up in IPv4: clients
+ * with both families prefer IPv6, and would be led past a working endpoint to a dead machine.
  *
  * **Slow start across POPs.** Within a group, recovered endpoints begin with a small weight
  * (`strength.ts`). If a whole rank has just come back, the next one of the same pool serves the
@@ -27,6 +32,7 @@
 import { mixHash } from "../base/hash.ts";
 import { PLAN_ENTRIES_MAX, PLAN_FAMILIES, PLAN_PART_ALL, SPREAD_MAX } from "../layout/limits.ts";
 import { planStates } from "../layout/plan.ts";
+import { endpointFlags } from "../layout/table.ts";
 import type { Policy } from "../resource/types.ts";
 import { isDivided, planWithout } from "./absent.ts";
 import { textHash } from "./endpoints.ts";
@@ -67,13 +73,15 @@ export interface RegionPlan {
   readonly left?: ReadonlySet<number>;
   /** endpointFlags that it has also from groups that are down for it (absent.ts A2); not given: none. */
   readonly despite?: number;
+  /** endpointFlags that groups serve although they are down, while another family lives; not given: none. */
+  readonly failed?: number;
 }
 
 /** A plan while it is made. */
 interface Search {
   readonly structure: PolicyStructure;
   readonly region: number;
-  readonly strengths: readonly Strength[];
+  strengths: readonly Strength[];
   readonly entries: RegionEntry[];
   readonly looked: number[];
   readonly gates: number[];
@@ -156,13 +164,41 @@ export function planRegion(
   // The row has nothing left: then what others give is taken in every family.
   if (search.entries.length === 0) search.wanted = 2 ** PLAN_FAMILIES - 1;
   serve(search, line.others, ways.up, ways.unknown);
-  if (search.entries.length === 0) {
-    search.wanted = line.families;
+  search.wanted &= line.families;
+  if (search.wanted !== 0) {
     serve(search, [...line.own, ...line.others], ways.draining, ways.draining);
   }
   if (search.entries.length === 0) return allDownPlan(search, line);
+  const failed = structure.policy.allDown === "all" ? serveFailed(search, line) : 0;
   const lease = leaseOfPlan([...search.asked], search, strengths, now, overloadedSince);
-  return { ...lease, ...foundBy(search) };
+  const plan = { ...lease, ...foundBy(search) };
+  return failed === 0 ? plan : { ...plan, failed };
+}
+
+/** The all-down rule for a family that is down while the other one lives. Gives the families served. */
+function serveFailed(search: Search, { own }: Line): number {
+  const { strengths } = search;
+  const missing = search.wanted & (endpointFlags.V4 | endpointFlags.V6);
+  if (missing === 0) return 0;
+  search.wanted = missing;
+  search.strengths = onlyPartlyDown(strengths);
+  serve(search, own, ways.down, ways.down);
+  const unserved = search.wanted & endpointFlags.V6;
+  search.wanted &= endpointFlags.V4;
+  search.strengths = strengths;
+  serve(search, own, ways.down, ways.down);
+  return missing & ~unserved & ~search.wanted;
+}
+
+const partlyDownViews = new WeakMap<readonly Strength[], readonly Strength[]>();
+
+/** The strengths without the members that are down in all families. Made once for all regions. */
+function onlyPartlyDown(strengths: readonly Strength[]): readonly Strength[] {
+  const view =
+    partlyDownViews.get(strengths) ??
+    strengths.map((one) => ({ ...one, serves: one.serves.with(ways.down, one.partlyDown) }));
+  partlyDownViews.set(strengths, view);
+  return view;
 }
 
 /** What was found on the way. */
@@ -179,6 +215,7 @@ function serve(search: Search, sections: readonly Section[], first: number, last
   for (const section of sections) {
     const policy = section.by ?? search.structure.policy;
     const together = policy.families === "together";
+    if (together && first === ways.up && isPassedForWhole(search, sections, section)) continue;
     for (let way = first; way <= last; way += 1) {
       if (search.wanted === 0) return;
       search.asked.add(policy);
@@ -199,6 +236,24 @@ function serve(search: Search, sections: readonly Section[], first: number, last
       else serveApart(search, section, way, missing);
     }
   }
+}
+
+/** `families: together`: the pool has lost one of its families, and a later one has them all. */
+function isPassedForWhole(search: Search, sections: readonly Section[], section: Section): boolean {
+  const { strengths, structure, left } = search;
+  const wanted = search.wanted & section.families;
+  const { serves } = strengths[section.whole]!;
+  const living = wanted & (serves[ways.up]! | serves[ways.unknown]!);
+  if (living === 0 || living === wanted) return false;
+  const later = sections.slice(sections.indexOf(section) + 1);
+  search.gates.push(...later.map(({ whole }) => whole));
+  search.looked.push(section.whole);
+  search.asked.add(section.by ?? structure.policy);
+  return later.some((one) => {
+    const groups = openGroups(left, structure, one, [one.whole]);
+    const isAble = one.skipping === undefined && !strengths[one.whole]!.thin;
+    return isAble && (livesIn(search, groups, ways.up) & wanted) === wanted;
+  });
 }
 
 /** Those of a rank that may serve `wanted` in this way; none if the rank is to be left out. */
@@ -269,7 +324,7 @@ function takeTogether(
   // A family that no probe can reach from here is no reason to give none of it.
   const unsure = way === ways.up ? search.wanted & livesIn(search, chosen, ways.unknown) : 0;
   if (unsure !== 0) take(search, section, chosen, unsure, ways.unknown);
-  search.wanted = 0;
+  serveApart(search, section, way, missing & search.wanted);
 }
 
 /** Lets the groups of a rank serve `families`. */

@@ -9,7 +9,8 @@
  * **Ways to live.** The best is up, then unknown (no recent probe result), then draining (healthy,
  * but to be avoided). In each family only the members in the best of these states serve, so a group
  * with one confirmed member does not send clients to unconfirmed ones. If no member is live, all
- * count as if they were up, for the all-down rule, except those that an operator forced down.
+ * count as if they were up, for the all-down rule, except those that an operator forced down. Of
+ * these, members that are up in another family go first: the machine runs, so its probe may be wrong.
  *
  * **Slow start.** An endpoint that returns after serving no clients begins with 1/RAMP_STEPS of its
  * weight, and the others of its group serve the rest. If all of them recover together, they share
@@ -59,6 +60,8 @@ export const ways = {
 const WAYS = 4;
 /** Between up and unknown: who lingers serves as if it were up, if nobody of the group is. */
 const LINGERING = 0.5;
+/** After down: it is up in no other family either. */
+const DEAD = 3.5;
 
 /** What a member of a group takes now. */
 export interface MemberShare {
@@ -73,6 +76,8 @@ export interface Strength {
   readonly shares: readonly MemberShare[];
   /** By way to live: endpointFlags that are answered in that way. */
   readonly serves: readonly number[];
+  /** endpointFlags in which all members are down, though those that answer are up in another family. */
+  readonly partlyDown: number;
   /** endpointFlags in which a member that is up takes all of its weight. */
   readonly steady: number;
   /** Weight that members which are up take now, and take when their slow start is over. */
@@ -112,13 +117,18 @@ export function strengthOf(
     const has = (familiesOf(index.endpoints[endpoint]!.endpoint) >> kind) & 1;
     if (has !== 0 && ((lingers >> kind) & 1) !== 0) return LINGERING;
     const way = ways[(kind === 0 ? v4 : kind === 1 ? v6 : null) ?? status];
-    return has === 0 || (way === ways.down && forced?.state === "down") ? -1 : way;
+    if (has === 0 || (way === ways.down && forced?.state === "down")) return -1;
+    return way === ways.down && v4 !== "up" && v6 !== "up" ? DEAD : way;
   };
   const best = Array.from({ length: PLAN_FAMILIES }, (_, kind) =>
     group.endpoints.reduce((way, one) => betterWay(way, wayOf(one, kind)), -1),
   );
   const serves = Array.from({ length: WAYS }, (_, way) =>
     best.reduce((flags, one, kind) => (Math.floor(one) === way ? flags | (1 << kind) : flags), 0),
+  );
+  const partlyDown = best.reduce(
+    (flags, way, kind) => (way === ways.down ? flags | (1 << kind) : flags),
+    0,
   );
   let steady = 0;
   let upWeight = 0;
@@ -153,7 +163,7 @@ export function strengthOf(
   const thin = upWeight < allWeight * (index.pools.get(group.pool)?.minUpRatio ?? 0);
   const totals = { thin, weight, fullWeight, nextStepAt, ...outlookOf(group, facts, clock) };
   const absent = absentOf(group, index, facts, shares);
-  return { shares, serves, steady, ...totals, ...(absent && { absent }) };
+  return { shares, serves, partlyDown, steady, ...totals, ...(absent && { absent }) };
 }
 
 /**

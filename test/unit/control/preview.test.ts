@@ -127,10 +127,12 @@ test("who has one address family alone loses nothing unseen", (t) => {
   const core = created(folder, text);
   const withRecords = created(folder, text.replaceAll("pop: ", "records: { TXT: a }, pop: "));
   for (const action of ["drain", "down"] as const) {
-    assert.deepEqual(preview(core, action, "fra").lastLiving, told("no IPv4 address"));
-    assert.deepEqual(preview(core, action, "iad").lastLiving, told("no IPv6 address"));
+    const left = (family: string) =>
+      told(action === "down" ? `no ${family} address` : `only draining endpoints for ${family}`);
+    assert.deepEqual(preview(core, action, "fra").lastLiving, left("IPv4"));
+    assert.deepEqual(preview(core, action, "iad").lastLiving, left("IPv6"));
     // Records are no substitute for an address.
-    assert.deepEqual(preview(withRecords, action, "fra").lastLiving, told("no IPv4 address"));
+    assert.deepEqual(preview(withRecords, action, "fra").lastLiving, left("IPv4"));
   }
   const both = CONFIG.replace("v4: 192.0.2.1 ", 'v4: 192.0.2.1, v6: "2001:db8::1" ');
   assert.deepEqual(preview(created(folder, both), "drain", "iad").lastLiving, []);

@@ -103,15 +103,66 @@ test("trouble in one family moves nobody in the other", () => {
   ];
   const planned = planOf({}, pools, { "edge/e": { status: "degraded", v4: "up", v6: "down" } });
   assert.deepEqual(traffic(planned), { "edge/e": 100 });
-  assert.deepEqual(traffic(planned, 1), {});
+  assert.deepEqual(traffic(planned, 1), { "edge/e": 100 });
   assert.equal(planned.plan.state, planStates.DEGRADED);
+});
+
+const v4Down = { status: "degraded", v4: "down", v6: "up" } as const;
+const v6Down = { status: "degraded", v4: "up", v6: "down" } as const;
+const both = (planned: Planned) => [traffic(planned), traffic(planned, 1)];
+
+test("the all-down rule holds for one family while the other one is up", () => {
+  const pools = [pool("p", [endpoint("fra1", "fra", dual), endpoint("lhr1", "lhr")])];
+  const fra = { "p/fra1": 100 };
+  for (const families of ["apart", "together"] as const) {
+    const blocked = { "p/fra1": v4Down, "p/lhr1": DOWN };
+    assert.deepEqual(both(planOf({ families }, pools, blocked)), [fra, fra]);
+    assert.deepEqual(both(planOf({ families, allDown: "none" }, pools, blocked)), [{}, fra]);
+    // A server without IPv6 knows nothing of that family.
+    const unsure = { ...blocked, "p/fra1": { ...v4Down, v6: "unknown" } } as const;
+    assert.deepEqual(both(planOf({ families }, pools, unsure)), [fra, fra]);
+  }
+});
+
+test("of a family that is down, the machines answer that work in the other one", () => {
+  const pools = [pool("p", [...machines("fra", 1), ...machines("lhr", 2)])];
+  const lhr = { "p/lhr2": 100 };
+  for (const half of [v4Down, v6Down]) {
+    const facts = { "p/fra1": DOWN, "p/lhr1": DOWN, "p/lhr2": half };
+    assert.deepEqual(both(planOf({}, pools, facts)), [lhr, lhr]);
+  }
+});
+
+test("a drained endpoint serves a family that no other has; one that is forced down does not", () => {
+  const pools = [pool("p", [endpoint("four", "fra"), endpoint("six", "lhr", only6)])];
+  const all = [{ "p/four": 100 }, { "p/six": 100 }];
+  for (const id of ["p/four", "p/six"]) {
+    assert.deepEqual(both(planOf({}, pools, { [id]: { status: "draining" } })), all);
+  }
+  assert.deepEqual(both(planOf({}, pools, { "p/four": DOWN })), all);
+  const forced = { "p/four": { ...DOWN, forced: { state: "down" } } };
+  assert.deepEqual(both(planOf({}, pools, forced)), [{}, { "p/six": 100 }]);
+});
+
+test("families together: both go to the next pool, or each to where it is healthy", () => {
+  const pools = [pool("x", machines("fra", 1)), pool("y", machines("lhr", 1))];
+  const [x, y] = [{ "x/fra1": 100 }, { "y/lhr1": 100 }];
+  const served = (facts: Facts) => both(planOf({ families: "together" }, pools, facts));
+  assert.deepEqual(served({}), [x, x]);
+  assert.deepEqual(served({ "x/fra1": v6Down }), [y, y]);
+  assert.deepEqual(served({ "x/fra1": v6Down, "y/lhr1": v4Down }), [x, y]);
+  const one = [pool("p", [endpoint("fra1", "fra"), endpoint("lhr1", "lhr", only6)])];
+  const split = both(planOf({ families: "together" }, one, {}));
+  assert.deepEqual(split, [{ "p/fra1": 100 }, { "p/lhr1": 100 }]);
 });
 
 test("who takes over without IPv6 gives no data for it, rather than the address of the dead", () => {
   const pools = [pool("p", [endpoint("fra1", "fra", dual), endpoint("iad1", "iad")])];
-  const planned = planOf({ allDown: "servfail" }, pools, { "p/fra1": DOWN });
-  assert.deepEqual([traffic(planned), traffic(planned, 1)], [{ "p/iad1": 100 }, {}]);
-  assert.notEqual(planned.plan.state, planStates.ALL_DOWN);
+  for (const allDown of ["all", "servfail"] as const) {
+    const planned = planOf({ allDown }, pools, { "p/fra1": DOWN });
+    assert.deepEqual(both(planned), [{ "p/iad1": 100 }, {}]);
+    assert.notEqual(planned.plan.state, planStates.ALL_DOWN);
+  }
 });
 
 test("families together: one site for both, the nearest that has both", () => {
@@ -131,7 +182,7 @@ test("families together: one site for both, the nearest that has both", () => {
     [{ "p/iad1": 100 }, { "p/iad1": 100 }],
   );
   const four = planOf({ families: "together" }, pools, { ...half, "p/iad1": DOWN });
-  assert.deepEqual([traffic(four), traffic(four, 1)], [{ "p/fra1": 100 }, {}]);
+  assert.deepEqual([traffic(four), traffic(four, 1)], [{ "p/fra1": 100 }, { "p/fra1": 100 }]);
   // A family that cannot be probed from here is given all the same.
   const unsure = planOf({ families: "together" }, pools, {
     "p/fra1": { status: "unknown", v4: "up", v6: "unknown" },
@@ -199,8 +250,7 @@ test("all down: who is forced down does not answer, and families together have o
   const apart = planOf({}, [p], { ...facts, "p/fra1": forced });
   assert.deepEqual([traffic(apart), traffic(apart, 1)], [{ "p/fra2": 100 }, { "p/lhr1": 100 }]);
   const together = planOf({ families: "together" }, [p], facts);
-  const both = [traffic(together), traffic(together, 1)];
-  assert.deepEqual(both, [{ "p/iad1": 100 }, { "p/iad1": 100 }]);
+  assert.deepEqual(both(together), [{ "p/iad1": 100 }, { "p/iad1": 100 }]);
   const nobody = planOf({}, [pool("p", machines("fra", 2))], {
     "p/fra1": forced,
     "p/fra2": forced,
