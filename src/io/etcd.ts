@@ -12,6 +12,9 @@
  *       Callers make transactions that compare what they change.
  *   E3  No error contains a password.
  *   E4  A watch ends when its endpoint has not answered another request.
+ *   E5  Only status 200 without an error is a success. The form of errors differs between versions.
+ *   E6  A token is not used again after a request without an answer: an etcd that was restored from
+ *       a snapshot lets requests with a newer token wait.
  */
 import type { IncomingMessage } from "node:http";
 import { reasonOf } from "../base/reason.ts";
@@ -78,15 +81,19 @@ export interface EtcdClient {
     onEvents: (events: readonly EtcdEvent[]) => void,
     signal: AbortSignal,
   ): Promise<never>;
+  /** The time at etcd by its latest prompt response, to the second. UNIX time in milliseconds. */
+  time(): number | null;
   close(): void;
 }
 
 /** Milliseconds. */
 const REQUEST_MS = 4000;
+/** A slower response tells too little about the time. */
+const PROMPT_MS = 1000;
 /** Keys of one response. */
 const LIST_MAX = 5000;
-/** Codes of gRPC. */
-const UNAVAILABLE = 14;
+/** Codes of gRPC for requests that may have been carried out: cancelled, too late, unavailable. */
+const UNDECIDED: ReadonlySet<number> = new Set([1, 4, 14]);
 const UNAUTHENTICATED = 16;
 const PASSWORD_SIZE_MAX = 4096;
 
@@ -100,7 +107,7 @@ export class EtcdError extends Error {
 }
 
 /** JSON of etcd: numbers are texts, and those that are 0 or "" are missing. */
-interface Answer {
+interface Answer extends JsonError {
   readonly header?: { readonly revision?: string };
   readonly kvs?: readonly JsonKey[];
   readonly more?: boolean;
@@ -108,9 +115,14 @@ interface Answer {
   readonly ID?: string;
   readonly token?: string;
   readonly result?: Answer & { readonly TTL?: string } & WatchAnswer;
-  readonly error?: unknown;
+  readonly error?: string | JsonError;
+}
+
+/** At the top of a response, or in `error` of a stream, where versions before 3.6 have `grpc_code`. */
+interface JsonError {
   readonly message?: string;
   readonly code?: number;
+  readonly grpc_code?: number;
 }
 
 interface WatchAnswer {
@@ -127,7 +139,7 @@ interface JsonKey {
 }
 
 export function createEtcdClient(settings: EtcdSettings): EtcdClient {
-  const { call, open, close } = createCaller(settings);
+  const { call, open, time, close } = createCaller(settings);
   const range = async (body: object): Promise<Answer> => call("kv/range", body);
   return {
     async get(key) {
@@ -175,8 +187,7 @@ export function createEtcdClient(settings: EtcdSettings): EtcdClient {
       try {
         const response = await open("watch", { create_request: wish }, signal);
         for await (const line of linesOf(response)) {
-          const { result, ...rest } = JSON.parse(line) as Answer;
-          if (result === undefined) throw errorOf(rest);
+          const { result = {} } = answerOf(line, response.statusCode);
           if (result.canceled) throw new Error(endReason(result));
           const { events = [] } = result;
           onEvents(events.map(({ type, kv }) => ({ ...keyOf(kv), isRemoved: type === "DELETE" })));
@@ -187,63 +198,49 @@ export function createEtcdClient(settings: EtcdSettings): EtcdClient {
       }
       throw new Error("the connection to etcd has ended");
     },
+    time,
     close,
   };
 }
 
 /** Sends requests to the endpoint that answered last, or else to the next. */
 function createCaller(settings: EtcdSettings) {
-  const { endpoints, user } = settings;
+  const { endpoints } = settings;
   const post = createPoster(settings);
   let current = 0;
-  let token = "";
   /** Ends with the endpoint that its responses come from (E4). */
   let staying = new AbortController();
+  /** From the monotonic clock to that of etcd. */
+  let timeOffsetMs: number | null = null;
 
-  const ask = async (path: string, body: object): Promise<Answer> => {
-    const signal = AbortSignal.timeout(REQUEST_MS);
-    const response = await post(endpoints[current]!, path, body, token, signal);
+  const ask: Ask = async (endpoint, path, body, token) => {
+    const sentAt = performance.now();
+    const response = await post(endpoint, path, body, token, AbortSignal.timeout(REQUEST_MS));
+    const offsetMs = Date.parse(response.headers.date ?? "") - sentAt;
+    if (performance.now() - sentAt < PROMPT_MS && !Number.isNaN(offsetMs)) timeOffsetMs = offsetMs;
     let text = "";
     for await (const piece of response.setEncoding("utf8")) text += piece;
     return answerOf(text, response.statusCode);
   };
-  /** For as long as etcd accepts it. */
-  const logIn = async (): Promise<void> => {
-    if (user === "") return;
-    token = "";
-    const password = passwordOf(settings.passwordFile);
-    try {
-      token = (await ask("auth/authenticate", { name: user, password })).token ?? "";
-    } catch (error) {
-      // Authentication is not enabled: everybody may do everything.
-      if (/not enabled/.test((error as Error).message)) return;
-      throw error;
-    }
-  };
-  const askAs = async (path: string, body: object): Promise<Answer> => {
-    if (token === "") await logIn();
-    try {
-      return await ask(path, body);
-    } catch (error) {
-      if (!(error instanceof EtcdError) || error.code !== UNAUTHENTICATED) throw error;
-      await logIn();
-      return ask(path, body);
-    }
-  };
+  const login = createLogin(settings, ask);
   /** E2. */
   const call = async (path: string, body: object): Promise<Answer> => {
     const reasons: string[] = [];
-    for (;;) {
+    for (let at = current; ; at = (at + 1) % endpoints.length) {
       try {
-        return await askAs(path, body);
+        return await login.ask(endpoints[at]!, path, body);
       } catch (error) {
-        if (error instanceof EtcdError && error.code !== UNAVAILABLE) {
+        if (error instanceof EtcdError && !UNDECIDED.has(error.code)) {
           throw new EtcdError(error.code, refusalText(error, settings));
         }
-        reasons.push(`${endpoints[current]} (${connectionText(error)})`);
-        current = (current + 1) % endpoints.length;
-        staying.abort();
-        staying = new AbortController();
+        reasons.push(`${endpoints[at]} (${connectionText(error)})`);
+        // Of several requests that fail at one endpoint, the first one leaves it.
+        if (at === current) {
+          current = (at + 1) % endpoints.length;
+          login.forget();
+          staying.abort();
+          staying = new AbortController();
+        }
         if (reasons.length < endpoints.length) continue;
         throw new Error(`etcd does not answer: ${reasons.join(", ")}`);
       }
@@ -252,10 +249,57 @@ function createCaller(settings: EtcdSettings) {
   return {
     call,
     /** A response that goes on. A watch comes after other calls, which have found the endpoint. */
-    open: (path: string, body: object, signal: AbortSignal) =>
-      post(endpoints[current]!, path, body, token, AbortSignal.any([signal, staying.signal])),
+    async open(path: string, body: object, signal: AbortSignal): Promise<IncomingMessage> {
+      const endpoint = endpoints[current]!;
+      const ended = AbortSignal.any([signal, staying.signal]);
+      return post(endpoint, path, body, await login.token(endpoint), ended);
+    },
+    time: () => (timeOffsetMs === null ? null : performance.now() + timeOffsetMs),
     close: post.close,
   };
+}
+
+type Ask = (endpoint: string, path: string, body: object, token: string) => Promise<Answer>;
+
+/** Sends requests as `user`, with one token for as long as etcd accepts it. */
+function createLogin({ user, passwordFile }: EtcdSettings, ask: Ask) {
+  let kept = "";
+  const token = async (endpoint: string): Promise<string> => {
+    if (user === "" || kept !== "") return kept;
+    const body = { name: user, password: passwordOf(passwordFile) };
+    try {
+      kept = (await ask(endpoint, "auth/authenticate", body, "")).token ?? "";
+    } catch (error) {
+      // Authentication is not enabled: everybody may do everything.
+      if (!/authentication is not enabled/.test((error as Error).message)) throw error;
+    }
+    return kept;
+  };
+  return {
+    token,
+    /** E6. */
+    forget(): void {
+      kept = "";
+    },
+    async ask(endpoint: string, path: string, body: object): Promise<Answer> {
+      const used = await token(endpoint);
+      try {
+        return await ask(endpoint, path, body, used);
+      } catch (error) {
+        if (!isAboutToken(error)) throw error;
+        if (kept === used) kept = "";
+        return ask(endpoint, path, body, await token(endpoint));
+      }
+    },
+  };
+}
+
+/** A JWT is outdated by each change of users or roles. */
+function isAboutToken(error: unknown): boolean {
+  if (!(error instanceof EtcdError)) return false;
+  return (
+    error.code === UNAUTHENTICATED || /revision .* is old|invalid auth token/.test(error.message)
+  );
 }
 
 /** One POST request; resolves with the beginning of the response. */
@@ -302,23 +346,27 @@ function passwordOf(file: string): string {
     .replace(/\r?\n$/, "");
 }
 
+/** E5. Throws an EtcdError for what etcd refuses, and another one if something else has answered. */
 function answerOf(text: string, status = 0): Answer {
-  let answer: Answer;
+  let answer: Answer | null = null;
   try {
     // A request with several answers, such as that for a lease, has one on each line.
     answer = JSON.parse(text.split("\n", 1)[0]!);
   } catch {
-    throw new Error(`status ${status}, and no answer of etcd v3`);
+    // Reported below.
   }
-  if (answer.error !== undefined) throw errorOf(answer);
-  return answer;
-}
-
-/** Errors of a stream are an object, others a text. */
-function errorOf({ error, message, code }: Answer): EtcdError {
-  const inner = error as { message?: string; grpc_code?: number } | string | undefined;
-  const about = typeof inner === "object" ? inner : { message, grpc_code: code };
-  return new EtcdError(about.grpc_code ?? 0, (about.message ?? "").replace(/^etcdserver: /, ""));
+  const about: JsonError = typeof answer?.error === "object" ? answer.error : (answer ?? {});
+  const code = about?.grpc_code ?? about?.code;
+  if (typeof code === "number") {
+    throw new EtcdError(code, String(about.message ?? "").replace(/^etcdserver: /, ""));
+  }
+  if (status === 200 && (answer?.header ?? answer?.result) !== undefined) return answer!;
+  if (status === 400 && /CommonName/.test(text)) {
+    throw new Error("it accepts no `certificate` with a common name (CN): make one without");
+  }
+  const hint =
+    status === 404 ? "; set `enable-grpc-gateway: true` in the configuration of etcd" : "";
+  throw new Error(`status ${status}, and no answer of etcd v3${hint}`);
 }
 
 /** Wrong credentials in words that name the setting. */
@@ -357,6 +405,7 @@ async function* linesOf(response: IncomingMessage): AsyncGenerator<string> {
     rest = lines.pop()!;
     yield* lines;
   }
+  if (rest !== "") yield rest;
 }
 
 function rangeOf({ kvs = [], header }: Answer): EtcdRange {

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A real etcd on loopback, with its own folder. */
+/**
+ * A real etcd on loopback, with its own folder. AZIMUTH_TEST_ETCD names a folder with the programs of
+ * another version than the installed one.
+ */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
@@ -12,9 +15,17 @@ import { until } from "./daemon.ts";
 import { findDaemon } from "./peers.ts";
 import { freePort } from "./ports.ts";
 
+const OTHER_VERSION = process.env["AZIMUTH_TEST_ETCD"] ?? "";
+
+/** `etcdctl` of any version does, but a wrong folder must not test the installed `etcd`. */
+function findProgram(name: string): string | null {
+  const other = join(OTHER_VERSION, name);
+  return OTHER_VERSION !== "" && (name === "etcd" || existsSync(other)) ? other : findDaemon(name);
+}
+
 /** Why tests with etcd are skipped, or false. */
 export const skipEtcd: string | false =
-  (findDaemon("etcd") === null || findDaemon("etcdctl") === null) &&
+  (findProgram("etcd") === null || findProgram("etcdctl") === null) &&
   "no etcd and etcdctl here: scripts/install-peers.sh";
 
 export interface Etcd {
@@ -22,8 +33,10 @@ export interface Etcd {
   readonly folder: string;
   /** Settings of a server that uses it. */
   readonly config: EtcdConfig;
-  /** Resolves when it answers. */
-  start(): Promise<void>;
+  /** Resolves when it answers. `flags` are added to the usual ones. */
+  start(flags?: Readonly<Record<string, string>>): Promise<void>;
+  /** Replaces the data by a snapshot, while it is stopped. */
+  restore(snapshot: string): void;
   /** Resolves when the process has ended. */
   kill(): Promise<void>;
   signal(signal: NodeJS.Signals): void;
@@ -38,7 +51,7 @@ export async function startEtcd(t: TestContext, isSecure = false): Promise<Etcd>
   const port = await freePort();
   const peers = `http://127.0.0.1:${await freePort()}`;
   const url = isSecure ? `https://localhost:${port}` : `http://127.0.0.1:${port}`;
-  const program = findDaemon("etcd")!;
+  const program = findProgram("etcd")!;
   let child: ChildProcess | null = null;
   const config: EtcdConfig = {
     ...{ endpoints: [url], prefix: "/azimuth", user: "", passwordFile: "" },
@@ -48,7 +61,7 @@ export async function startEtcd(t: TestContext, isSecure = false): Promise<Etcd>
     url,
     folder,
     config,
-    async start() {
+    async start(more = {}) {
       const flags = {
         ...{ name: "test", "data-dir": join(folder, "data"), "log-level": "error" },
         ...{
@@ -58,17 +71,36 @@ export async function startEtcd(t: TestContext, isSecure = false): Promise<Etcd>
         ...{ "listen-peer-urls": peers, "initial-advertise-peer-urls": peers },
         ...{ "initial-cluster": `test=${peers}`, ...files?.server },
       };
-      const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
+      const args = Object.entries({ ...flags, ...more }).map(
+        ([flag, value]) => `--${flag}=${value}`,
+      );
       const env = { ...process.env, GOMAXPROCS: "1" };
       child = spawn(program, args, { stdio: "ignore", env });
       const client = createEtcdClient({ ...config, user: "" });
       await until("etcd answers", () =>
         client.get("/").then(
           () => true,
-          (error) => error instanceof EtcdError,
+          (error) => error instanceof EtcdError || /status 404/.test(error.message),
         ),
       );
       client.close();
+    },
+    restore(snapshot) {
+      const data = join(folder, "data");
+      rmSync(data, { recursive: true });
+      const member = [`--initial-cluster=test=${peers}`, `--initial-advertise-peer-urls=${peers}`];
+      const args = [
+        "snapshot",
+        "restore",
+        snapshot,
+        "--name=test",
+        `--data-dir=${data}`,
+        ...member,
+      ];
+      // Since 3.5 there is a program of its own for this.
+      const tool = findProgram("etcdutl");
+      if (tool === null) etcd.ctl(...args);
+      else execFileSync(tool, args, { stdio: "pipe" });
     },
     async kill() {
       if (child === null || child.exitCode !== null || child.signalCode !== null) return;
@@ -78,7 +110,7 @@ export async function startEtcd(t: TestContext, isSecure = false): Promise<Etcd>
     },
     signal: (signal) => void child!.kill(signal),
     ctl: (...args) =>
-      execFileSync(findDaemon("etcdctl")!, [`--endpoints=${url}`, ...args], {
+      execFileSync(findProgram("etcdctl")!, [`--endpoints=${url}`, ...args], {
         encoding: "utf8",
         env: { ...process.env, ETCDCTL_API: "3" },
         stdio: ["ignore", "pipe", "pipe"],

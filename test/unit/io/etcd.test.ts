@@ -138,13 +138,29 @@ test("certificates of both sides are checked", { skip: skipTls || skipEtcd }, as
   assert.match(await refusal({ ca: "/nowhere" }), /\/nowhere: no such file/);
 });
 
-test("a server that is no etcd gives an error that says so", async (t) => {
-  const server = createServer((_, response) => void response.writeHead(404).end("<html>"));
+test("E5: refusals of each version, and of a server that is no etcd, are errors", async (t) => {
+  let reply: readonly [number, string] = [200, ""];
+  const server = createServer((_, response) => void response.writeHead(reply[0]).end(reply[1]));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   t.after(() => server.close());
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const files = { ca: "", certificate: "", key: "", passwordFile: "" };
   const client = createEtcdClient({ endpoints: [url], user: "", ...files });
   t.after(() => client.close());
-  await assert.rejects(client.get("a"), /status 404, and no answer of etcd v3/);
+  const message = "etcdserver: no space";
+  const refused = /^Error: etcd refuses the request: no space$/;
+  const cases: readonly (readonly [number, unknown, RegExp])[] = [
+    [429, { error: message, message, code: 8 }, refused],
+    [429, { message, code: 8 }, refused],
+    [200, { error: { message, grpc_code: 8 } }, refused],
+    [200, { error: { message, code: 8 } }, refused],
+    [503, { message, code: 14 }, /etcd does not answer/],
+    [502, { message: "bad gateway" }, /status 502, and no answer of etcd v3/],
+    [200, null, /status 200, and no answer of etcd v3/],
+    [404, "<html>", /status 404, and no answer of etcd v3; set `enable-grpc-gateway/],
+  ];
+  for (const [status, body, expected] of cases) {
+    reply = [status, JSON.stringify(body)];
+    await assert.rejects(client.change({ puts: [] }), expected);
+  }
 });
