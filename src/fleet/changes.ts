@@ -57,7 +57,17 @@ export type Command =
 /** What an operator wants of a POP, a pool or an endpoint; what it means is the business of health. */
 export interface SharedForced {
   readonly subject: string;
-  readonly state: { readonly until: number | null };
+  readonly state: { readonly until: number | null; readonly state?: string };
+}
+
+/** A change of the state (lineage.ts). */
+export interface ChangeMark {
+  readonly index: number;
+  readonly request: string;
+  /** Milliseconds of UNIX time. */
+  readonly atMs: number;
+  /** Only of a change of forced states; null: of all. */
+  readonly subject?: string | null;
 }
 
 /** What was decided last about a server, beside what the configurations of the machines say. */
@@ -83,6 +93,8 @@ export interface SavedFleet {
   servers: readonly ServerChange[];
   /** One for each subject at most; some may have ended. */
   forced: readonly SharedForced[];
+  /** The last changes, the latest last. Only with etcd, and not from earlier versions. */
+  marks?: readonly ChangeMark[];
 }
 
 export interface FleetState extends SavedFleet {
@@ -141,8 +153,10 @@ export function savedOf({
   revisions,
   servers,
   forced,
+  marks = [],
 }: FleetState): SavedFleet {
-  return { index, snapshot, revisions, servers, forced };
+  const saved = { index, snapshot, revisions, servers, forced };
+  return marks.length === 0 ? saved : { ...saved, marks };
 }
 
 /** Takes one entry in; null if it decides nothing. Entries that are part of the state change nothing. */
@@ -217,7 +231,7 @@ function takeMove(
 }
 
 /** The latest ones, and always the one in force, however many were withdrawn after it. */
-function keptOf(revisions: readonly Revision[]): readonly Revision[] {
+export function keptOf(revisions: readonly Revision[]): readonly Revision[] {
   const current = currentRevision(revisions);
   const first = revisions.findIndex((one) => one !== current);
   return revisions.length > REVISIONS_MAX ? revisions.toSpliced(first, 1) : revisions;

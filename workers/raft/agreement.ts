@@ -17,7 +17,8 @@ export interface Agreement {
   confirmed(): Promise<unknown>;
   /**
    * Has these commands carried out on all servers, and first on this one. Gives the outcome of the last
-   * one, which has this request (A1).
+   * one, which has this request (A1). With `base` they count only directly after the state with this
+   * index; otherwise the outcome is a conflict.
    */
-  submit(commands: readonly Command[], request: string): Promise<Outcome>;
+  submit(commands: readonly Command[], request: string, base?: number): Promise<Outcome>;
 }

@@ -13,6 +13,8 @@
  *       with what the watch has reported.
  *   T3  Status without news is not written again: each write stays in the history of etcd until it is
  *       compacted.
+ *   T4  A server that cannot write its status gives up its lease. Otherwise the others would go on
+ *       counting its old probe results.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
@@ -41,6 +43,8 @@ export interface EtcdSession {
   readonly since: ReadonlyMap<string, number>;
   /** Writes the status of this server if there is news. */
   publish(): void;
+  /** Begins again, and has this trouble until that succeeds. */
+  fail(error: Error): void;
   close(): Promise<void>;
 }
 
@@ -58,7 +62,9 @@ export function openEtcdSession(options: EtcdSessionOptions): EtcdSession {
   const { name, client, prefix, onTrouble } = options;
   const shared = `${prefix}/shared/`;
   const board = createBoard(name, shared);
-  const publisher = createPublisher(options, `${shared}alive/${name}`);
+  let failed = new AbortController();
+  const fail = (error: Error): void => failed.abort(error);
+  const publisher = createPublisher(options, `${shared}alive/${name}`, fail);
   const stopped = new AbortController();
   const { signal } = stopped;
   let trouble = "etcd is being asked";
@@ -73,12 +79,13 @@ export function openEtcdSession(options: EtcdSessionOptions): EtcdSession {
   };
   const run = async (): Promise<void> => {
     while (!signal.aborted) {
+      failed = new AbortController();
       try {
-        await runSession(options, { board, publisher, signal, onGood });
+        await runSession(options, { board, publisher, signal, failed, onGood });
       } catch (error) {
         if (signal.aborted) break;
         publisher.end();
-        report((error as Error).message);
+        report(((failed.signal.reason ?? error) as Error).message);
       }
       // What the others believed then is not what they believe now.
       if (performance.now() - lastGoodAt > LEASE_S * 1000) board.clear();
@@ -90,6 +97,7 @@ export function openEtcdSession(options: EtcdSessionOptions): EtcdSession {
     ...board,
     trouble: () => trouble,
     publish: publisher.look,
+    fail,
     async close() {
       stopped.abort();
       await running;
@@ -103,15 +111,19 @@ interface SessionParts {
   readonly board: ReturnType<typeof createBoard>;
   readonly publisher: ReturnType<typeof createPublisher>;
   readonly signal: AbortSignal;
+  /** Ends this session with a reason. */
+  readonly failed: AbortController;
   readonly onGood: () => void;
 }
 
 /** Rejects when anything fails (T1). */
 async function runSession(
   { name, client, prefix, state }: EtcdSessionOptions,
-  { board, publisher, signal: stopped, onGood }: SessionParts,
+  { board, publisher, signal: stopped, failed, onGood }: SessionParts,
 ): Promise<never> {
   const shared = `${prefix}/shared/`;
+  // Before any write of its own: an etcd that is full can still be read.
+  await state.take((await client.get(stateKey(prefix))).keys[0]);
   const lease = await client.grant(LEASE_S);
   const own = `${shared}servers/${name}`;
   await client.change({ compare: { key: own, modified: 0 }, puts: [{ key: own, value: NOTHING }] });
@@ -120,16 +132,17 @@ async function runSession(
   board.replace(keys);
   const found = keys.find(({ key }) => key === stateKey(prefix));
   await state.take(found);
+  await state.repair();
   onGood();
   const ended = new AbortController();
-  const signal = AbortSignal.any([stopped, ended.signal]);
+  const signal = AbortSignal.any([stopped, failed.signal, ended.signal]);
   const seen = { modified: found?.modified ?? 0 };
   const onEvents = (events: readonly EtcdEvent[]): void => {
     for (const { isRemoved, ...key } of events) {
       if (key.key !== stateKey(prefix)) board.take(key, isRemoved);
       else {
         seen.modified = key.modified;
-        state.take(isRemoved ? undefined : key).catch((error) => ended.abort(error));
+        state.take(isRemoved ? undefined : key).catch((error) => failed.abort(error));
       }
     }
   };
@@ -159,7 +172,7 @@ async function beat(
     await pause(BEAT_MS, null, { signal });
     if (!(await client.keepAlive(lease))) throw new Error("etcd was away for too long");
     const [found] = (await client.list(key, true)).keys;
-    const isBehind = (found?.modified ?? 0) > seen.modified;
+    const isBehind = (found?.modified ?? 0) !== seen.modified;
     if (isBehind && isLate) throw new Error("etcd does not report changes");
     isLate = isBehind;
   }
@@ -195,7 +208,11 @@ function createBoard(name: string, shared: string) {
 }
 
 /** Writes the status of this server, under a lease that somebody else renews. */
-function createPublisher({ client, status }: EtcdSessionOptions, key: string) {
+function createPublisher(
+  { client, status }: EtcdSessionOptions,
+  key: string,
+  fail: (error: Error) => void,
+) {
   let lease = "";
   let last = "";
   let lastFigures = "";
@@ -227,9 +244,10 @@ function createPublisher({ client, status }: EtcdSessionOptions, key: string) {
     look(): void {
       if (lease === "" || isWriting) return;
       isWriting = true;
-      // If it fails, the lease fails soon, and then all begins again.
+      const used = lease;
       write()
-        .catch(() => {})
+        // T4.
+        .catch((error) => used === lease && fail(error))
         .finally(() => {
           isWriting = false;
         });

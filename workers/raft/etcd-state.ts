@@ -13,24 +13,30 @@
  *   S1  The pieces of a file are written from last to first. With its first piece it is complete.
  *   S2  Files are only removed in a transaction that replaces the state. So a change that relied on
  *       one of them fails, and begins again.
- *   S3  A server never returns to an older state. If etcd has an older one, or none, because it was
- *       restored or replaced, the next change writes back everything that this server has.
+ *   S3  A server never returns to an older state. If etcd lacks changes that this server has, because
+ *       it was restored or replaced, the server writes them back at once (src/fleet/lineage.ts).
+ *   S4  No change is made while another server is known to have a later revision than etcd.
  */
+import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
 import {
   applyCommand,
   type Command,
+  currentNumber,
   type FleetState,
+  NOTHING_SAVED,
   type Outcome,
   type SavedFleet,
   savedOf,
 } from "../../src/fleet/changes.ts";
+import { laterState, marksAfter, mergeStates } from "../../src/fleet/lineage.ts";
 import type { FileDigest, Revision } from "../../src/fleet/revision.ts";
 import { type EtcdClient, EtcdError, type EtcdKey, type EtcdPut } from "../../src/io/etcd.ts";
+import type { Log } from "../../src/telemetry/log.ts";
 import type { Agreement } from "./agreement.ts";
 import { staysText } from "./fleet-status.ts";
-import { installFrom, PIECE_SIZE } from "./install.ts";
+import { fetchFilesOf, PIECE_SIZE } from "./install.ts";
 import type { News } from "./news.ts";
 import { inTurn as eachOf, type Store } from "./store.ts";
 
@@ -38,19 +44,20 @@ import { inTurn as eachOf, type Store } from "./store.ts";
 const WAIT_MS = 5000;
 const RESULT_WAIT_MS = 15_000;
 const RETRY_MS = 200;
+/** Transactions that other servers may overtake, one after the other. */
+const TRIES_MAX = 100;
 const FILES_AT_ONCE = 32;
 /** Of one request: etcd accepts 1.5 MiB and 128 operations if it is not configured otherwise. */
 const REQUEST_SIZE = 1024 * 1024;
 const OPERATIONS_MAX = 100;
-
-/** Outcomes with another state. */
-const CHANGES: ReadonlySet<Outcome["kind"]> = new Set(["accepted", "done", "moved"]);
 
 export interface EtcdState extends Agreement {
   /** Takes the value that etcd has; undefined if it has none. */
   take(found: EtcdKey | undefined): Promise<void>;
   /** What etcd had last; null if it had nothing. */
   latest(): SavedFleet | null;
+  /** Adds files of its revisions that etcd lacks. Earlier versions took a refused upload for done. */
+  repair(): Promise<void>;
 }
 
 export interface EtcdStateOptions {
@@ -60,6 +67,11 @@ export interface EtcdStateOptions {
   readonly store: Store;
   readonly news: News;
   readonly inTurn: <T>(act: () => Promise<T>) => Promise<T>;
+  readonly log: Log;
+  /** Revisions that the other servers serve, by name. */
+  readonly served: () => Iterable<readonly [string, { readonly revision: number }]>;
+  /** etcd takes no writes at all. */
+  readonly onFull: (error: Error) => void;
 }
 
 export const stateKey = (prefix: string): string => `${prefix}/shared/state`;
@@ -72,7 +84,7 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
   const { client, prefix, store } = options;
   const key = stateKey(prefix);
   const files = createEtcdFiles(client, `${prefix}/files/`, store);
-  const replica = createReplica(options, files.read);
+  const replica = createReplica(options, files);
 
   /** False if somebody else was faster. */
   const replace = async (
@@ -82,26 +94,34 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
   ): Promise<boolean> => {
     const trees = new Set(next.revisions.map(({ tree }) => tree));
     const isOneGone = store.state.revisions.some(({ tree }) => !trees.has(tree));
-    const wanted = replica.isCurrent() ? fresh : null;
-    const removedPrefixes = await files.prepare(wanted, next.revisions, isOneGone);
+    const removedPrefixes = await files.prepare(fresh, next.revisions, isOneGone);
     const puts = [{ key, value: encode(savedOf(next)) }];
     return client.change({ compare: { key, modified }, puts, removedPrefixes });
   };
   const refuse = (error: Error): never => {
+    if (/space exceeded/.test(error.message)) options.onFull(error);
     throw new Error(`${error.message}${staysText(store.state)}`);
   };
 
   return {
-    take: replica.take,
+    take: async (found) => void (await replica.take(found)),
     latest: replica.latest,
+    async repair() {
+      if (isRemoved(replica.latest() ?? NOTHING_SAVED, options.name)) return;
+      await options
+        .inTurn(() => files.prepare(null, store.state.revisions, false))
+        .catch((error) => {
+          options.log.warn(`files that etcd lacks could not be added: ${error.message}`);
+        });
+    },
     confirmed: () => persist(replica.catchUp, () => WAIT_MS).catch(refuse),
-    async submit(commands) {
+    async submit(commands, request, base) {
       let isSent = false;
       const attempt = async (): Promise<Outcome> => {
-        for (;;) {
+        for (let tries = 0; tries < TRIES_MAX; tries += 1) {
           const modified = await replica.catchUp();
-          const { outcome, next } = decided(store.state, commands);
-          if (!CHANGES.has(outcome.kind)) return outcome;
+          const { outcome, next } = decided(store.state, commands, request, base);
+          if (next === null) return outcome;
           const fresh = outcome.kind === "accepted" ? outcome.files : new Map();
           await eachOf([...fresh], ([digest, octets]) => store.keep(digest, octets), FILES_AT_ONCE);
           isSent = true;
@@ -109,6 +129,7 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
           await replica.install(savedOf(next));
           return outcome;
         }
+        throw new Refusal(BUSY);
       };
       try {
         return await persist(attempt, () => (isSent ? RESULT_WAIT_MS : WAIT_MS));
@@ -124,48 +145,95 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
   };
 }
 
+const BUSY = "other changes in etcd were faster every time: try again";
+
+type EtcdFiles = ReturnType<typeof createEtcdFiles>;
+
 /** The state of this server, which follows that of etcd. */
-function createReplica(
-  { name, client, prefix, store, news, inTurn }: EtcdStateOptions,
-  readPiece: (digest: FileDigest, at: number) => Promise<unknown>,
-) {
+function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
+  const { name, client, prefix, store, news, inTurn } = options;
   let latest: SavedFleet | null = null;
-  const install = (saved: SavedFleet): Promise<void> =>
-    inTurn(async () => {
-      latest = saved;
-      // A server that was removed keeps what it has.
-      if (isRemoved(saved, name)) return;
-      const forced = JSON.stringify(store.state.forced);
-      await installFrom(
-        async (question) => {
-          const { kind, ...piece } = question as { kind: string; digest: string; at: number };
-          return kind === "state" ? saved : readPiece(piece.digest, piece.at);
-        },
-        store,
-        FILES_AT_ONCE,
-      );
-      if (await store.show()) news.revision();
-      await news.staged();
-      if (JSON.stringify(store.state.forced) !== forced) news.forced();
-    });
-  const take = async (found: EtcdKey | undefined): Promise<void> => {
-    if (found === undefined) latest = null;
-    else await install(decode(found.value) as SavedFleet);
+  const install = async (saved: SavedFleet): Promise<void> => {
+    latest = saved;
+    // A server that was removed keeps what it has.
+    if (isRemoved(saved, name)) return;
+    const forced = JSON.stringify(store.state.forced);
+    if (saved.index > store.state.index) {
+      await files.fetch(saved);
+      await store.install({ marks: [], ...saved });
+    }
+    if (await store.show()) news.revision();
+    await news.staged();
+    if (JSON.stringify(store.state.forced) !== forced) news.forced();
   };
+  /** False if the value in etcd is another one by now. */
+  const take = (found: EtcdKey | undefined): Promise<boolean> =>
+    inTurn(async () => {
+      const stored = found === undefined ? NOTHING_SAVED : (decode(found.value) as SavedFleet);
+      const later = laterState(store.state, stored);
+      if (later === "stored" || (later === "both" && isRemoved(stored, name))) {
+        await install(stored);
+        return true;
+      }
+      const written = await writeBack(options, files, stored, found?.modified ?? 0, later);
+      if (written !== null) await install(written);
+      return false;
+    });
   return {
-    install,
+    install: (saved: SavedFleet) =>
+      inTurn(async () => {
+        if (saved.index > store.state.index) await install(saved);
+      }),
     take,
     latest: () => latest,
-    /** S3. */
-    isCurrent: () => latest !== null && latest.index >= store.state.index,
     /** Gives when etcd has changed the state last. */
     async catchUp(): Promise<number> {
-      const [found] = (await client.get(stateKey(prefix))).keys;
-      await take(found);
-      if (latest !== null && isRemoved(latest, name)) throw new Refusal(removedText(name));
-      return found?.modified ?? 0;
+      for (let tries = 0; tries < TRIES_MAX; tries += 1) {
+        const [found] = (await client.get(stateKey(prefix))).keys;
+        if (!(await take(found))) continue;
+        if (isRemoved(latest!, name)) throw new Refusal(removedText(name));
+        checkOthers(options);
+        return found?.modified ?? 0;
+      }
+      throw new Refusal(BUSY);
     },
   };
+}
+
+/** S3. Gives what etcd has now; null if somebody else has changed it. */
+async function writeBack(
+  { client, prefix, store, log }: EtcdStateOptions,
+  files: EtcdFiles,
+  stored: SavedFleet,
+  modified: number,
+  later: "own" | "both",
+): Promise<SavedFleet | null> {
+  const key = stateKey(prefix);
+  // Mostly the value is only late: this server has taken a newer one since it was read.
+  const [present] = (await client.list(key, true)).keys;
+  if ((present?.modified ?? 0) !== modified) return null;
+  const own = savedOf(store.state);
+  const change = { request: randomBytes(8).toString("hex"), atMs: Date.now() };
+  const next = later === "own" ? own : mergeStates(own, stored, change);
+  await files.fetch(next);
+  await files.prepare(null, next.revisions, false);
+  const puts = [{ key, value: encode(next) }];
+  if (!(await client.change({ compare: { key, modified }, puts }))) return null;
+  const about = { revision: currentNumber(next), revisionInEtcd: currentNumber(stored) };
+  if (later === "own") log.warn(about, "etcd had lost changes; they were written back");
+  else log.warn(about, "etcd had lost changes, and has got others since; both were merged");
+  return next;
+}
+
+/** S4. A server of an earlier version writes its state back only with a change of its own. */
+function checkOthers({ store, served }: EtcdStateOptions): void {
+  const last = store.state.revisions.at(-1)?.number ?? 0;
+  for (const [name, { revision }] of served()) {
+    if (revision <= last || isRemoved(store.state, name)) continue;
+    throw new Error(
+      `etcd lacks revision ${revision}, which ${name} has: make the change on ${name}`,
+    );
+  }
 }
 
 export const removedText = (name: string): string =>
@@ -189,16 +257,28 @@ async function persist<T>(act: () => Promise<T>, longest: () => number): Promise
   }
 }
 
-/** What comes of these commands, without changing `state`. */
+/** What comes of these commands, without changing `state`; `next` null: it stays as it is. */
 function decided(
   state: FleetState,
   commands: readonly Command[],
-): { readonly outcome: Outcome; readonly next: FleetState } {
+  request: string,
+  base = state.index,
+): { readonly outcome: Outcome; readonly next: FleetState | null } {
+  if (base !== state.index) {
+    // E2 of etcd.ts: the change in between may be this one.
+    const isMade = state.marks?.some((one) => one.request === request);
+    const conflict = { kind: "conflict", request, current: currentNumber(state) } as const;
+    return { outcome: isMade ? { kind: "done", request } : conflict, next: null };
+  }
   const next = { ...state, incoming: new Map(), incomingFrom: 0 };
   let outcome: Outcome | null = null;
-  for (const command of commands) outcome = applyCommand(next, state.index + 1, command);
+  for (const command of commands) {
+    const index = next.index + 1;
+    outcome = applyCommand(next, index, command);
+    if (next.index === index && command.kind !== "part") next.marks = marksAfter(next, command);
+  }
   if (outcome === null || outcome.kind === "incomplete") throw new Refusal("files are missing");
-  return { outcome, next };
+  return { outcome, next: next.index === state.index ? null : next };
 }
 
 /** The files of all revisions in etcd. */
@@ -234,12 +314,14 @@ function createEtcdFiles(client: EtcdClient, prefix: string, store: Store) {
     }
     return used;
   };
+  const read = async ({ digest, at }: { digest: FileDigest; at: number }): Promise<unknown> => {
+    const [found] = (await client.get(keyOf(digest, at))).keys;
+    if (found !== undefined) return decode(found.value);
+    throw new Error(`etcd lacks the file ${digest}; a server that has it adds it when it connects`);
+  };
   return {
-    async read(digest: FileDigest, at: number): Promise<unknown> {
-      const [found] = (await client.get(keyOf(digest, at))).keys;
-      if (found === undefined) throw new Error("etcd has a newer revision by now");
-      return decode(found.value);
-    },
+    /** Fetches the files that this server lacks. */
+    fetch: (saved: SavedFleet) => fetchFilesOf(saved, read, store, FILES_AT_ONCE),
     /**
      * Adds the files that a change needs; `fresh` null: those of all revisions. Gives the prefixes of
      * those that no revision needs any more, if one is gone.

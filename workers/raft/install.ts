@@ -20,6 +20,17 @@ export async function installFrom(
 ): Promise<void> {
   const saved = (await ask({ kind: "state" })) as SavedFleet;
   if (saved.index <= store.state.index) return;
+  await fetchFilesOf(saved, ask, store, atOnce);
+  await store.install(saved);
+}
+
+/** Fetches the files of these revisions that are not here. */
+export async function fetchFilesOf(
+  saved: Pick<SavedFleet, "revisions">,
+  ask: (question: PieceQuestion) => Promise<unknown>,
+  store: Store,
+  atOnce: number,
+): Promise<void> {
   const fetch = async (digest: string): Promise<void> => {
     if (!store.has(digest)) await store.keep(digest, await fetchFile(digest, ask));
   };
@@ -30,7 +41,6 @@ export async function installFrom(
     await fetch(revision.tree);
     await inTurn([...new Set((await store.treeOf(revision)).values())], fetch, atOnce);
   }
-  await store.install(saved);
 }
 
 /** Rejects if the file that arrives has another digest. */

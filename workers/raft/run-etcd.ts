@@ -97,7 +97,17 @@ async function assemble(
   const publishing = publish && (await publishByEtcd({ name, log, store }, publish, isConnected));
   const news = createNews(store, publishing?.announce(post) ?? post);
   const inTurn = createTurns();
-  const state = createEtcdState({ name, client, prefix, store, news, inTurn });
+  const state = createEtcdState({
+    name,
+    client,
+    prefix,
+    store,
+    news,
+    inTurn,
+    log,
+    served: () => session.statuses,
+    onFull: (error) => session.fail(error),
+  });
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
   const vantages = createVantageBoard({
     count: () => serversOf(session.servers, state).length,
@@ -117,7 +127,7 @@ async function assemble(
       !isGone(state, name) &&
       [...session.statuses.keys()].every((other) => name < other || isGone(state, other)),
   });
-  const session = openEtcdSession({
+  const session: EtcdSession = openEtcdSession({
     ...{ name, client, prefix, state },
     status: () => {
       const measured = { vantage: vantages.own(), stage: rollout.own() };

@@ -59,7 +59,7 @@ test("an etcd is frozen, compacted, and loses its data", {
   assert.equal((await change(threads, "ns2", 3)).kind, "accepted");
   await untilOn(threads, "ns1", 4);
 
-  // S3: nobody returns to nothing, and the next change brings everything back.
+  // S3: nobody returns to nothing, and everything is written back.
   await etcd.kill();
   rmSync(join(etcd.folder, "data"), { recursive: true });
   await etcd.start();
