@@ -58,7 +58,7 @@ import type {
   ZoneExpired,
   ZonesKnown,
 } from "./event.ts";
-import { follow, hearFollowed, probedHere } from "./following.ts";
+import { admitOutcome, follow, hearFollowed, probedHere } from "./following.ts";
 import { forcedTable, noteForced } from "./forced.ts";
 import { ageLoads, createLoadTable, reportLoads, wantLoads } from "./loads.ts";
 import { judgeAll, noteOverload, replan, retime } from "./plan.ts";
@@ -506,8 +506,7 @@ function onProbeReported(core: ControlCore, event: ProbeReported): readonly Cont
     const track = core.tracks.get(outcome.key);
     const rule = core.probed.get(outcome.key)?.probe;
     if (track === undefined || rule === undefined) continue;
-    // An answer to what was in doubt a moment ago.
-    if (core.following?.doubted.has(outcome.key) === false) continue;
+    if (!admitOutcome(core, outcome)) continue;
     core.tracks.set(outcome.key, observeOutcome(track, outcome, rule));
   }
   return [];

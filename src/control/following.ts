@@ -1,27 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Takes over what a cluster believes of endpoints, on a server that follows it and does not probe.
+ * Takes over what a cluster believes of endpoints, on a server that follows it.
  *
  * The status of each target is written into its track, as if it had been probed here, so everything
  * else works as on a server that probes: verdicts, slow start, metrics.
  *
  * Invariants
- *   W1  Without news everything stays as it is, without a time limit. Only loads are forgotten, since
- *       an old load is worse than none: after LOADS_KEPT_MS they lose weight until they are gone.
+ *   W1  No status expires without news. Only loads are forgotten, since an old load is worse than
+ *       none: after LOADS_KEPT_MS they lose weight until they are gone.
  *   W2  A table that takes out too much of a pool (src/fleet/guard.ts) changes nothing in the
  *       targets concerned. This server probes them by itself until the table is right again or its
  *       own probes agree with it.
  *   W3  A change of the configuration may take out any number of endpoints, and forced endpoints
  *       count for no pool: both are decisions of an operator.
- *   W4  Only targets in doubt are probed here.
+ *   W4  Only targets in doubt are probed here, as long as tables arrive that this server can read.
+ *   W5  After HEALTH_OLD_MS without one it probes all targets, and an old table replaces nothing that
+ *       it knows. The next table ends that.
+ *   W6  A firewall may keep this server from all endpoints. So in W5 failures count only after a
+ *       probe of the same address family has passed, or if there is no other target to compare with.
  */
 import { doubtTargets, type GuardedWay } from "../fleet/guard.ts";
 import { type AgreedTrack, listTargets, type TargetList, targetList } from "../health/agree.ts";
 import { type Beliefs, unpackLoads } from "../health/beliefs.ts";
 import type { PlaceStatuses } from "../health/speakers.ts";
 import type { Track } from "../health/track.ts";
-import type { ProbeTarget } from "../health/types.ts";
-import type { ControlEffect } from "./effect.ts";
+import type { Outcome, ProbeTarget } from "../health/types.ts";
+import type { ControlEffect, TransitionNote } from "./effect.ts";
 import { forcedFor, forcedTable } from "./forced.ts";
 import { type ControlCore, served } from "./state.ts";
 
@@ -58,6 +62,10 @@ export interface Following {
   readonly doubted: ReadonlySet<string>;
   /** Where single regions differ; null if they do not. */
   readonly regions: FollowedRegions | null;
+  /** From when on the health is old, by the clock of events; null before the first configuration. */
+  readonly oldAt: number | null;
+  /** W5, W6: the address families in which own probes count; null while the cluster decides. */
+  readonly alone: Set<ProbeTarget["family"]> | null;
 }
 
 interface FollowedRegions {
@@ -70,7 +78,14 @@ const NOTHING_FOLLOWED: Following = {
   ...{ latest: null, takenFor: null, taken: null },
   doubted: new Set(),
   regions: null,
+  oldAt: null,
+  alone: null,
 };
+
+/** Longer than an election or a change to another relay takes. Milliseconds. */
+export const HEALTH_OLD_MS = 10_000;
+/** A server that has just started has its first table by then, however old the one on its disk is. */
+const START_MS = 3000;
 
 /** Loads keep their weight for so long, and lose it over the time after that. Milliseconds. */
 export const LOADS_KEPT_MS = 600_000;
@@ -83,7 +98,9 @@ export function hearFollowed(core: ControlCore, latest: Followed | null): void {
 
 /** Lets the regions of the cluster count as if this server had agreed on them with others. */
 export function agreeWithFollowed(core: ControlCore): void {
-  const regions = core.following?.regions ?? null;
+  const { following } = core;
+  // What this server probes by itself is no matter of regions.
+  const regions = following === null || following.alone?.size ? null : following.regions;
   core.places = regions?.places ?? [];
   if (regions === null) return;
   core.agreed = new Map(
@@ -94,29 +111,62 @@ export function agreeWithFollowed(core: ControlCore): void {
   );
 }
 
-/** What the prober of this server asks (W4). */
+/** What the prober of this server asks (W4, W5). */
 export function probedHere({ following, loadTable, probed }: ControlCore): readonly ProbeTarget[] {
   const targets = [...probed.values()];
+  if (following?.alone) return targets;
   if (following !== null) return targets.filter(({ key }) => following.doubted.has(key));
   const loads = [...loadTable.plan.targets.values()];
   return [...targets, ...loads.filter(({ load }) => load?.format !== "push")];
 }
 
+/** Whether the outcome of an own probe counts. It may answer what was in doubt a moment ago. */
+export function admitOutcome({ following, probed }: ControlCore, outcome: Outcome): boolean {
+  if (following === null) return true;
+  const { alone, doubted } = following;
+  const { family } = probed.get(outcome.key)!;
+  // W6.
+  if (outcome.passed && outcome.abstained !== true) alone?.add(family);
+  if (alone === null || doubted.has(outcome.key)) return doubted.has(outcome.key);
+  const isOther = (one: ProbeTarget): boolean => one.family === family && one.key !== outcome.key;
+  return alone.has(family) || !probed.values().some(isOther);
+}
+
 /** Takes over what is new, and asks for the probes that it takes. */
 export function follow(core: ControlCore, now: number): ControlEffect[] {
-  if (!takeOver(core, now)) return [];
-  const { size } = core.following!.doubted;
-  const about = { subject: "table", name: "health of the cluster" } as const;
-  const doubted = `${size} failures in doubt`;
-  const reason = "a pool would lose too many endpoints at once: this server probes them";
-  const note =
-    size > 0
-      ? { ...about, from: "", to: doubted, reason }
-      : { ...about, from: "in doubt", to: "believed", reason: "no pool loses too many endpoints" };
+  if (core.following === null) return [];
+  const notes = [...(takeOver(core, now) ? [doubtNote(core)] : []), ...lookAtAge(core, now)];
+  if (notes.length === 0) return [];
   return [
     { kind: "probe", targets: probedHere(core) },
-    { kind: "note", notes: [note] },
+    { kind: "note", notes },
   ];
+}
+
+const ABOUT = { subject: "table", name: "health of the cluster" } as const;
+
+/** W5. Gives a note if that begins or ends. */
+function lookAtAge(core: ControlCore, now: number): readonly TransitionNote[] {
+  const following = core.following!;
+  if (following.oldAt === null) {
+    if (core.probed.size > 0) core.following = { ...following, oldAt: now + HEALTH_OLD_MS };
+    return [];
+  }
+  const isOld = now > following.oldAt;
+  if (isOld === (following.alone !== null)) return [];
+  core.following = { ...following, alone: isOld ? new Set() : null };
+  return isOld
+    ? [{ ...ABOUT, from: "current", to: "old", reason: "this server probes all endpoints itself" }]
+    : [{ ...ABOUT, from: "old", to: "current", reason: "this server goes by the cluster again" }];
+}
+
+function doubtNote(core: ControlCore): TransitionNote {
+  const { size } = core.following!.doubted;
+  const doubted = `${size} failures in doubt`;
+  const reason = "a pool would lose too many endpoints at once: this server probes them";
+  return size > 0
+    ? { ...ABOUT, from: "", to: doubted, reason }
+    : { ...ABOUT, from: "in doubt", to: "believed", reason: "no pool loses too many endpoints" };
 }
 
 /** True if other targets are in doubt than before. */
@@ -137,6 +187,10 @@ function takeOver(core: ControlCore, now: number): boolean {
   const keys = keysOf(core, beliefs.digest);
   if (keys === null) return false;
   const wanted = readStatuses(keys, beliefs.statuses);
+  // W5.
+  for (const [key, { status }] of now - latest.at > HEALTH_OLD_MS ? core.tracks : []) {
+    if (status !== "unknown") wanted.delete(key);
+  }
   // W3. The publisher may load a revision later than this server, and lists its targets then.
   const isSame = taken?.revision === latest.revision && taken.digest === beliefs.digest;
   const next = isSame ? doubtsOf(core, wanted) : new Set<string>();
@@ -146,7 +200,8 @@ function takeOver(core: ControlCore, now: number): boolean {
   const { digest } = beliefs;
   const regions = regionsOf(beliefs, keys, next);
   const about = { takenFor: core.probed, taken: { revision, digest } };
-  core.following = { latest, ...about, doubted: next, regions };
+  const oldAt = Math.max(following.oldAt ?? now + START_MS, latest.at + HEALTH_OLD_MS);
+  core.following = { ...following, ...about, doubted: next, regions, oldAt };
   return next.size !== doubted.size || [...next].some((key) => !doubted.has(key));
 }
 
@@ -218,7 +273,7 @@ function write(core: ControlCore, wanted: ReadonlyMap<string, "up" | "down">, no
 }
 
 function toldTrack(track: Track, status: "up" | "down", now: number): Track {
-  if (track.status === status && !track.provisional) return track;
+  if (track.status === status && !track.provisional && track.against === 0) return track;
   const isNew = track.status !== status;
   const hasRecovered = isNew && track.status === "down";
   return {

@@ -129,7 +129,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
     },
     families: () => [
       ...(figures === null ? [] : clusterFamilies(figures)),
-      ...(follows ? [doubtedFamily(core)] : []),
+      ...(follows ? [doubtedFamily(core), ownProbesFamily(core)] : []),
     ],
   };
 }
@@ -159,6 +159,15 @@ function doubtedFamily({ following }: Pick<ControlCore, "following">): Family {
     help: "Failures reported by the cluster that this server does not believe yet, and probes itself.",
     type: "gauge",
     samples: [{ labels: {}, value: following?.doubted.size ?? 0 }],
+  };
+}
+
+function ownProbesFamily({ following }: Pick<ControlCore, "following">): Family {
+  return {
+    name: "azimuth_cluster_own_probes",
+    help: "1 while this server probes all endpoints itself, because the health from the cluster is old.",
+    type: "gauge",
+    samples: [{ labels: {}, value: following?.alone ? 1 : 0 }],
   };
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The cluster thread with `node.cluster.follow`: this server takes over the configuration and the health
- * of endpoints, and has no vote. It starts from its disk, and everything stays as it is while nobody
+ * of endpoints, and has no vote. It starts from its disk, and keeps its configuration while nobody
  * can be reached.
  *
  * With `listen` it is a relay: it passes on what it gets, with the signatures of the cluster.

@@ -5,6 +5,7 @@ import { createCore } from "../../../src/control/core.ts";
 import type { ControlEffect } from "../../../src/control/effect.ts";
 import {
   type Followed,
+  HEALTH_OLD_MS,
   LOADS_FADE_MS,
   LOADS_KEPT_MS,
   type OwnBeliefs,
@@ -186,6 +187,60 @@ test("a start begins with what the server believed before", (t) => {
   tell(core, 1, "dddddddddu", 1, { own });
   assert.equal(statusOf(core), "dddduuuuuu");
   assert.equal(core.following!.doubted.size, 5);
+});
+
+/** Ten rounds of own probes with these results, from `now` on. */
+function probeHere(core: ControlCore, now: number, results: string): void {
+  for (let at = now; at < now + 10; at += 1) {
+    const outcomes = targetList(core.probed).keys.map((key, i) => {
+      return { key, at, passed: results[i] === "u", rttMs: 1, reason: "" };
+    });
+    drive(core, { kind: "probe-reported", now: at, outcomes });
+  }
+  tick(core, now + 10);
+}
+
+test("W5: own probes decide while the health is old, and the cluster again afterwards", (t) => {
+  const core = follower(t);
+  tell(core, 1, "duuuuuuuuu");
+  assert.equal(probed(tick(core, HEALTH_OLD_MS)), null);
+  assert.equal(probed(tick(core, HEALTH_OLD_MS + 2))?.length, COUNT);
+  probeHere(core, 20_000, "udduuuuuuu");
+  assert.equal(statusOf(core), "udduuuuuuu");
+  // A cluster thread that starts again announces the table on its disk.
+  tell(core, 21_000, "duuuuuuuuu", 1, { at: 1 });
+  assert.equal(statusOf(core), "udduuuuuuu");
+  const key = targetList(core.probed).keys[9]!;
+  const outcomes = [{ key, at: 22_000, passed: false, rttMs: 1, reason: "" }];
+  drive(core, { kind: "probe-reported", now: 22_000, outcomes });
+  assert.deepEqual(probed(tell(core, 23_000, "uduuuuuuuu")), []);
+  assert.equal(statusOf(core), "uduuuuuuuu");
+  assert.ok(core.verdicts.every(({ suspect }) => !suspect));
+});
+
+test("W5: so it is without any table, with tables about other targets, and after a start", (t) => {
+  assert.equal(probed(tick(follower(t), HEALTH_OLD_MS + 1))?.length, COUNT);
+
+  const behind = follower(t);
+  tell(behind, 1, "uuuuuuuuuu");
+  const beliefs = { digest: "10-0", statuses: "u".repeat(COUNT), loads: null };
+  assert.equal(probed(tell(behind, HEALTH_OLD_MS + 2, "", 2, { beliefs }))?.length, COUNT);
+
+  const started = follower(t);
+  const own = { revision: 1, digest: targetList(started.probed).digest, statuses: "duuuuuuuuu" };
+  tell(started, 1, "uduuuuuuuu", 1, { own, at: -60_000 });
+  assert.equal(statusOf(started), "duuuuuuuuu");
+});
+
+test("W6: a server that reaches no endpoint keeps the health of the cluster", (t) => {
+  const core = follower(t);
+  tell(core, 1, "duuuuuuuuu");
+  tick(core, 20_000);
+  probeHere(core, 20_000, "dddddddddd");
+  assert.equal(statusOf(core), "duuuuuuuuu");
+  probeHere(core, 21_000, "dddddddddu");
+  probeHere(core, 22_000, "dddddddddd");
+  assert.equal(statusOf(core), "dddddddddd");
 });
 
 test("W1: loads are kept for a while, and then fade", (t) => {
