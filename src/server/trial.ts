@@ -5,10 +5,16 @@
  * load.
  */
 
+import { explain } from "../answer/explain.ts";
 import { createSelector, type Selection } from "../answer/select.ts";
 import type { Fault } from "../base/faults.ts";
 import { atSite, serverPlace } from "../config/site.ts";
 import { configuredSubjects, findSubject } from "../control/forced-order.ts";
+import { composeQuery } from "../dns/compose.ts";
+import { typeNumber } from "../dns/iana.ts";
+import { isMessage, readMessage } from "../dns/message.ts";
+import { nameToText } from "../dns/names.ts";
+import { rdataToText } from "../dns/rdata.ts";
 import type { ForcedState } from "../health/verdict.ts";
 import { applyPeriods } from "../resource/periods.ts";
 import type { SteeredName } from "../resource/types.ts";
@@ -22,6 +28,7 @@ import { createScorer } from "./strategies.ts";
 /** From one look at the load to the next: longer than the control plane waits. Milliseconds. */
 const STEP_MS = 10_000;
 const DAY_MS = 86_400_000;
+const LOOPBACK = Uint8Array.of(127, 0, 0, 1);
 
 export interface Refused {
   readonly refusal: string;
@@ -35,6 +42,11 @@ export interface Trial {
   networks(policy: string): MapNetworks | null;
   /** Null for a resolver without client subnet. */
   select(name: SteeredName, client: Uint8Array | null, type?: string): Selection | null;
+  /**
+   * The answer for a name that is not steered: the name that its CNAMEs lead to, and the data of that
+   * type, or else of the CNAMEs.
+   */
+  records(owner: string, type: string): { readonly name: string; readonly data: readonly string[] };
   /**
    * The state of affairs: these POPs, pools and endpoints are down, everything else is up, and before the
    * failure the endpoints had this load. Without loads nothing is shared by load.
@@ -89,6 +101,7 @@ function trialOf(compiled: Compiled, isStrict: boolean): Trial {
   return {
     compiled,
     select,
+    records: createRecords(compiled),
     names: loaded.state.zones
       .flatMap(({ steered }) => steered)
       .sort((a, b) => (a.owner < b.owner ? -1 : 1)),
@@ -146,6 +159,19 @@ function createSelect({ memory, loaded }: Compiled): Trial["select"] {
   return ({ owner, types }, client, type = types[0]!) => {
     kernel.root = currentRoot(memory.control);
     return selector(owner, type, client);
+  };
+}
+
+function createRecords({ memory, loaded }: Compiled): Trial["records"] {
+  const kernel = kernelOver(memory, loaded.node.udpPayloadSizeMax);
+  return (name, type) => {
+    kernel.root = currentRoot(memory.control);
+    const { reply } = explain(kernel, composeQuery({ name, type }), LOOPBACK, "tcp");
+    const message = readMessage(reply);
+    const answers = isMessage(message) ? message.answers : [];
+    const own = answers.filter((one) => one.type === typeNumber(type));
+    const data = (own.length > 0 ? own : answers).map((one) => rdataToText(one.type, one.rdata));
+    return { name: own[0] === undefined ? (data.at(-1) ?? name) : nameToText(own[0].owner), data };
   };
 }
 

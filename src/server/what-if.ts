@@ -7,6 +7,8 @@
  * compared. So the effects of a new geographic database, another weight or another pool are all
  * found in the same way.
  *
+ * A client moves if it gets another endpoint, other data or no answer, for any of the steered types.
+ *
  * Names with the same policies before and after are one case, because their results would be equal.
  */
 import type { Refusal, WhatIfCase, WhatIfMove, WhatIfReport, WhatIfWish } from "../cli/actions.ts";
@@ -18,11 +20,14 @@ import { fullness, loadsOf } from "./fullness.ts";
 import { readQueryList } from "./query-list.ts";
 import { type SampleClient, sampleClients } from "./samples.ts";
 import { type Refused, type Trial, tryConfig } from "./trial.ts";
+import { answersOf, changedPart, moveTexts, placesOf, plainAnswer } from "./trial-answers.ts";
 
 /** Clients that ask in each case: shares are then right to about half a percent. */
 const SAMPLES = 20_000;
 /** Moves that are listed; of more the number is given. */
 const MOVES_MAX = 20;
+/** In the place of a policy where a name is not steered. */
+const NO_POLICY = "(none)";
 
 export async function whatIf(wish: WhatIfWish): Promise<WhatIfReport | Refusal> {
   const at = wish.atMs ?? undefined;
@@ -40,34 +45,21 @@ export async function whatIf(wish: WhatIfWish): Promise<WhatIfReport | Refusal> 
   // A POP may be in one of the two alone.
   const unknown = wish.down.filter((one) => trials.every((trial) => trial.refuse(one) !== null));
   if (unknown.length > 0) return { error: after.trial!.refuse(unknown[0]!)! };
-  const names = [before.trial!, after.trial!].map(
-    (trial) => new Map(trial.names.map((name) => [`${name.owner} ${name.types.join()}`, name])),
-  );
-  const cases = new Map<string, [SteeredName, SteeredName, string[]]>();
-  for (const [key, name] of names[0]!) {
-    const next = names[1]!.get(key);
-    if (next === undefined) continue;
-    const policies = JSON.stringify([name.policy, next.policy, name.types]);
-    const known = cases.get(policies) ?? [name, next, []];
-    cases.set(policies, known);
-    known[2].push(name.owner);
-  }
-  const only = (a: number, b: number): string[] =>
-    [...names[a]!].flatMap(([key, { owner }]) => (names[b]!.has(key) ? [] : [owner]));
+  const found = findCases(trials);
   for (const [i, { faults }] of [before, after].entries()) {
-    const policies = [...cases.values()].map(([old, next]) => [old, next][i]!.policy);
+    const policies = found.flatMap(({ names }) => names[i]?.policy ?? []);
     const isBuilt = policies.every((policy) => trials[i]!.networks(policy) !== null);
     const file = [wish.before, wish.after][i]!;
     if (!isBuilt) return { error: `${file}: a map cannot be built`, faults };
   }
-  const compared = [...cases.values()].map(([old, next, owners]): Case => {
-    const maps = trials.map((trial, i) => trial.networks([old, next][i]!.policy)!);
-    const clients = list?.clients ?? sampleClients(maps, SAMPLES);
-    return { names: [old, next], owners, maps, clients };
+  const compared = found.map((one): Case => {
+    const maps = trials.flatMap((trial, i) => trial.networks(one.names[i]?.policy ?? "") ?? []);
+    return { ...one, maps, clients: list?.clients ?? sampleClients(maps, SAMPLES) };
   });
   let full: ReadonlyMap<string, number> = new Map();
+  const loaded = compared.filter(({ names }) => !names.includes(null));
   for (const [i, trial] of trials.entries()) {
-    const own = compared.map(({ names: pair, clients }) => ({ name: pair[i]!, clients }));
+    const own = loaded.map(({ names, clients }) => ({ name: names[i]!, clients }));
     const down = wish.down.filter((one) => trial.refuse(one) === null);
     const set = await setLoad(trial, own, wish.load, down);
     await trial.close();
@@ -77,10 +69,44 @@ export async function whatIf(wish: WhatIfWish): Promise<WhatIfReport | Refusal> 
   return {
     clients: list === null ? "networks" : "list",
     skippedLines: list?.skipped ?? 0,
-    gone: only(0, 1),
-    added: only(1, 0),
+    gone: steeredOnlyIn(trials[0], trials[1]),
+    added: steeredOnlyIn(trials[1], trials[0]),
     cases: compared.map((one) => compare(trials, one, full)),
   };
+}
+
+function steeredOnlyIn(trial: Trial, other: Trial): readonly string[] {
+  const others = new Set(other.names.map(({ owner }) => owner));
+  return [...new Set(trial.names.map(({ owner }) => owner))].filter((one) => !others.has(one));
+}
+
+/** Those that are steered before and after come first. */
+function findCases(trials: Pair<Trial>): readonly Names[] {
+  const steered = trials.map(({ names }) => Map.groupBy(names, ({ owner }) => owner));
+  const cases = new Map<string, Names & { readonly owners: string[] }>();
+  for (const owner of new Set(steered.flatMap((one) => [...one.keys()]))) {
+    const own = steered.map((one) => one.get(owner) ?? []);
+    const namesOf = (type: string): Names["names"] => {
+      const [old, next] = own.map((all) => all.find(({ types }) => types.includes(type)));
+      return [old ?? null, next ?? null];
+    };
+    const sourceOf = (type: string): string =>
+      JSON.stringify(
+        namesOf(type).map((name, i) => name?.policy ?? plainAnswer(trials[i]!, owner, type)),
+      );
+    // Nobody had an answer that could be taken away.
+    const isNew = (type: string): boolean =>
+      namesOf(type)[0] === null && trials[0].records(owner, type).data.length === 0;
+    const types = [...new Set(own.flat().flatMap((one) => one.types))].filter((one) => !isNew(one));
+    for (const [source, alike] of Map.groupBy(types, sourceOf)) {
+      const key = `${source} ${alike.join()}`;
+      const known = cases.get(key) ?? { names: namesOf(alike[0]!), types: alike, owners: [] };
+      cases.set(key, known);
+      known.owners.push(owner);
+    }
+  }
+  const isUneven = ({ names }: Names): number => Number(names.includes(null));
+  return [...cases.values()].sort((a, b) => isUneven(a) - isUneven(b));
 }
 
 /** Puts the clients of all names there, and gives how full the POPs are then. */
@@ -100,77 +126,90 @@ async function setLoad(
 
 type Pair<T> = readonly [T, T];
 
-/** Names with the same policies before and after. */
-interface Case {
-  readonly names: Pair<SteeredName>;
+/** Names with the same policies before and after, for the same types. */
+interface Names {
+  /** Of the first owner; null where it is not steered. */
+  readonly names: Pair<SteeredName | null>;
+  readonly types: readonly string[];
   readonly owners: readonly string[];
+}
+
+interface Case extends Names {
+  /** Of those of the two that are steered. */
   readonly maps: readonly MapNetworks[];
   readonly clients: readonly SampleClient[];
 }
 
-function compare(
-  trials: Pair<Trial>,
-  { names, owners, maps, clients }: Case,
-  full: ReadonlyMap<string, number>,
-): WhatIfCase {
-  const pops = trials.map((trial) => {
-    const { endpoints } = trial.compiled.core.endpoints;
-    return new Map(endpoints.map(({ id, pop }) => [id, pop.id]));
-  });
-  const shares = [new Map<string, number>(), new Map<string, number>()] as const;
+function compare(trials: Pair<Trial>, one: Case, full: ReadonlyMap<string, number>): WhatIfCase {
+  const { names, owners, types, clients } = one;
+  const { endpoints } = trials[0].compiled.core.endpoints;
+  const hadV6 = names[0] === null || endpoints.some(({ endpoint }) => endpoint.v6 !== null);
+  // Half of the work is saved where nobody can lose an IPv6 address.
+  const asked = types.filter((type, i) => i === 0 || type !== "AAAA" || hadV6);
+  const byType = asked.map((type) => askAll(trials, one, type));
+  const { shares, scopes } = byType.find(({ isAnswered }) => isAnswered) ?? byType[0]!;
   const moves = new Map<string, WhatIfMove & { part: number; regions: Set<string> }>();
-  const scopes = [0, 0];
   let moved = 0;
-  for (const { address, part } of clients) {
-    const picked = trials.map((trial, i) => {
-      const selection = trial.select(names[i]!, address);
-      scopes[i]! += part * (selection?.scope ?? 0);
-      const own = selection?.endpoints ?? [];
-      for (const id of own) {
-        const pop = pops[i]!.get(id)!;
-        shares[i]!.set(pop, (shares[i]!.get(pop) ?? 0) + part / own.length);
-      }
-      return { own, region: maps[i]!.regions[selection?.region ?? 0] ?? SITE_REGION };
-    });
-    const [old, next] = picked.map(({ own }) => own);
-    const kept = old!.filter((id) => next!.includes(id)).length;
-    const most = Math.max(old!.length, next!.length);
-    if (most === 0 || kept === most) continue;
-    moved += part * (1 - kept / most);
-    const [from, to] = picked.map(({ own }, i) => placesText(own, pops[i]!));
-    const isWithin = from === to;
-    const key = isWithin ? `${old!.join()} ${next!.join()}` : `${from} ${to}`;
-    const move = moves.get(key) ?? {
-      from: isWithin ? old!.join(", ") : from!,
-      to: isWithin ? next!.join(", ") : to!,
-      part: 0,
-      regions: new Set<string>(),
-    };
-    moves.set(key, move);
-    move.part += part * (1 - kept / most);
-    move.regions.add(picked[1]!.region);
+  for (const [client, { part }] of clients.entries()) {
+    // A client counts once, by the type in which it loses most.
+    const own = byType.flatMap(({ changes }) => changes.get(client) ?? []);
+    const [change] = own.sort((a, b) => b.part - a.part);
+    if (change === undefined) continue;
+    const { from, to, region } = change;
+    const move = moves.get(`${from} ${to}`) ?? { from, to, part: 0, regions: new Set<string>() };
+    moves.set(`${from} ${to}`, move);
+    move.part += part * change.part;
+    move.regions.add(region);
+    moved += part * change.part;
   }
-  const [siteBefore, siteAfter] = trials.map((trial, i) => {
-    const name = names[i]!;
-    if (!asksSite(trial, name)) return null;
-    return placesText(trial.select(name, null)?.endpoints ?? [], pops[i]!);
-  });
+  const [siteBefore, siteAfter] = trials.map((trial, i) => siteText(trial, names[i] ?? null));
   const all = [...moves.values()].sort((a, b) => b.part - a.part || (a.from < b.from ? -1 : 1));
   return {
     names: owners,
-    policies: [names[0]!.policy, names[1]!.policy],
-    moved,
+    policies: [names[0]?.policy ?? NO_POLICY, names[1]?.policy ?? NO_POLICY],
+    // A sum of parts may be a little more than all of them.
+    moved: Math.min(1, moved),
     scopeBits: [scopes[0]!, scopes[1]!],
     pops: popRows(shares, full),
-    moves: all.slice(0, MOVES_MAX).map((one) => ({ ...one, regions: [...one.regions].sort() })),
+    moves: all.slice(0, MOVES_MAX).map((move) => ({ ...move, regions: [...move.regions].sort() })),
     moreMoves: Math.max(0, all.length - MOVES_MAX),
     ...(siteBefore === siteAfter ? {} : { site: [siteBefore!, siteAfter!] as const }),
   };
 }
 
-function placesText(own: readonly string[], pops: ReadonlyMap<string, string>): string {
-  const places = [...new Set(own.map((id) => pops.get(id)!))].sort();
-  return places.length === 0 ? "nobody" : places.join(", ");
+/** What all clients get for one type. `changes` are by the index of the client. */
+function askAll(trials: Pair<Trial>, { names, owners, types, maps, clients }: Case, type: string) {
+  const asks = trials.map((trial, i) => answersOf(trial, owners[0]!, names[i] ?? null, type));
+  const shares = [new Map<string, number>(), new Map<string, number>()] as const;
+  const scopes = [0, 0];
+  const changes = new Map<number, WhatIfMove & { part: number; region: string }>();
+  const isMain = type === types[0] && !names.includes(null);
+  const label = (text: string): string => (isMain ? text : `${text} (${type})`);
+  for (const [client, { address, part }] of clients.entries()) {
+    const answers = asks.map((ask) => ask(address));
+    for (const [i, { parts, scope }] of answers.entries()) {
+      scopes[i]! += part * scope;
+      for (const { pop } of parts) {
+        if (pop !== null) shares[i]!.set(pop, (shares[i]!.get(pop) ?? 0) + part / parts.length);
+      }
+    }
+    const [old, next] = [answers[0]!.parts, answers[1]!.parts];
+    // To get IPv6 in addition is no move.
+    const changed = old.length === 0 && !isMain ? 0 : changedPart(old, next);
+    if (changed === 0) continue;
+    const [from, to] = moveTexts(old, next);
+    const { region } = answers[names[1] === null ? 0 : 1]!;
+    const name = maps.at(-1)!.regions[region] ?? SITE_REGION;
+    changes.set(client, { from: label(from), to, part: changed, region: name });
+  }
+  return { shares, scopes, changes, isAnswered: shares.some(({ size }) => size > 0) };
+}
+
+/** The POPs of resolvers that are placed by the server that they ask; null if none are. */
+function siteText(trial: Trial, name: SteeredName | null): string | null {
+  if (name === null || !asksSite(trial, name)) return null;
+  const { parts } = answersOf(trial, name.owner, name, name.types[0]!)(null);
+  return placesOf(parts).join(", ") || "nobody";
 }
 
 /** Shares by POP, and how full each is afterwards. */

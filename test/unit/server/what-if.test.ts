@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { WhatIfWish } from "../../../src/cli/actions.ts";
 import { explainConfig } from "../../../src/server/offline.ts";
 import { whatIf } from "../../../src/server/what-if.ts";
+import { zoneText } from "../../support/daemon.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../support/trial.ts";
 
 const near = (a: number, b: number): boolean => Math.abs(a - b) < 0.02;
@@ -49,6 +50,40 @@ test("shares by POP, who moves and where, and what is newly steered", async (t) 
     one!.moves.map(({ from, to, regions }) => [from, to, regions]),
     [["iad", "lhr", ["NA/US"]]],
   );
+});
+
+test("clients move if they lose an address or get another one, in any type", async (t) => {
+  const { write } = trialFolder(t);
+  const both = TRIAL_CONFIG.replace(/v4: [\d.]+\.(\d)/g, '$&, v6: "2001:db8::$1"');
+  const queries = write("clients.txt", "3 2600::1\n1 2a00::1\n");
+  const moves = async (before: string, after: string) => {
+    const files = { before: write("old.yaml", before), after: write("new.yaml", after) };
+    const report = await whatIf({ ...files, queries, load: null, down: [], atMs: null });
+    assert.ok(!("error" in report), JSON.stringify(report));
+    const all = report.cases.flatMap((one) => one.moves);
+    return all.map(({ part, from, to }) => `${part} ${from} > ${to}`);
+  };
+  const noAaaa = ["0.75 iad (AAAA) > nobody", "0.25 fra (AAAA) > nobody"];
+  assert.deepEqual(await moves(both, TRIAL_CONFIG), noAaaa);
+  assert.deepEqual(await moves(TRIAL_CONFIG, both), []);
+  const onlyA = both.replace("www: nearest", "www: { policy: nearest, types: [A] }");
+  assert.deepEqual(await moves(both, onlyA), noAaaa);
+  assert.deepEqual(await moves(both, both.replace("192.0.2.1", "192.0.2.9")), [
+    "0.25 192.0.2.1 > 192.0.2.9",
+  ]);
+  assert.deepEqual(await moves(both, both.replace("www: nearest, ", "")), [
+    "0.75 iad (A) > nobody",
+    "0.25 fra (A) > nobody",
+  ]);
+  // A record or an alias in its place keeps the clients that get the same address.
+  const zone = (name: string, line: string): string => {
+    write(name, zoneText(2, line));
+    return TRIAL_CONFIG.replace("www: nearest, ", "").replace("example.org.zone", name);
+  };
+  const record = zone("record.zone", "www A 192.0.2.1");
+  assert.deepEqual(await moves(TRIAL_CONFIG, record), ["0.75 iad (A) > 192.0.2.1"]);
+  assert.deepEqual(await moves(record, TRIAL_CONFIG), ["0.75 192.0.2.1 (A) > iad"]);
+  assert.deepEqual(await moves(TRIAL_CONFIG, zone("alias.zone", "www CNAME api")), []);
 });
 
 test("it shows where resolvers go that are placed by the server they ask", async (t) => {
