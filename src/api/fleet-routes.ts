@@ -58,6 +58,7 @@ const stagedBody = z
       .optional()
       .describe("Percentages of the clients in ascending order, such as `[5, 30, 100]`."),
     stageSecs: z.int().min(1).max(STAGE_SECS_MAX).optional().describe("Seconds for each stage."),
+    force: z.boolean().optional().describe("Go on even if steered names lose addresses."),
   })
   .describe(
     "Roll the revision out in stages. What is not given is in `node.cluster.rollout` of the server.",

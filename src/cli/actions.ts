@@ -23,6 +23,7 @@ import type {
   ExplainDocument,
   ExplainQuery,
   ForcedResult,
+  ForcedStatus,
   HistoryPoint,
   PopStatus,
   SelectDocument,
@@ -31,12 +32,14 @@ import type {
   UpgradeStatus,
   ZoneStatus,
 } from "../control/documents.ts";
+import type { AddressLoss } from "../control/lost-addresses.ts";
 import type {
   FilePartDocument,
   FleetDocument,
   FleetQuestion,
   FleetReply,
   RevisionDocument,
+  RevisionFiles,
   RolloutDocument,
 } from "../fleet/documents.ts";
 import type { FileDigest } from "../fleet/revision.ts";
@@ -157,6 +160,15 @@ export interface SharedFiles {
   }[];
 }
 
+/** Two revisions of a cluster, and what a server knows of endpoints now. */
+export interface LossWish {
+  readonly before: RevisionFiles["files"];
+  readonly after: RevisionFiles["files"];
+  read(digest: FileDigest): Promise<Uint8Array>;
+  readonly endpoints: readonly EndpointStatus[];
+  readonly forced: readonly ForcedStatus[];
+}
+
 /** Gives a value of JSON its type back, or null if it has not the shape. */
 export type Reader<T> = (value: unknown) => T | null;
 
@@ -213,6 +225,8 @@ export interface Actions {
   ): Promise<ExplainDocument | Refusal>;
   /** What a new configuration would change for clients. */
   whatIf(wish: WhatIfWish): Promise<WhatIfReport | Refusal>;
+  /** The names that another revision would leave without addresses. */
+  lostAddresses?(wish: LossWish): Promise<readonly AddressLoss[] | Refusal>;
   /** The geographic databases that a configuration keeps fresh. */
   databases(config: string): Promise<readonly DatabaseStatus[] | Refusal>;
   /** Brings another version of one of them in use. */

@@ -5,9 +5,14 @@ import { type OptionRow, ofServer, type VerbRow } from "./verb-rows.ts";
 const yes: OptionRow = { flags: "-y, --yes", doc: "Do not ask." };
 const reason: OptionRow = { flags: "--reason <text>", doc: "Reason, which `history` shows." };
 const dryRun: OptionRow = { flags: "--dry-run", doc: "Only show what would change." };
+const keepAddresses: OptionRow = {
+  flags: "--keep-addresses",
+  doc: "Refuse the change if a steered name would lose its IPv4 or IPv6 addresses.",
+};
+const force: OptionRow = { flags: "--force", doc: "Go on even if names lose addresses." };
 
 const refused =
-  "the configuration has an error, somebody else has changed it meanwhile, or no majority of the servers can be reached";
+  "the configuration has an error, names would lose addresses (with --keep-addresses or --staged), somebody else has changed it meanwhile, or no majority of the servers can be reached";
 
 export const fleetVerbs = [
   {
@@ -25,6 +30,8 @@ export const fleetVerbs = [
       yes,
       reason,
       dryRun,
+      keepAddresses,
+      force,
       {
         flags: "--staged",
         doc: "Give it to a part of the clients first. `azimuth rollout` shows how it proceeds.",
@@ -54,7 +61,7 @@ export const fleetVerbs = [
     summary: "bring an earlier revision into force again",
     doc: "Makes a new revision with the files of an earlier one. A revision that is being rolled out is withdrawn first.",
     arguments: [{ name: "revision", required: true, doc: "Number of the revision." }],
-    options: [yes, reason, dryRun, ...ofServer],
+    options: [yes, reason, dryRun, keepAddresses, force, ...ofServer],
     negative: refused,
     examples: [{ line: "azimuth rollback 11", doc: "return to revision 11" }],
   },

@@ -80,15 +80,17 @@ export function stagesWish({
   staged,
   stages,
   stageTime,
+  force,
 }: ClusterOptions): StagesWish | undefined | { readonly misuse: string } {
   if (staged === undefined) {
     const isUseless = (stages ?? stageTime) !== undefined;
     return isUseless ? { misuse: "--stages and --stage-time need --staged" } : undefined;
   }
-  return {
+  const wish = {
     ...(stages !== undefined && { stages: parseStages(stages) }),
     ...(stageTime !== undefined && { stageSecs: parseDuration(stageTime)! / 1000 }),
   };
+  return force ? { ...wish, force } : wish;
 }
 
 function runRollout(context: ServerContext): Promise<number> {

@@ -17,6 +17,7 @@ import type {
 import type { FileDigest } from "../fleet/revision.ts";
 import { busyText } from "../fleet/rollout.ts";
 import { diffTexts } from "../fleet/text-diff.ts";
+import { type GuardOptions, guardAddresses } from "./address-guard.ts";
 import { askFleetRemote } from "./fleet-remote.ts";
 import { diffText, fleetText, historyText } from "./fleet-text.ts";
 import { NOT_STAGED, rolloutText } from "./rollout-text.ts";
@@ -26,7 +27,7 @@ import { printable } from "./table.ts";
 import { isColoured } from "./terminal.ts";
 import { exitCodes } from "./verbs.ts";
 
-export interface ChangeOptions {
+export interface ChangeOptions extends GuardOptions {
   readonly yes?: true;
   readonly reason?: string;
   readonly dryRun?: true;
@@ -183,7 +184,7 @@ interface Proposal {
 async function propose(
   context: ServerContext,
   next: Proposal,
-  { yes, dryRun, reason = next.reason }: ChangeOptions,
+  { yes, dryRun, reason = next.reason, ...guards }: ChangeOptions,
 ): Promise<number> {
   const { terminal } = context;
   const before = await ask(context, { kind: "files", revision: null });
@@ -199,6 +200,10 @@ async function propose(
     else terminal.out(`Nothing changes: revision ${base} has the same files.\n`);
     return exitCodes.GOOD;
   }
+  const read = async (digest: FileDigest): Promise<Uint8Array> =>
+    contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
+  const revisions = { before: before.files, after: files, read };
+  if (!(await guardAddresses(context, revisions, guards))) return exitCodes.NEGATIVE;
   if (dryRun) return exitCodes.GOOD;
   if (!yes && !(await isWanted(context, staged !== undefined))) return exitCodes.NEGATIVE;
   const author = terminal.user();

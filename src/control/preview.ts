@@ -119,7 +119,7 @@ function calmStrengths(
 }
 
 /** What clients get, the worst first. */
-const service = { NONE: 0, DOWN: 1, DRAINING: 2, HEALTHY: 3 } as const;
+export const service = { NONE: 0, DOWN: 1, DRAINING: 2, HEALTHY: 3 } as const;
 
 /** What is left for clients who had better; it is true before the change and after it. */
 const LEFT_WORDS = ["no endpoint", "only endpoints that are down", "only draining endpoints"];
@@ -235,6 +235,21 @@ function serviceOf(
     return ((serves[ways.up]! | serves[ways.unknown]!) & families) !== 0;
   });
   return isHealthy ? service.HEALTHY : service.DRAINING;
+}
+
+/** How a plan serves the clients that ask for one of endpointFlags: one of `service`. */
+export function serviceIn(
+  family: number,
+  structure: PolicyRecord["structure"],
+  plan: RegionPlan,
+  strengths: readonly Strength[],
+): number {
+  const own = answering(structure, plan).filter(({ families }) => (families & family) !== 0);
+  const lives = (way: number): boolean =>
+    own.some(({ group }) => (strengths[group]!.serves[way]! & family) !== 0);
+  if (lives(ways.up) || lives(ways.unknown)) return service.HEALTHY;
+  if (lives(ways.draining)) return service.DRAINING;
+  return own.length === 0 ? service.NONE : service.DOWN;
 }
 
 /** POPs and pools of the endpoints that answer, and whether one of them is a name. */

@@ -104,6 +104,8 @@ export interface MoveWish {
 export interface StagesWish {
   readonly stages?: readonly number[] | undefined;
   readonly stageSecs?: number | undefined;
+  /** It goes on even if names lose addresses. */
+  readonly force?: boolean | undefined;
 }
 
 /** A revision as the API shows it; number 0 if there is none yet. */

@@ -17,6 +17,8 @@ export interface GuardLimits {
   readonly servfailMaxRatio: number;
   /** Load of any endpoint by its capacity. */
   readonly loadMaxRatio: number;
+  /** Steered names may lose addresses: the author of the revision has said so. */
+  readonly allowsLoss?: true;
 }
 
 export interface ProbeCounts {

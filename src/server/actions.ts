@@ -234,6 +234,7 @@ export function createActions(early: Early | null): Actions {
       return (await import("./offline.ts")).explainPast(config, query, atMs);
     },
     whatIf: async (wish) => (await import("./what-if.ts")).whatIf(wish),
+    lostAddresses: async (wish) => (await import("./revision-losses.ts")).revisionLosses(wish),
     databases: async (config) => (await import("./database-verbs.ts")).listDatabases(config),
     changeDatabase: async (config, wish) => {
       return (await import("./database-verbs.ts")).changeDatabase(config, wish);

@@ -171,6 +171,8 @@ export type ClusterNews =
       readonly share: number;
       /** Those that it changes; clients get nothing else of it yet. */
       readonly policies: readonly string[];
+      /** Names that it leaves without addresses. The news is sent again when they change. */
+      readonly losses?: readonly string[];
     } & RevisionLoaded)
   /** What this server measures for a staged revision; sent every few seconds while there is one. */
   | { readonly kind: "stage-figures"; readonly figures: StageFigures };

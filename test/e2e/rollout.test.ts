@@ -90,6 +90,39 @@ test("a revision is rolled out in stages, promoted and withdrawn", { skip: skipT
   assert.match(await az(0, "rollback", "1", "--yes"), /Revision 4, which 10 % .* is withdrawn/);
   await serves(1);
   assert.ok(existsSync(site.path("state/cluster/config/zone")));
+
+  // Lost addresses.
+  const steer = (endpoints: object): void =>
+    void wanted.configure({
+      pops: { fra: { latitude: 50, longitude: 8 } },
+      pools: { web: { endpoints } },
+      maps: { world: { default: "EU" } },
+      policies: { near: { map: "world", pool: "web" } },
+      zones: { "example.org": { file: "zone", steer: { cdn: "near" } } },
+    });
+  const a = { pop: "fra", v4: "127.0.0.1", v6: "::1" };
+  const b = { pop: "fra", v4: "127.0.0.2" };
+  const c = { pop: "fra", v6: "::1" };
+  const noA = /cdn\.example\.org\.: all clients get no IPv4 address/;
+  steer({ a, b });
+  assert.doesNotMatch(await apply(0, 6), /warning: after|cannot tell|not known/);
+  steer({ c });
+  assert.match(await apply(1, 6, "--keep-addresses"), noA);
+  assert.match(await apply(1, 6, "--staged"), noA);
+  await apply(0, 6, "--staged", "--stages", "10", "--force");
+  await az(0, "rollout", "abort");
+  // What is forced counts, before a rollout and during it.
+  steer({ b, c });
+  await az(0, "force", "down", "web/b");
+  assert.match(await apply(0, 6, "--dry-run"), noA);
+  await az(0, "force", "auto", "web/b");
+  await apply(0, 6, "--staged", "--stages", "10");
+  await az(0, "force", "down", "web/b", "--force");
+  await until("it is withdrawn", async () => {
+    return (await runVerb(wanted, "rollout", "-c", site.configFile)).code === 1;
+  });
+  assert.match(await az(1, "rollout"), noA);
+  assert.match(await az(0, "rollback", "1", "--yes"), noA);
 });
 
 test("the same clients get it on every server, and a bad revision is withdrawn", {

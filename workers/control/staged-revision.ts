@@ -7,6 +7,8 @@
  *       hears why.
  *   R2  A restart goes on with the same revision and the same share, before the cluster can be asked.
  *       Otherwise these clients would go back and forth.
+ *   R3  The report that it is served names the addresses that it loses, so no stage ends before these
+ *       are known. Health changes, so they are looked for again until the rollout is over.
  */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -20,12 +22,7 @@ import { defaultCountryFile } from "../../src/io/default-country.ts";
 import { writePieces } from "../../src/io/zone-file.ts";
 import { type Staged, type WithStaged, withStaged } from "../../src/resource/staged.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
-import type {
-  ClusterNews,
-  ControlData,
-  RevisionLoaded,
-  StagedRevision,
-} from "../../src/server/messages.ts";
+import type { ClusterNews, ControlData, StagedRevision } from "../../src/server/messages.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Catalogs } from "./catalogs.ts";
 import {
@@ -34,6 +31,7 @@ import {
   openConfiguration,
 } from "./configuration.ts";
 import { isSettled } from "./settled.ts";
+import { stagedLosses } from "./staged-losses.ts";
 import { faultLine } from "./view.ts";
 
 interface StagedRevisionService {
@@ -53,7 +51,10 @@ interface StagedRevisionOptions {
   readonly report: (loaded: StageLoaded) => void;
 }
 
-type StageLoaded = RevisionLoaded & Pick<WithStaged, "policies"> & { readonly share: number };
+type StageLoaded = Omit<Extract<ClusterNews, { readonly kind: "stage-loaded" }>, "kind">;
+
+/** From one look for lost addresses to the next. Milliseconds. */
+const LOSSES_MS = 5000;
 
 interface Current {
   readonly order: StagedRevision;
@@ -94,6 +95,17 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
     else writePieces(file, [Buffer.from(JSON.stringify(next.order))]);
     apply();
   };
+  let timer: NodeJS.Timeout | undefined;
+  /** R3. `told`: the losses of the last report. */
+  const reportServed = (served: Current, told: string | null = null): void => {
+    if (current !== served) return;
+    const losses = last ? stagedLosses(options.core(), last.from, served.staged.state) : [];
+    const { policies = [] } = last?.to ?? {};
+    const loaded = { ...served.order, inForce: true, reasons: [], policies };
+    if (losses.join() !== told) report(losses.length === 0 ? loaded : { ...loaded, losses });
+    clearTimeout(timer);
+    timer = setTimeout(reportServed, LOSSES_MS, served, losses.join()).unref();
+  };
   const refuse = (order: StagedRevision, reasons: readonly string[]): void => {
     log.error({ revision: order.revision, reasons }, "the staged revision was refused");
     const { revision, share } = order;
@@ -124,8 +136,7 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
       // Another one has come meanwhile, and is reported by its own call.
       if (current !== next) return;
       const reasons = refusalOf(options.core());
-      const { policies = [] } = last?.to ?? {};
-      if (reasons.length === 0) report({ ...order, inForce: true, reasons, policies });
+      if (reasons.length === 0) reportServed(next);
       else {
         put(null);
         refuse(order, reasons);

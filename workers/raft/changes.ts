@@ -144,7 +144,10 @@ function planFor(
   const stageSecs = staged?.stageSecs ?? defaults.stageMs / 1000;
   const trouble = stagesTrouble(stages);
   if (trouble !== "") throw new Error(trouble);
-  return { ...defaults, stages, stageMs: stageSecs * 1000 };
+  const limits = staged?.force
+    ? { ...defaults.limits, allowsLoss: true as const }
+    : defaults.limits;
+  return { stages, stageMs: stageSecs * 1000, limits };
 }
 
 function partsOf(digest: FileDigest, octets: Uint8Array): readonly Command[] {

@@ -184,12 +184,14 @@ function createOwnStage(state: Pick<FleetState, "revisions">) {
       if (revision === null) return null;
       if (loaded?.revision !== revision.number) return null;
       const { inForce, reasons, policies } = loaded;
+      // As a refusal, a loss ends the rollout at once, also if a server of an older release decides.
+      const losses = revision.rollout.limits.allowsLoss ? [] : (loaded.losses ?? []);
       const percent = servedPercent();
       return {
         revision: revision.number,
         percent,
-        isRefused: !inForce,
-        reasons,
+        isRefused: !inForce || losses.length > 0,
+        reasons: [...reasons, ...losses],
         policies,
         heldMs: heldFor(revision),
         figures,

@@ -14,7 +14,7 @@ export const protoFields: Readonly<Record<string, readonly string[]>> = {
   Condition: "ok reasons warnings".split(" "),
   CreateRevisionRequest: "author reason files staged".split(" "),
   CreateRevisionRequestFiles: "path digest".split(" "),
-  CreateRevisionRequestStaged: "stages stageSecs".split(" "),
+  CreateRevisionRequestStaged: "stages stageSecs force".split(" "),
   Database: "id file builtAt state detail lookedAt error hasPrevious".split(" "),
   DatabaseChange: "result detail cases".split(" "),
   DatabaseChangeCases: "names policy moved pops moves moreMoves".split(" "),

@@ -84,6 +84,22 @@ test("the first stage of a rollout does not go on with the time of the one befor
   assert.ok(made.service.document("").next!.inSecs >= 59);
 });
 
+test("a revision that loses addresses is withdrawn at once, unless its author allows it", () => {
+  for (const limits of [plan.limits, { ...plan.limits, allowsLoss: true as const }]) {
+    const moves: RolloutMove[] = [];
+    const made = world(async (move) => moves.push(move) > 0);
+    const rollout = beginRollout({ ...plan, limits }, "b", 0);
+    made.state.revisions[1] = { ...made.state.revisions[1]!, rollout };
+    const served = { revision: 2, share: 0.05, inForce: true, reasons: [], policies: [] };
+    made.service.take({ kind: "stage-loaded", ...served, losses: ["www: no address"] });
+    made.pass(1000);
+    assert.deepEqual(
+      moves.map(({ percent, reason }) => [percent, reason]),
+      limits.allowsLoss ? [] : [[0, "ns1 refuses it: www: no address"]],
+    );
+  }
+});
+
 test("it says when no majority can move the rollout on", () => {
   const made = world(async () => true);
   made.load(0.05);

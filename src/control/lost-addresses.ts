@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the names that another configuration would leave without addresses, with the present health
+ * and forced states. Plans are made and judged as for the preview of a drain (preview.ts).
+ *
+ * No geographic database is needed, so this runs on an operator's machine too. Distance decides only
+ * which endpoint a client gets. Whether it gets one depends on its rows of `match`, so one region for
+ * each location that a row names stands for all clients.
+ */
+import { sameValue } from "../base/same-value.ts";
+import { pointOfPath } from "../geo/regions.ts";
+import type { Region } from "../geo/types.ts";
+import { planTargets } from "../health/targets.ts";
+import { newTrack } from "../health/track.ts";
+import type { ProbeTarget } from "../health/types.ts";
+import { type ForcedState, type JudgedStatus, judgeEndpoint } from "../health/verdict.ts";
+import { endpointFlags } from "../layout/table.ts";
+import { reachOf } from "../resource/chain.ts";
+import type { DesiredState, Policy } from "../resource/types.ts";
+import { structuresOf } from "../steer/compose.ts";
+import { indexEndpoints } from "../steer/endpoints.ts";
+import { createGroups } from "../steer/groups.ts";
+import { createPlanner } from "../steer/plans.ts";
+import { strengthOf } from "../steer/strength.ts";
+import { forcedTable, overlayForced } from "./forced.ts";
+import { service, serviceIn } from "./preview.ts";
+
+export type AddressType = "A" | "AAAA";
+
+export interface Version {
+  /** With its schedules applied. */
+  readonly state: DesiredState;
+  /** Whether the zone file answers for a name that only the other version steers. */
+  hasRecords(owner: string, type: AddressType): boolean;
+}
+
+/** What is known of endpoints now. */
+export interface PresentHealth {
+  statusOf(target: ProbeTarget): JudgedStatus;
+  /** By commands and agents; those of the configuration are in each version. */
+  readonly forced: readonly ForcedState[];
+}
+
+export interface AddressLoss {
+  readonly text: string;
+  /** False: clients still get addresses, but only of endpoints that are draining or down. */
+  readonly isEmpty: boolean;
+}
+
+/** One loss for all names that lose the same. */
+export function lostAddresses(
+  before: Version,
+  after: Version,
+  health: PresentHealth,
+): readonly AddressLoss[] {
+  const [old, next] = [createJudge(before, health), createJudge(after, health)];
+  const known = new Map<string, readonly AddressLoss[]>();
+  const found = new Map<string, { readonly isEmpty: boolean; readonly owners: string[] }>();
+  for (const owner of new Set([...old.owners, ...next.owners])) {
+    for (const type of ADDRESS_TYPES) {
+      const [from, to] = [old.sourceOf(owner, type), next.sourceOf(owner, type)];
+      const key = `${type} ${from.key} ${to.key}`;
+      const losses = known.get(key) ?? compare(type, from, to);
+      known.set(key, losses);
+      for (const { text, isEmpty } of losses) {
+        if (!found.has(text)) found.set(text, { isEmpty, owners: [] });
+        found.get(text)!.owners.push(owner);
+      }
+    }
+  }
+  return [...found].map(([text, { isEmpty, owners }]) => {
+    return { text: `${someOf(owners)}: ${text}`, isEmpty };
+  });
+}
+
+/** Names with a type of address that only one of the two steers: `hasRecords` is asked for these. */
+export function unevenlySteered(before: DesiredState, after: DesiredState): readonly string[] {
+  const [old, next] = [steeredTypes(before), steeredTypes(after)];
+  return [...new Set([...old.keys(), ...next.keys()])].filter((owner) =>
+    ADDRESS_TYPES.some((type) => isSteered(old, owner, type) !== isSteered(next, owner, type)),
+  );
+}
+
+const ADDRESS_TYPES = ["A", "AAAA"] as const;
+const FLAGS = { A: endpointFlags.V4, AAAA: endpointFlags.V6, CNAME: endpointFlags.OTHER } as const;
+/** Names or locations that a loss lists. */
+const LISTED_MAX = 3;
+
+/** What answers one type of a name: a policy, or the zone file. */
+interface Source {
+  readonly key: string;
+  /** Of its rows of `match`, and those of the policies that it names. */
+  locations(): readonly string[];
+  /** All that its answers depend on. */
+  inputs(): unknown;
+  /** One of `service` for each region. */
+  levels(regions: readonly Region[]): readonly number[];
+}
+
+function compare(type: AddressType, from: Source, to: Source): readonly AddressLoss[] {
+  if (sameValue(from.inputs(), to.inputs())) return [];
+  const locations = [...new Set(["default", ...from.locations(), ...to.locations()])];
+  const regions = locations.map(regionAt);
+  const [old, next] = [from.levels(regions), to.levels(regions)];
+  const losing = [...locations.keys()].filter((at) => next[at]! < old[at]!);
+  const family = type === "A" ? "IPv4" : "IPv6";
+  const left = [
+    `no ${family} address`,
+    `only ${family} addresses that are down`,
+    `only ${family} addresses that are draining`,
+  ];
+  return [...Map.groupBy(losing, (at) => next[at]!)].map(([level, own]) => {
+    const rows = someOf(own.map((at) => locations[at]!));
+    const who = own.length === locations.length ? "all clients" : `the clients of ${rows}`;
+    return { text: `${who} get ${left[level]}`, isEmpty: level === service.NONE };
+  });
+}
+
+function regionAt(name: string): Region {
+  const location = name === "default" || /^(net|asn)\//.test(name) ? "" : name;
+  // Without a point all POPs would be equally near, and `skip` would leave out all of them.
+  const { latitude, longitude } = pointOfPath(location, new Map()) ?? { latitude: 0, longitude: 0 };
+  return { name, location, latitude, longitude };
+}
+
+function createJudge({ state, hasRecords }: Version, health: PresentHealth) {
+  const steered = steeredTypes(state);
+  const policies = new Map(state.policies.map((one) => [one.id, one]));
+  const pools = new Map(state.pools.map((one) => [one.id, one]));
+  /** The configuration with nothing but what a policy uses. */
+  const partOf = (policy: Policy): DesiredState => {
+    const reach = reachOf(policy, policies);
+    const own = [...reach.pools].map((id) => pools.get(id)!);
+    return { ...state, policies: [...reach.policies], pools: own, zones: [] };
+  };
+  const sourceOf = (owner: string, type: AddressType): Source => {
+    const types = steered.get(owner);
+    // The target of a CNAME stands for addresses of both families.
+    const asked = types?.has("CNAME") ? "CNAME" : type;
+    const id = types?.get(asked);
+    if (id === undefined) return plainSource(hasRecords(owner, type));
+    const part = (): DesiredState => partOf(policies.get(id)!);
+    return {
+      key: `${asked}:${id}`,
+      locations: () => part().policies.flatMap(({ match }) => match.map((row) => row.location)),
+      inputs() {
+        const own = part();
+        return [asked, own.policies, own.pools, own.pops, own.probes];
+      },
+      levels: (regions) => levelsOf(part(), regions, FLAGS[asked], health),
+    };
+  };
+  return { owners: steered.keys(), sourceOf };
+}
+
+function plainSource(hasRecords: boolean): Source {
+  return {
+    key: String(hasRecords),
+    locations: () => [],
+    inputs: () => hasRecords,
+    levels: (regions) => regions.map(() => (hasRecords ? service.HEALTHY : service.NONE)),
+  };
+}
+
+/** How the first policy of `state` serves the regions in one family, after all slow starts. */
+function levelsOf(
+  state: DesiredState,
+  regions: readonly Region[],
+  family: number,
+  { statusOf, forced }: PresentHealth,
+): readonly number[] {
+  const index = indexEndpoints(state);
+  const plan = planTargets(state);
+  const tracks = new Map(
+    plan.targets.map((target) => [target.key, { ...newTrack(0), status: statusOf(target) }]),
+  );
+  const judged = index.endpoints.map(({ id }) => judgeEndpoint(plan.endpoints.get(id)!, tracks));
+  const verdicts = overlayForced(index, judged, forcedTable(state, forced), null);
+  const table = createGroups(index);
+  const structure = structuresOf(state.policies, () => regions, table)[0]!;
+  const strengths = table.groups.map((group) => strengthOf(group, index, verdicts, 0));
+  const planOf = createPlanner(structure, strengths, 0);
+  return regions.map((_, region) => serviceIn(family, structure, planOf(region), strengths));
+}
+
+/** By owner and type: the id of the policy. */
+type SteeredTypes = ReadonlyMap<string, ReadonlyMap<string, string>>;
+
+function steeredTypes({ zones }: DesiredState): SteeredTypes {
+  const owners = new Map<string, Map<string, string>>();
+  for (const { owner, types, policy } of zones.flatMap(({ steered }) => steered)) {
+    if (!owners.has(owner)) owners.set(owner, new Map());
+    for (const type of types) owners.get(owner)!.set(type, policy);
+  }
+  return owners;
+}
+
+function isSteered(steered: SteeredTypes, owner: string, type: AddressType): boolean {
+  const types = steered.get(owner);
+  return types !== undefined && (types.has(type) || types.has("CNAME"));
+}
+
+function someOf(list: readonly string[]): string {
+  const more = list.length - LISTED_MAX;
+  return `${list.slice(0, LISTED_MAX).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+}
