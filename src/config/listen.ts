@@ -4,7 +4,7 @@
  *
  * The syntax is strict, because otherwise only users would notice a server on a wrong address: the
  * port is required, IPv6 addresses are in brackets, and host names are not allowed. A wildcard
- * means every address that the machine has at start. The daemon binds each one separately, so that
+ * means every address that the machine has. The daemon binds each one separately, so that
  * a UDP answer is sent from the address that was queried (RFC 2181 §4).
  */
 import { parseAddress, parseLogged, printAddress } from "../geo/prefix.ts";
@@ -15,7 +15,7 @@ export interface ListenAddress {
   readonly address: string;
   /** 0 lets the system choose. */
   readonly port: number;
-  /** Stands for every address of this family that the machine has at start. */
+  /** Stands for every address of this family that the machine has. */
   readonly every: boolean;
 }
 

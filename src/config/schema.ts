@@ -218,7 +218,7 @@ export const nodeFields = z
       .default(["127.0.0.1:53", "[::1]:53"])
       .meta({
         description:
-          "Addresses for queries over UDP and TCP. `*:53` means all addresses that the machine has at the start.",
+          "Addresses for queries over UDP and TCP. `*:53` means all addresses of the machine, also those that come later.",
         "x-type": "list of address:port",
       }),
     workers: integer({

@@ -5,6 +5,7 @@
  * Why not the strict reader of src/geo/prefix.ts: this runs for every packet, on text that the
  * runtime itself made, and must not allocate. It trusts its input, which no operator can write.
  */
+import type { BoundAddress } from "./threads.ts";
 
 /**
  * Writes the address as 4 or 16 octets at `at` of `out`; gives its family, 4 or 6. An IPv4-mapped
@@ -72,4 +73,11 @@ function spread(out: Uint8Array, at: number, gap: number, octets: number): void 
   const moved = octets - gap;
   out.copyWithin(at + 16 - moved, at + gap, at + octets);
   out.fill(0, at + gap, at + 16 - moved);
+}
+
+export function includesAddress(
+  list: readonly BoundAddress[],
+  { host, port }: BoundAddress,
+): boolean {
+  return list.some((one) => one.host === host && one.port === port);
 }

@@ -302,6 +302,8 @@ export interface NativePump {
   readonly addresses: readonly BoundAddress[];
   /** Of each address, for a process that takes over. */
   readonly descriptors: readonly number[];
+  /** Binds one more address between two turns, and gives its descriptor. Throws ENOBUFS if it is full. */
+  add(address: ListenAddress): number;
   /**
    * Receives, has answered and sends for one turn; gives the requests received. Blocks: at most
    * `waitMs` if nothing comes, less if this thread's event loop has something to do; 0 takes what
@@ -370,9 +372,15 @@ export function openNativePump(
     handle.close();
     throw error;
   }
+  let count = addresses.length;
   return {
     addresses,
     descriptors: addresses.map((_, i) => handle.descriptor(i)),
+    add(address) {
+      bindAddress(handle, address);
+      count += 1;
+      return handle.descriptor(count - 1);
+    },
     run: (answer, waitMs, repliesDue = 0) => {
       const isAnswer = typeof answer === "function" || answer instanceof addon.Kernel;
       assert(isAnswer, "a kernel of this addon answers, or a function");

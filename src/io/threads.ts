@@ -173,6 +173,12 @@ export type ReaderOrder =
   | { readonly kind: "drain"; readonly ms: number }
   /** Counted in its place by another process, word by word: only the thread writes its counters. */
   | { readonly kind: "count"; readonly words: Float64Array }
+  /** The addresses that are served now: those without a socket are to be bound. */
+  | {
+      readonly kind: "listen";
+      readonly listen: readonly ListenAddress[];
+      readonly streams: StreamSettings;
+    }
   /** To be read again: certificate and key. */
   | { readonly kind: "tls" };
 

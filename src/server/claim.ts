@@ -35,6 +35,14 @@ export async function claimAddresses(
   }
 }
 
+/** Null if the machine has the address, whoever listens there; else the error of the system. */
+export function whyMissing(address: ListenAddress): Promise<Error | null> {
+  return tryUdp({ ...address, port: 0 }).then(
+    () => null,
+    (error: NodeJS.ErrnoException) => (error.code === "EADDRNOTAVAIL" ? error : null),
+  );
+}
+
 function tryUdp({ host, port, family }: ListenAddress): Promise<void> {
   const socket = createSocket({
     type: family === 6 ? "udp6" : "udp4",

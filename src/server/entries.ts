@@ -55,10 +55,10 @@ export interface Spares {
   end(): void;
 }
 
-type SpareName = "control" | "udp-0";
+type SpareName = "control" | "udp-0" | "stream-0";
 
-export function createSpares({ control, udp }: Entries): Spares {
-  const entries = { control, "udp-0": udp };
+export function createSpares({ control, udp, stream }: Entries): Spares {
+  const entries = { control, "udp-0": udp, "stream-0": stream };
   const spares = new Map<string, Worker>();
   return {
     start(name) {

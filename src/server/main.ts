@@ -47,6 +47,7 @@ async function begin(args: readonly string[]): Promise<Early> {
   const guess = guessNode(args);
   // The one first for which the first answer will wait.
   spares.start(guess === null || guess.hasTable ? "udp-0" : "control");
+  if (guess?.hasTable) spares.start("stream-0");
   const { beginEarly } = await import("./early.ts");
   return beginEarly(guess, spares);
 }

@@ -41,8 +41,16 @@ export interface ConfigurationRead {
   readonly faults: readonly Fault[];
 }
 
+/** What the threads that answer listen on. */
+export interface ListeningReport {
+  /** Addresses of DNS over UDP and TCP. */
+  readonly listen: readonly string[];
+  /** What of section `node` is left out, and why. */
+  readonly missing: readonly string[];
+}
+
 /** What the control thread is started with. */
-export interface ControlData {
+export interface ControlData extends ListeningReport {
   readonly memory: SharedMemory;
   readonly configFile: string;
   /** Section `node` as the process was started with it; the port of the API is the bound one. */
@@ -55,8 +63,6 @@ export interface ControlData {
   readonly startedAtMs: number;
   /** False if the state folder could not be written at the start. */
   readonly isClaimed: boolean;
-  /** What of section `node` the start had to leave out, and why. */
-  readonly missing: readonly string[];
   /** The end of a channel to the prober; also in the transfer list. */
   readonly prober: MessagePort;
   readonly readers: readonly ReaderInfo[];
@@ -65,7 +71,6 @@ export interface ControlData {
   /** Reader number of the program at XDP; null without. */
   readonly xdpReader: number | null;
   readonly dataPlane: DataPlane;
-  readonly listen: readonly string[];
   /** Makes cookies while the configuration names no secret: of chance, one for each process. */
   readonly cookieSecret: Uint8Array;
 }
@@ -79,6 +84,7 @@ export type ControlCommand =
   | { readonly kind: "threads"; readonly threads: readonly ThreadReport[] }
   | { readonly kind: "prober"; readonly port: MessagePort }
   | { readonly kind: "xdp"; readonly status: XdpStatus }
+  | ({ readonly kind: "listening" } & ListeningReport)
   /** How the last upgrade fares. */
   | { readonly kind: "upgrade"; readonly status: UpgradeStatus }
   /** What is forced on all servers of the cluster. */

@@ -7,14 +7,11 @@
  * its program takes far longer than binding its sockets, so a thread may be started in advance
  * (`spare`), and waits for its data.
  */
-import { networkInterfaces } from "node:os";
 import { Worker } from "node:worker_threads";
-import { listenText } from "../config/listen.ts";
 import type { NodeConfig } from "../config/node.ts";
+import { includesAddress } from "../io/address.ts";
 import { counterBlock, type Memory } from "../io/memory.ts";
 import type {
-  BoundAddress,
-  BoundStreams,
   DataPlane,
   ListenAddress,
   OpenSocket,
@@ -36,6 +33,9 @@ import type { Inheritance } from "./inheritance.ts";
 import { firstMessage, type SupervisedThreads } from "./supervised-threads.ts";
 import type { TransferThread } from "./transfer-thread.ts";
 import { version } from "./version.ts";
+
+/** By the role of the UDP sockets, where a role has both transports. */
+export type Wanted = Readonly<Record<"udp" | "tls" | "https" | "proxy", readonly ListenAddress[]>>;
 
 export interface ReaderThreads {
   readonly infos: readonly ReaderInfo[];
@@ -59,6 +59,8 @@ export interface ReaderThreads {
       readonly streams?: () => StreamSettings;
     },
   ): Promise<ReaderReady>;
+  /** Has each running thread bind those of the addresses that it lacks. */
+  listen(addresses: Wanted, streams: () => StreamSettings): void;
   /** Certificate and key are to be read again. */
   reloadTls(): void;
   /** Those that clients send to, for a process that takes over. */
@@ -89,6 +91,11 @@ export function createReaderThreads(
     expect: (names) => names.forEach(numberOf),
     sockets: books.sockets,
     receiving: books.receiving,
+    listen(wanted, streams) {
+      for (const { name } of infos.filter((one) => lacksSocket(books.of(one.name), wanted))) {
+        tell(name, { kind: "listen", listen: wanted.udp, streams: streams() });
+      }
+    },
     reloadTls() {
       for (const { name } of infos) tell(name, { kind: "tls" });
     },
@@ -169,12 +176,14 @@ interface SocketBook {
 /** Who has which sockets. */
 function createSocketBooks(): Pick<ReaderThreads, "sockets" | "receiving"> & {
   open(thread: string): SocketBook;
+  of(thread: string): readonly OpenSocket[];
 } {
   const opened = new Map<string, readonly OpenSocket[]>();
   const receiving: Promise<void>[] = [];
   return {
     sockets: () => [...opened.values()].flat().filter(({ descriptor }) => descriptor >= 0),
     receiving: async () => void (await Promise.all(receiving)),
+    of: (thread) => opened.get(thread) ?? [],
     open(thread) {
       const { promise, resolve } = Promise.withResolvers<void>();
       receiving.push(promise);
@@ -186,6 +195,19 @@ function createSocketBooks(): Pick<ReaderThreads, "sockets" | "receiving"> & {
       };
     },
   };
+}
+
+/** False for a thread that does not receive yet. */
+function lacksSocket(sockets: readonly OpenSocket[], { udp, tls, https, proxy }: Wanted): boolean {
+  if (sockets.length === 0) return false;
+  const isUdp = sockets[0]!.role === "udp";
+  const wanted = isUdp ? { udp } : { tcp: udp, tls, https, proxy, "proxy-udp": proxy };
+  return Object.entries<readonly ListenAddress[] | undefined>(wanted).some(
+    ([role, addresses = []]) => {
+      const own = sockets.filter((socket) => socket.role === role);
+      return addresses.some((address) => !includesAddress(own, address));
+    },
+  );
 }
 
 /** What a thread listens on, with its part of the sockets of the server before. */
@@ -261,75 +283,3 @@ const NO_STREAMS: StreamSettings = {
   listenProxy: [],
   proxyAllow: [],
 };
-
-/** What a node's stream threads serve beside TCP. */
-export function streamsOf({ tls, proxy }: NodeConfig): StreamSettings {
-  return {
-    tls: tls.listen.length + tls.listenHttps.length === 0 ? null : tls.files,
-    listenTls: spread(tls.listen),
-    listenHttps: spread(tls.listenHttps),
-    httpsPath: tls.httpsPath,
-    listenProxy: spread(proxy.listen),
-    proxyAllow: proxy.allow,
-  };
-}
-
-/** The same on the ports that a thread has bound: the next ones share them. */
-export function onBoundPorts(wanted: StreamSettings, bound: BoundStreams): StreamSettings {
-  const at = (list: readonly ListenAddress[], ports: readonly BoundAddress[]) =>
-    list.map((address, i) => ({ ...address, port: ports[i]!.port }));
-  return {
-    ...wanted,
-    listenTls: at(wanted.listenTls, bound.tls),
-    listenHttps: at(wanted.listenHttps, bound.https),
-    listenProxy: at(wanted.listenProxy, bound.proxy),
-  };
-}
-
-/**
- * One socket per address, because an answer must leave from the address that was asked
- * (RFC 2181 §4.1); `*:53` therefore stands for every address that the machine has now.
- */
-export function listenOf(node: NodeConfig): readonly ListenAddress[] {
-  return spread(node.listen);
-}
-
-function spread(list: NodeConfig["listen"]): readonly ListenAddress[] {
-  const machine = machineAddresses();
-  return list.flatMap((one) => {
-    const { address, port, family, every } = one;
-    if (isAbsent(one, machine)) return [];
-    // Link-local addresses are left out: they mean nothing without an interface.
-    const hosts = machine[family].filter((host) => !host.startsWith("fe80:"));
-    return (every ? hosts : [address]).map((host) => ({ host, port, family }));
-  });
-}
-
-/** The addresses that are configured and passed over, since the machine has no IPv6, or no IPv4. */
-export function absentOf({ listen, tls, proxy }: NodeConfig): readonly string[] {
-  const machine = machineAddresses();
-  return [...listen, ...tls.listen, ...tls.listenHttps, ...proxy.listen]
-    .filter((one) => !one.every && isAbsent(one, machine))
-    .map(listenText);
-}
-
-type MachineAddresses = Readonly<Record<4 | 6, readonly string[]>>;
-
-/**
- * Whether a machine cannot have an address because it lacks the whole family, or the loopback
- * interface does. Any other address that is not there may be a mistake, and binding it fails.
- */
-export function isAbsent(
-  { address, family }: Pick<NodeConfig["listen"][number], "address" | "family">,
-  machine: MachineAddresses,
-): boolean {
-  if (machine[4].length + machine[6].length === 0) return false;
-  return machine[family].length === 0 || (address === "::1" && !machine[6].includes(address));
-}
-
-function machineAddresses(): MachineAddresses {
-  const all = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
-  const of = (family: string) =>
-    all.filter((one) => one.family === family).map((one) => one.address);
-  return { 4: of("IPv4"), 6: of("IPv6") };
-}

@@ -17,62 +17,41 @@
  *   M5  With a saved table a start is no stricter than a reload: errors of the configuration, and a
  *       state folder that cannot be written, are reported and do not end the start.
  */
-import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import type { Worker } from "node:worker_threads";
 import { CONTROL_SOCKET_NAME } from "../api/socket.ts";
-import { listenText } from "../config/listen.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { UpgradeStatus } from "../control/documents.ts";
 import type { Memory } from "../io/memory.ts";
 import type { LoadedNative } from "../io/native.ts";
 import { loadCurrentNative } from "../io/native-sources.ts";
 import { engineGivesWay } from "../io/priority.ts";
-import { reservePorts } from "../io/reserve.ts";
-import { publishTable, sweepSaved, type TableRead } from "../io/saved.ts";
+import { sweepSaved } from "../io/saved.ts";
 import { hasSavedTable } from "../io/saved-name.ts";
-import type {
-  BoundAddress,
-  ListenAddress,
-  ReaderReady,
-  SocketRole,
-  StreamSettings,
-  TlsReport,
-} from "../io/threads.ts";
+import type { BoundAddress, TlsReport } from "../io/threads.ts";
 import { needsTransfer } from "../io/transfer-link.ts";
 import { CONTROL_BLOCK_STOP } from "../layout/gen/control.ts";
 import type { Log } from "../telemetry/log.ts";
-import { claimAddresses, claimFolder, Unwritable } from "./claim.ts";
+import { claimFolder, Unwritable } from "./claim.ts";
 import { type ControlThread, createControlThread } from "./control-thread.ts";
 import { chooseDataPlane } from "./data-plane.ts";
 import type { Early } from "./early.ts";
-import { type Entries, spareThread } from "./entries.ts";
+import type { Entries } from "./entries.ts";
 import type { Predecessor } from "./handover.ts";
 import type { Inheritance } from "./inheritance.ts";
-import { beginLoading, type Loading, verify, withdraw } from "./loading.ts";
+import { createListenerWatch } from "./listener-watch.ts";
+import { type Listeners, openListeners } from "./listeners.ts";
+import { beginLoading } from "./loading.ts";
 import type { LastGood } from "./messages.ts";
 import { chanceSecret, createNodeSettings } from "./node-settings.ts";
 import { createRaftThread } from "./raft-thread.ts";
-import {
-  absentOf,
-  createReaderThreads,
-  listenOf,
-  onBoundPorts,
-  type ReaderThreads,
-  streamsOf,
-} from "./reader-threads.ts";
+import { createReaderThreads } from "./reader-threads.ts";
+import { spareOf, startReaders } from "./start-readers.ts";
 import { createSupervisedThreads } from "./supervised-threads.ts";
 import { createTransferThread } from "./transfer-thread.ts";
 import type { Upgrader } from "./upgrade.ts";
-import { refuseSystem, usableNode } from "./usable.ts";
+import { refuseSystem } from "./usable.ts";
 import { version } from "./version.ts";
 import { createXdpThread, prepareXdp, type XdpGround } from "./xdp-thread.ts";
-
-/**
- * Without a saved table there is nothing to answer at first, and to start all threads would take the
- * processors from the one that makes the first table. They wait for it, but no longer than this.
- * Milliseconds.
- */
-const OTHERS_AFTER_MS = 1000;
 
 export interface Daemon {
   /** Bound addresses: those asked for, with ports that the system chose. */
@@ -113,8 +92,7 @@ export interface DaemonOptions {
 /** What there is before the first thread runs. */
 interface Ground {
   readonly claim: Claim;
-  /** What of section `node` had to be left out, and why. */
-  readonly missing: readonly string[];
+  readonly listeners: Listeners;
   /** Null without a server that hands over. */
   readonly inheritance: Inheritance | null;
 }
@@ -123,17 +101,15 @@ interface Ground {
 export async function startDaemon(given: DaemonOptions): Promise<Daemon> {
   refuseSystem(process.platform);
   const inheritance = await takeOver(given);
-  const hasSaved = hasSavedTable(given.node.stateFolder);
-  const { node, missing } = hasSaved ? await usableNode(given.node) : { ...given, missing: [] };
-  for (const reason of missing) given.log.error(reason);
-  const options = { ...given, node: withApiPort(node, given.predecessor) };
-  const wanted = wantedAddresses(options);
+  const options = { ...given, node: withApiPort(given.node, given.predecessor) };
+  const { node } = options;
   const claim = createClaim(options);
   await claim.take();
   try {
-    await claimAll(node, wanted, inheritance);
+    const hasSaved = hasSavedTable(node.stateFolder);
+    const listeners = await openListeners({ node, hasSavedTable: hasSaved, inheritance });
     sweepSaved(node.stateFolder);
-    const daemon = await startThreads(options, wanted, { claim, missing, inheritance });
+    const daemon = await startThreads(options, { claim, listeners, inheritance });
     let ended: Promise<void> | null = null;
     const stop = (): Promise<void> => {
       ended ??= daemon.stop().finally(claim.giveBack);
@@ -161,36 +137,6 @@ async function takeOver({ predecessor = null, node }: DaemonOptions): Promise<In
 function withApiPort(node: NodeConfig, predecessor: Predecessor | null = null): NodeConfig {
   if (predecessor === null || node.api?.port !== 0) return node;
   return { ...node, api: { ...node.api, port: predecessor.offer.apiPort } };
-}
-
-function wantedAddresses({ node, log }: DaemonOptions): readonly ListenAddress[] {
-  const wanted = listenOf(node);
-  const absent = absentOf(node);
-  if (wanted.length === 0) {
-    throw new Error(
-      `cannot listen: this machine has none of the addresses ${node.listen.map(listenText).join(", ")}`,
-    );
-  }
-  if (absent.length > 0) {
-    log.warn(
-      `this machine does not have the addresses ${absent.join(", ")}; the others are served`,
-    );
-  }
-  return wanted;
-}
-
-/** Makes sure that all addresses are free, but for those that are handed over. */
-async function claimAll(
-  node: NodeConfig,
-  wanted: readonly ListenAddress[],
-  inheritance: Inheritance | null,
-): Promise<void> {
-  const free = (role: SocketRole, list: readonly ListenAddress[]) =>
-    inheritance?.unbound(role, list) ?? list;
-  const { listenTls, listenHttps, listenProxy } = streamsOf(node);
-  await claimAddresses(free("udp", wanted));
-  await claimAddresses([...free("tls", listenTls), ...free("https", listenHttps)], ["TCP"]);
-  await claimAddresses(free("proxy", listenProxy));
 }
 
 /** The state folder, as long as it is this server's. */
@@ -225,8 +171,7 @@ function createClaim({ node: { stateFolder }, log }: DaemonOptions): Claim {
 
 async function startThreads(
   options: DaemonOptions,
-  wanted: readonly ListenAddress[],
-  { inheritance, claim, ...atStart }: Ground,
+  { inheritance, claim, listeners }: Ground,
 ): Promise<Daemon> {
   const { node, log, early = null, predecessor = null, configFile, lastGood } = options;
   const { stateFolder, limits } = node;
@@ -240,7 +185,12 @@ async function startThreads(
   const cookieSecret = secretOf(predecessor) ?? chanceSecret();
   const said = createNodeSettings(memory.settings, cookieSecret).apply(node);
   if (said !== null) log.error(said);
-  const threads = createThreads(options, memory, native, ground, inheritance, () => upgrader);
+  const watch = createListenerWatch(listeners, log);
+  const tellAddresses = (): void => control.send({ kind: "listening", ...watch.report() });
+  const threads = createThreads(options, memory, native, ground, inheritance, {
+    upgrader: () => upgrader,
+    tellAddresses,
+  });
   const { control, raft, readers, serving, supervised, transfer, xdp, dataPlane } = threads;
   let api: readonly string[] = [];
   // Not at the start, which it would delay; and not when it is needed: other files may lie there then.
@@ -249,15 +199,14 @@ async function startThreads(
     return createUpgrader(options, { ...threads, memory, claim, cookieSecret, api: () => api });
   });
   try {
-    const { udp, others } = await startReaders(options, wanted, loading, threads, inheritance);
-    const listen = udp.map(addressText);
+    const { udp, others } = await startReaders(options, listeners, loading, threads, inheritance);
     const transferReader = readers.reserve("transfer");
     const xdpReader = node.xdp.interfaces.length === 0 ? null : readers.reserve("xdp");
     if (needsTransfer(lastGood?.state.zones ?? [])) transfer.need();
     // Side by side: none waits for another, and nobody transfers before all are up.
     transfer.begin(transferReader);
     const given = {
-      ...{ configFile, node, startedAtMs, dataPlane, listen, cookieSecret, ...atStart },
+      ...{ configFile, node, startedAtMs, dataPlane, cookieSecret, ...watch.report() },
       ...{ memory: memory.shared, isClaimed: claim.isTaken() },
       ...{ readers: readers.infos, transferReader, xdpReader },
     };
@@ -271,6 +220,7 @@ async function startThreads(
     // What it passes must find somebody, so it comes last, and goes first.
     if (xdpReader !== null) xdp.start(xdpReader, bound.udp);
     raft.start();
+    watch.start(readers, tellAddresses);
     return {
       ...bound,
       api,
@@ -280,6 +230,7 @@ async function startThreads(
       upgrader,
       reload: () => control.send({ kind: "reload" }),
       stop: () => {
+        watch.close();
         void upgrader.then(({ close }) => close());
         return stopAll(threads, memory);
       },
@@ -307,7 +258,7 @@ function createThreads(
   native: LoadedNative,
   ground: XdpGround,
   inheritance: Inheritance | null,
-  upgrader: () => Promise<Upgrader>,
+  { upgrader, tellAddresses }: { upgrader(): Promise<Upgrader>; tellAddresses(): void },
 ) {
   const { dataPlane, notes } = chooseDataPlane(node, native, process.env);
   for (const { level, text } of notes) log[level](text);
@@ -324,6 +275,7 @@ function createThreads(
       transfer.controlIsUp((port) => control.send({ kind: "transfer", port }, [port]));
       xdp.controlIsUp();
       raft.controlIsUp();
+      tellAddresses();
       void upgrader().then(({ controlIsUp }) => controlIsUp());
     },
     onConfigured: () => readers.reloadTls(),
@@ -344,124 +296,7 @@ function createThreads(
   return { supervised, control, readers, transfer, raft, xdp, serving, dataPlane };
 }
 
-interface StartedReaders {
-  readonly udp: readonly BoundAddress[];
-  /** What the others have bound, when they are up. */
-  readonly others: Promise<Pick<Daemon, "tcp" | "tls" | "https" | "proxy">>;
-}
-
-/**
- * Starts the data plane, from the saved table if there is one. Resolves when the first thread answers, and
- * that table is verified or out of force; without one as soon as the ports are known.
- */
-async function startReaders(
-  options: DaemonOptions,
-  wanted: readonly ListenAddress[],
-  loading: Loading,
-  { readers, serving, supervised }: ReturnType<typeof createThreads>,
-  inheritance: Inheritance | null,
-): Promise<StartedReaders> {
-  const { udp: entry } = options.entries;
-  const read = await loading.read;
-  if (read.header !== null) publishTable(loading.memory, read.header);
-  // While another program answers, there is time to verify the table first.
-  if (inheritance !== null) await settle(loading, read, options);
-  // Chosen for all threads, and for those that are started again.
-  const reserved = inheritance === null ? await reservePorts(wanted) : null;
-  let listening = reserved?.addresses ?? wanted;
-  const chosen = (): readonly ListenAddress[] => listening;
-  const first = readers
-    .start("udp-0", entry, chosen, { spare: loading.reader })
-    .finally(reserved?.releaseUdp);
-  const isNew = read.header === null && inheritance === null;
-  // Behind them stand more sockets of the same, if there were more threads before.
-  const bound = isNew ? listening : (await first).addresses.slice(0, wanted.length);
-  const udp = bound.map(({ host, port }) => ({ host, port }));
-  listening = wanted.map((address, i) => ({ ...address, port: udp[i]!.port }));
-  const settled = inheritance === null ? settle(loading, read, options) : Promise.resolve();
-  const turn = isNew
-    ? first.then(() => Promise.race([serving, pause(OTHERS_AFTER_MS)]))
-    : nextTurn();
-  const others = startOthers(options, chosen, readers, turn.then(supervised.throwIfStopping))
-    .finally(reserved?.releaseTcp)
-    .then(({ addresses, streams }) => {
-      const { tls = [], https = [], proxy = [] } = streams ?? {};
-      return { tcp: addresses.slice(0, wanted.length), tls, https, proxy };
-    });
-  // Whoever waits for them meets their failure, which may come earlier.
-  others.catch(() => {});
-  await settled;
-  return { udp, others };
-}
-
-function addressText({ host, port }: BoundAddress): string {
-  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-}
-
 /** Clients have cookies that were made with it. */
 function secretOf(predecessor: Predecessor | null): Uint8Array | null {
   return predecessor && Uint8Array.from(Buffer.from(predecessor.offer.cookieSecret, "hex"));
-}
-
-/** Starts all readers but the first; gives what the last TCP thread bound. */
-async function startOthers(
-  options: DaemonOptions,
-  chosen: () => readonly ListenAddress[],
-  readers: ReaderThreads,
-  turn: Promise<unknown>,
-): Promise<ReaderReady> {
-  const { node, entries } = options;
-  const others = [
-    ...namesOf("udp", 1, node.workers).map((one) => ({ ...one, entry: entries.udp })),
-    ...namesOf("stream", 0, node.streamWorkers).map((one) => ({ ...one, entry: entries.stream })),
-  ];
-  readers.expect(others.map(({ name }) => name));
-  await turn;
-  // They come up side by side, and are given their work in turn.
-  const spares = others.map(({ name }) => spareOf(options, name));
-  let last: ReaderReady = { kind: "ready", addresses: [] };
-  let beside = streamsOf(node);
-  try {
-    for (const [i, { name, entry, number }] of others.entries()) {
-      const streams = (): StreamSettings => beside;
-      const given = { stream: number, spare: spares[i]!, streams };
-      last = await readers.start(name, entry, chosen, given);
-      if (last.streams !== undefined) beside = onBoundPorts(beside, last.streams);
-    }
-  } catch (error) {
-    for (const worker of spares) void worker.terminate();
-    throw error;
-  }
-  return last;
-}
-
-/** A thread that answers, without data: started in advance, or now. */
-function spareOf({ entries, early = null }: DaemonOptions, name: string): Worker {
-  return (
-    early?.spare(name) ?? spareThread(name.startsWith("udp") ? entries.udp : entries.stream, name)
-  );
-}
-
-/** Threads `kind`-N of the numbers from `from` to `count`. */
-function namesOf(kind: string, from: number, count: number): { name: string; number: number }[] {
-  return Array.from({ length: Math.max(0, count - from) }, (_, i) => ({
-    name: `${kind}-${from + i}`,
-    number: from + i,
-  }));
-}
-
-/** Waits until the table that is in force is verified, or is so no more; says what came of it. */
-async function settle(
-  loading: Loading,
-  read: TableRead,
-  { entries, log }: DaemonOptions,
-): Promise<void> {
-  const { header } = read;
-  const faults = header === null ? read.faults : await verify(loading, header, entries.verifier);
-  for (const { detail } of faults) log.warn(`the saved table is not used: ${detail}`);
-  if (header === null) return;
-  if (faults.length > 0) return withdraw(loading, header);
-  const { savedAtSecs } = header;
-  const text = "serving the saved table until the configuration has been compiled";
-  log.info({ savedAtSecs, octets: read.octets }, text);
 }

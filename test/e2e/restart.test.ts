@@ -4,6 +4,8 @@
  * long: whoever scans it is ended when the file changes.
  */
 import assert from "node:assert/strict";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
 import {
   existsSync,
   readdirSync,
@@ -29,7 +31,7 @@ import {
   until,
   zoneText,
 } from "../support/daemon.ts";
-import { ask, askUdp } from "../support/daemon-client.ts";
+import { ask, askUdp, frame, openStream } from "../support/daemon-client.ts";
 import { freePort } from "../support/ports.ts";
 import { receiveNotices, skipSystemd } from "../support/systemd.ts";
 import { runVerb } from "../support/verbs.ts";
@@ -373,4 +375,26 @@ test("after a restart an edit does not wait for probes, though their steering do
   // The steering comes in a publication of its own, after the zone.
   await until("its steering is in force", () => published().length === 2);
   assert.deepEqual(published(), [1, 0]);
+});
+
+test("TCP is accepted as soon as UDP answers, with a saved table and without", async (t) => {
+  const address = { host: "127.0.0.1", port: await freePort() };
+  const site = createSite(t, {
+    node: { listen: [`${address.host}:${address.port}`] },
+    zones: { "example.org": { file: "example.org.zone" } },
+  });
+  site.write("example.org.zone", zoneText(1));
+  const client = createSocket("udp4");
+  t.after(() => client.close());
+  const query = frame({ name: "example.org", type: "SOA" }).subarray(2);
+  for (let starts = 0; starts < 2; starts += 1) {
+    const asking = setInterval(() => client.send(query, address.port, address.host), 2);
+    const connected = once(client, "message")
+      .finally(() => clearInterval(asking))
+      .then(() => openStream(address));
+    t.after(() => clearInterval(asking));
+    const [server, stream] = await Promise.all([startTestDaemon(site), connected]);
+    stream.socket.destroy();
+    await server.stop();
+  }
 });

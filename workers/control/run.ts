@@ -63,6 +63,7 @@ import {
 import { createKnownZones } from "./known-zones.ts";
 import { createLatencyService, type LatencyServiceOptions } from "./latencies.ts";
 import { createLifeSign } from "./life-sign.ts";
+import { createListening } from "./listening.ts";
 import { createLoop, type Loop } from "./loop.ts";
 import { type OtlpService, openOtlp, tracedReloads } from "./otlp.ts";
 import { listenToProber } from "./probe-results.ts";
@@ -147,13 +148,18 @@ export async function runControl(
   await Promise.race([parts.firstTable, pause(API_AFTER_MS)]);
   const showLife = createLifeSign(memory.control, post);
   showLife();
-  const missing = [...data.missing];
+  const { lists, update, noteMissing } = createListening(data, parts.log);
   const ticks = createTicks();
   const tally = createAnswerCounter(data, loop);
   const families = () => familiesOf([ticks, tally, ...countingOf(parts)]);
-  const view = createView({ ...viewOf(data, parts, probeWatch, tally), missing, reload, families });
+  const view = createView({
+    ...viewOf(data, parts, probeWatch, tally),
+    ...lists,
+    reload,
+    families,
+  });
   const history = keepHistory(data, parts, view.history);
-  const api = await parts.api.open(view, parts.servesSaved ? noteMissing(parts, missing) : null);
+  const api = await parts.api.open(view, parts.servesSaved ? noteMissing : null);
   let prober = data.prober;
   listenToProber({ ...parts, now }, prober, probeWatch);
   ticks.start(TICK_MS, () => {
@@ -171,6 +177,7 @@ export async function runControl(
     onCommand((command) => {
       if (command.kind === "reload") void reload();
       else if (command.kind === "revision") void revisions.load(command.revision);
+      else if (command.kind === "listening") update(command);
       else if (command.kind === "threads") reported.threads = command.threads;
       else if (command.kind === "xdp" || command.kind === "upgrade") note(reported, command);
       else if (command.kind === "prober") {
@@ -525,12 +532,11 @@ function viewOf(
 ) {
   const { actions, catalogs, configuration, loop, memory, reported, saver } = parts;
   const { state } = configuration;
-  const { startedAtMs, listen, readers, transferReader, xdpReader, dataPlane, node } = data;
+  const { startedAtMs, readers, transferReader, xdpReader, dataPlane, node } = data;
   return {
     name: node.name,
     version,
     startedAtMs,
-    listen,
     readers,
     transferReader,
     xdpReader,
@@ -577,14 +583,6 @@ function viewOf(
     acme: parts.acme,
     changeZone: parts.transfer.change,
     wallTime: (instant: number) => new Date(Date.now() - now() + instant).toISOString(),
-  };
-}
-
-/** With a table in force clients are answered, whoever can ask how it goes. */
-function noteMissing({ log }: Parts, missing: string[]): (reason: string) => void {
-  return (reason) => {
-    missing.push(reason);
-    log.error(reason);
   };
 }
 

@@ -20,9 +20,8 @@ import { createSlowLink, SLOW_WAITING_MAX } from "../../src/io/slow-link.ts";
 import type {
   BoundAddress,
   ListenAddress,
-  OpenSocket,
   ReaderOrder,
-  SocketRole,
+  StreamSettings,
   TlsReport,
 } from "../../src/io/threads.ts";
 import { COUNTER_TCP_LIMITED, HISTOGRAM_ANSWER_TIME } from "../../src/layout/gen/counters.ts";
@@ -35,13 +34,14 @@ import {
 } from "../../src/layout/gen/enums.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import { addCounts, askForTransfer, bootReader, openSockets, setReaderState } from "../boot.ts";
+import { createSocketSet, type HeldSocket } from "../sockets.ts";
 import { createStreamAnswerer } from "./answer.ts";
 import { type Connection, createConnections } from "./connections.ts";
 import { type DnsContext, serveFrames } from "./dns.ts";
 import { createHttps, HTTPS_PROTOCOLS } from "./https.ts";
 import { acceptProxy, listenProxyUdp as listenProxyDatagrams } from "./proxy.ts";
 import { createStreamTime } from "./time.ts";
-import { createTls } from "./tls.ts";
+import { createTls, type Tls } from "./tls.ts";
 
 guardThread("stream");
 
@@ -78,8 +78,21 @@ const context: DnsContext = {
   count,
   answered,
 };
-const tls = streams.tls === null ? null : createTls(streams.tls, context);
-const https = streams.listenHttps.length > 0 ? createHttps(context, streams.httpsPath) : null;
+let tls: Tls | null = null;
+let https: ReturnType<typeof createHttps> | null = null;
+prepareTls(streams);
+const sockets = createSocketSet();
+const ACCEPTORS = {
+  tcp: acceptTcp,
+  tls: acceptTls,
+  https: acceptHttps,
+  proxy: (socket: Socket) => acceptProxy(context, streams.proxyAllow, socket),
+};
+
+function prepareTls({ tls: files, listenHttps, httpsPath }: StreamSettings): void {
+  if (files !== null) tls ??= createTls(files, context);
+  if (listenHttps.length > 0) https ??= createHttps(context, httpsPath);
+}
 
 /** Takes a new connection, if its client has time left and may have one more. */
 function accept(socket: Socket, transport: number, serve: (connection: Connection) => void): void {
@@ -126,56 +139,84 @@ function listen(address: ListenAddress, accept: (socket: Socket) => void): Promi
     server.listen(where, () => {
       server.removeListener("error", reject);
       server.on("error", () => {});
-      servers.push(server);
       resolve(server);
     });
   });
 }
 
+async function openServer(
+  role: keyof typeof ACCEPTORS,
+  address: ListenAddress,
+): Promise<HeldSocket> {
+  const server = await listen(address, ACCEPTORS[role]);
+  const { port } = server.address() as { port: number };
+  const close = (): void => void server.close();
+  return { role, host: address.host, port, descriptor: serverDescriptor(server), close };
+}
+
+async function openProxyUdp(address: ListenAddress): Promise<HeldSocket> {
+  const socket = await listenProxyDatagrams(context, streams.proxyAllow, address);
+  const { port } = socket.address();
+  const close = (): void => void socket.close();
+  return {
+    role: "proxy-udp",
+    host: address.host,
+    port,
+    descriptor: datagramDescriptor(socket),
+    close,
+  };
+}
+
 /** Binds one address after the other; gives what was bound. */
 async function listenAll(
-  role: SocketRole,
+  role: keyof typeof ACCEPTORS,
   addresses: readonly ListenAddress[],
-  accept: (socket: Socket) => void,
 ): Promise<readonly BoundAddress[]> {
   const bound: BoundAddress[] = [];
   for (const address of addresses) {
-    const server = await listen(address, accept);
-    const { host } = address;
-    const { port } = server.address() as { port: number };
-    bound.push({ host, port });
-    sockets.push({ role, host, port, descriptor: serverDescriptor(server) });
+    const socket = await openServer(role, address);
+    bound.push({ host: socket.host, port: socket.port });
+    sockets.add(socket);
   }
   return bound;
 }
 
 /** The same addresses for connections and for datagrams. */
 async function listenProxy(): Promise<readonly BoundAddress[]> {
-  const { proxyAllow: allow, listenProxy: wanted, listenProxyUdp } = streams;
-  const { addresses, releaseUdp, releaseTcp } = await reservePorts(wanted);
-  const bound = await listenAll("proxy", addresses, (one) => acceptProxy(context, allow, one));
+  const { addresses, releaseUdp, releaseTcp } = await reservePorts(streams.listenProxy);
+  const bound = await listenAll("proxy", addresses);
   const same = addresses.map((address, i) => ({ ...address, port: bound[i]!.port }));
-  for (const address of listenProxyUdp ?? same) {
-    const socket = await listenProxyDatagrams(context, allow, address);
-    datagrams.push(socket);
-    const { host } = address;
-    const descriptor = datagramDescriptor(socket);
-    sockets.push({ role: "proxy-udp", host, port: socket.address().port, descriptor });
-  }
+  for (const address of streams.listenProxyUdp ?? same) sockets.add(await openProxyUdp(address));
   releaseUdp();
   releaseTcp();
   return bound;
 }
 
+/** Binds the addresses that have come, and those of TLS once its certificate can be read. */
+function followAddresses(listen: readonly ListenAddress[], next: StreamSettings): void {
+  prepareTls(next);
+  const wanted = {
+    tcp: listen,
+    tls: next.listenTls,
+    https: next.listenHttps,
+    proxy: next.listenProxy,
+  };
+  for (const role of ["tcp", "tls", "https", "proxy"] as const) {
+    sockets.follow(role, wanted[role], (address) => openServer(role, address));
+  }
+  sockets.follow("proxy-udp", next.listenProxy, openProxyUdp);
+}
+
 async function openAll() {
-  const addresses = await listenAll("tcp", data.listen, acceptTcp);
+  const addresses = await listenAll("tcp", data.listen);
   const bound = {
-    tls: await listenAll("tls", streams.listenTls, acceptTls),
-    https: await listenAll("https", streams.listenHttps, acceptHttps),
+    tls: await listenAll("tls", streams.listenTls),
+    https: await listenAll("https", streams.listenHttps),
     proxy: await listenProxy(),
   };
   setReaderState(reader, READER_STATE_SERVING);
-  return { opened: null, ready: { kind: "ready", addresses, streams: bound }, sockets } as const;
+  const ready = { kind: "ready", addresses, streams: bound } as const;
+  return { opened: null, ready, sockets: sockets.list() };
 }
 
 /** What will be bound, where that is known. */
@@ -186,11 +227,9 @@ function known() {
   return { kind: "ready", addresses: at(data.listen), streams: bound } as const;
 }
 
-const servers: Server[] = [];
-const datagrams: Awaited<ReturnType<typeof listenProxyDatagrams>>[] = [];
-const sockets: OpenSocket[] = [];
 parentPort?.on("message", (message: ReaderOrder) => {
   if (message.kind === "slow") slow.connect(message.port);
+  if (message.kind === "listen") followAddresses(message.listen, message.streams);
   if (message.kind === "tls") reloadTls();
   if (message.kind === "count") addCounts(reader, message.words);
   if (message.kind === "drain") drain(message.ms);
@@ -210,17 +249,12 @@ function reloadTls(): void {
 
 /** Takes no more connections, and stops when those that are open have ended, or after that time. */
 function drain(ms: number): void {
-  close();
+  sockets.close();
   void connections.drain(ms).then(stop);
 }
 
-function close(): void {
-  for (const server of servers.splice(0)) server.close();
-  for (const socket of datagrams.splice(0)) socket.close();
-}
-
 function stop(): void {
-  close();
+  sockets.close();
   connections.close();
   slow.close();
   setReaderState(reader, READER_STATE_STOPPED);

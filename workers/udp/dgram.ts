@@ -31,6 +31,7 @@ import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
 import { goOffline, observeRoot } from "../../src/table/publish.ts";
 import { type TableViews, tableViews } from "../../src/table/reader.ts";
 import { countTurn, type Reader } from "../boot.ts";
+import type { HeldSocket } from "../sockets.ts";
 
 /** Slots of the ring: 4 MiB, thirty times what libuv delivers in one go. */
 const RING = 1024;
@@ -43,6 +44,8 @@ export interface Pump {
   readonly addresses: readonly BoundAddress[];
   /** Of each address, for a process that takes over. */
   readonly descriptors: readonly number[];
+  /** Binds one more address. Rejects with ENOBUFS if the pump is full. */
+  add(address: ListenAddress): Promise<Pick<HeldSocket, "port" | "descriptor" | "close">>;
 }
 
 /** Binds every address and serves until closed. Rejects if an address cannot be bound. */
@@ -63,8 +66,16 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
       port: socket.address().port,
     })),
     descriptors: sockets.map(datagramDescriptor),
+    async add(address) {
+      const socket = await bind(address, reader.data.udp.bufferOctets, turn);
+      sockets.push(socket);
+      const close = (): void => {
+        if (sockets.includes(socket)) sockets.splice(sockets.indexOf(socket), 1)[0]!.close();
+      };
+      return { port: socket.address().port, descriptor: datagramDescriptor(socket), close };
+    },
     close: async () => {
-      for (const socket of sockets) {
+      for (const socket of sockets.splice(0)) {
         await new Promise<void>((resolve) => socket.close(() => resolve()));
       }
     },
@@ -91,11 +102,15 @@ export function bind(
   });
   socket.on("message", (message, from) => turn(socket, message, from));
   return new Promise((resolve, reject) => {
-    socket.once("error", reject);
+    const fail = (error: Error): void => {
+      socket.close();
+      reject(error);
+    };
+    socket.once("error", fail);
     const { host, port, descriptor } = address;
     const where = descriptor === undefined ? { address: host, port } : { fd: descriptor };
     socket.bind(where, () => {
-      socket.removeListener("error", reject);
+      socket.removeListener("error", fail);
       // ICMP errors of earlier answers surface here; they are not ours to mend.
       socket.on("error", () => {});
       resolve(socket);
@@ -157,7 +172,7 @@ function createTurn(
     let sizeOut = answerer.answer(slab, at);
     if (slab.u8[at + slot.PACKET_SLOT_VERDICT] === VERDICT_SLOW) {
       const send = (octets: Uint8Array): void => {
-        socket.send(octets, from.port, from.address, () => {});
+        if (sockets.includes(socket)) socket.send(octets, from.port, from.address, () => {});
       };
       if (slow.ask(questionOf(slab, at), replyWith(send)) !== 0) return;
       sizeOut = answerer.refuseSlow(slab, at);

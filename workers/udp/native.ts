@@ -91,6 +91,7 @@ export async function startPump(reader: Reader, seed: number, slow: SlowLink): P
   return {
     addresses: pump.addresses,
     descriptors: pump.descriptors,
+    add: async (address) => ({ port: address.port, descriptor: pump.add(address), close: null }),
     close: () =>
       new Promise((resolve) => {
         closed = resolve;

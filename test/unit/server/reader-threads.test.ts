@@ -6,12 +6,7 @@ import { createMemory } from "../../../src/io/memory.ts";
 import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../../src/layout/gen/control.ts";
 import { READER_STATE_ABSENT, READER_STATE_SERVING } from "../../../src/layout/gen/enums.ts";
 import { spareThread, threadEntries } from "../../../src/server/entries.ts";
-import {
-  createReaderThreads,
-  isAbsent,
-  listenOf,
-  shareOf,
-} from "../../../src/server/reader-threads.ts";
+import { createReaderThreads, shareOf } from "../../../src/server/reader-threads.ts";
 import { createSupervisedThreads } from "../../../src/server/supervised-threads.ts";
 import { createLog } from "../../../src/telemetry/log.ts";
 import { createFolder } from "../../support/control.ts";
@@ -27,19 +22,6 @@ test("connections of the node are divided among its TCP threads", () => {
   );
 });
 
-test("an address is absent where its whole family is, or that of the loopback interface", () => {
-  const absent = (address: string, v4: readonly string[], v6: readonly string[]) =>
-    isAbsent({ address, family: address.includes(":") ? 6 : 4 }, { 4: v4, 6: v6 });
-  assert.ok(absent("::1", ["127.0.0.1"], []));
-  assert.ok(absent("::1", ["127.0.0.1"], ["2001:db8::1"]));
-  assert.ok(absent("2001:db8::2", ["127.0.0.1"], []));
-  assert.ok(absent("127.0.0.1", [], ["::1"]));
-  assert.ok(!absent("::1", ["127.0.0.1"], ["::1"]));
-  // A mistake, most likely: that binding it fails is what should be seen.
-  assert.ok(!absent("2001:db8::2", ["127.0.0.1"], ["::1"]));
-  assert.ok(!absent("127.0.0.1", [], []), "a machine that tells nothing");
-});
-
 test("readers start with a spare thread or without, and one that is gone is replaced", async (t) => {
   const { write } = createFolder(t);
   const config = write("azimuth.yaml", 'node: { listen: ["127.0.0.1:0"] }\nzones: {}\n');
@@ -52,7 +34,7 @@ test("readers start with a spare thread or without, and one that is gone is repl
   t.after(() => supervised.terminate());
   const readers = createReaderThreads(node, memory, { kernel: "ts", pump: "dgram" }, supervised);
   const { udp, stream } = threadEntries();
-  const listen = () => listenOf(node);
+  const listen = () => [{ host: "127.0.0.1", port: 0, family: 4 as const }];
 
   const spare = spareThread(udp, "udp-0");
   const { addresses } = await readers.start("udp-0", udp, listen, { spare });

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides whether this program may take over from a running server.
+ *
+ * A start serves what it can, because otherwise nobody answers. In an upgrade a working server is
+ * there, with its last good configuration, keys and certificates in memory. It goes on unless the
+ * new program can do everything that it does.
+ */
+import { type Fault, severityOf } from "../base/faults.ts";
+import { refuseRemoval } from "../control/removals.ts";
+import { fileFaults } from "./certificates.ts";
+import { findLastGood } from "./last-good.ts";
+import type { LastGood } from "./messages.ts";
+
+/** Throws with a reason for people. `loaded` is null if the configuration has errors. */
+export function checkTakeover(file: string, loaded: LastGood | null): void {
+  if (loaded === null) throw new Error(`${file} has errors; \`azimuth check\` lists them`);
+  const found =
+    fileFaults(loaded).find((one) => severityOf(one) === "error") ?? removal(file, loaded);
+  if (found !== null) throw new Error(`${found.place.file}: ${found.detail}`);
+}
+
+/** An upgrade does not confirm what the running server has refused as an accident. */
+function removal(file: string, { node, state }: LastGood): Fault | null {
+  const before = node.cluster ? null : findLastGood(file);
+  return before && refuseRemoval(before.state, state, file);
+}

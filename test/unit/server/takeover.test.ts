@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { loadConfig } from "../../../src/config/load.ts";
+import { packLastGood, writeLastGood } from "../../../src/server/last-good.ts";
+import { checkTakeover } from "../../../src/server/takeover.ts";
+import { createFolder } from "../../support/control.ts";
+
+test("no program takes over with less than the running one has", (t) => {
+  const { folder, write } = createFolder(t);
+  const file = write("azimuth.yaml", "");
+  const load = (text: string) => {
+    write("azimuth.yaml", `node: { state: ${folder} }\n${text}\n`);
+    return loadConfig(file, { defaultCountryFile: "" }).value;
+  };
+  const zones = "zones: { a.example: { file: a }, b.example: { file: b } }";
+  writeLastGood(folder, packLastGood(file, load(zones)!));
+  checkTakeover(file, load(zones));
+  assert.throws(() => checkTakeover(file, load(`${zones}\nzonse: {}`)), /has errors/);
+  assert.throws(() => checkTakeover(file, load("zones: {}")), /2 of 2 zones would be removed/);
+  const keys = "keys: { edge: { algorithm: hmac-sha256, secretFile: gone } }";
+  assert.throws(() => checkTakeover(file, load(`${zones}\n${keys}`)), /gone: key edge/);
+});

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The sockets of a thread that answers, while addresses come and go.
+ *
+ * The socket of an address that is gone stays open, so it answers as soon as the address is back.
+ * Such sockets are closed only if there are many, as with temporary IPv6 addresses.
+ */
+import { parentPort } from "node:worker_threads";
+import { reasonOf } from "../src/base/reason.ts";
+import { includesAddress } from "../src/io/address.ts";
+import type { ListenAddress, OpenSocket, ReaderSockets, SocketRole } from "../src/io/threads.ts";
+import { logLine, writeStderr } from "../src/telemetry/stderr.ts";
+
+/** Of each role. */
+const UNUSED_MAX = 32;
+
+export interface HeldSocket extends OpenSocket {
+  /** Null if it can only be closed with all others. */
+  readonly close: (() => void) | null;
+}
+
+export interface SocketSet {
+  add(socket: HeldSocket): void;
+  list(): readonly OpenSocket[];
+  /** Opens what is missing of `wanted`, and reports to the main thread, which asks again after a failure. */
+  follow(
+    role: SocketRole,
+    wanted: readonly ListenAddress[],
+    open: (address: ListenAddress) => Promise<HeldSocket>,
+  ): void;
+  /** Closes all that can be closed, and opens no more. */
+  close(): void;
+}
+
+export function createSocketSet(
+  post = (message: ReaderSockets): void => parentPort?.postMessage(message),
+): SocketSet {
+  const held = new Set<HeldSocket>();
+  let isClosed = false;
+  let turn = Promise.resolve();
+  let lastFailure = "";
+  const list = (): readonly OpenSocket[] => [...held].map(({ close: _, ...socket }) => socket);
+  const drop = (sockets: readonly HeldSocket[]): void => {
+    for (const socket of sockets) {
+      socket.close?.();
+      held.delete(socket);
+    }
+  };
+  const noteFailure = ({ host, port }: ListenAddress, error: unknown): void => {
+    const reason = reasonOf(error);
+    if (reason !== lastFailure)
+      writeStderr(logLine("error", { host, port, reason }, "cannot listen"));
+    lastFailure = reason;
+  };
+  return {
+    add: (socket) => held.add(socket),
+    list,
+    follow(role, wanted, open) {
+      turn = turn.then(async () => {
+        const own = [...held].filter((socket) => socket.role === role);
+        const unused = own.filter((one) => one.close !== null && !includesAddress(wanted, one));
+        drop(unused.slice(0, -UNUSED_MAX));
+        for (const address of wanted.filter((one) => !includesAddress(own, one))) {
+          if (isClosed) break;
+          await open(address).then(
+            (socket) => held.add(socket),
+            (error) => noteFailure(address, error),
+          );
+        }
+        if (isClosed) drop([...held]);
+        else post({ kind: "sockets", sockets: list() });
+      });
+    },
+    close() {
+      isClosed = true;
+      drop([...held]);
+    },
+  };
+}
