@@ -8,13 +8,12 @@
  * withdraws the prefixes only when it is stopped, since nobody tests the server any more.
  */
 import { setTimeout as pause } from "node:timers/promises";
+import { type AgentLog, createTroubles } from "../agent/log.ts";
 import { CONTROL_SOCKET_NAME } from "../api/socket.ts";
-import { reasonOf } from "../base/reason.ts";
 import { askServer } from "../cli/client.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { AnycastConfig } from "../config/node-anycast.ts";
-import type { AnycastOrder, AnycastReport } from "../control/documents.ts";
-import type { Route } from "./daemon.ts";
+import type { AnycastOrder } from "../control/documents.ts";
 import {
   type Decision,
   decide,
@@ -25,11 +24,10 @@ import {
   type Site,
   wantsToLeave,
 } from "./decide.ts";
+import { createKeeper, type Keeper } from "./keeper.ts";
 import { openRoute } from "./route.ts";
 import { createSelfTest, targetsOf } from "./self-test.ts";
 import { openSites, type Sites } from "./sites.ts";
-
-export type Log = (level: "info" | "warn" | "error", message: string) => void;
 
 export interface Announcer {
   /** Ends. `withdraws`: nobody will watch the server from now on. */
@@ -38,18 +36,15 @@ export interface Announcer {
 
 /** From one round to the next. Milliseconds. */
 const ROUND_MS = 1000;
-/** From one look at the BGP daemon to the next, while nothing changes. Milliseconds. */
-const LOOK_MS = 10_000;
 
 interface State {
   readonly node: NodeConfig;
   readonly anycast: AnycastConfig;
-  readonly route: Route;
-  readonly log: Log;
+  readonly keeper: Keeper;
+  readonly log: AgentLog;
   readonly test: ReturnType<typeof createSelfTest>;
   readonly names: readonly string[];
   site: Site;
-  reason: string;
   /** False until it is plain what to do with a route that may be there or not. */
   isSettled: boolean;
   /** What the server said last; null before the first word. */
@@ -57,57 +52,43 @@ interface State {
   isAsking: boolean;
   /** Why the server says nothing; "" if it does. */
   silence: string;
-  /** What the daemon has; null if that is not known. */
-  inForce: boolean | null;
-  lookedAt: number;
-  /** Why the daemon does not do as it is told; "" if it does. */
-  trouble: string;
-  /** The order that the daemon is carrying out. */
-  busy: Promise<void> | null;
   isClosed: boolean;
 }
 
-/** Rejects if the other sites could not ask this one. */
 export async function startAnnouncer(
   node: NodeConfig,
   anycast: AnycastConfig,
-  log: Log,
+  log: AgentLog,
   route = openRoute(anycast),
 ): Promise<Announcer> {
-  const inForce = await route.read().catch(() => null);
+  const keeper = await createKeeper(route, log);
+  const found = keeper.inForce();
   const state: State = {
-    ...{
-      node,
-      anycast,
-      route,
-      log,
-      inForce,
-      order: null,
-      isAsking: false,
-      silence: "",
-      isClosed: false,
-    },
+    node,
+    anycast,
+    keeper,
+    log,
     test: createSelfTest(node.workers),
     names: anycast.sites.map(({ name }) => name),
-    site: newSite(inForce ?? true, performance.now()),
-    isSettled: inForce !== null,
-    reason: "",
-    lookedAt: 0,
-    trouble: "",
-    busy: null,
+    site: newSite(found ?? true, performance.now()),
+    isSettled: found !== null,
+    order: null,
+    isAsking: false,
+    silence: "",
+    isClosed: false,
   };
-  const isAnnounced = (): boolean => state.site.announced && state.inForce === true;
-  const sites = await openSites(anycast, node.name, isAnnounced);
+  const isAnnounced = (): boolean => state.site.announced && keeper.inForce() === true;
+  const sites = openSites(anycast, node.name, isAnnounced, createTroubles(log));
   const running = run(state, sites);
   return {
     async close(withdraws) {
       state.isClosed = true;
       await running;
       sites.close();
-      await state.busy;
+      await keeper.idle();
       if (!withdraws) return;
-      follow(state, { announced: false, reason: "`azimuth announce` was stopped" });
-      await state.busy;
+      keeper.follow({ announced: false, reason: "`azimuth announce` was stopped" });
+      await keeper.idle();
     },
   };
 }
@@ -117,7 +98,10 @@ async function run(s: State, sites: Sites): Promise<void> {
     const startedAt = performance.now();
     const decision = await round(s, sites);
     if (s.isClosed) return;
-    if (decision !== null) follow(s, decision);
+    if (decision !== null) {
+      s.site = { ...s.site, announced: decision.announced };
+      s.keeper.follow(decision);
+    }
     await pause(Math.max(0, ROUND_MS - (performance.now() - startedAt)));
   }
 }
@@ -125,7 +109,7 @@ async function run(s: State, sites: Sites): Promise<void> {
 /** Null while it is better to leave everything as it is. */
 async function round(s: State, sites: Sites): Promise<Decision | null> {
   const { node, anycast, names } = s;
-  await consult(s);
+  await Promise.all([consult(s), sites.listen()]);
   const finding = await examine(s);
   s.site = judge(s.site, finding, performance.now(), anycast);
   const wish = s.order?.forced ?? null;
@@ -141,8 +125,8 @@ async function round(s: State, sites: Sites): Promise<Decision | null> {
 async function examine({ node, anycast, order, silence, test }: State): Promise<Finding> {
   const prefixes = anycast.prefixes.map(({ text }) => text);
   const zone = anycast.ask === "" ? (order?.ask ?? null) : anycast.ask;
-  const finding = await test(targetsOf(node.listen, prefixes), zone ?? ".");
-  if (finding.kind === "dead") return finding;
+  const finding = await test(await targetsOf(node.listen, prefixes), zone ?? ".");
+  if (finding.kind === "dead" || finding.kind === "partial") return finding;
   if (order !== null && !order.ready.ok) {
     return { kind: "faulty", reason: order.ready.reasons.join("; ") };
   }
@@ -157,12 +141,17 @@ async function examine({ node, anycast, order, silence, test }: State): Promise<
  */
 async function consult(s: State): Promise<void> {
   if (s.isAsking) return;
-  const { site, reason, trouble } = s;
-  const report: AnycastReport = { announced: s.inForce ?? site.announced, reason, trouble };
-  const socket = `${s.node.stateFolder}/${CONTROL_SOCKET_NAME}`;
   s.isAsking = true;
-  const asked = askServer(socket, "POST", "/api/v1/anycast", null, "", report).then((said) => {
+  const asked = sendReports(s).finally(() => {
     s.isAsking = false;
+  });
+  await Promise.race([asked, pause(ROUND_MS / 2)]);
+}
+
+async function sendReports(s: State): Promise<void> {
+  const socket = `${s.node.stateFolder}/${CONTROL_SOCKET_NAME}`;
+  for (const report of s.keeper.takeReports()) {
+    const said = await askServer(socket, "POST", "/api/v1/anycast", null, "", report);
     s.silence = said.kind === "unreachable" ? said.reason : "";
     if (said.kind === "document") {
       const order = said.document as AnycastOrder;
@@ -170,37 +159,5 @@ async function consult(s: State): Promise<void> {
     }
     // It may have been drained before it ended, and it keeps that: its last word holds.
     else if (said.kind === "problem" && s.order === null) s.log("warn", said.detail);
-  });
-  await Promise.race([asked, pause(ROUND_MS / 2)]);
-}
-
-/** Brings a decision into force, and looks now and then whether it still is. */
-function follow(s: State, { announced, reason }: Decision): void {
-  if (announced !== s.site.announced || reason !== s.reason) {
-    s.log("info", `${announced ? "announced" : "withdrawn"}${reason === "" ? "" : `: ${reason}`}`);
-  }
-  s.site = { ...s.site, announced };
-  s.reason = reason;
-  const now = performance.now();
-  // The next round comes back to it.
-  if (s.busy !== null || (announced === s.inForce && now - s.lookedAt < LOOK_MS)) return;
-  s.lookedAt = now;
-  s.busy = enforce(s, announced).finally(() => {
-    s.busy = null;
-  });
-}
-
-async function enforce(s: State, announced: boolean): Promise<void> {
-  const { route, log } = s;
-  try {
-    if (announced !== s.inForce || (await route.read()) !== announced) await route.set(announced);
-    if (s.trouble !== "") log("info", "the BGP daemon takes orders again");
-    s.trouble = "";
-    s.inForce = announced;
-  } catch (error) {
-    const trouble = reasonOf(error);
-    if (trouble !== s.trouble) log("error", trouble);
-    s.trouble = trouble;
-    s.inForce = null;
   }
 }

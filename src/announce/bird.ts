@@ -7,27 +7,43 @@
  * follow; a line that begins with a space has the code of the one before. From 8000 on codes are errors.
  */
 import { connect } from "node:net";
-import type { Route } from "./daemon.ts";
+import type { AnycastConfig } from "../config/node-anycast.ts";
+import { holdingOf, type Route } from "./daemon.ts";
 
 /** How long BIRD may take for a reply. Milliseconds. */
 const REPLY_MS_MAX = 5000;
 
 /** `1002-anycast4  Static  master4  up  ...`: a protocol in a table of them. */
 const PROTOCOL = 1002;
+/** `1007-198.51.100.0/24  blackhole [anycast4 ...`: a route, or the name of its table. */
+const ROUTE = 1007;
 const ERROR_MIN = 8000;
 
-export function createBird(socket: string, protocols: readonly string[]): Route {
+export function createBird({
+  socket,
+  protocols,
+  prefixes,
+}: Pick<AnycastConfig, "socket" | "protocols" | "prefixes">): Route {
+  // Each is one lookup, also in a full routing table.
+  const lookups = prefixes.map(({ text }) =>
+    protocols.map((name) => `show route for ${text} protocol '${name}'`),
+  );
   return {
+    // A reload of BIRD returns each protocol to the `disabled` of its file.
+    lookMs: 0,
     async read() {
       const replies = await talk(
         socket,
         protocols.map((name) => `show protocols "${name}"`),
       );
-      const states = replies.map((lines) => {
-        const found = lines.find(({ code }) => code === PROTOCOL);
-        return found?.text.trim().split(/\s+/)[3];
-      });
-      return states.every((state) => state === "up");
+      const enabled = holdingOf(replies.map(isUp));
+      if (enabled !== "all") return enabled;
+      for (const orders of lookups) {
+        // No such route is an error to BIRD, and so is a protocol of the other family.
+        const found = await talk(socket, orders, { ignoresErrors: true });
+        if (!found.flat().some(isRoute)) return "some";
+      }
+      return "all";
     },
     async set(announced) {
       const verb = announced ? "enable" : "disable";
@@ -44,8 +60,21 @@ interface Line {
   readonly text: string;
 }
 
+function isUp(reply: readonly Line[]): boolean {
+  const found = reply.find(({ code }) => code === PROTOCOL);
+  return found?.text.trim().split(/\s+/)[3] === "up";
+}
+
+function isRoute({ code, text }: Line): boolean {
+  return code === ROUTE && text.includes("[");
+}
+
 /** Gives the reply to each order; rejects at the first error. */
-function talk(path: string, orders: readonly string[]): Promise<readonly (readonly Line[])[]> {
+function talk(
+  path: string,
+  orders: readonly string[],
+  { ignoresErrors = false } = {},
+): Promise<readonly (readonly Line[])[]> {
   return new Promise((resolve, reject) => {
     const socket = connect(path);
     const replies: (readonly Line[])[] = [];
@@ -62,7 +91,7 @@ function talk(path: string, orders: readonly string[]): Promise<readonly (readon
       const lines = readReply(text);
       if (lines === null) return;
       text = "";
-      const error = lines.find(({ code }) => code >= ERROR_MIN);
+      const error = ignoresErrors ? undefined : lines.find(({ code }) => code >= ERROR_MIN);
       if (error !== undefined) return fail(`${error.text} (${orders[replies.length - 1]})`);
       // The first is a greeting.
       replies.push(lines);

@@ -4,7 +4,9 @@
  *
  * A server that answers no queries is withdrawn at once, since queries to it are lost. A server
  * that answers with problems, or is drained, is withdrawn only while enough other sites are
- * announced: the test itself may be wrong, and then it is wrong at all sites.
+ * announced: the test itself may be wrong, and then it is wrong at all sites. One that
+ * answers at only some of its addresses is withdrawn unless it is the very last site, where that
+ * would lose the other addresses too.
  *
  * Invariants
  *   N1  A problem counts when it has lasted for `downMs`. Single good rounds do not end it, since
@@ -17,8 +19,11 @@
 
 /** What a round of tests has found. */
 export interface Finding {
-  /** dead: nobody gets an answer. faulty: some answers are missing or wrong. */
-  readonly kind: "sound" | "faulty" | "dead";
+  /**
+   * dead: nobody gets an answer. partial: nobody gets one at some of the addresses. faulty: some
+   * answers are missing or wrong.
+   */
+  readonly kind: "sound" | "faulty" | "partial" | "dead";
   readonly reason: string;
 }
 
@@ -88,7 +93,7 @@ export function decide(
   if (!isWell && finding.kind === "dead") return { announced: false, reason: finding.reason };
   if (!wantsToLeave(site, wish)) return { announced: true, reason: finding.reason };
   const why = reasonOf(finding, wish);
-  const isEnough = others >= keepAnnounced;
+  const isEnough = others >= (!isWell && finding.kind === "partial" ? 1 : keepAnnounced);
   const left = `${others} other ${others === 1 ? "site is" : "sites are"} announced`;
   if (announced) {
     if (isEnough && isOwnTurn) return { announced: false, reason: why };

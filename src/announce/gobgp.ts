@@ -3,41 +3,34 @@
  * GoBGP by its command `gobgp`: the API itself changes with its major versions, and the command that is
  * installed beside the daemon fits it.
  */
-import { type ListenAddress } from "../config/listen.ts";
-import type { AnycastPrefix } from "../config/node-anycast.ts";
-import type { Route, Run } from "./daemon.ts";
+import type { AnycastConfig, AnycastPrefix } from "../config/node-anycast.ts";
+import { holdingOf, type Route, type Run } from "./daemon.ts";
 
-/** Of a path in the answer to `gobgp global rib --json`. */
-interface Path {
-  readonly attrs?: readonly { readonly nexthop?: string }[];
-  readonly "source-id"?: string;
-  readonly "neighbor-ip"?: string;
-}
+/** Fields of `gobgp global rib --json` that only a learned path has: of version 3, and of 4. */
+const PEER_FIELDS = ["neighbor-ip", "source-id", "peer-address", "peer-id"] as const;
+type Path = Partial<Record<(typeof PEER_FIELDS)[number], string>>;
+
+/** Each look starts a process for each prefix. Milliseconds. */
+const LOOK_MS = 2000;
 
 export function createGobgp(
-  { address, port }: ListenAddress,
-  prefixes: readonly AnycastPrefix[],
+  { api, prefixes, nextHopV6 }: Pick<AnycastConfig, "api" | "prefixes" | "nextHopV6">,
   run: Run,
 ): Route {
-  const order = (words: readonly string[], { family, text }: AnycastPrefix): Promise<string> => {
-    const to = ["--host", address, "--port", String(port)];
-    return run("gobgp", [
-      ...to,
-      "global",
-      "rib",
-      ...words,
-      "--address-family",
-      `ipv${family}`,
-      text,
-    ]);
+  const rib = ["--host", api.address, "--port", String(api.port), "global", "rib"];
+  const order = (verb: string, { family, text }: AnycastPrefix): Promise<string> => {
+    const hasNextHop = verb === "add" && family === 6 && nextHopV6 !== undefined;
+    const nextHop = hasNextHop ? ["nexthop", nextHopV6] : [];
+    return run("gobgp", [...rib, verb, "--address-family", `ipv${family}`, text, ...nextHop]);
   };
   return {
+    lookMs: LOOK_MS,
     async read() {
-      const found = await Promise.all(prefixes.map((prefix) => order(["--json"], prefix)));
-      return found.every((text, i) => hasOwnPath(text, prefixes[i]!.text));
+      const found = await Promise.all(prefixes.map((prefix) => order("--json", prefix)));
+      return holdingOf(found.map((text, i) => hasOwnPath(text, prefixes[i]!.text)));
     },
     async set(announced) {
-      for (const prefix of prefixes) await order([announced ? "add" : "del"], prefix);
+      for (const prefix of prefixes) await order(announced ? "add" : "del", prefix);
     },
   };
 }
@@ -45,5 +38,5 @@ export function createGobgp(
 /** Other sites announce the same prefix, and their paths may have reached this daemon. */
 export function hasOwnPath(text: string, prefix: string): boolean {
   const paths = (JSON.parse(text) as Record<string, readonly Path[]>)[prefix] ?? [];
-  return paths.some((path) => path["neighbor-ip"] === undefined && path["source-id"] === undefined);
+  return paths.some((path) => PEER_FIELDS.every((field) => !path[field]));
 }

@@ -18,9 +18,9 @@ export async function runAnnouncer(read: () => NodeConfig | string): Promise<num
     process.stderr.write(`azimuth: ${node}\n`);
     return 1;
   }
-  let announcer: Announcer | null = await startAnnouncer(node, node.anycast, log);
   for (const signal of ["SIGTERM", "SIGINT"] as const) process.once(signal, stopped.resolve);
-  if (node.anycast.through === "exabgp") followExabgp(log, stopped.resolve);
+  if (node.anycast.through === "exabgp") followExabgp(stopped.resolve);
+  let announcer: Announcer | null = await startAnnouncer(node, node.anycast, log);
 
   const reload = async (): Promise<void> => {
     const next = readNode(read);
@@ -58,12 +58,8 @@ function routeOf({ anycast }: Announced): string {
   return JSON.stringify([through, prefixes, protocols, socket, api, command]);
 }
 
-/** It confirms each order, and closes the pipe when it ends. */
-function followExabgp(log: ReturnType<typeof createAgentLog>, stop: () => void): void {
-  process.stdin.setEncoding("utf8");
-  process.stdin.on("data", (text: string) => {
-    if (/^error/m.test(text)) log("error", "ExaBGP has refused an order; its log says why");
-  });
+/** It closes the pipes when it ends. */
+function followExabgp(stop: () => void): void {
   process.stdin.on("end", stop);
   // Nobody reads orders any more.
   process.stdout.on("error", stop);

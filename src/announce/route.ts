@@ -9,24 +9,31 @@ import { execFile } from "node:child_process";
 import type { AnycastConfig } from "../config/node-anycast.ts";
 import { createBird } from "./bird.ts";
 import type { Route, Run } from "./daemon.ts";
-import { createExabgp } from "./exabgp.ts";
+import { type Ask, connectExabgp, createExabgp } from "./exabgp.ts";
 import { createGobgp } from "./gobgp.ts";
 
 /** How long a daemon may take for a command. Milliseconds. */
 const COMMAND_MS_MAX = 5000;
+/** A program of the operator cannot be asked, so it is called again after this time. Milliseconds. */
+const REPEAT_MS = 10_000;
+
+/** There is one standard input, whatever the number of reloads. */
+let exabgp: Ask | undefined;
 
 export function openRoute(anycast: AnycastConfig): Route {
-  const { through, prefixes, command, socket, protocols, api } = anycast;
+  const { through, prefixes, command } = anycast;
   switch (through) {
     case "bird":
-      return createBird(socket, protocols);
+      return createBird(anycast);
     case "gobgp":
-      return createGobgp(api, prefixes, run);
+      return createGobgp(anycast, run);
     case "exabgp":
-      return createExabgp(prefixes, (text) => void process.stdout.write(text));
+      exabgp ??= connectExabgp(process.stdin, (text) => void process.stdout.write(text));
+      return createExabgp(anycast, exabgp);
     case "command": {
       const texts = prefixes.map(({ text }) => text);
       return {
+        lookMs: REPEAT_MS,
         read: async () => null,
         set: async (announced) => {
           await run(command, [announced ? "announce" : "withdraw", ...texts]);

@@ -6,7 +6,6 @@
  * out, each from a port of its own: one stuck thread among many is found, too.
  */
 import { connect } from "node:net";
-import { networkInterfaces } from "node:os";
 import type { ListenAddress } from "../config/listen.ts";
 import { composeQuery } from "../dns/compose.ts";
 import { EdnsOption, Rcode, rcodeText } from "../dns/iana.ts";
@@ -14,6 +13,7 @@ import { isMessage, readMessage } from "../dns/message.ts";
 import { contains, parseAddress, parsePrefix } from "../geo/prefix.ts";
 import { askUdp } from "../io/ask-udp.ts";
 import type { Finding } from "./decide.ts";
+import { interfaceAddresses, isLocalAddress } from "./local-address.ts";
 
 export interface Target {
   readonly host: string;
@@ -26,27 +26,42 @@ const WAIT_MS = 800;
 const QUERIES_PER_THREAD = 3;
 const QUERIES_MAX = 64;
 
-/**
- * The anycast addresses that the server listens on, as far as this machine has them: a query to any
- * other one would leave the machine, and another site would answer it.
- */
-export function targetsOf(
-  listen: readonly ListenAddress[],
-  prefixes: readonly string[],
-  local: readonly string[] = localAddresses(),
-): readonly Target[] {
-  const anycast = local.filter((host) => prefixes.some((prefix) => isWithin(host, prefix)));
-  return anycast.flatMap((host) => {
-    const found = listen.find(
-      ({ address, every, family }) =>
-        address === host || (every && family === (host.includes(":") ? 6 : 4)),
-    );
-    return found === undefined ? [] : [{ host, port: found.port }];
-  });
+export interface Targets {
+  readonly present: readonly Target[];
+  /** For each address or prefix that cannot be tested, the reason. */
+  readonly missing: readonly string[];
 }
 
-function localAddresses(): readonly string[] {
-  return Object.values(networkInterfaces()).flatMap((all) => (all ?? []).map((one) => one.address));
+/**
+ * The anycast addresses that the server listens on. Only those of this machine can be tested: a query
+ * to any other one would leave the machine, and another site would answer it.
+ */
+export async function targetsOf(
+  listen: readonly ListenAddress[],
+  prefixes: readonly string[],
+  listed: readonly string[] = interfaceAddresses(),
+  isLocal = isLocalAddress,
+): Promise<Targets> {
+  const wanted = listen
+    .flatMap(({ address, every, family, port }) => {
+      const hosts = every
+        ? listed.filter((one) => one.includes(":") === (family === 6))
+        : [address];
+      return hosts.map((host) => ({ host, port, every }));
+    })
+    .filter(({ host }) => prefixes.some((prefix) => isWithin(host, prefix)))
+    .filter(({ host }, i, all) => all.findIndex((one) => one.host === host) === i);
+  const found = await Promise.all(wanted.map(({ host }) => isLocal(host, listed.includes(host))));
+  const present = wanted.filter((_, i) => found[i]).map(({ host, port }) => ({ host, port }));
+  const absent = wanted.filter(({ every }, i) => !every && !found[i]);
+  const empty = prefixes.filter(
+    (prefix) => ![...present, ...absent].some(({ host }) => isWithin(host, prefix)),
+  );
+  const missing = [
+    ...absent.map(({ host }) => `this machine does not have the address ${host}`),
+    ...empty.map((prefix) => `this machine has no address in ${prefix}`),
+  ];
+  return { present, missing };
 }
 
 function isWithin(host: string, text: string): boolean {
@@ -76,15 +91,20 @@ export function createSelfTest(threads: number) {
     return message.aa && message.answers.length > 0 ? null : `no SOA for ${zone}`;
   };
 
-  return async (targets: readonly Target[], zone: string): Promise<Finding> => {
-    if (targets.length === 0) {
-      return { kind: "dead", reason: "this machine has no anycast address of node.listen" };
-    }
-    const datagrams = targets.flatMap((target) =>
-      Array.from({ length: count }, () => ask(target, zone, false)),
+  return async ({ present, missing }: Targets, zone: string): Promise<Finding> => {
+    if (present.length === 0) return { kind: "dead", reason: missing.join("; ") };
+    const findings = await Promise.all(
+      present.map(async (target) => {
+        const datagrams = Array.from({ length: count }, () => ask(target, zone, false));
+        const stream = ask(target, zone, true);
+        return findingOf(await Promise.all(datagrams), [await stream]);
+      }),
     );
-    const streams = targets.map((target) => ask(target, zone, true));
-    return findingOf(await Promise.all(datagrams), await Promise.all(streams));
+    const silent = present.filter((_, i) => findings[i]!.kind === "dead");
+    if (silent.length === present.length) return findings[0]!;
+    const lost = [...missing, ...silent.map(({ host }) => `the server does not answer at ${host}`)];
+    if (lost.length > 0) return { kind: "partial", reason: lost.join("; ") };
+    return findings.find(({ kind }) => kind !== "sound") ?? findings[0]!;
   };
 }
 

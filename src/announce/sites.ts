@@ -6,7 +6,9 @@
  * anycast address reaches one site. A site that cannot be asked counts as withdrawn. So after a
  * network problem the sites stay announced.
  */
+import { once } from "node:events";
 import { createServer, get } from "node:http";
+import { reasonOf } from "../base/reason.ts";
 import type { AnycastConfig } from "../config/node-anycast.ts";
 
 /** Milliseconds. It is part of a turn (N3 of decide.ts). */
@@ -15,32 +17,42 @@ const WAIT_MS = 800;
 const REPLY_MAX = 256;
 
 export interface Sites {
+  /** Listens for the other sites, unless it does already. A failure is only logged. */
+  listen(): Promise<void>;
   /** How many others are announced; infinite if this one decides alone. */
   countAnnounced(): Promise<number>;
   close(): void;
 }
 
-/** Rejects if the own address cannot be listened on. */
-export async function openSites(
+/** The own address may come later. Until then the server is tested all the same. */
+export function openSites(
   { sites }: Pick<AnycastConfig, "sites">,
   own: string,
   isAnnounced: () => boolean,
-): Promise<Sites> {
+  note: (what: string, trouble: string | null) => void,
+): Sites {
   const self = sites.find(({ name }) => name === own);
   if (self === undefined) {
-    return { countAnnounced: async () => Number.POSITIVE_INFINITY, close: () => {} };
+    return {
+      listen: async () => {},
+      countAnnounced: async () => Number.POSITIVE_INFINITY,
+      close: () => {},
+    };
   }
   const server = createServer({ requestTimeout: WAIT_MS, headersTimeout: WAIT_MS }, (_, reply) => {
     reply.setHeader("content-type", "application/json");
     reply.end(`${JSON.stringify({ announced: isAnnounced() })}\n`);
   });
   const { address, port } = self.address;
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", reject);
-    server.listen({ host: address, port }, resolve);
-  });
+  // Such as a connection that cannot be accepted: that site counts this one as withdrawn.
+  server.on("error", () => {});
   const others = sites.filter((one) => one !== self);
   return {
+    async listen() {
+      if (server.listening) return;
+      const listening = once(server.listen({ host: address, port }), "listening");
+      note("the port for the other sites", await listening.then(() => null, reasonOf));
+    },
     async countAnnounced() {
       const found = await Promise.all(
         others.map((one) => ask(one.address.address, one.address.port)),

@@ -15,6 +15,8 @@ export interface AnycastConfig {
   readonly socket: string;
   readonly command: string;
   readonly api: ListenAddress;
+  /** Without it, the daemon takes its own address in the session. */
+  readonly nextHopV6?: string | undefined;
   /** "": the server says what to ask for. */
   readonly ask: string;
   readonly downMs: number;
@@ -71,6 +73,7 @@ export function decodeAnycast(
     socket: resolvePath(anycast.socket),
     command: command === undefined ? "" : resolvePath(command),
     api: addressOf(anycast.api)!,
+    nextHopV6: anycast.nextHopV6,
     downMs: downSecs * 1000,
     upMs: upSecs * 1000,
   };

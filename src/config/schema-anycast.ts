@@ -5,6 +5,7 @@
  */
 import * as z from "zod";
 import {
+  addressField,
   idField,
   integer,
   nameField,
@@ -36,6 +37,10 @@ export const anycastFields = z
       }),
     socket: pathField("BIRD: path of its control socket.").default("/run/bird/bird.ctl"),
     api: reachableField("GoBGP: address of its API.").default("127.0.0.1:50051"),
+    nextHopV6: addressField(
+      6,
+      "GoBGP, ExaBGP: next hop of the IPv6 prefixes, for a BGP session over IPv4. The own address in the session if not given.",
+    ).optional(),
     command: pathField(
       "Program that is called with `announce` or `withdraw` and the prefixes, and again every 10 seconds.",
     ).optional(),

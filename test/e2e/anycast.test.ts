@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The anycast route of a real server, announced by a real BIRD, as the router of a provider learns it. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { ANYCAST, bgpReason, PREFIX, runVerb, startBird, startRouter } from "../support/bgp.ts";
 import { createSite, httpRequest, until, zoneText } from "../support/daemon.ts";
 import { createNet } from "../support/netns.ts";
 
-test("the route goes with a drain and with a killed server, and returns", {
+test("the route goes with a drain, a reload of BIRD and a killed server, and returns", {
   skip: bgpReason(),
 }, async (t) => {
   const net = createNet(t);
-  net.ip(net.server, "address", "add", `${ANYCAST}/32`, "dev", "lo");
+  net.ip(net.server, "route", "add", "local", PREFIX, "dev", "lo");
   const site = createSite(t, {
     node: {
       ...{ listen: [`${ANYCAST}:53`], api: "off", limits: { tableMiB: 16 } },
@@ -37,6 +38,13 @@ test("the route goes with a drain and with a killed server, and returns", {
   await until("the server knows it", async () => (await state()) === "withdrawn");
   assert.match((await ask("/metrics")).text, /^azimuth_anycast_announced 0$/m);
   await ask("/api/v1/forced/undrain?subject=server", "POST");
+  await router.has(1);
+  // A reload of BIRD disables the protocol.
+  await until("the server knows it", async () => (await state()) === "announced");
+  execFileSync("birdc", ["-s", site.path("bird.ctl"), "configure"]);
+  await until("the gap is recorded", async () =>
+    (await ask("/api/v1/transitions")).text.includes("has dropped a route"),
+  );
   await router.has(1);
   server.kill("SIGKILL");
   await router.has(0);

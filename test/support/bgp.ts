@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** BGP daemons in the namespaces of a test: what `azimuth announce` speaks to, and the router behind it. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { delimiter, join } from "node:path";
 import type { TestContext } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { launcherEnv, PATIENCE_MS, type Site } from "./daemon.ts";
@@ -10,10 +12,22 @@ import { LAUNCHER } from "./program.ts";
 
 export const PREFIX = "198.51.100.0/24";
 export const ANYCAST = "198.51.100.53";
+export const PREFIX_V6 = "2001:db8:54::/48";
+export const ANYCAST_V6 = "2001:db8:54::53";
+
+/** Folders with other versions of the daemons than the system has. */
+const OTHER_VERSIONS = process.env["AZIMUTH_TEST_BGP_PATH"]?.split(delimiter) ?? [];
+const PATH = [...OTHER_VERSIONS, process.env["PATH"]].join(delimiter);
+
+/** The program of this name in a folder of AZIMUTH_TEST_BGP_PATH, or else that of the system. */
+export function findBgpProgram(name: string): string | null {
+  const paths = OTHER_VERSIONS.map((folder) => join(folder, name));
+  return paths.find((path) => existsSync(path)) ?? findDaemon(name);
+}
 
 /** Why no daemons of these names can be tried here; false if they can. */
 export function bgpReason(...names: readonly string[]): string | false {
-  const missing = ["bird", ...names].find((name) => findDaemon(name) === null);
+  const missing = ["bird", ...names].find((name) => findBgpProgram(name) === null);
   return missing === undefined ? netnsReason() : `${missing} is not installed`;
 }
 
@@ -28,7 +42,7 @@ export function runInside(
   const [program, args] = net.inside(side, ...command);
   const options = {
     stdio: ["ignore", "ignore", "ignore"] as const,
-    env: { ...launcherEnv(), ...env },
+    env: { ...launcherEnv(), PATH, ...env },
   };
   const child = spawn(program, args, { ...options, stdio: [...options.stdio] });
   const ended = new Promise((done) => child.once("exit", done));
@@ -45,23 +59,26 @@ export function runVerb(t: TestContext, net: Net, verb: string, configFile: stri
 
 const SESSION = "connect delay time 1; connect retry time 1; error wait time 1,1;";
 
-/** BIRD beside the server: `protocols` have the routes, and the router is its neighbour. */
+/** BIRD beside the server: `protocols` have the routes, for IPv6 if the name ends in 6. */
 export function startBird(
   t: TestContext,
   net: Net,
   site: Site,
   protocols: readonly string[],
 ): string {
-  const routes = protocols.map(
-    (name, i) =>
-      `protocol static ${name} { disabled; ipv4; route 198.51.${100 + i}.0/24 blackhole; }`,
-  );
+  // The router gets a network of its own from each protocol, so that it can count them.
+  const statics = protocols.map((name, i) => {
+    const routes = name.endsWith("6")
+      ? `ipv6; route ${PREFIX_V6} blackhole;`
+      : `ipv4; route ${PREFIX} blackhole; route 198.51.${101 + i}.0/24 blackhole;`;
+    return `protocol static ${name} { disabled; ${routes} }`;
+  });
   const text = [
     `router id ${net.server.v4};`,
     "protocol device {}",
-    ...routes,
+    ...statics,
     `protocol bgp edge { local ${net.server.v4} as 64512; neighbor ${net.client.v4} as 64500; ${SESSION}`,
-    "  ipv4 { import none; export where source = RTS_STATIC; }; }",
+    `  ipv4 { import none; export where source = RTS_STATIC && net != ${PREFIX}; }; }`,
   ];
   site.write("bird.conf", text.join("\n"));
   const [config, socket, pid] = ["bird.conf", "bird.ctl", "bird.pid"].map(site.path);
@@ -70,26 +87,37 @@ export function startBird(
 }
 
 export interface Router {
-  /** How many anycast routes it has learned. */
+  /** How many usable routes it has learned. */
   count(): number;
   /** Resolves when it has so many. */
   has(count: number): Promise<void>;
 }
 
+export interface RouterWish {
+  /** It passes on the route of another site with the same prefix. */
+  readonly hasOtherSite?: boolean;
+  /** It takes IPv6 routes too, in a session over this family. */
+  readonly v6Over?: "v4" | "v6";
+}
+
 /** BIRD as the router of a provider, which hears of the routes by BGP. */
-export function startRouter(t: TestContext, net: Net, site: Site, port = 179): Router {
+export function startRouter(t: TestContext, net: Net, site: Site, wish: RouterWish = {}): Router {
+  const session = (name: string, family: "v4" | "v6", channels: readonly string[]): string =>
+    `protocol bgp ${name} { local ${net.client[family]} as 64500; neighbor ${net.server[family]} as 64512;
+      ${SESSION} ${channels.map((one) => `${one} { import all; export where proto = "elsewhere"; };`).join(" ")} }`;
   const text = [
     `router id ${net.client.v4};`,
     "protocol device {}",
-    `protocol bgp site { local ${net.client.v4} as 64500; neighbor ${net.server.v4} port ${port} as 64512;`,
-    `  ${SESSION} ipv4 { import all; export none; }; }`,
+    wish.hasOtherSite ? `protocol static elsewhere { ipv4; route ${PREFIX} blackhole; }` : "",
+    session("site", "v4", wish.v6Over === "v4" ? ["ipv4", "ipv6"] : ["ipv4"]),
+    wish.v6Over === "v6" ? session("site6", "v6", ["ipv6"]) : "",
   ];
   site.write("router.conf", text.join("\n"));
   const [config, socket, pid] = ["router.conf", "router.ctl", "router.pid"].map(site.path);
   runInside(t, net, net.client, ["bird", "-f", "-c", config!, "-s", socket!, "-P", pid!]);
   const count = (): number => {
     const { stdout } = spawnSync("birdc", ["-s", socket!, "show", "route"], { encoding: "utf8" });
-    return stdout.match(/^198\.51\./gm)?.length ?? 0;
+    return stdout.match(/\bunicast \[site/g)?.length ?? 0;
   };
   return {
     count,

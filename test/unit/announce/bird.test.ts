@@ -42,18 +42,28 @@ async function listen(t: TestContext, replies: Readonly<Record<string, string>>)
 test("BIRD's protocols are enabled by name, and what it refuses is an error", async (t) => {
   const line = (name: string, state: string) =>
     `1002-${name} Static master4 ${state} 11:00\n0000 \n`;
+  const route = "1007-Table master4:\n 198.51.100.0/24 blackhole [a 11:00] * (200)\n0000 \n";
   const { path, orders } = await listen(t, {
     'show protocols "a"': line("a", "up"),
     'show protocols "b"': line("b", "down"),
+    'show protocols "empty"': line("empty", "up"),
+    "show route for 198.51.100.0/24 protocol 'a'": route,
+    "show route for 198.51.100.0/24 protocol 'empty'": "8001 Network not found\n",
     'enable "a"': "0010-a: already enabled\n0000 \n",
     'enable "c"': "8003 No protocols match\n",
   });
-  assert.equal(await createBird(path, ["a"]).read(), true);
-  assert.equal(await createBird(path, ["a", "b"]).read(), false);
-  await createBird(path, ["a"]).set(true);
+  const prefixes = [{ family: 4, text: "198.51.100.0/24" }] as const;
+  const bird = (protocols: readonly string[], socket = path) =>
+    createBird({ socket, protocols, prefixes });
+  assert.equal(await bird(["a"]).read(), "all");
+  assert.equal(await bird(["empty", "a"]).read(), "all");
+  assert.equal(await bird(["b"]).read(), "none");
+  assert.equal(await bird(["a", "b"]).read(), "some");
+  assert.equal(await bird(["empty"]).read(), "some");
+  await bird(["a"]).set(true);
   assert.equal(orders.at(-1), 'enable "a"');
-  await assert.rejects(createBird(path, ["c"]).set(true), {
+  await assert.rejects(bird(["c"]).set(true), {
     message: `BIRD at ${path}: No protocols match (enable "c")`,
   });
-  await assert.rejects(createBird(`${path}x`, ["a"]).read(), /ENOENT/);
+  await assert.rejects(bird(["a"], `${path}x`).read(), /ENOENT/);
 });

@@ -124,3 +124,12 @@ test("however many sites are drained at once, as many as wanted stay announced",
     assert.equal(announced(), keepAnnounced);
   }
 });
+
+test("a site that has lost an address stays only if it is the very last one", () => {
+  const finding: Finding = { kind: "partial", reason: "no IPv6 address" };
+  const site = { ...newSite(true, 0), isWell: false };
+  const stays = (others: number): boolean =>
+    decide(site, finding, { wish: null, others, isOwnTurn: true }, { ...RULES, keepAnnounced: 2 })
+      .announced;
+  assert.deepEqual([ALONE, 1, 0].map(stays), [false, false, true]);
+});

@@ -15,14 +15,16 @@ test("GoBGP has a route only if it is its own, and not one of another site", asy
   assert.equal(hasOwnPath("{}", "198.51.100.0/24"), false);
   const learned = '{"198.51.100.0/24":[{"source-id":"192.0.2.2","neighbor-ip":"192.0.2.2"}]}';
   assert.equal(hasOwnPath(learned, "198.51.100.0/24"), false);
+  const ofVersion4 = '{"198.51.100.0/24":[{"peer-id":"192.0.2.2","peer-address":"192.0.2.2"}]}';
+  assert.equal(hasOwnPath(ofVersion4, "198.51.100.0/24"), false);
 
   const calls: string[] = [];
   const [api] = parseListen("127.0.0.1:50051") as Exclude<ReturnType<typeof parseListen>, string>;
-  const route = createGobgp(api!, PREFIXES, async (command, args) => {
+  const route = createGobgp({ api: api!, prefixes: PREFIXES }, async (command, args) => {
     calls.push([command, ...args].join(" "));
     return own;
   });
-  assert.equal(await route.read(), false);
+  assert.equal(await route.read(), "some");
   calls.length = 0;
   await route.set(false);
   assert.deepEqual(

@@ -8,17 +8,32 @@ import { parseListen } from "../../../src/config/listen.ts";
 const listen = (...texts: readonly string[]) =>
   texts.flatMap((text) => parseListen(text) as Exclude<ReturnType<typeof parseListen>, string>);
 
-test("the anycast addresses are asked that this machine has", () => {
+test("the anycast addresses are asked that this machine has, and the others are missed", async () => {
   const prefixes = ["198.51.100.0/24", "2001:db8:53::/48"];
-  const local = ["127.0.0.1", "198.51.100.53", "192.0.2.1", "2001:db8:53::1"];
   const own = { host: "198.51.100.53", port: 53 };
-  assert.deepEqual(targetsOf(listen("198.51.100.53:53", "192.0.2.1:53"), prefixes, local), [own]);
-  assert.deepEqual(targetsOf(listen("*:53"), prefixes, local), [
-    own,
-    { host: "2001:db8:53::1", port: 53 },
-  ]);
-  // Another site would answer.
-  assert.deepEqual(targetsOf(listen("198.51.100.53:53"), prefixes, ["192.0.2.1"]), []);
+  const of = (texts: readonly string[], listed: readonly string[]) =>
+    targetsOf(listen(...texts), prefixes, listed, async (_, isListed) => isListed);
+  const v4 = ["127.0.0.1", "198.51.100.53", "192.0.2.1"];
+  assert.deepEqual(await of(["*:53"], [...v4, "2001:db8:53::1"]), {
+    present: [own, { host: "2001:db8:53::1", port: 53 }],
+    missing: [],
+  });
+  assert.deepEqual(await of(["*:53"], v4), {
+    present: [own],
+    missing: ["this machine has no address in 2001:db8:53::/48"],
+  });
+  assert.deepEqual(await of(["198.51.100.53:53", "192.0.2.1:53", "[2001:db8:53::53]:53"], v4), {
+    present: [own],
+    missing: ["this machine does not have the address 2001:db8:53::53"],
+  });
+});
+
+test("an address that only a local route provides is an address of this machine", async () => {
+  // No interface has it; the route of 127.0.0.0/8 is of type `local`.
+  assert.deepEqual(await targetsOf(listen("127.0.53.53:53"), ["127.0.53.0/24"]), {
+    present: [{ host: "127.0.53.53", port: 53 }],
+    missing: [],
+  });
 });
 
 test("silence to all is death, and anything else that is wrong is a fault", () => {
@@ -44,10 +59,25 @@ async function responder(t: TestContext, flags: number, rcode: number): Promise<
 }
 
 test("only an authoritative answer with a record is right", async (t) => {
-  const ask = (port: number) => createSelfTest(1)([{ host: "127.0.0.1", port }], "example.org.");
+  const ask = (port: number) =>
+    createSelfTest(1)({ present: [{ host: "127.0.0.1", port }], missing: [] }, "example.org.");
   const refused = await ask(await responder(t, 0x80, 5));
   assert.equal(refused.reason, "REFUSED for example.org. SOA");
   const empty = await ask(await responder(t, 0x84, 0));
   assert.equal(empty.reason, "no SOA for example.org.");
-  assert.equal((await createSelfTest(1)([], ".")).kind, "dead");
+});
+
+test("an address without any answer is not hidden by another one that answers", async (t) => {
+  const port = await responder(t, 0x82, 0);
+  const [answering, silent] = [
+    { host: "127.0.0.1", port },
+    { host: "127.0.0.2", port },
+  ];
+  const ask = createSelfTest(1);
+  assert.deepEqual(await ask({ present: [answering, silent], missing: [] }, "."), {
+    kind: "partial",
+    reason: "the server does not answer at 127.0.0.2",
+  });
+  assert.equal((await ask({ present: [answering], missing: ["gone"] }, ".")).kind, "partial");
+  assert.equal((await ask({ present: [], missing: ["gone"] }, ".")).kind, "dead");
 });

@@ -13,13 +13,23 @@ test("a site counts the others that are announced, and none that is silent", asy
     return { name, address: parsed[0]! };
   });
   let isAnnounced = true;
-  const a = await openSites({ sites }, "a", () => isAnnounced);
-  const b = await openSites({ sites }, "b", () => false);
-  t.after(() => [a, b].map((one) => one.close()));
+  const troubles: (string | null)[] = [];
+  const note = (_: string, trouble: string | null): void => void troubles.push(trouble);
+  const a = openSites({ sites }, "a", () => isAnnounced, note);
+  const b = openSites({ sites }, "b", () => false, note);
+  const earlier = openSites({ sites }, "a", () => false, note);
+  t.after(() => [a, b, earlier].map((one) => one.close()));
+  // A port that is not free yet is tried again.
+  await earlier.listen();
+  await a.listen();
+  assert.match(troubles.at(-1) ?? "", /EADDRINUSE/);
+  earlier.close();
+  await Promise.all([a.listen(), b.listen()]);
+  assert.deepEqual(troubles.slice(-2), [null, null]);
   assert.equal(await b.countAnnounced(), 1);
   assert.equal(await a.countAnnounced(), 0);
   isAnnounced = false;
   assert.equal(await b.countAnnounced(), 0);
-  const alone = await openSites({ sites: [] }, "a", () => true);
+  const alone = openSites({ sites: [] }, "a", () => true, note);
   assert.equal(await alone.countAnnounced(), Number.POSITIVE_INFINITY);
 });
