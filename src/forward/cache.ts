@@ -25,6 +25,7 @@ export interface AnswerCache {
   readonly octets: number;
   find(key: string, now: number): Cached | null;
   put(key: string, answer: KeptAnswer, now: number): void;
+  remove(key: string): void;
   clear(): void;
 }
 
@@ -76,6 +77,7 @@ export function createAnswerCache(octetsMax: number): AnswerCache {
         remove(oldest);
       }
     },
+    remove,
     clear() {
       entries.clear();
       octets = 0;

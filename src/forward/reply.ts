@@ -9,8 +9,15 @@
  */
 import { composeMessage, composeOpt } from "../dns/compose.ts";
 import { EdnsOption, Rcode, Type } from "../dns/iana.ts";
-import { type Edns, HEADER_SIZE, type Message, type Question } from "../dns/message.ts";
-import { equalName, lowerName } from "../dns/names.ts";
+import {
+  type Edns,
+  HEADER_SIZE,
+  isMessage,
+  type Message,
+  type Question,
+  readMessage,
+} from "../dns/message.ts";
+import { equalName, lowerName, nameSize } from "../dns/names.ts";
 import { get16, get32 } from "../dns/sink.ts";
 
 const TTL_SECS_MAX = 86_400;
@@ -21,6 +28,18 @@ const FAILURE_TTL_SECS = 5;
 /** RFC 8767 §4. */
 const STALE_TTL_SECS = 30;
 const EDE_STALE = 3;
+/**
+ * Errors that may come without the question, since the server need not have read it. None of them says
+ * anything about a name; all other replies must match (RFC 5452 §9.1).
+ */
+const BARE_RCODES: ReadonlySet<number> = new Set([
+  Rcode.FORMERR,
+  Rcode.SERVFAIL,
+  Rcode.NOTIMP,
+  Rcode.REFUSED,
+  Rcode.BADVERS,
+  Rcode.BADCOOKIE,
+]);
 
 /** An answer without OPT, as it is kept. */
 export interface KeptAnswer {
@@ -37,8 +56,7 @@ export interface KeptAnswer {
 export function mismatch(message: Message, id: number, asked: Question): string | null {
   if (!message.qr || message.id !== id) return "the answer has another id";
   const [question] = message.questions;
-  // RFC 1035 §4.1.1: an error about the format may come without the question.
-  if (question === undefined && message.rcode !== Rcode.NOERROR) return null;
+  if (question === undefined && BARE_RCODES.has(message.rcode)) return null;
   const isSame =
     question !== undefined &&
     message.questions.length === 1 &&
@@ -46,6 +64,18 @@ export function mismatch(message: Message, id: number, asked: Question): string 
     question.class === asked.class &&
     equalName(lowerName(question.name), lowerName(asked.name));
   return isSame ? null : "the answer is for another question";
+}
+
+/**
+ * Header and question of a reply with TC; null for any other. It may be cut anywhere, also within a
+ * record or before its OPT, and RFC 2181 §9 has the client ignore the rest.
+ */
+export function truncatedHead(reply: Uint8Array): Message | null {
+  if (reply.length < HEADER_SIZE || (reply[2]! & 0x02) === 0) return null;
+  const questionSize = get16(reply, 4) === 0 ? 0 : nameSize(reply, HEADER_SIZE, reply.length) + 4;
+  const head = Uint8Array.from(reply.subarray(0, HEADER_SIZE + questionSize));
+  const message = readMessage(head.fill(0, 6, HEADER_SIZE));
+  return isMessage(message) ? message : null;
 }
 
 export function keepAnswer(message: Message, question: Question): KeptAnswer {

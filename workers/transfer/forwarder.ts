@@ -93,7 +93,9 @@ function createSearch(cache: AnswerCache) {
       const kept = keepAnswer(message, query);
       const now = monotonicMs();
       const isWorse = isFailure(kept) && !isFailure(cache.find(key, now)?.answer ?? kept);
-      if (kept.ttlSecs > 0 && !isWorse) cache.put(key, kept, now);
+      // RFC 8767 §4: an answer replaces what was known, also one that cannot be kept.
+      if (kept.ttlSecs === 0) cache.remove(key);
+      else if (!isWorse) cache.put(key, kept, now);
       return kept;
     });
     running.set(key, asked);

@@ -24,7 +24,7 @@ import {
   readMessage,
 } from "../../src/dns/message.ts";
 import { type Breaker, createBreaker, noteAnswer, noteFailure } from "../../src/forward/breaker.ts";
-import { mismatch } from "../../src/forward/reply.ts";
+import { mismatch, truncatedHead } from "../../src/forward/reply.ts";
 import { askUdp } from "../../src/io/ask-udp.ts";
 import { printServer, type ServerAddress } from "../../src/resource/server-address.ts";
 import type { Log } from "../../src/telemetry/log.ts";
@@ -158,10 +158,16 @@ async function askOnce(
     else answer = message as Message;
     return wrong === null;
   };
-  await askUdp(server, octets, TIMEOUT_MS, { accepts, againMs: AGAIN_MS });
-  const short = answer as Message | null;
-  if (short === null || !short.tc) return short ?? reason;
-  answer = null;
+  let isTruncated = false;
+  const acceptsDatagram = (reply: Uint8Array): boolean => {
+    const head = truncatedHead(reply);
+    // Nothing of it is used, so it needs neither a cookie nor a question.
+    const isBare = head?.qr === true && head.id === id && head.questions.length === 0;
+    isTruncated = isBare || (head !== null && mismatch(head, id, query) === null);
+    return isTruncated || accepts(reply);
+  };
+  await askUdp(server, octets, TIMEOUT_MS, { accepts: acceptsDatagram, againMs: AGAIN_MS });
+  if (!isTruncated) return answer ?? reason;
   const remote = { id: "", addresses: [server], key: null, source: null, tls: null };
   const limits = { connectMs: TIMEOUT_MS, idleMs: TIMEOUT_MS, wholeMs: TIMEOUT_MS };
   const whole = { ...limits, recordsMax: 0, octetsMax: 0 };

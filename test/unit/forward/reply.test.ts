@@ -58,6 +58,7 @@ test("an answer belongs to its id and question, in any case of letters", () => {
     assert.match(mismatch(answer({ questions }), 7, ASKED)!, /another question/);
   }
   assert.equal(mismatch(answer({ questions: [], rcode: 1 }), 7, ASKED), null);
+  assert.match(mismatch(answer({ questions: [], rcode: 3 }), 7, ASKED)!, /another question/);
 });
 
 test("a client gets its own id and question, no authority, and the TTL that is left", () => {

@@ -8,6 +8,7 @@ import type { ServerAddress } from "../../../../src/resource/server-address.ts";
 import type { TransferContext } from "../../../../workers/transfer/context.ts";
 import { createForwarder } from "../../../../workers/transfer/forwarder.ts";
 import { type Asked, refusal } from "../../../../workers/transfer/requests.ts";
+import { until } from "../../../support/daemon.ts";
 import { parse } from "../../../support/daemon-client.ts";
 import { NO_TRANSFER } from "../../../support/no-transfer.ts";
 import { freePort } from "../../../support/ports.ts";
@@ -103,4 +104,21 @@ test("an upstream that is gone, fails, or answers for another question gives way
   assert.equal((await alone.ask("a.corp.example.")).rcode, 2);
   const nobody = create([gone]);
   assert.equal((await nobody.ask("a.corp.example.")).rcode, 2);
+});
+
+test("a name that was deleted does not return as an old answer", async (t) => {
+  const upstream = await startUpstream(t, (query, count) => {
+    const [record] = addressAnswer(1)(query, count)!.answers!;
+    return { answers: [{ ...record!, ttl: 1 }] };
+  });
+  const { ask, last } = create([upstream]);
+  assert.equal(await last("a.corp.example."), 1);
+  upstream.behave(({ questions }) => {
+    const soa = { owner: questions[0]!.name, type: 6, class: 1, ttl: 0, rdata: new Uint8Array(22) };
+    return { rcode: 3, authorities: [soa] };
+  });
+  await until("it is gone", async () => (await ask("a.corp.example.")).rcode === 3);
+  upstream.behave(() => ({ rcode: 2 }));
+  const { rcode, answers } = await ask("a.corp.example.");
+  assert.deepEqual([rcode, answers], [2, []]);
 });

@@ -1,11 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { createServer } from "node:net";
 import { test } from "node:test";
+import { composeMessage } from "../../../../src/dns/compose.ts";
 import { Class, EdnsOption, Type } from "../../../../src/dns/iana.ts";
 import type { Message } from "../../../../src/dns/message.ts";
 import { nameFromText } from "../../../../src/dns/names.ts";
 import { FAILURES_MAX } from "../../../../src/forward/breaker.ts";
 import { createUpstream } from "../../../../workers/transfer/upstream.ts";
+import { parse } from "../../../support/daemon-client.ts";
 import { freePort } from "../../../support/ports.ts";
 import { addressAnswer, startUpstream } from "../../../support/upstreams.ts";
 
@@ -93,4 +98,35 @@ test("an upstream that is this server itself is noticed at once", async (t) => {
   assert.equal(await upstream.ask(QUERY), null);
   assert.match(upstream.status().error!, /this server itself/);
   assert.equal((await other.ask(QUERY))?.rcode, 0);
+});
+
+test("a truncated reply is asked again over TCP, wherever it is cut", async (t) => {
+  const whole = (octets: Uint8Array): Uint8Array => {
+    const query = parse(octets);
+    const answers = Array.from({ length: 100 }, (_, i) => addressAnswer(i)(query, 0)!.answers![0]!);
+    return composeMessage({ ...query, qr: true, answers });
+  };
+  const port = await freePort();
+  let size = 0;
+  const udp = createSocket("udp4", (query, from) => {
+    const reply = whole(query).slice(0, size);
+    reply[2]! |= 0x02;
+    udp.send(reply, from.port);
+  });
+  const tcp = createServer((socket) => {
+    socket.on("error", () => {});
+    socket.once("data", (query) => {
+      const reply = whole(query.subarray(2));
+      socket.end(Uint8Array.of(reply.length >> 8, reply.length & 0xff, ...reply));
+    });
+  });
+  t.after(() => [udp, tcp].map((one) => one.close()));
+  const opened = [udp.bind(port, "127.0.0.1"), tcp.listen(port, "127.0.0.1")];
+  await Promise.all(opened.map((one) => once(one, "listening")));
+  const upstream = createUpstream({ host: "127.0.0.1", port }, () => 0, LOG);
+  // Within the data of a record, within its head, and behind the question.
+  for (size of [512, 503, 12 + QUERY.name.length + 4]) {
+    assert.equal((await upstream.ask(QUERY))?.answers.length, 100, `${size}`);
+  }
+  assert.equal(upstream.status().failed, 0);
 });
