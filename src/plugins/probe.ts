@@ -154,6 +154,8 @@ const REASONS: Readonly<Record<string, string>> = {
   ENETUNREACH: "network unreachable",
   ENETDOWN: "network down",
   ETIMEDOUT: "connection timed out",
+  HPE_HEADER_OVERFLOW: "the headers of the response are too large",
+  HPE_UNEXPECTED_CONTENT_LENGTH: "the response has more than one Content-Length",
   ERR_HTTP2_ERROR: "the port does not speak HTTP/2",
   ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL: NOT_THIS_PROTOCOL,
   ERR_SSL_WRONG_VERSION_NUMBER: "the port does not speak TLS",

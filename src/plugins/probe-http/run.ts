@@ -16,6 +16,13 @@ import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 export const BODY_SIZE_MAX = 65_536;
 
 /**
+ * An endpoint that browsers and curl can use must not be down. RFC 9112 §2.2 allows a client to accept
+ * bare line feeds, as health scripts write them. The strict parser guards against smuggled messages,
+ * which are no danger here: no response is passed on.
+ */
+const PARSING = { maxHeaderSize: 256 * 1024, insecureHTTPParser: true } as const;
+
+/**
  * Not imported as a module: every export would be made, and one of them loads a whole HTTP client, in
  * each thread that knows the kinds of probes.
  */
@@ -65,7 +72,7 @@ export function requestHttp(
   const headers = { host: authorityOf(target), "user-agent": "azimuth-probe", ...more };
   let answered = false;
   try {
-    const asking = http().request({ agent: line.agent, headers, method, path });
+    const asking = http().request({ agent: line.agent, headers, method, path, ...PARSING });
     asking.on("response", (response) => {
       answered = true;
       // Node takes an answer without Content-Length for one that ends with its connection, also if

@@ -371,3 +371,26 @@ test("https at a port without TLS fails with a reason", { skip }, async (t) => {
   const result = await ask(t, target(port, { kind: "https", verify: false }));
   assert.deepEqual([result.passed, result.reason], [false, "the port does not speak TLS"]);
 });
+
+test("large headers and bare line feeds pass; what the parser refuses has a reason in words", async (t) => {
+  const cookie = (size: number) => `HTTP/1.1 200 OK\r\nSet-Cookie: ${"a".repeat(size)}\r\n\r\nwell`;
+  for (const [response, reason] of [
+    [cookie(17_000), "status 200"],
+    ["HTTP/1.1 200 OK\nContent-Type: text/plain\nContent-Length: 4\n\nwell", "status 200"],
+    ["HTTP/1.0 200 OK\n\nwell", "status 200"],
+    [cookie(300_000), "the headers of the response are too large"],
+    [
+      "HTTP/1.1 200 OK\r\nContent-Length: 4\r\nContent-Length: 4\r\n\r\nwell",
+      "the response has more than one Content-Length",
+    ],
+  ] as const) {
+    const server = createServer((socket) => {
+      socket.on("error", () => {}).once("data", () => socket.end(response));
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    t.after(() => server.close());
+    const { port } = server.address() as AddressInfo;
+    const result = await ask(t, target(port, { method: "GET", expect: "well" }));
+    assert.deepEqual([result.passed, result.reason], [reason === "status 200", reason]);
+  }
+});
