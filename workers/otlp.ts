@@ -7,60 +7,98 @@
  *   O1  Nothing waits for a collector. At most WAITING_MAX spans are kept, and newer ones are
  *       dropped. Metrics are not sent again, since the next report has the same counters.
  *   O2  It never keeps a thread alive.
+ *   O3  Spans are sent again only if the protocol allows it, so one bad batch never blocks the next.
  */
 import { createAuthorities } from "../src/io/authorities.ts";
-import { postJson } from "../src/io/post.ts";
+import { exchangeJson } from "../src/io/post.ts";
 import type { OtlpSettings } from "../src/io/threads.ts";
 import { createTokens } from "../src/io/token-file.ts";
+import type { Log } from "../src/telemetry/log.ts";
 import type { Family } from "../src/telemetry/metrics.ts";
 import { otlpMetrics, otlpSpans, type Span } from "../src/telemetry/otlp.ts";
+import { type OtlpRefusal, otlpRefusal } from "../src/telemetry/otlp-reply.ts";
 
 export const WAITING_MAX = 4096;
 const FLUSH_MS = 2000;
+/** The pause doubles with each failure in a row, up to this. */
+const BACKOFF_MS_MAX = 30_000;
+const REPLY_LENGTH_MAX = 65_536;
 
 export interface OtlpSender {
   span(span: Span): void;
-  /** Sends metrics and what else waits; gives why they were not taken, or null. */
+  /** Sends metrics; gives why they were not all taken, or null. */
   metrics(families: readonly Family[]): Promise<string | null>;
   close(): void;
 }
 
-export function createOtlpSender(settings: OtlpSettings): OtlpSender {
-  const { url, tokenFile, source } = settings;
+export function createOtlpSender(
+  settings: OtlpSettings,
+  log: Pick<Log, "warn" | "info">,
+  flushMs = FLUSH_MS,
+): OtlpSender {
+  const { source } = settings;
   const sinceMs = Date.now();
-  const tokenOf = createTokens();
-  const trusted = createAuthorities();
+  const [postSpans, postMetrics] = [
+    createPost(settings, "traces"),
+    createPost(settings, "metrics"),
+  ];
   let waiting: Span[] = [];
-  let isSending = false;
-
-  const post = async (path: string, text: string): Promise<string | null> => {
-    const token = tokenFile === "" ? "" : tokenOf(tokenFile);
-    if (typeof token !== "string") return token.message;
-    const secureContext = url.startsWith("https:") ? trusted("") : null;
-    if (typeof secureContext === "string") return secureContext;
-    const headers: Record<string, string> =
-      token === "" ? {} : { authorization: `Bearer ${token}` };
-    const body = Buffer.from(text);
-    return postJson({ url: `${url.replace(/\/$/, "")}/v1/${path}`, headers, body, secureContext });
-  };
+  let failures = 0;
+  let nextAtMs = 0;
 
   const flush = async (): Promise<void> => {
-    if (isSending || waiting.length === 0) return;
-    isSending = true;
+    if (waiting.length === 0 || performance.now() < nextAtMs) return;
+    nextAtMs = Number.POSITIVE_INFINITY;
     const spans = waiting;
     waiting = [];
-    const reason = await post("traces", otlpSpans(source, spans));
-    if (reason !== null) waiting = [...spans, ...waiting].slice(0, WAITING_MAX);
-    isSending = false;
+    const refusal = await postSpans(() => otlpSpans(source, spans));
+    // Once for an outage, not with each try.
+    if (refusal !== null && failures === 0) {
+      log.warn({ reason: refusal.reason }, "the collector does not take all spans");
+    }
+    if (refusal === null && failures > 0) log.info("the collector takes spans again");
+    failures = refusal === null ? 0 : failures + 1;
+    nextAtMs = 0;
+    if (!refusal?.isRetryable) return;
+    waiting = [...spans, ...waiting].slice(0, WAITING_MAX);
+    const backoffMs = Math.min(flushMs * (2 ** (failures - 1) - 1), BACKOFF_MS_MAX);
+    nextAtMs = performance.now() + backoffMs;
   };
-  const timer = setInterval(flush, FLUSH_MS);
+  const timer = setInterval(() => void flush(), flushMs);
   timer.unref();
 
   return {
     span(span) {
       if (waiting.length < WAITING_MAX) waiting.push(span);
     },
-    metrics: (families) => post("metrics", otlpMetrics(source, families, sinceMs, Date.now())),
+    async metrics(families) {
+      const refusal = await postMetrics(() => otlpMetrics(source, families, sinceMs, Date.now()));
+      return refusal?.reason ?? null;
+    },
     close: () => clearInterval(timer),
+  };
+}
+
+/** Posts to one path. While the collector has asked for a pause, its last refusal is the result. */
+function createPost({ url, tokenFile }: OtlpSettings, path: string) {
+  const tokenOf = createTokens();
+  const trusted = createAuthorities();
+  const unsent = (reason: string): OtlpRefusal => ({ reason, isRetryable: true, waitMs: 0 });
+  let last: OtlpRefusal | null = null;
+  let lastAtMs = 0;
+  return async (textOf: () => string): Promise<OtlpRefusal | null> => {
+    if (last !== null && performance.now() < lastAtMs + last.waitMs) return last;
+    const token = tokenFile === "" ? "" : tokenOf(tokenFile);
+    if (typeof token !== "string") return unsent(token.message);
+    const secureContext = url.startsWith("https:") ? trusted("") : null;
+    if (typeof secureContext === "string") return unsent(secureContext);
+    const headers: Record<string, string> =
+      token === "" ? {} : { authorization: `Bearer ${token}` };
+    const body = Buffer.from(textOf());
+    const request = { url: `${url.replace(/\/$/, "")}/v1/${path}`, headers, body, secureContext };
+    const reply = await exchangeJson(request, REPLY_LENGTH_MAX);
+    last = typeof reply === "string" ? unsent(reply) : otlpRefusal(reply, Date.now());
+    lastAtMs = performance.now();
+    return last;
   };
 }

@@ -10,6 +10,7 @@ import type { OtlpSettings } from "../src/io/threads.ts";
 import type { TimedSample } from "../src/io/timed-tap.ts";
 import { HEADER_SIZE } from "../src/layout/limits.ts";
 import { transports } from "../src/layout/slab.ts";
+import { createLog } from "../src/telemetry/log.ts";
 import type { Labels } from "../src/telemetry/metrics.ts";
 import type { Span } from "../src/telemetry/otlp.ts";
 import { contextIn } from "../src/telemetry/tracer.ts";
@@ -20,7 +21,8 @@ const TRANSPORTS: ReadonlyMap<number, string> = new Map(
 );
 
 export function sendQuerySpans(settings: OtlpSettings): (sample: TimedSample) => void {
-  const { span } = createOtlpSender(settings);
+  const log = createLog({ thread: "spans", level: settings.logLevel ?? "info" });
+  const { span } = createOtlpSender(settings, log);
   return (sample) => {
     for (const one of querySpans(sample)) span(one);
   };

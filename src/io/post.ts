@@ -4,7 +4,7 @@
  *
  * Invariants
  *   P1  Redirects are not followed, because they could send the content to another server.
- *   P2  The whole request may take TIMEOUT_MS. Of the response only the status is read.
+ *   P2  The whole request may take TIMEOUT_MS. Of the body only as much is read as is asked for.
  *   P3  No error message contains a part of the URL or of a secret, because both may be secret.
  */
 import type { SecureContext } from "node:tls";
@@ -21,8 +21,23 @@ export interface JsonPost {
   readonly timeoutMs?: number;
 }
 
+export interface PostReply {
+  readonly status: number;
+  readonly retryAfter: string | undefined;
+  /** Its beginning. */
+  readonly body: string;
+}
+
 /** Null if the receiver has taken it, else why not. Never rejects. */
-export function postJson(wanted: JsonPost): Promise<string | null> {
+export async function postJson(wanted: JsonPost): Promise<string | null> {
+  const reply = await exchangeJson(wanted, 0);
+  if (typeof reply === "string") return reply;
+  const { status } = reply;
+  return status >= 200 && status < 300 ? null : `it answered with status ${status}`;
+}
+
+/** The reply with up to `bodyMax` characters of its body, or why there is none. Never rejects. */
+export function exchangeJson(wanted: JsonPost, bodyMax: number): Promise<PostReply | string> {
   const { url, body, secureContext, timeoutMs = TIMEOUT_MS } = wanted;
   const headers = {
     "content-type": "application/json",
@@ -37,13 +52,26 @@ export function postJson(wanted: JsonPost): Promise<string | null> {
     );
     const secure = secureContext === null ? {} : { secureContext };
     const options = { method: "POST", headers, agent: false, ...secure };
-    const request = begin(url, options, ({ statusCode = 0 }) => {
-      const isTaken = statusCode >= 200 && statusCode < 300;
-      finish(isTaken ? null : `it answered with status ${statusCode}`);
+    let reply: PostReply | null = null;
+    const request = begin(url, options, (response) => {
+      const head = {
+        status: response.statusCode ?? 0,
+        retryAfter: response.headers["retry-after"],
+      };
+      let text = "";
+      const take = (part: string): void => {
+        text = (text + part).slice(0, bodyMax);
+        reply = { ...head, body: text };
+        if (text.length === bodyMax) finish("");
+      };
+      response.setEncoding("utf8").on("data", take);
+      response.on("error", () => {}).on("close", () => finish(""));
+      take("");
     });
-    const finish = (reason: string | null): void => {
+    // Once the status has come, it counts, whatever becomes of the body.
+    const finish = (reason: string): void => {
       clearTimeout(timer);
-      resolve(reason);
+      resolve(reply ?? reason);
       request.destroy();
     };
     const timer = setTimeout(

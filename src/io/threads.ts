@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The start data and messages of data-plane threads, defined once for both ends. */
+
 import type { MessagePort } from "node:worker_threads";
 import type { Prefix } from "../geo/prefix.ts";
 import type { ImageHeader } from "../table/image.ts";
+import type { LogLevel } from "../telemetry/log.ts";
 import type { SharedMemory } from "./memory.ts";
 import type { TableRead } from "./saved.ts";
 import type { DnstapSettings } from "./tap.ts";
@@ -91,6 +93,7 @@ export interface OtlpSettings {
   readonly intervalMs: number;
   /** One query in so many becomes a span; 0 for none. */
   readonly every: number;
+  readonly logLevel?: LogLevel;
   /** Who speaks: the name of the node, and its version. */
   readonly source: { readonly instance: string; readonly version: string };
 }
@@ -214,7 +217,7 @@ export interface XdpData {
   readonly outcomes: Float64Array;
 }
 
-/** That thread → main, once. */
+/** That thread → main, at its start and when an interface gains or loses the program. */
 export interface XdpReport {
   readonly kind: "ready";
   readonly status: XdpStatus;

@@ -237,8 +237,9 @@ function setState(memory: Memory, reader: number, state: number): void {
 export function otlpOf({
   otlp = null,
   name,
-}: Pick<NodeConfig, "otlp" | "name">): OtlpSettings | null {
-  return otlp && { ...otlp, source: { instance: name, version } };
+  logLevel,
+}: Pick<NodeConfig, "otlp" | "name" | "logLevel">): OtlpSettings | null {
+  return otlp && { ...otlp, logLevel, source: { instance: name, version } };
 }
 
 /** `stream` is the number of the TCP thread, whose share of the node's connections it gets. */

@@ -86,10 +86,11 @@ function scopeOf({ version }: OtlpSource) {
   return { name: "azimuth", version };
 }
 
-/** By the ends of names that Prometheus has for them. */
+/** By the ends of their names. Others have no unit: with "1", Prometheus appends `_ratio` to a gauge. */
 function unitOf(name: string): string {
   if (/_seconds(_total)?$/.test(name)) return "s";
-  return /_bytes(_total)?$/.test(name) ? "By" : "1";
+  if (/_bytes(_total)?$/.test(name)) return "By";
+  return name.endsWith("_ratio") ? "1" : "";
 }
 
 function attributesOf(labels: Labels) {

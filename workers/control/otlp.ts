@@ -41,7 +41,7 @@ export function createOtlpService(
   settings: OtlpSettings,
   log: Pick<Log, "warn" | "info">,
 ): OtlpService {
-  const sender = createOtlpSender(settings);
+  const sender = createOtlpSender(settings, log);
   const results = { delivered: 0, failed: 0 };
   let timer: NodeJS.Timeout | undefined;
   let reasonBefore: string | null = null;

@@ -61,3 +61,9 @@ test("spans with their parents, and what went wrong", () => {
   });
   assert.deepEqual([good.kind, good.status], [2, {}]);
 });
+
+test("a gauge that is no ratio has no unit, so that Prometheus keeps its name", () => {
+  const families = [gauge("azimuth_endpoint_up", "A.", 1), gauge("a_ratio", "B.", 1)];
+  const text = otlpMetrics({ instance: "ns1", version: "1" }, families, 0, 1);
+  assert.deepEqual(text.match(/"unit":"\w*"/g), ['"unit":""', '"unit":"1"']);
+});

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the reply of a collector means for the data that was sent (OTLP/HTTP, "Response"). */
+
+export interface OtlpRefusal {
+  readonly reason: string;
+  /** Whether the same data may be sent again. */
+  readonly isRetryable: boolean;
+  /** How long the collector wants no requests; 0 if it does not say. */
+  readonly waitMs: number;
+}
+
+const RETRYABLE: readonly number[] = [429, 502, 503, 504];
+/** A wrong date must not end the export for good. */
+const WAIT_MS_MAX = 3_600_000;
+const MESSAGE_LENGTH_MAX = 200;
+
+/** Null if the collector has taken everything. `nowMs` is UNIX time. */
+export function otlpRefusal(
+  reply: { status: number; retryAfter: string | undefined; body: string },
+  nowMs: number,
+): OtlpRefusal | null {
+  const { status, retryAfter = "", body } = reply;
+  if (status >= 200 && status < 300) {
+    const reason = rejectedIn(body);
+    return reason === null ? null : { reason, isRetryable: false, waitMs: 0 };
+  }
+  const isRetryable = RETRYABLE.includes(status);
+  // RFC 9110 §10.2.3: seconds or a date.
+  const toldMs = /^\d+$/.test(retryAfter)
+    ? Number(retryAfter) * 1000
+    : Date.parse(retryAfter) - nowMs;
+  const waitMs = isRetryable && toldMs > 0 ? Math.min(toldMs, WAIT_MS_MAX) : 0;
+  return { reason: `it answered with status ${status}`, isRetryable, waitMs };
+}
+
+/** A success may name a part that was rejected. Its count is a number or a text. */
+function rejectedIn(body: string): string | null {
+  try {
+    const { rejectedSpans, rejectedDataPoints, errorMessage } = JSON.parse(body).partialSuccess;
+    const count = Number(rejectedSpans ?? rejectedDataPoints);
+    const why = errorMessage ? `: ${String(errorMessage).slice(0, MESSAGE_LENGTH_MAX)}` : "";
+    return count > 0 ? `it rejected ${count} of the items${why}` : null;
+  } catch {
+    return null;
+  }
+}
