@@ -283,6 +283,18 @@ test("it follows edits and health, and frees the interface however it ends", {
   );
   assert.match(await ask(v4, 53, query), /c0000251$/);
   await until("and answers there", async () => (await next.status()).xdp!.answers > 0);
+
+  const refusal = async () => (await next.status()).xdp!.interfaces[0]!.refusal;
+  net.ip(net.server, "link", "delete", interfaceName);
+  await until("the interface is missed", async () => (await refusal()) === "no Ethernet interface");
+  const { answers } = (await next.status()).xdp!;
+  net.connect();
+  await until("the new interface has it", async () => hasProgram() && (await refusal()) === null);
+  const askAgain = await startClient(t, net);
+  await until("it answers there", async () => {
+    await askAgain(v4, 53, query);
+    return (await next.status()).xdp!.answers > answers;
+  });
 });
 
 test("no answer is wrong while its space is reused as fast as it can be", { skip }, async (t) => {

@@ -21,6 +21,8 @@ export interface Net {
   inside(side: Side, ...command: readonly string[]): readonly [string, readonly string[]];
   /** Runs `ip` in the namespace of a side; throws what it says when it fails. */
   ip(side: Side, ...args: readonly string[]): string;
+  /** Makes the pair of interfaces again, after a test has deleted it. */
+  connect(): void;
 }
 
 function ip(...args: readonly string[]): string {
@@ -98,6 +100,17 @@ export function createNet(t: TestContext): Net {
     for (const { namespace } of [server, client]) spawnSync("ip", ["netns", "delete", namespace]);
   });
   for (const { namespace } of [server, client]) ip("netns", "add", namespace);
+  connect(server, client);
+  return {
+    server,
+    client,
+    inside: ({ namespace }, ...command) => ["ip", ["netns", "exec", namespace, ...command]],
+    ip: ({ namespace }, ...args) => ip("-n", namespace, ...args),
+    connect: () => connect(server, client),
+  };
+}
+
+function connect(server: Side, client: Side): void {
   const link = ["-n", server.namespace, "link", "add", server.interfaceName, "type", "veth"];
   ip(...link, "peer", "name", client.interfaceName, "netns", client.namespace);
   for (const { namespace, interfaceName, v4, v6 } of [server, client]) {
@@ -108,9 +121,4 @@ export function createNet(t: TestContext): Net {
     ip(...at, "address", "add", `${v6}/64`, "dev", interfaceName, "nodad");
     ip(...at, "link", "set", interfaceName, "up");
   }
-  return {
-    ...{ server, client },
-    inside: ({ namespace }, ...command) => ["ip", ["netns", "exec", namespace, ...command]],
-    ip: ({ namespace }, ...args) => ip("-n", namespace, ...args),
-  };
 }

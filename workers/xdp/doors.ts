@@ -7,7 +7,7 @@
  * address of that interface. Addresses and interfaces that the machine does not have at the moment
  * get no door.
  */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import type { NetworkInterfaceInfo } from "node:os";
 import type { BoundAddress } from "../../src/io/threads.ts";
 import type { Door } from "../../src/io/xdp.ts";
@@ -21,6 +21,8 @@ export interface Interface {
   readonly mtu: number;
   /** In the list of the configuration. */
   readonly place: number;
+  /** Of a bond: the indexes of its ports. In native mode a frame has the index of its port. */
+  readonly members?: readonly number[];
 }
 
 export type Addresses = NodeJS.Dict<NetworkInterfaceInfo[]>;
@@ -38,7 +40,11 @@ export function readInterface(
       .map((octet) => Number.parseInt(octet, 16));
     const isEthernet = read("type") === "1" && hardware.length === 6;
     if (!isEthernet) return null;
-    return { index: Number(read("ifindex")), hardware, mtu: Number(read("mtu")), place };
+    const found = { index: Number(read("ifindex")), hardware, mtu: Number(read("mtu")), place };
+    if (!existsSync(`${folder}/${name}/bonding`)) return found;
+    const ports = read("bonding/slaves").match(/\S+/g) ?? [];
+    const members = ports.flatMap((port) => readInterface(port, place, folder)?.index ?? []);
+    return { ...found, members };
   } catch {
     return null;
   }
@@ -79,10 +85,16 @@ export function doorsOf(
     if (family !== "IPv4" || netmask === "255.255.255.255") continue;
     doors.push({ address: lastOf(address, netmask), family: 4, ...NOWHERE });
   }
+  const entrances = interfaces.flatMap((one) => [
+    one,
+    ...(one.members ?? [])
+      .filter((index) => !interfaces.some((listed) => listed.index === index))
+      .map((index) => ({ ...one, index })),
+  ]);
   const open = listen
     .flatMap(({ host, port }) => heard(host).map((address) => ({ address, port })))
     .flatMap(({ address, port }) =>
-      interfaces.map(({ index, hardware, mtu, place }) => {
+      entrances.map(({ index, hardware, mtu, place }) => {
         const family = own.get(address)!;
         const answerMax = mtu - HEADS[family];
         return { address, family, interfaceIndex: index, port, hardware, place, answerMax };

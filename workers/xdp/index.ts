@@ -39,19 +39,22 @@ function load(): XdpProgram | string {
   return loadXdp(native.addon, maps, table.byteLength, data.udpSizeMax, data.reader);
 }
 
+function report(status: XdpStatus): void {
+  port.postMessage({ kind: "ready", status } satisfies XdpReport);
+}
+
 function start(): { reader: XdpReader | null; status: XdpStatus } {
   const program = load();
   if (typeof program === "string") {
     return { reader: null, status: { mode: data.mode, refusal: program, interfaces: [] } };
   }
   const counters = counterBlock(data.memory, data.reader);
-  const reader = startXdpReader(program, memory.control, counters, data.reader, data);
+  const reader = startXdpReader(program, memory.control, counters, data.reader, data, report);
   return { reader, status: reader.status };
 }
 
 const { reader, status } = start();
-const report: XdpReport = { kind: "ready", status };
-port.postMessage(report);
+report(status);
 port.on("message", async () => {
   await reader?.close();
   port.close();

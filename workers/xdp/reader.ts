@@ -17,16 +17,18 @@
  *       words for answers by policy and POP are then reused for others.
  */
 import { networkInterfaces } from "node:os";
+import { isDeepStrictEqual } from "node:util";
 import type { BoundAddress, XdpStatus } from "../../src/io/threads.ts";
 import type { Door, XdpProgram } from "../../src/io/xdp.ts";
 import { CONTROL_BLOCK_EPOCH } from "../../src/layout/gen/control.ts";
 import { currentEpoch, goOffline, observeEpoch } from "../../src/table/publish.ts";
 import { doorsOf, type Interface, readInterface } from "./doors.ts";
+import { createLink } from "./links.ts";
 
 const EPOCH = CONTROL_BLOCK_EPOCH >> 2;
 /** How old counters and the time may be. Milliseconds. */
 const LOOK_MS = 250;
-/** How long a new address may wait for its door: to ask the system for all takes a while. */
+/** How long a new address or interface may wait: to ask the system for all takes a while. */
 const DOORS_MS = 750;
 
 export interface XdpSettings {
@@ -39,6 +41,7 @@ export interface XdpSettings {
 }
 
 export interface XdpReader {
+  /** At the start. */
   readonly status: XdpStatus;
   /** Ends the links, and waits for what still runs. */
   close(): Promise<void>;
@@ -51,21 +54,21 @@ export function startXdpReader(
   counters: Float64Array,
   reader: number,
   settings: XdpSettings,
+  onChange: (status: XdpStatus) => void = () => {},
 ): XdpReader {
-  const found = settings.interfaces.map((name, place) => ({
-    name,
-    at: readInterface(name, place),
-  }));
-  const known = found.flatMap(({ at }) => (at === null ? [] : [at]));
-  const keepDoors = createDoors(program, known, settings.listen);
+  const { interfaces: names, mode, outcomes } = settings;
+  const keepDoors = createDoors(program, settings.listen);
+  const links = names.map(() => createLink(program, mode));
+  const keepInterfaces = (): XdpStatus => {
+    const found = names.map((name, place) => readInterface(name, place));
+    keepDoors(found.filter((at) => at !== null));
+    const interfaces = names.map((name, i) => ({ name, refusal: links[i]!(found[i]!) }));
+    return { mode, refusal: null, interfaces, outcomes };
+  };
   let seen = currentEpoch(control);
   observeEpoch(control, reader, seen);
-  keepDoors();
   program.setTime(Date.now() / 1000);
-  const interfaces = found.map(({ name, at }) => {
-    const refusal = at === null ? "no Ethernet interface" : program.attach(at.index, settings.mode);
-    return { name, refusal: refusal === null ? null : explain(refusal, settings.mode) };
-  });
+  let status = keepInterfaces();
 
   let isOpen = true;
   let lookedAt = performance.now();
@@ -79,13 +82,15 @@ export function startXdpReader(
       if (epoch !== seen) observeEpoch(control, reader, epoch);
       seen = epoch;
       if (!isOpen || performance.now() - lookedAt < DOORS_MS) continue;
-      keepDoors();
+      const before = status;
+      status = keepInterfaces();
+      if (!isDeepStrictEqual(status.interfaces, before.interfaces)) onChange(status);
       lookedAt = performance.now();
     }
   };
   const following = follow();
   return {
-    status: { mode: settings.mode, refusal: null, interfaces, outcomes: settings.outcomes },
+    status,
     async close() {
       isOpen = false;
       program.detach();
@@ -103,27 +108,17 @@ async function changed(control: Int32Array, seen: number): Promise<void> {
   await Atomics.waitAsync(control, EPOCH, seen, LOOK_MS).value;
 }
 
-/** Gives a function that opens and closes doors as the addresses of the machine change. */
+/** Gives a function that opens and closes doors as addresses and interfaces change. */
 function createDoors(
   program: XdpProgram,
-  interfaces: readonly Interface[],
   listen: readonly BoundAddress[],
-): () => void {
+): (interfaces: readonly Interface[]) => void {
   let open = new Map<string, Door>();
-  return () => {
+  return (interfaces) => {
     const doors = doorsOf(interfaces, listen, networkInterfaces());
     const wanted = new Map(doors.map((door) => [JSON.stringify(door), door]));
     for (const [key, door] of open) if (!wanted.has(key)) program.setDoor(door, false);
     for (const [key, door] of wanted) if (!open.has(key)) program.setDoor(door, true);
     open = wanted;
   };
-}
-
-/** What the system's words mean here. */
-function explain(code: string, mode: XdpSettings["mode"]): string {
-  if (code === "EBUSY" || code === "EEXIST") return "another program has the interface";
-  if (code === "EOPNOTSUPP" && mode === "native") {
-    return "its driver cannot run programs; mode generic does without it";
-  }
-  return code;
 }

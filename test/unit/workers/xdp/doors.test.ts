@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { type Addresses, doorsOf, readInterface } from "../../../../workers/xdp/doors.ts";
+import { createFolder } from "../../../support/control.ts";
 
 const HARDWARE = [2, 0, 0, 0, 0, 1];
 const address = (text: string, netmask: string, internal = false) => ({
@@ -70,4 +71,26 @@ test("an interface is read as the system tells it; what is no Ethernet has none"
   });
   assert.equal(readInterface("lo", 0, folder), null);
   assert.equal(readInterface("eth9", 0, folder), null);
+});
+
+test("a bond has doors on its ports, with its own hardware address", (t) => {
+  const { folder, write } = createFolder(t);
+  for (const [i, name] of ["bond0", "eth0", "eth1"].entries()) {
+    const files = {
+      address: `02:00:00:00:00:0${i + 1}`,
+      ifindex: `${i + 5}`,
+      type: "1",
+      mtu: "1500",
+    };
+    for (const [file, text] of Object.entries(files)) write(`${name}/${file}`, text);
+  }
+  write("bond0/bonding/slaves", "eth0 eth1\n");
+  const listen = [{ host: "192.0.2.53", port: 53 }];
+  const doors = doorsOf([readInterface("bond0", 1, folder)!], listen, MACHINE);
+  assert.deepEqual(
+    doors
+      .filter(({ port }) => port !== 0)
+      .map((one) => [one.interfaceIndex, one.hardware, one.place]),
+    [5, 6, 7].map((index) => [index, HARDWARE, 1]),
+  );
 });

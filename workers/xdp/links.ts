@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Keeps the XDP program attached to the interfaces with the configured names. An interface may come
+ * after the start, and one that is made anew has another index and no program.
+ */
+import type { XdpStatus } from "../../src/io/threads.ts";
+import type { XdpProgram } from "../../src/io/xdp.ts";
+import type { Interface } from "./doors.ts";
+
+/** Attaches the program to `at` if that is needed. Gives the reason why it has none, or null. */
+export type KeepLink = (at: Interface | null) => string | null;
+
+/** For one name. */
+export function createLink(program: Pick<XdpProgram, "attach">, mode: XdpStatus["mode"]): KeepLink {
+  const attached = new Set<number>();
+  let tried = "";
+  let code: string | null = null;
+  return (at) => {
+    const shape = JSON.stringify(at);
+    // A driver may reset the interface at each try, but is not asked while any program is there.
+    const isWorthTrying = shape !== tried || isBusy(code);
+    tried = shape;
+    if (at === null) return "no Ethernet interface";
+    if (isWorthTrying) {
+      code = program.attach(at.index, mode);
+      // It still has this program, as after a change of its name or its MTU.
+      if (isBusy(code) && attached.has(at.index)) code = null;
+      if (code === null) attached.add(at.index);
+    }
+    return code === null ? null : explain(code, mode);
+  };
+}
+
+function isBusy(code: string | null): boolean {
+  return code === "EBUSY" || code === "EEXIST";
+}
+
+/** What the system's words mean here. */
+function explain(code: string, mode: XdpStatus["mode"]): string {
+  if (isBusy(code)) return "another program has the interface";
+  if (code === "EOPNOTSUPP" && mode === "native") {
+    return "its driver cannot run programs; mode generic does without it";
+  }
+  return code;
+}
