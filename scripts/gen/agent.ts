@@ -6,8 +6,12 @@ const HEAD = `<!-- Generated from src/agent/options.ts by scripts/gen.ts. Not ed
 
 # Options of the agent
 
-The configuration of \`azimuth agent\` has one \`key: value\` on each line. Paths are relative to its folder. [Report
+The configuration of \`azimuth agent\` is YAML. Paths are relative to its folder. [Report
 load](../../load.md#the-agent) has an example.
+
+\`ports\`, \`interfaces\` and \`push\` are lists, or values with spaces between. \`number.a\` and \`capacity.a\` can also be
+written as nested keys. If the file has only lines of \`key: value\`, a command is taken as it is written, without the escapes
+of YAML. Begin the file with \`---\` to have them.
 
 A source is \`file PATH\`, \`command …\`, a number, or \`metric URL NAME\`, which adds up all matching series of a page of metrics.
 

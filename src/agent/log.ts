@@ -5,7 +5,7 @@ export type Level = "info" | "warn" | "error";
 export type AgentLog = (level: Level, message: string) => void;
 
 export function createAgentLog(
-  write = (line: string) => void process.stderr.write(line),
+  write: (line: string) => void = (line) => void process.stderr.write(line),
 ): AgentLog {
   return (level, message) => {
     write(`${JSON.stringify({ level, time: new Date().toISOString(), msg: message })}\n`);

@@ -15,11 +15,14 @@ const AGENT_CONFIG = "/etc/azimuth/agent.yaml";
  */
 const FLAGS = ["--no-opt", "--no-maglev", "--optimize-for-size"];
 
-/** Gives the exit code of the process. */
-export async function runAgent(file: string | undefined): Promise<number> {
+/** `write` takes the lines of the log. Gives the exit code of the process. */
+export async function runAgent(
+  file: string | undefined,
+  write?: (line: string) => void,
+): Promise<number> {
   for (const flag of FLAGS) setFlagsFromString(flag);
   const configFile = file ?? AGENT_CONFIG;
-  const log = createAgentLog();
+  const log = createAgentLog(write);
   const ended = Promise.withResolvers<void>();
   try {
     const isThere = file !== undefined || existsSync(configFile);

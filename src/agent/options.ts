@@ -1,15 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The configuration of the agent: lines of `key: value`, and the table from which its reference
- * page is generated.
- *
- * The lines are YAML, but there is no YAML library here: it would take a fifth of the memory that
- * the agent may use. There are no lists and no mappings; several values are separated by spaces.
+ * The configuration of the agent, and the table from which its reference page is generated.
  *
  * Invariant
  *   O1  A text with an error gives no options, and every error is reported with its line.
  */
 import { parseSelector } from "../base/prometheus.ts";
+import { type AgentFault, type Entry, readingsOf } from "./entries.ts";
 import type { PushOptions } from "./push.ts";
 
 export interface AgentRow {
@@ -155,18 +152,11 @@ export interface FetchOptions {
   readonly hook: string;
 }
 
-export interface AgentFault {
-  /** 0 for the file as a whole. */
-  readonly line: number;
-  readonly text: string;
-}
-
 /** Loads that the agent measures by itself. */
 const ownLoads = ["cpu", "memory", "connections", "requests", "bandwidth"] as const;
 
 /** A configuration has commands in it: nobody on the way may change it. */
 const FETCHED = /^(?:https:\/\/[^\s/]|http:\/\/(?:127\.0\.0\.1|\[::1\]|localhost)(?:[:/]|$))/;
-const LINE = /^([A-Za-z][\w.-]*)\s*:(?:\s+(.*))?$/;
 const NAMED = /^(number|capacity)\.([A-Za-z_][A-Za-z0-9_]*)$/;
 
 /** `resolve` makes a path absolute. */
@@ -174,8 +164,31 @@ export function parseOptions(
   text: string,
   resolve: (path: string) => string,
 ): AgentOptions | readonly AgentFault[] {
-  const faults: AgentFault[] = [];
-  const lines = readLines(text, faults);
+  const results = readingsOf(text).map(({ entries, faults }) => {
+    const all = [...faults];
+    return decodeOptions(knownEntries(entries, all), resolve, all);
+  });
+  return results.find((one) => "listen" in one) ?? results[0]!;
+}
+
+/** By key. */
+function knownEntries(entries: readonly Entry[], faults: AgentFault[]): ReadonlyMap<string, Entry> {
+  const known = new Map<string, Entry>();
+  for (const entry of entries) {
+    const { key, line } = entry;
+    const isKnown = agentRows.some((row) => row.key === key) || NAMED.test(key);
+    if (!isKnown) faults.push({ line, text: `${key} is unknown` });
+    else if (known.has(key)) faults.push({ line, text: `${key} is there twice` });
+    else known.set(key, entry);
+  }
+  return known;
+}
+
+function decodeOptions(
+  lines: ReadonlyMap<string, Entry>,
+  resolve: (path: string) => string,
+  faults: AgentFault[],
+): AgentOptions | readonly AgentFault[] {
   const refuse = (key: string, reason: string): void => {
     const line = lines.get(key)?.line ?? 0;
     faults.push({ line, text: `${key}: ${reason}` });
@@ -281,36 +294,6 @@ function latenciesOf(
   if (isList) return source;
   refuse("latencies", "must be `ss`, `file PATH` or `command …`");
   return null;
-}
-
-interface Line {
-  readonly line: number;
-  readonly value: string;
-}
-
-function readLines(text: string, faults: AgentFault[]): ReadonlyMap<string, Line> {
-  const lines = new Map<string, Line>();
-  for (const [i, written] of text
-    .replace(/^\uFEFF/, "")
-    .split(/\r?\n/)
-    .entries()) {
-    const plain = written.replace(/^#.*|\s#.*$/, "").trimEnd();
-    if (plain === "") continue;
-    const [, key = "", value = ""] = LINE.exec(plain) ?? [];
-    const refuse = (reason: string) => faults.push({ line: i + 1, text: reason });
-    const isKnown = agentRows.some((row) => row.key === key) || NAMED.test(key);
-    if (key === "") refuse("this line must have the form `key: value`");
-    else if (!isKnown) refuse(`${key} is unknown`);
-    else if (lines.has(key)) refuse(`${key} is there twice`);
-    else lines.set(key, { line: i + 1, value: unquote(value.trim()) });
-  }
-  return lines;
-}
-
-function unquote(value: string): string {
-  const quote = value[0];
-  const isQuoted = (quote === '"' || quote === "'") && value.length > 1 && value.endsWith(quote);
-  return isQuoted ? value.slice(1, -1) : value;
 }
 
 /** A text says what is wrong. */

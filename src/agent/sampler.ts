@@ -83,6 +83,10 @@ export function createSampler({ options, trouble, root = "" }: SamplerOptions): 
     async sample() {
       const { requests, numbers, capacities } = options;
       const names = interfacesOf(options.interfaces, read("/proc/net/dev"), root);
+      const present = trafficByInterface(read("/proc/net/dev"));
+      const absent = options.interfaces.filter((name) => !present.has(name));
+      trouble("interfaces", absent.length === 0 ? null : `there is no ${absent.join(", ")}`);
+      const speed = capacities.has("bandwidth") ? null : speedOf(names, root, trouble);
       const counters: Counters = {
         atMs: performance.now(),
         cpu: cpuTimes(read("/proc/stat")),
@@ -102,7 +106,7 @@ export function createSampler({ options, trouble, root = "" }: SamplerOptions): 
           connections: connectionsTo(new Set(options.ports), root),
           ...own,
         }),
-        capacity: known({ cpu: 1, memory: 1, bandwidth: speedOf(names, root), ...limits }),
+        capacity: known({ cpu: 1, memory: 1, bandwidth: speed, ...limits }),
         ...(latencies === undefined ? {} : { latencies }),
       };
       before = counters;
@@ -161,11 +165,23 @@ function trafficOf(names: readonly string[], dev: string): Counters["traffic"] {
   return { received: sum("received"), sent: sum("sent") };
 }
 
-/** Bits per second; null if an interface does not say, as those of virtual machines. */
-function speedOf(names: readonly string[], root: string): number | null {
-  const speeds = names.map((name) => Number(readText(`${root}/sys/class/net/${name}/speed`)));
-  const isKnown = speeds.length > 0 && speeds.every((mbit) => mbit > 0);
-  return isKnown ? speeds.reduce((sum, mbit) => sum + mbit, 0) * 1e6 : null;
+/** Bits per second of those with a link; null if one does not say, as in a virtual machine. */
+function speedOf(
+  names: readonly string[],
+  root: string,
+  trouble: SamplerOptions["trouble"],
+): number | null {
+  const links = names.flatMap((name) => {
+    const read = (file: string): string => readText(`${root}/sys/class/net/${name}/${file}`).trim();
+    const [state, mbit] = [read("operstate"), Number(read("speed"))];
+    const hasLink = state === "" ? mbit > 0 : state === "up" || state === "unknown";
+    return hasLink ? [{ name, mbit }] : [];
+  });
+  const unknown = links.filter(({ mbit }) => !(mbit > 0)).map(({ name }) => name);
+  const isPartial = unknown.length > 0 && unknown.length < links.length;
+  trouble("capacity.bandwidth", isPartial ? `the speed of ${unknown.join(", ")} is unknown` : null);
+  if (links.length === 0 || unknown.length > 0) return null;
+  return links.reduce((sum, { mbit }) => sum + mbit, 0) * 1e6;
 }
 
 const chunk = new Uint8Array(CHUNK_SIZE);

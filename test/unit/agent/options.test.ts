@@ -104,3 +104,51 @@ test("latencies come from ss, a file or a command, and are not for everybody", (
   assert.match(faults("listen: *:8080\nlatencies: ss")[0]!, /^2 latencies: needs tokenFile/);
   assert.ok(good("listen: *:8080\nlatencies: ss\ntokenFile: token"));
 });
+
+test("the file is YAML: a document marker, lists, nested keys, escapes and folded lines", () => {
+  const flat = good(`listen: *:8080
+ports: 80 443
+interfaces: eth0 eth1
+number.queue: command echo "a" | wc -l
+capacity.queue: 50
+`);
+  const nested = good(`---
+listen: *:8080
+ports: [80, 443]
+interfaces:
+  - eth0
+  - eth1
+tokenFile: ~
+number:
+  queue: >
+    command echo "a"
+    | wc -l
+capacity: { queue: 50 }
+`);
+  assert.deepEqual(nested, flat);
+  assert.deepEqual(good("listen: *:8080\ninterfaces: [eth0, eth1]").interfaces, flat.interfaces);
+  assert.deepEqual(good("ports: [80, 8443]\ncapacity: { queue: 5 }").ports, [80, 8443]);
+  assert.deepEqual(good("---\n"), good(""));
+  assert.deepEqual(good('requests: "metric http://a/ b{c=\\"d\\"}"').requests, {
+    kind: "metric",
+    url: "http://a/",
+    metric: 'b{c="d"}',
+  });
+  assert.deepEqual(faults("---\nhook: [a]\nnumber:\n  cpu: 1\nlisen: a\nports: *none"), [
+    "2 hook: must be one value; put it in quotes",
+    "4 number.cpu: the agent has this number",
+    "5 lisen is unknown",
+    "6 ports: must be a list of values",
+  ]);
+  assert.match(faults("interfaces: [eth0, eth1")[0]!, /^1 /);
+});
+
+test("in a file of plain lines each value is taken as it is written", () => {
+  const hookOf = (text: string) => good(`fetch: https://a.example/\nhook: ${text}`).fetch?.hook;
+  for (const text of ['[ -s "$FILE" ]', "echo done: now", "{ a; b; }", "! false", "true", "null"]) {
+    assert.equal(hookOf(text), text);
+  }
+  assert.equal(hookOf('"printf a\\n"'), "printf a\\n");
+  assert.equal(hookOf('"echo a # b"'), "echo a # b");
+  assert.deepEqual(good("listen: [::1]:9000").listen, { host: "::1", port: 9000 });
+});

@@ -97,5 +97,24 @@ test("latencies of clients are measured once a minute, and are missing after an 
   const other = createSampler({ options: options("latencies: file gone", root), trouble, root });
   await other.sample();
   assert.equal("latencies" in other.last()!, false);
-  assert.deepEqual(heard, ["latencies: no such file or folder"]);
+  assert.equal(heard.at(-1), "latencies: no such file or folder");
+});
+
+test("a port without a link adds no capacity; what cannot be measured is logged", async (t) => {
+  const { root, write } = machine(t);
+  write("proc/net/dev", "eth0: 0 0 0 0 0 0 0 0 0 0\neth1: 0 0 0 0 0 0 0 0 0 0\n");
+  write("sys/class/net/eth0/speed", "10000\n");
+  write("sys/class/net/eth0/operstate", "up\n");
+  write("sys/class/net/eth1/speed", "-1\n");
+  write("sys/class/net/eth1/operstate", "down\n");
+  const troubles = new Map<string, string | null>();
+  const own = options("interfaces: [eth0, eth1, eth2]");
+  const sampler = createSampler({ options: own, trouble: troubles.set.bind(troubles), root });
+  await sampler.sample();
+  assert.equal(sampler.last()!.capacity["bandwidth"], 10e9);
+  assert.equal(troubles.get("interfaces"), "there is no eth2");
+  write("sys/class/net/eth1/operstate", "up\n");
+  await sampler.sample();
+  assert.equal(sampler.last()!.capacity["bandwidth"], undefined);
+  assert.equal(troubles.get("capacity.bandwidth"), "the speed of eth1 is unknown");
 });

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads the text of agent.yaml to keys with a text each.
+ *
+ * It is YAML. But released versions took the rest of each line as it was written, and files rely on
+ * that: `listen: *:8080` is no YAML, and `fetchCheck: [ -s "$FILE" ]` would be a list. So a file
+ * of only such lines is read that way first.
+ */
+import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument } from "yaml";
+
+export interface AgentFault {
+  /** 0 for the file as a whole. */
+  readonly line: number;
+  readonly text: string;
+}
+
+export interface Entry {
+  /** Nested keys are joined by dots. */
+  readonly key: string;
+  readonly line: number;
+  /** Items of a list are joined by spaces. */
+  readonly value: string;
+}
+
+export interface Reading {
+  readonly entries: readonly Entry[];
+  readonly faults: readonly AgentFault[];
+}
+
+const LIST_KEYS: readonly string[] = ["ports", "interfaces", "push"];
+const GROUP_KEYS: readonly string[] = ["number", "capacity"];
+const LINE = /^([A-Za-z][\w.-]*)\s*:(?:\s+(.*))?$/;
+
+/** The first one without an error counts. */
+export function readingsOf(written: string): readonly Reading[] {
+  const text = written.replace(/^\uFEFF/, "");
+  const lines = text.split(/\r?\n/);
+  const isFlat = lines.every((line) => /^(?:[A-Za-z]|$)/.test(withoutComment(line)));
+  return isFlat ? [readLines(lines), readYaml(text)] : [readYaml(text)];
+}
+
+function readYaml(text: string): Reading {
+  const lineCounter = new LineCounter();
+  const lineAt = (offset = 0): number => lineCounter.linePos(offset).line;
+  // To YAML, an address with a star is an alias, and one in brackets a list.
+  const quoted = text.replace(/^(listen: +)((?:\*|\[[\w:.]+\]):\d+)/m, '$1"$2"');
+  const document = parseDocument(quoted, { lineCounter, prettyErrors: false, uniqueKeys: false });
+  const faults = document.errors.map(({ pos, message }) => ({
+    line: lineAt(pos[0]),
+    text: message,
+  }));
+  const entries: Entry[] = [];
+  const resolved = (node: unknown): unknown => (isAlias(node) ? node.resolve(document) : node);
+
+  const readMapping = (mapping: unknown, prefix: string): void => {
+    if (!isMap(mapping)) return void faults.push({ line: 0, text: "this is not `key: value`" });
+    for (const pair of mapping.items) {
+      const key = `${prefix}${scalarText(pair.key) ?? "?"}`;
+      const line = lineAt(isScalar(pair.key) ? pair.key.range?.[0] : 0);
+      const node = resolved(pair.value);
+      if (GROUP_KEYS.includes(key) && isMap(node)) {
+        readMapping(node, `${key}.`);
+        continue;
+      }
+      const isList = LIST_KEYS.includes(key);
+      const texts = (isList && isSeq(node) ? node.items.map(resolved) : [node]).map(scalarText);
+      const wanted = isList ? "a list of values" : "one value; put it in quotes";
+      if (texts.includes(null)) faults.push({ line, text: `${key}: must be ${wanted}` });
+      else entries.push({ key, line, value: texts.join(" ") });
+    }
+  };
+  if (faults.length === 0 && scalarText(document.contents) !== "")
+    readMapping(document.contents, "");
+  return { entries, faults };
+}
+
+/** As it is written, so that a name such as `1e3` stays a name; null if it is no scalar. */
+function scalarText(node: unknown): string | null {
+  if (node === null) return "";
+  if (!isScalar(node)) return null;
+  return node.value === null ? "" : (node.source ?? String(node.value)).trim();
+}
+
+function readLines(lines: readonly string[]): Reading {
+  const faults: AgentFault[] = [];
+  const entries = lines.flatMap((written, i): readonly Entry[] => {
+    const plain = withoutComment(written);
+    const [, key, value = ""] = LINE.exec(plain) ?? [];
+    const line = i + 1;
+    if (key === undefined) {
+      if (plain !== "") faults.push({ line, text: "this line must have the form `key: value`" });
+      return [];
+    }
+    // As they are written these mean nothing: a list, and quotes around what looks like a comment.
+    const isList = LIST_KEYS.includes(key) && value.startsWith("[");
+    const isCut = /^(?:"[^"]*|'[^']*)$/.test(value);
+    const asYaml = isList || isCut ? readYaml(written) : null;
+    if (isList) faults.push(...asYaml!.faults.map(({ text }) => ({ line, text })));
+    const literal = /^(["'])(.*)\1$/.exec(value)?.[2] ?? value;
+    return [{ key, line, value: asYaml?.entries[0]?.value ?? literal }];
+  });
+  return { entries, faults };
+}
+
+function withoutComment(line: string): string {
+  return line.replace(/^#.*|\s#.*$/, "").trimEnd();
+}
