@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The process `azimuth announce`: runs until it is told to stop; SIGHUP reads its configuration again. */
-import { createAgentLog } from "../agent/log.ts";
+import type { AgentLog } from "../agent/log.ts";
 import { reasonOf } from "../base/reason.ts";
 import type { NodeConfig } from "../config/node.ts";
 import { type Announcer, startAnnouncer } from "./announcer.ts";
@@ -8,12 +8,18 @@ import { type Announcer, startAnnouncer } from "./announcer.ts";
 /** How long open connections may keep a process that is done. Milliseconds. */
 const LINGER_MS = 100;
 
-/** `read`: section `node`, or what is wrong with it. Gives the exit code of the process. */
-export async function runAnnouncer(read: () => NodeConfig | string): Promise<number> {
-  const log = createAgentLog();
+export interface NodeSources {
+  /** Section `node` of the file, or what is wrong with it. */
+  read(): NodeConfig | string;
+  /** What a server starts with while that section has errors; null if it has nothing. */
+  fallback(): NodeConfig | null;
+}
+
+/** Gives the exit code of the process. */
+export async function runAnnouncer(sources: NodeSources, log: AgentLog): Promise<number> {
   const stopped = Promise.withResolvers<void>();
   const say = (error: unknown): void => log("error", reasonOf(error));
-  let node = readNode(read);
+  let node = firstNode(sources, log);
   if (typeof node === "string") {
     process.stderr.write(`azimuth: ${node}\n`);
     return 1;
@@ -23,7 +29,7 @@ export async function runAnnouncer(read: () => NodeConfig | string): Promise<num
   let announcer: Announcer | null = await startAnnouncer(node, node.anycast, log);
 
   const reload = async (): Promise<void> => {
-    const next = readNode(read);
+    const next = announcedIn(sources.read());
     if (typeof next === "string") return log("error", `the old configuration stays: ${next}`);
     const before = announcer;
     announcer = null;
@@ -46,16 +52,24 @@ export async function runAnnouncer(read: () => NodeConfig | string): Promise<num
 
 type Announced = NodeConfig & { readonly anycast: NonNullable<NodeConfig["anycast"]> };
 
-function readNode(read: () => NodeConfig | string): Announced | string {
+/** A typo must not leave a route without anybody who withdraws it. */
+function firstNode({ read, fallback }: NodeSources, log: AgentLog): Announced | string {
   const node = read();
+  const other = typeof node === "string" ? fallback() : null;
+  if (!other?.anycast) return announcedIn(node);
+  log("error", `the configuration has errors; the last good options are used: ${node}`);
+  return announcedIn(other);
+}
+
+function announcedIn(node: NodeConfig | string): Announced | string {
   if (typeof node === "string" || node.anycast) return node as Announced | string;
   return "the configuration has no node.anycast.through, so there is nothing to announce";
 }
 
 /** What must be withdrawn before another one is announced. */
 function routeOf({ anycast }: Announced): string {
-  const { through, prefixes, protocols, socket, api, command } = anycast;
-  return JSON.stringify([through, prefixes, protocols, socket, api, command]);
+  const { through, prefixes, protocols, socket, api, command, nextHopV6 } = anycast;
+  return JSON.stringify([through, prefixes, protocols, socket, api, command, nextHopV6]);
 }
 
 /** It closes the pipes when it ends. */

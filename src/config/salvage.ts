@@ -29,14 +29,14 @@ export function readNode(file: string, machine = thisMachine()): NodeConfig | st
   const path = resolve(file);
   const { octets, reason } = octetsOf(path);
   if (octets === null) return `${file}: ${reason}`;
-  const { options } = optionsOf(path, octets);
+  const { options, isWhole } = optionsOf(path, octets);
   const { placeOf } = parseYaml(path, octets);
   const resolvePath = (text: string): string => resolve(dirname(path), text);
   const { node, faults } = decodeNode(options, machine, resolvePath, placeOf);
   const found = faults.find((one) => severityOf(one) === "error");
-  if (found === undefined && node !== null) return node;
+  if (found === undefined && node !== null && isWhole) return node;
   const { line = 0, column = 0 } = found?.place ?? {};
-  return `${file}:${line}:${column}: ${found?.detail ?? "section node cannot be read"}`;
+  return `${file}:${line}:${column}: ${found?.detail ?? "section node is missing or cannot be read"}`;
 }
 
 /** Null if the file does not say where to listen, or cannot be read. */

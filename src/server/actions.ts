@@ -220,12 +220,11 @@ export function createActions(early: Early | null): Actions {
     serve: (config) => serve(config, early),
     agent: async (file) => {
       guardThread("main");
-      return (await import("../agent/main.ts")).runAgent(file);
+      return (await import("../agent/main.ts")).runAgent(file, writeStderr);
     },
     announce: async (config) => {
       guardThread("main");
-      const { readNode } = await import("../config/salvage.ts");
-      return (await import("../announce/main.ts")).runAnnouncer(() => readNode(config));
+      return (await import("./announce.ts")).announce(config);
     },
     check: async (config, anywhere) => (await import("./offline.ts")).checkConfig(config, anywhere),
     compile: async (config, out) => (await import("./offline.ts")).compileConfig(config, out),

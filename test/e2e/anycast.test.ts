@@ -2,7 +2,9 @@
 /** The anycast route of a real server, announced by a real BIRD, as the router of a provider learns it. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { LAST_GOOD_NAME } from "../../src/server/last-good.ts";
 import { ANYCAST, bgpReason, PREFIX, runVerb, startBird, startRouter } from "../support/bgp.ts";
 import { createSite, httpRequest, until, zoneText } from "../support/daemon.ts";
 import { createNet } from "../support/netns.ts";
@@ -26,7 +28,7 @@ test("the route goes with a drain, a reload of BIRD and a killed server, and ret
   startBird(t, net, site, ["site"]);
   const router = startRouter(t, net, site);
   const server = runVerb(t, net, "serve", site.configFile);
-  runVerb(t, net, "announce", site.configFile);
+  const announcer = runVerb(t, net, "announce", site.configFile);
   const ask = (path: string, method = "GET") =>
     httpRequest(`http://localhost${path}`, method, site.socket);
   const state = async () => (await ask("/api/v1/status")).body.anycast.state;
@@ -46,6 +48,13 @@ test("the route goes with a drain, a reload of BIRD and a killed server, and ret
     (await ask("/api/v1/transitions")).text.includes("has dropped a route"),
   );
   await router.has(1);
+  // The next announcer finds a typo in the very section that it needs.
+  await until("the configuration is kept", () => existsSync(site.path(`state/${LAST_GOOD_NAME}`)));
+  const text = readFileSync(site.configFile, "utf8");
+  assert.match(text, /downSecs/);
+  writeFileSync(site.configFile, text.replace("downSecs", "downSesc"));
+  announcer.kill("SIGKILL");
+  runVerb(t, net, "announce", site.configFile);
   server.kill("SIGKILL");
   await router.has(0);
 });

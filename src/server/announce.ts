@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Starts `azimuth announce` with the same section `node` that a server would start with. */
+import { createAgentLog } from "../agent/log.ts";
+import { runAnnouncer } from "../announce/main.ts";
+import { readNode, salvageNode } from "../config/salvage.ts";
+import { writeStderr } from "../telemetry/stderr.ts";
+import { findLastGood } from "./last-good.ts";
+
+/** Gives the exit code. */
+export function announce(configFile: string): Promise<number> {
+  const sources = {
+    read: () => readNode(configFile),
+    fallback: () => findLastGood(configFile)?.node ?? salvageNode(configFile),
+  };
+  return runAnnouncer(sources, createAgentLog(writeStderr));
+}
