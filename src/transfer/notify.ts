@@ -7,7 +7,9 @@
  * and restarts the task. Any answer ends a task (§4.8); its content is kept for the operator.
  *
  * Invariants
- *   N1  At most `inFlightMax` tasks wait for an answer.
+ *   N1  At most `inFlightMax` tasks of one server wait for the answer to their first attempt. So a
+ *       dead server delays no other, and a zone that a server ignores delays its other zones for
+ *       one wait only.
  *   N2  Every task ends: with an answer, or after NOTIFY_TRIES attempts.
  *   N3  Finished tasks cost nothing: each turn examines open tasks only.
  */
@@ -45,84 +47,103 @@ export interface NotifyPlan {
   nextAt(): number | null;
   /** Drops the tasks of a zone for all servers but these. */
   retain(apex: string, remotes: readonly string[]): void;
+  /** False if a newer serial has replaced the task, or it was dropped. */
+  isCurrent(task: NotifyTask): boolean;
+}
+
+/** The open tasks of one server. */
+interface Lane {
+  /** In the order of their announcement. */
+  readonly waiting: Set<NotifyTask>;
+  readonly asked: Set<NotifyTask>;
 }
 
 export function createNotifyPlan(inFlightMax: number): NotifyPlan {
   const tasks = new Map<string, NotifyTask>();
-  /** Those of `tasks` that wait, or wait for an answer. */
-  const open = new Set<NotifyTask>();
-  /** All servers that ever had a task. */
-  const told = new Set<string>();
-  const end = (task: NotifyTask, state: NotifyState): void => {
-    task.state = state;
-    open.delete(task);
+  /** Of all servers that ever had a task. */
+  const lanes = new Map<string, Lane>();
+  const close = (task: NotifyTask): void => {
+    const { waiting, asked } = lanes.get(task.remote)!;
+    waiting.delete(task);
+    asked.delete(task);
   };
+  const roomOf = ({ asked }: Lane): number =>
+    inFlightMax - [...asked].filter(({ tries }) => tries === 1).length;
   return {
     tasks,
     announce(apex, serial, remotes, now) {
       for (const remote of remotes) {
         const key = keyOf(apex, remote);
         const before = tasks.get(key);
-        if (before !== undefined) open.delete(before);
-        const fresh = { state: "waiting", tries: 0, dueAt: now, rcode: -1 } as const;
-        const task = { apex, remote, serial, ...fresh };
+        if (before !== undefined) close(before);
+        const task: NotifyTask = {
+          apex,
+          remote,
+          serial,
+          state: "waiting",
+          tries: 0,
+          dueAt: now,
+          rcode: -1,
+        };
         tasks.set(key, task);
-        told.add(remote);
-        open.add(task);
+        const lane = lanes.get(remote) ?? { waiting: new Set(), asked: new Set() };
+        lanes.set(remote, lane);
+        lane.waiting.add(task);
       }
     },
     take(now) {
       const taken: NotifyTask[] = [];
-      let room = inFlightMax - countAsked(open);
-      for (const task of open) {
-        if (task.dueAt > now) continue;
-        if (task.state === "asked" && task.tries >= NOTIFY_TRIES) {
-          end(task, "failed");
-          room += 1;
-          continue;
-        }
-        if (task.state === "waiting") {
-          if (room <= 0) continue;
-          room -= 1;
-        }
+      const attempt = (task: NotifyTask): void => {
         task.state = "asked";
         task.dueAt = now + NOTIFY_WAIT_MS * 2 ** task.tries;
         task.tries += 1;
         taken.push(task);
+      };
+      for (const lane of lanes.values()) {
+        for (const task of lane.asked) {
+          if (task.dueAt > now) continue;
+          if (task.tries < NOTIFY_TRIES) attempt(task);
+          else {
+            task.state = "failed";
+            close(task);
+          }
+        }
+        const end = taken.length + roomOf(lane);
+        for (const task of lane.waiting) {
+          if (taken.length >= end) break;
+          lane.waiting.delete(task);
+          lane.asked.add(task);
+          attempt(task);
+        }
       }
       return taken;
     },
     answered(apex, remote, rcode) {
       const task = tasks.get(keyOf(apex, remote));
-      if (task === undefined || !open.has(task)) return;
-      end(task, rcode === 0 ? "acknowledged" : "refused");
+      if (task?.state !== "asked") return;
+      task.state = rcode === 0 ? "acknowledged" : "refused";
       task.rcode = rcode;
+      close(task);
     },
     nextAt() {
-      const full = countAsked(open) >= inFlightMax;
-      let next: number | null = null;
-      for (const task of open) {
-        if (full && task.state === "waiting") continue;
-        if (next === null || task.dueAt < next) next = task.dueAt;
+      let next = Number.POSITIVE_INFINITY;
+      for (const lane of lanes.values()) {
+        const [first] = lane.waiting;
+        if (first !== undefined && roomOf(lane) > 0) next = Math.min(next, first.dueAt);
+        for (const { dueAt } of lane.asked) next = Math.min(next, dueAt);
       }
-      return next;
+      return Number.isFinite(next) ? next : null;
     },
     retain(apex, remotes) {
-      for (const remote of told) {
+      for (const remote of lanes.keys()) {
         const task = tasks.get(keyOf(apex, remote));
         if (task === undefined || remotes.includes(remote)) continue;
         tasks.delete(keyOf(apex, remote));
-        open.delete(task);
+        close(task);
       }
     },
+    isCurrent: (task) => tasks.get(keyOf(task.apex, task.remote)) === task,
   };
 }
 
 const keyOf = (apex: string, remote: string): string => `${apex} ${remote}`;
-
-/** Tasks that wait for an answer. */
-function countAsked(open: ReadonlySet<NotifyTask>): number {
-  let count = 0;
-  for (const { state } of open) if (state === "asked") count += 1;
-  return count;
-}

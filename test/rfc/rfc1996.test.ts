@@ -125,8 +125,35 @@ test("a server that a zone names no more is not asked again; other zones go on",
   plan.retain(APEX, ["b", "c"]);
   assert.deepEqual(
     plan.take(0).map(({ apex, remote }) => `${apex} ${remote}`),
-    [`${APEX} b`, "other. a", "other. b"],
+    ["other. a", `${APEX} b`, "other. b"],
   );
+});
+
+test("N1: a dead server delays no other, and its own zones by one wait each", () => {
+  const plan = createNotifyPlan(64);
+  for (let i = 0; i < 200; i += 1) plan.announce(`z${i}.`, 1, ["good", "dead"], 0);
+  let heard = 0;
+  while (plan.nextAt() === 0) {
+    for (const { apex, remote } of plan.take(0).filter((task) => task.remote === "good")) {
+      plan.answered(apex, remote, Rcode.NOERROR);
+      heard += 1;
+    }
+  }
+  assert.equal(heard, 200);
+  plan.announce("z7.", 2, ["good"], 1);
+  assert.deepEqual(plan.take(1), [plan.tasks.get("z7. good")]);
+  plan.answered("z7.", "good", Rcode.NOERROR);
+  assert.equal(plan.take(NOTIFY_WAIT_MS).filter(({ tries }) => tries === 1).length, 64);
+});
+
+test("an answer that comes before a newer serial was sent does not end its task", () => {
+  const plan = createNotifyPlan(10);
+  plan.announce(APEX, 1, ["a"], 0);
+  const [old] = plan.take(0);
+  plan.announce(APEX, 2, ["a"], 1);
+  plan.answered(APEX, "a", Rcode.NOERROR);
+  assert.equal(plan.isCurrent(old!), false);
+  assert.equal(plan.take(1)[0]?.serial, 2);
 });
 
 test("RFC 1996 §4.8: any answer ends it, and a refusal is remembered", () => {

@@ -206,6 +206,10 @@ test("clients that do not read keep nobody from being served", async (t) => {
   for (let i = 0; i < 40; i += 1) void thread.ask(transferQuery(APEX, null), { stalled: true });
   const lines = answerLines(await thread.ask(transferQuery(APEX, null)));
   assert.ok(lines.length > 3000);
+  // More than may run, stall and wait.
+  const dead = { stalled: true, client: "192.0.2.1" };
+  for (let i = 0; i < 600; i += 1) void thread.ask(transferQuery(APEX, null), dead);
+  assert.deepEqual(answerLines(await thread.ask(transferQuery(APEX, null))), lines);
 });
 
 test("RFC 9103 §7.2: over TLS 1.2 there is no transfer", async (t) => {

@@ -2,9 +2,10 @@
 /**
  * Sends NOTIFY to other servers (RFC 1996): src/transfer/notify.ts with sockets and a clock.
  *
- * There is one unconnected socket for each own address, because a change may be announced to
- * hundreds of servers. An answer is valid if its sender, id and question match, and its signature
- * if the server has a key. Each further attempt uses the next address of the server.
+ * Each address has a socket of its own while anything is under way: datagrams for a dead neighbour
+ * stay in the socket's buffer, and would block those for others. An answer is valid if its sender,
+ * id and question match, and its signature if the server has a key. The first attempt goes to the
+ * address of the server that answered last, and each further one to the next.
  */
 
 import { randomInt } from "node:crypto";
@@ -25,6 +26,7 @@ import { createNotifyPlan, type NotifyTask } from "../../src/transfer/notify.ts"
 import type { TransferContext, WantedChanges } from "./context.ts";
 import { tsigCrypto } from "./tsig.ts";
 
+/** For each server. */
 const IN_FLIGHT_MAX = 64;
 
 export interface Notifier {
@@ -38,8 +40,8 @@ export interface Notifier {
 /** A question that waits for its answer. */
 interface Question {
   readonly task: NotifyTask;
-  readonly host: string;
-  readonly port: number;
+  /** Number of the server's address that it went to. */
+  readonly address: number;
   readonly apex: Uint8Array;
   readonly verifier: StreamVerifier | null;
 }
@@ -48,7 +50,12 @@ export function createNotifier(context: TransferContext): Notifier {
   const { count, log } = context;
   const plan = createNotifyPlan(IN_FLIGHT_MAX);
   const sockets = new Map<string, Socket>();
-  const questions = new Map<number, Question>();
+  /** By address, port and id. */
+  const questions = new Map<string, Question>();
+  /** The key of the last question of each task. */
+  const lastKeys = new WeakMap<NotifyTask, string>();
+  /** By server: the number of the address that answered last. */
+  const answering = new Map<string, number>();
   let timer: NodeJS.Timeout | null = null;
   let queued = false;
   let closed = false;
@@ -56,14 +63,17 @@ export function createNotifier(context: TransferContext): Notifier {
   const onAnswer = (octets: Uint8Array, host: string, port: number): void => {
     const message = readMessage(octets);
     if (!isMessage(message) || !message.qr || message.opcode !== Opcode.NOTIFY) return;
-    const asked = questions.get(message.id);
-    if (asked === undefined || asked.host !== host || asked.port !== port) return;
+    const key = keyOf(host, port, message.id);
+    const asked = questions.get(key);
+    // The answer for an older serial says nothing of the newer one.
+    if (asked === undefined || !plan.isCurrent(asked.task)) return;
     const [question] = message.questions;
     if (question !== undefined && !equalName(question.name, asked.apex)) return;
     const now = Math.floor(Date.now() / 1000);
     if (asked.verifier !== null && !asked.verifier.check(octets, now).good) return;
-    questions.delete(message.id);
+    questions.delete(key);
     const { apex, remote } = asked.task;
+    answering.set(remote, asked.address);
     count(message.rcode === 0 ? COUNTER_NOTIFY_ACKNOWLEDGED : COUNTER_NOTIFY_REFUSED);
     plan.answered(apex, remote, message.rcode);
     runSoon();
@@ -71,13 +81,14 @@ export function createNotifier(context: TransferContext): Notifier {
 
   const socketFor = (host: string, source: string | null): Socket => {
     const type = host.includes(":") ? "udp6" : "udp4";
-    const key = `${type} ${source ?? ""}`;
+    const key = `${host} ${source ?? ""}`;
     const known = sockets.get(key);
     if (known !== undefined) return known;
     const socket = createSocket(type);
     socket.on("message", (octets, from) => onAnswer(octets, from.address, from.port));
     socket.on("error", (error) => {
       log.warn({ err: error }, "the socket for NOTIFY failed");
+      if (sockets.get(key) !== socket) return;
       sockets.delete(key);
       socket.close();
     });
@@ -89,13 +100,19 @@ export function createNotifier(context: TransferContext): Notifier {
   const ask = (task: NotifyTask): void => {
     const remote = context.remoteOf(task.remote);
     if (remote === undefined) return;
-    const { host, port } = remote.addresses[(task.tries - 1) % remote.addresses.length]!;
+    const before = lastKeys.get(task) ?? "";
+    const failed = questions.get(before)?.address;
+    questions.delete(before);
+    const next = failed === undefined ? (answering.get(task.remote) ?? 0) : failed + 1;
+    const address = next % remote.addresses.length;
+    const { host, port } = remote.addresses[address]!;
     const apex = nameFromText(task.apex)!;
-    for (const [id, one] of questions) if (one.task === task) questions.delete(id);
     let id = randomInt(65_536);
-    while (questions.has(id)) id = randomInt(65_536);
+    while (questions.has(keyOf(host, port, id))) id = randomInt(65_536);
     const { octets, verifier } = compose(context, remote, apex, id);
-    questions.set(id, { task, host, port, apex, verifier });
+    const key = keyOf(host, port, id);
+    questions.set(key, { task, address, apex, verifier });
+    lastKeys.set(task, key);
     count(COUNTER_NOTIFY_SENT);
     socketFor(host, remote.source).send(octets, port, host, () => {});
   };
@@ -105,14 +122,20 @@ export function createNotifier(context: TransferContext): Notifier {
     timer = null;
     const now = performance.now();
     for (const task of plan.take(now)) ask(task);
-    for (const [id, { task }] of questions) {
+    for (const [key, { task }] of questions) {
+      if (task.state === "failed" || !plan.isCurrent(task)) questions.delete(key);
       if (task.state !== "failed") continue;
-      questions.delete(id);
       count(COUNTER_NOTIFY_FAILED);
       log.warn({ zone: task.apex, remote: task.remote }, "the secondary did not answer NOTIFY");
     }
     const next = plan.nextAt();
     if (next !== null) timer = setTimeout(run, Math.max(1, next - performance.now()));
+    else closeSockets();
+  };
+
+  const closeSockets = (): void => {
+    for (const socket of sockets.values()) socket.close();
+    sockets.clear();
   };
 
   /** Once for all that a turn brings: thousands of zones are announced in one at the start. */
@@ -140,9 +163,13 @@ export function createNotifier(context: TransferContext): Notifier {
     close() {
       closed = true;
       if (timer !== null) clearTimeout(timer);
-      for (const socket of sockets.values()) socket.close();
+      closeSockets();
     },
   };
+}
+
+function keyOf(host: string, port: number, id: number): string {
+  return `${host} ${port} ${id}`;
 }
 
 /** A NOTIFY for a zone, signed if the server has a key (RFC 1996 §3.7, without the optional SOA). */

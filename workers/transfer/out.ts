@@ -12,10 +12,10 @@
  * Invariants
  *   O1  A client that is not allowed to transfer a zone learns nothing about it, not even whether
  *       it exists.
- *   O2  At most RUNNING_MAX transfers run at the same time and WAITING_MAX wait. Further ones are
- *       REFUSED.
- *   O3  A client that does not read delays no other: its place is free for others until it reads
- *       again.
+ *   O2  Each client address has its own places (places.ts), and at most WAITING_PER_CLIENT
+ *       transfers that wait for one. Further ones are REFUSED.
+ *   O3  A transfer that is not read gives up its place until it is read again, because several
+ *       secondaries may share an address.
  */
 import { EdnsOption, Rcode, Type } from "../../src/dns/iana.ts";
 import type { Message, ResourceRecord } from "../../src/dns/message.ts";
@@ -42,19 +42,24 @@ import { packShard } from "../../src/transfer/pack-shard.ts";
 import type { TransferRecord, TransferStep } from "../../src/transfer/receive.ts";
 import { axfrMessages } from "../../src/transfer/wire.ts";
 import { serialNewer, soaSerial } from "../../src/zone/serial.ts";
-import { mayAsk } from "./asker.ts";
+import { addressOf, mayAsk } from "./asker.ts";
 import type { TransferContext } from "./context.ts";
+import { createPlaces } from "./places.ts";
 import type { Asked, Handler } from "./requests.ts";
 import { recordOf, soaInForce } from "./served-soa.ts";
 import { createCopies } from "./zone-copies.ts";
 import type { ZoneVersions } from "./zone-versions.ts";
 
 /** Each holds a copy of its zone at most: memory, not work, is what bounds them. */
-const RUNNING_MAX = 32;
-const WAITING_MAX = 512;
+const RUNNING_PER_CLIENT = 32;
+const RUNNING_MAX = 128;
+const WAITING_PER_CLIENT = 512;
+/** Fewer than a reader may hand over. From there on a client may have only a few that wait. */
+const WAITING_MAX = 768;
+const WAITING_FEW = 16;
 /** O3: a client that has not read for so long, milliseconds; and how many of them may keep a copy. */
 const STALLED_MS = 250;
-const STALLED_MAX = 256;
+const STALLED_MAX = 128;
 
 /** RFC 8914 §4. */
 const EDE_PROHIBITED = 18;
@@ -70,44 +75,30 @@ export function createOutgoing(
   const copies = createCopies(memory.table);
   const pack = nativePacker() ?? packShard;
   const told = new Set<string>();
-  const waiting: (() => void)[] = [];
-  let running = 0;
+  const places = createPlaces(RUNNING_PER_CLIENT, RUNNING_MAX);
   let stalled = 0;
   const refuse = async (asked: Asked, rcode: number, extended: number | null): Promise<void> => {
     count(COUNTER_TRANSFER_REFUSED);
     await asked.refuse(rcode, extended);
   };
 
-  const enter = async (): Promise<boolean> => {
-    if (running < RUNNING_MAX) {
-      running += 1;
-      return true;
-    }
-    if (waiting.length >= WAITING_MAX) return false;
-    await new Promise<void>((resolve) => waiting.push(resolve));
-    return true;
-  };
-  const leave = (): void => {
-    const next = waiting.shift();
-    if (next === undefined) running -= 1;
-    else next();
-  };
+  const isBusyFor = (client: string): boolean =>
+    places.waiting(client) >= (places.waiting() < WAITING_MAX ? WAITING_PER_CLIENT : WAITING_FEW);
 
   /** O3. Waits until a client takes more. */
-  const taken = async (sent: Promise<boolean>): Promise<boolean> => {
+  const taken = async (asked: Asked, sent: Promise<boolean>): Promise<boolean> => {
     let isOut = false;
     const timer = setTimeout(() => {
       if (stalled >= STALLED_MAX) return;
       isOut = true;
       stalled += 1;
-      leave();
+      places.leave(addressOf(asked));
     }, STALLED_MS);
     const isThere = await sent;
     clearTimeout(timer);
     if (!isOut) return isThere;
     stalled -= 1;
-    if (running < RUNNING_MAX) running += 1;
-    else await new Promise<void>((resolve) => waiting.unshift(resolve));
+    await places.enter(addressOf(asked), true);
     return isThere;
   };
 
@@ -131,7 +122,7 @@ export function createOutgoing(
     });
     for (const full of messages(packer)) {
       if (job.request.transport === TRANSPORT_UDP) return false;
-      if (!(await taken(asked.reply(full, false)))) {
+      if (!(await taken(asked, asked.reply(full, false)))) {
         count(COUNTER_TRANSFER_ABORTED);
         return true;
       }
@@ -215,14 +206,17 @@ export function createOutgoing(
     }
     // A client that was quicker than the word of what was published is served from it all the same.
     versions.published();
-    if (!(await enter())) {
+    const client = addressOf(asked);
+    if (isBusyFor(client)) {
       count(COUNTER_TRANSFER_BUSY);
       return refuse(asked, Rcode.REFUSED, EDE_NOT_READY);
     }
+    await places.enter(client);
     try {
-      await serve(asked, zone);
+      if (job.isGone()) count(COUNTER_TRANSFER_ABORTED);
+      else await serve(asked, zone);
     } finally {
-      leave();
+      places.leave(client);
     }
   };
 }
