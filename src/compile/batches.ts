@@ -6,6 +6,7 @@
  * Little is imported here: a start looks at its zones before it has read the rest of its program.
  */
 import { statSync } from "node:fs";
+import type { ReceivedText } from "../io/transfer-link.ts";
 import type { Zone } from "../resource/types.ts";
 import type { ZoneResult } from "./zone.ts";
 
@@ -27,10 +28,14 @@ const GROW_OCTETS_MIN = 8 * 1024 * 1024;
 const GROW_ZONE_OCTETS = 4 * 1024;
 
 /** A zone to be compiled: from its file, or from a received text that is to be checked. */
-export type Wanted = Zone & { readonly check?: TextCheck };
+export type Wanted = Zone & {
+  readonly check?: TextCheck;
+  /** The text of a secondary that could not be written to its file. */
+  readonly unsaved?: Uint8Array;
+};
 
 export interface TextCheck {
-  readonly text: string;
+  readonly text: ReceivedText;
   readonly done: (result: ZoneResult) => void;
 }
 
@@ -46,7 +51,8 @@ export interface Batch {
 export function* batches(all: readonly Wanted[]): Generator<Batch> {
   let batch = { zones: [] as Wanted[], size: 0, isLarge: false };
   for (const zone of all) {
-    const size = sizeOf(textOf(zone));
+    const text = textOf(zone);
+    const size = typeof text === "string" ? sizeOf(text) : text.length;
     batch.zones.push(zone);
     batch.size += size;
     batch.isLarge ||= size >= HELPER_SIZE_MIN;
@@ -70,9 +76,9 @@ export function isMuch(all: readonly Batch[], count: number): boolean {
   return size >= Math.max(GROW_OCTETS_MIN, GROW_ZONE_OCTETS * count);
 }
 
-/** The file with the zone's text. */
-export function textOf({ file, check }: Wanted): string {
-  return check?.text ?? file;
+/** The zone's text, or the file that has it. */
+export function textOf({ file, check, unsaved }: Wanted): ReceivedText {
+  return check?.text ?? unsaved ?? file;
 }
 
 /** Zero for what cannot be looked at: the job that reads it says why. */

@@ -39,7 +39,7 @@ export function createCheckedZones(): CheckedZones {
   return {
     keep(job, result) {
       drop(job.apex);
-      if (result.built === null) return;
+      if (result.built === null || job.octets !== undefined) return;
       const timer = setTimeout(() => drop(job.apex), KEEP_MS);
       timer.unref();
       kept.set(job.apex, { job, result, timer });

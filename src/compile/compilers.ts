@@ -26,7 +26,9 @@ import { type Fault, fault } from "../base/faults.ts";
 import { sha256 } from "../io/digest.ts";
 import { collectLater } from "../io/garbage.ts";
 import { inHaste } from "../io/haste.ts";
-import type { UpdateBase, ZoneUpdate } from "../io/transfer-link.ts";
+import type { ReceivedText, UpdateBase, ZoneUpdate } from "../io/transfer-link.ts";
+import type { UpdatesFinder } from "../io/updates-file.ts";
+import { hasOwnFile, isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
 import { type Batch, batches, isMuch, textOf, type Wanted } from "./batches.ts";
 import { createCheckedZones } from "./checked.ts";
@@ -49,7 +51,9 @@ export interface Compilers {
   /** `update`: what has changed in one of them, if that is all. */
   zones(zones: readonly Zone[], update?: ZoneUpdate | null): void;
   /** Compiles a zone from a received text that is not its file yet. */
-  check(zone: Zone, text: string): Promise<ZoneResult>;
+  check(zone: Zone, text: ReceivedText): Promise<ZoneResult>;
+  /** From now on a secondary is compiled from this text; null: from its file again. */
+  setUnsaved(apex: string, text: Uint8Array | null): void;
   map(job: MapJob): void;
   /** What the first update of a zone would stand on; null if that is not known. */
   baseOf(apex: string): UpdateBase | null;
@@ -65,8 +69,8 @@ export interface CompilerReports {
   readonly tableOctets?: number;
   /** Octets of zones that may be compiled in this thread (J9); none unless given. */
   ownSizeMax?(): number;
-  /** Journals of accepted updates that there are: a function of paths by apex, null for none. */
-  updates?(): (apex: string) => string | null;
+  /** Journals of accepted updates that there are. */
+  updates?(): UpdatesFinder;
   onZone(result: ZoneResult): void;
   onMap(result: MapResult): void;
 }
@@ -127,9 +131,10 @@ export function createCompilers(
   const checked = createCheckedZones();
   const updates = createZoneUpdates();
   let closed = false;
-  let updatesOf: (apex: string) => string | null = () => null;
+  const unsaved = new Map<string, Uint8Array>();
+  let updatesOf: UpdatesFinder = () => null;
 
-  const jobOf = (zone: Wanted): ZoneJob => jobFor(zone, updatesOf(zone.apex), reports);
+  const jobOf = (zone: Wanted): ZoneJob => jobFor(zone, updatesOf(zone), reports);
 
   const finish = (result: ZoneResult): void => {
     running.delete(result.apex);
@@ -270,23 +275,30 @@ export function createCompilers(
   ): Promise<ZoneResult | null> => {
     if (zone === undefined || other !== undefined) return null;
     const { apex, file } = zone;
-    const built = update?.apex === apex ? updates.put(update, reports.zoneInForce(apex)) : null;
+    const isUpdated = update?.apex === apex && hasOwnFile(zone);
+    const built = isUpdated ? updates.put(update, reports.zoneInForce(apex)) : null;
     if (built !== null) return { apex, built, ...NOTHING_READ, updated: true };
-    if (updatesOf(apex) !== null) return null;
     const text = textOf(zone);
+    if (updatesOf(zone) !== null || typeof text !== "string") return null;
     const files = [{ file, stamp: stampOf(text) }];
     const edit = sources.edit({ ...zone, text }, () => reports.zoneInForce(apex));
     return edit === null ? null : editedZone(zone, edit, files);
   };
 
   /** J7. False if there is no result that fits. */
-  const startChecked = (zone: Zone): boolean => {
+  const startChecked = (zone: Wanted): boolean => {
+    if (zone.unsaved !== undefined) return false;
     const result = checked.take(zone, () => reports.zoneInForce(zone.apex));
     if (result === null) return false;
     queueMicrotask(() => {
       if (!closed) finish(result);
     });
     return true;
+  };
+
+  const withUnsaved = (zone: Wanted): Wanted => {
+    const text = isSecondary(zone) ? unsaved.get(zone.apex) : undefined;
+    return text === undefined ? zone : { ...zone, unsaved: text };
   };
 
   const start = (zones: readonly Wanted[], update: ZoneUpdate | null = null): void => {
@@ -311,7 +323,11 @@ export function createCompilers(
   };
 
   return {
-    zones: start,
+    zones: (zones, update) => start(unsaved.size === 0 ? zones : zones.map(withUnsaved), update),
+    setUnsaved(apex, text) {
+      if (text === null) unsaved.delete(apex);
+      else unsaved.set(apex, text);
+    },
     check: (zone, text) => new Promise((done) => start([{ ...zone, check: { text, done } }])),
     map: (job) => {
       const { id } = job.map;
@@ -349,10 +365,12 @@ export function createCompilers(
 }
 
 function jobFor(
-  { apex, file, steered, strict = false, check, transfer }: Wanted,
+  zone: Wanted,
   updates: string | null,
   { tableOctets, zoneInForce }: CompilerReports,
 ): ZoneJob {
+  const { apex, file, steered, strict = false, transfer } = zone;
+  const text = textOf(zone);
   return {
     apex,
     file,
@@ -360,7 +378,7 @@ function jobFor(
     strict,
     updates,
     updatable: transfer.allowUpdate.length > 0,
-    ...(check === undefined ? {} : { text: check.text }),
+    ...(typeof text === "string" ? { text } : { octets: text }),
     ...(tableOctets === undefined ? {} : { tableOctets }),
     known: zoneInForce(apex)?.header.shardDigests ?? null,
   };

@@ -52,6 +52,8 @@ export interface ZoneJob {
   readonly file: string;
   /** Where the text of `file` lies for now: what was received, before it is put in its place. */
   readonly text?: string;
+  /** The text itself, if it is in no file. */
+  readonly octets?: Uint8Array;
   readonly steered: readonly SteeredName[];
   /** Digests of the shards in force; equal ones are left out of the result. */
   readonly known: Uint8Array | null;
@@ -369,11 +371,13 @@ function openReading(
   const at = job.text ?? job.file;
   const first = { file: job.file, stamp: link === null ? "" : stampOf(at) };
   files.push(first);
-  const shared = link === null ? null : readShared(at);
+  const shared = link === null || job.octets !== undefined ? null : readShared(at);
   if (shared !== null) noteEnd(files, at, shared);
   if (shared !== null && digested) digests.push(sha256(shared));
   const text =
     shared ??
+    // A copy, because a text in shared memory is taken for one that a helper reads too.
+    job.octets?.slice() ??
     read(at, (found) => {
       first.stamp = stampText(found);
     });

@@ -22,7 +22,7 @@
  *       or was never valid, is a placeholder that answers SERVFAIL. Otherwise an enclosing zone
  *       would deny its names with authority.
  *   N9  An expired zone is also a placeholder, even if it is compiled meanwhile, until it is
- *       reported valid again. Then it is compiled again.
+ *       reported valid again, or is no secondary any more. Then it is compiled again.
  *   N10 Endpoints in service are probed and judged until others replace them. They are probed
  *       beside those of a configuration whose steering is not published yet, or was refused.
  *   N11 A saved table follows verdicts as soon as N6 allows, and does not wait for what N2 waits for:
@@ -39,6 +39,7 @@ import { inheritTracks } from "../health/inherit.ts";
 import { planTargets } from "../health/targets.ts";
 import { keepTracks, observeOutcome, type Track } from "../health/track.ts";
 import { zoneChanges } from "../resource/changes.ts";
+import { isSecondary } from "../resource/roles.ts";
 import type { DesiredState, GeoMap, Zone } from "../resource/types.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import { countAnswers } from "./answers.ts";
@@ -316,9 +317,11 @@ function compileZones(
   for (const zone of zones) {
     const old = core.zones.get(zone.apex);
     const served = old === undefined ? inForce?.get(zone.apex) : undefined;
+    // N9
+    const expired = old?.expired === true && isSecondary(zone);
     putZone(core.zones, zone.apex, {
       zone,
-      phase: old?.phase ?? "loading",
+      phase: old === undefined || old.expired !== expired ? "loading" : old.phase,
       serial: old?.serial ?? served ?? 0,
       owners: old?.owners ?? 0,
       faults: old?.faults ?? [],
@@ -326,7 +329,7 @@ function compileZones(
       compiling: true,
       inForce: old?.inForce ?? served !== undefined,
       held: old?.held ?? false,
-      expired: old?.expired ?? false,
+      expired,
       loadedAt: old?.loadedAt ?? null,
     });
   }
@@ -475,7 +478,7 @@ function withoutDatabases(core: ControlCore, id: string): GeoMap | null {
 function onZoneExpired(core: ControlCore, event: ZoneExpired): readonly ControlEffect[] {
   const { apex, expired } = event;
   const old = core.zones.get(apex);
-  if (old === undefined || old.expired === expired) return [];
+  if (old === undefined || old.expired === expired || !isSecondary(old.zone)) return [];
   const phase = expired ? "expired" : "loading";
   const reason = expired
     ? "no primary has confirmed the zone before its expire time"

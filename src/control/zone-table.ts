@@ -10,6 +10,7 @@
  *   Z1  `compiling`, `waiting` and `absent` contain exactly the zones in the state that their names
  *       describe.
  */
+import { isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
 
@@ -82,6 +83,8 @@ function sort(
 export function isSameZone(a: Zone, b: Zone): boolean {
   if (a === b) return true;
   if (a.file !== b.file || (a.strict === true) !== (b.strict === true)) return false;
+  // An operator may name the file in which a secondary was kept.
+  if (isSecondary(a) !== isSecondary(b)) return false;
   if (a.steered.length + b.steered.length === 0) return true;
   const keyOf = ({ steered }: Zone): string =>
     JSON.stringify(steered.map(({ owner, types, policy }) => [owner, types, policy]));

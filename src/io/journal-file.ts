@@ -70,11 +70,14 @@ export function journalPath(folder: string, apex: string): string {
 
 /** Removes the journals of all zones but `apexes`. */
 export function sweepJournals(folder: string, apexes: readonly string[]): void {
-  if (!existsSync(folder)) return;
   const wanted = new Set(apexes.map((apex) => journalPath(folder, apex)));
-  for (const name of readdirSync(folder)) {
-    const path = join(folder, name);
-    if (name.endsWith(".jnl") && !wanted.has(path)) rmSync(path, { force: true });
+  try {
+    for (const name of readdirSync(folder)) {
+      const path = join(folder, name);
+      if (name.endsWith(".jnl") && !wanted.has(path)) rmSync(path, { force: true });
+    }
+  } catch {
+    // There is no folder, or it is read-only. A journal that is left only takes space.
   }
 }
 

@@ -46,6 +46,8 @@ export type TransferOrder =
   | { readonly kind: "checked"; readonly id: number; readonly faults: readonly Fault[] | null }
   /** What the first update of a zone stands on; null if control does not know. */
   | { readonly kind: "base"; readonly id: number; readonly base: UpdateBase | null }
+  /** Whether the table has a secondary as it was received. */
+  | { readonly kind: "served"; readonly id: number; readonly isServed: boolean }
   /** A zone could not be compiled: updates of it that wait to be served may wait in vain. */
   | { readonly kind: "refused"; readonly apex: string }
   /** An operator asks something of a zone. */
@@ -78,11 +80,18 @@ export type TransferReport =
   /** An order was carried out: its zones are known, what was published is seen. */
   | { readonly kind: "seen" }
   /** A zone was received into `text`: is it one that may take the place of its file? */
-  | { readonly kind: "check"; readonly id: number; readonly apex: string; readonly text: string }
+  | {
+      readonly kind: "check";
+      readonly id: number;
+      readonly apex: string;
+      readonly text: ReceivedText;
+    }
   /** The first update of a zone has come: what does it stand on? */
   | { readonly kind: "base"; readonly id: number; readonly apex: string }
-  /** A zone file was written: it is to be compiled. */
-  | { readonly kind: "zone-written"; readonly apex: string }
+  /** Differences of a secondary are to be fetched: does the table have what they build on? */
+  | { readonly kind: "served"; readonly id: number; readonly apex: string }
+  /** A zone is to be compiled: from its file, or from `unsaved` if the disk did not take that. */
+  | { readonly kind: "zone-written"; readonly apex: string; readonly unsaved?: Uint8Array }
   /** Updates of a zone were accepted: they are to be served. */
   | ({ readonly kind: "zone-updated" } & ZoneUpdate)
   /** A flush was asked for: it is done, or why it is not. */
@@ -104,6 +113,9 @@ export type TransferReport =
       readonly removed: readonly string[];
     };
 
+/** The master file of a received zone: its path, or its octets if it could not be written. */
+export type ReceivedText = string | Uint8Array;
+
 /** A version of a zone that is what its file says, without any update. */
 export interface UpdateBase {
   /** Digest of the file with all that it includes. */
@@ -123,10 +135,10 @@ export interface ZoneUpdate {
 /** How one secondary fares. Times are milliseconds of UNIX time. */
 export interface SecondaryStatus {
   readonly apex: string;
-  /** Of what we have on disk; null without. */
+  /** Of what we have; null without. */
   readonly serial: number | null;
   readonly busy: "nothing" | "soa" | "steps" | "whole";
-  /** Id of the primary that is asked, or was asked last. */
+  /** Id of the primary that sends the zone, or that sent or confirmed it last. */
   readonly primary: string;
   /** When a primary last confirmed what we have. */
   readonly confirmedAt: number | null;

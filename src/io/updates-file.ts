@@ -24,6 +24,8 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { reasonOf } from "../base/reason.ts";
+import { hasOwnFile } from "../resource/roles.ts";
+import type { Zone } from "../resource/types.ts";
 import { condense } from "../transfer/difference.ts";
 import { encodeEntry, MARK_SIZE } from "../transfer/journal.ts";
 import type { TransferStep } from "../transfer/receive.ts";
@@ -53,14 +55,20 @@ function updatesFound(stateFolder: string): ReadonlySet<string> {
   }
 }
 
-/** By apex: the journal of a zone, null if there is none in `stateFolder`. Looked up now. */
-export function updatesFinder(stateFolder: string | undefined): (apex: string) => string | null {
+/** The journal that applies to a zone; null if there is none. */
+export type UpdatesFinder = (zone: Pick<Zone, "apex" | "transfer" | "forward">) => string | null;
+
+/**
+ * Of the journals that are in `stateFolder` now. A journal belongs to the operator's file: it rests
+ * while the zone is a secondary or forwarded.
+ */
+export function updatesFinder(stateFolder: string | undefined): UpdatesFinder {
   if (stateFolder === undefined) return () => null;
   const found = updatesFound(stateFolder);
   if (found.size === 0) return () => null;
-  return (apex) => {
-    const path = updatesPath(stateFolder, apex);
-    return found.has(path) ? path : null;
+  return (zone) => {
+    const path = updatesPath(stateFolder, zone.apex);
+    return hasOwnFile(zone) && found.has(path) ? path : null;
   };
 }
 
@@ -150,7 +158,12 @@ export function openUpdates(path: string, foldSizeMin: number = FOLD_SIZE_MIN): 
     // A journal's serials may have gone round by more than one entry can say (RFC 1982 §3.2).
     const [from, to] = [done[0]!.from, done.at(-1)!.to].map(({ rdata }) => soaSerial(rdata));
     if (!serialNewer(to!, from!)) return false;
-    begin(base, flushed, [condense(done), ...waiting]);
-    return true;
+    try {
+      begin(base, flushed, [condense(done), ...waiting]);
+      return true;
+    } catch {
+      // The entry itself is on disk, so the update counts. The next one tries again.
+      return false;
+    }
   }
 }

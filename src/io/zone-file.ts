@@ -10,14 +10,18 @@
  */
 import {
   closeSync,
+  fchmodSync,
+  fchownSync,
   fsyncSync,
   openSync,
   readFileSync,
   renameSync,
   rmSync,
+  type Stats,
   writeSync,
 } from "node:fs";
 import { dirname } from "node:path";
+import { reasonOf } from "../base/reason.ts";
 import type { SoaTimes } from "../transfer/secondary.ts";
 import { makeFolder } from "./folder.ts";
 
@@ -27,9 +31,11 @@ export interface ZoneFileWriter {
   write(piece: string | Uint8Array): void;
   /** Makes what was written durable, and gives the file that it is in until it is put in place. */
   finish(): string;
+  /** Gives it this mode, and this owner and group as far as the process may. */
+  takeRights(of: Pick<Stats, "mode" | "uid" | "gid">): void;
   /** Puts it in the place of the old one. */
   commit(): void;
-  /** Forgets it. */
+  /** Forgets it. Never throws. */
   discard(): void;
 }
 
@@ -77,6 +83,7 @@ export function beginZoneFile(file: string, mode = 0o600, aside = `${file}.new`)
       }
     },
     finish,
+    takeRights: (of) => setRights(fd, of),
     commit() {
       finish();
       renameSync(temporary, file);
@@ -85,10 +92,25 @@ export function beginZoneFile(file: string, mode = 0o600, aside = `${file}.new`)
     },
     discard() {
       const isOurs = open;
-      close();
-      if (isOurs) rmSync(temporary, { force: true });
+      try {
+        close();
+        if (isOurs) rmSync(temporary, { force: true });
+      } catch {
+        // The next version overwrites what is left.
+      }
     },
   };
+}
+
+function setRights(fd: number, { mode, uid, gid }: Pick<Stats, "mode" | "uid" | "gid">): void {
+  fchmodSync(fd, mode & 0o777);
+  try {
+    // The group first: an ordinary user may set it, but not the owner.
+    fchownSync(fd, -1, gid);
+    fchownSync(fd, uid, -1);
+  } catch {
+    // The file belongs to the server's user then.
+  }
 }
 
 /** Files that are being written by this thread. */
@@ -139,10 +161,15 @@ export function writeKept(file: string, kept: KeptZone): void {
   writePieces(keptName(file), [`${JSON.stringify(kept)}\n`]);
 }
 
-/** Forgets a secondary: its file, and what is kept beside it. */
-export function removeKept(file: string): void {
-  rmSync(file, { force: true });
-  rmSync(keptName(file), { force: true });
+/** Forgets a secondary: its file, and what is kept beside it. Why that failed, or null. */
+export function removeKept(file: string): string | null {
+  try {
+    rmSync(file, { force: true });
+    rmSync(keptName(file), { force: true });
+    return null;
+  } catch (error) {
+    return reasonOf(error);
+  }
 }
 
 /** Null if there is nothing that can be read (F2). */

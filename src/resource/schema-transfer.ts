@@ -65,7 +65,7 @@ export const remoteFields = z
   .strictObject({
     addresses: z.array(serverAddress).min(1).max(16).meta({
       description:
-        "Addresses of the server, tried in this order. The default port is 53, or 853 with `tls`.",
+        "Addresses of the server. A primary is asked at each of them. The default port is 53, or 853 with `tls`.",
       "x-type": "list of address:port",
     }),
     key: reference("TSIG key that signs all messages to and from the server.").optional(),

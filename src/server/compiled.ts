@@ -18,7 +18,7 @@ import { defaultCountryFile } from "../io/default-country.ts";
 import { sha256 } from "../io/digest.ts";
 import { createMemory, type Memory } from "../io/memory.ts";
 import { createPublisher, type Publisher, publish, writePlans } from "../io/publisher.ts";
-import { updatesFinder } from "../io/updates-file.ts";
+import { type UpdatesFinder, updatesFinder } from "../io/updates-file.ts";
 import { applyPeriods, plannedEnds } from "../resource/periods.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import type { GeoMap } from "../resource/types.ts";
@@ -93,7 +93,7 @@ export function compileAll(
 }
 
 interface Sources {
-  readonly updatesOf: (apex: string) => string | null;
+  readonly updatesOf: UpdatesFinder;
   /** The core does not know where a map is configured, and its faults are to say so. */
   readonly placeOf: PlaceOf;
   readonly databases: ReadonlyMap<string, string>;
@@ -112,7 +112,7 @@ function carryOut(
       const result = compileZone({
         ...zone,
         known: null,
-        updates: updatesOf(zone.apex),
+        updates: updatesOf(zone),
         tableOctets: publisher.memory.shared.table.byteLength,
       });
       if (!isAwaited(core, result)) append(faults, result.faults);

@@ -3,7 +3,16 @@
  * The journal of accepted updates: kills, edits by hand beside it, and the way into the file.
  */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { test } from "node:test";
 import { Rcode } from "../../src/dns/iana.ts";
 import { updatesPath } from "../../src/io/updates-file.ts";
@@ -58,8 +67,10 @@ test("killed between journal and publication, what was answered is served, the r
 });
 
 test("updates of a running server, and its next start", async (t) => {
-  const names = ["busy", "undone", "refused", "edited", "flushed"];
-  const site = dynamicSite(t, names);
+  const names = ["busy", "undone", "refused", "edited", "flushed", "parked", "included"];
+  const site = dynamicSite(t, [...names, "linked", "including"]);
+  symlinkSync("parked.zone", site.path("linked.zone"));
+  site.write("including.zone", "$INCLUDE included.zone\n");
   site.write("busy.zone", zoneText(1, "$GENERATE 0-999 h$ A 192.0.2.9", "sub NS ns.sub"));
   site.write("undone.zone", zoneText(1, "a A 192.0.2.1"));
   for (const name of names.slice(2)) site.write(`${name}.zone`, zoneText(7, "a A 192.0.2.1"));
@@ -164,7 +175,15 @@ test("updates of a running server, and its next start", async (t) => {
     assert.equal(await update("b 300 A 192.0.2.2"), Rcode.NOERROR);
     assert.equal(await update("c 300 A 192.0.2.3"), Rcode.NOERROR);
     kept = readFileSync(journal);
+    const rights = () => {
+      const { uid, gid, mode } = statSync(site.path("flushed.zone"));
+      return { uid, gid, mode };
+    };
+    if (process.getuid?.() === 0) chownSync(site.path("flushed.zone"), 53, 54);
+    chmodSync(site.path("flushed.zone"), 0o664);
+    const rightsBefore = rights();
     const flushed = await zoneVerb(site, "flush", "flushed.example");
+    assert.deepEqual(rights(), rightsBefore);
     assert.deepEqual(flushed, { code: 0, said: "The file contains all updates.\n" });
     assert.equal(existsSync(journal), false);
     const text = readFileSync(site.path("flushed.zone"), "utf8");
@@ -180,6 +199,19 @@ test("updates of a running server, and its next start", async (t) => {
     assert.equal(refused.code, 1);
     assert.match(refused.said, /has errors or does not fit its journal|was changed/);
     assert.match(readFileSync(site.path("flushed.zone"), "utf8"), /192\.0\.2\.5/);
+  });
+
+  await t.test("zone flush leaves a file alone that another zone reads", async () => {
+    assert.equal(await dynamicZone(v4, "parked").update("b 300 A 192.0.2.2"), Rcode.NOERROR);
+    const before = readFileSync(site.path("parked.zone"), "utf8");
+    for (const name of ["parked", "linked"]) {
+      const refused = await zoneVerb(site, "flush", `${name}.example`);
+      assert.equal(refused.code, 1);
+      assert.match(refused.said, /is also used by the zone/);
+    }
+    assert.equal(readFileSync(site.path("parked.zone"), "utf8"), before);
+    const included = await zoneVerb(site, "flush", "included.example");
+    assert.match(included.said, /is also used by the zone including\.example/);
   });
 
   await stop();

@@ -190,8 +190,12 @@ async function begin(
       const { id } = report;
       control.port1.postMessage({ kind: "base", id, base: null } satisfies TransferOrder);
     }
+    if (report.kind === "served") {
+      const { id } = report;
+      control.port1.postMessage({ kind: "served", id, isServed: true } satisfies TransferOrder);
+    }
     if (report.kind !== "check") return;
-    const faults = judge(report.text);
+    const faults = typeof report.text === "string" ? judge(report.text) : null;
     if (faults === "silence") return;
     control.port1.postMessage({ kind: "checked", id: report.id, faults } satisfies TransferOrder);
   });

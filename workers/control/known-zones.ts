@@ -67,7 +67,7 @@ export function createKnownZones(
           row !== undefined &&
           row.settings === settingsOf(zone) &&
           row.digest === digestOf(image(), zone.apex) &&
-          updatesOf(zone.apex) === null &&
+          updatesOf(zone) === null &&
           row.files.every(({ file, stamp }) => stampOf(file) === stamp);
         if (isKnown) known.push(row);
         return !isKnown;
@@ -108,7 +108,7 @@ function* rowsOf(
     if (!isServed || record.compiling || record.waiting !== null) continue;
     const files = filesRead.zones.get(apex) ?? [];
     const digest = digestOf(image(), apex);
-    if (digest === null || updatesOf(apex) !== null || !areSmall(files)) continue;
+    if (digest === null || updatesOf(zone) !== null || !areSmall(files)) continue;
     yield { apex, digest, settings: settingsOf(zone), files, owners, faults };
   }
 }

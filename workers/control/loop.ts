@@ -29,9 +29,11 @@ import { nameFromText, nameToText } from "../../src/dns/names.ts";
 import type { ProbeTarget } from "../../src/health/types.ts";
 import { sha256 } from "../../src/io/digest.ts";
 import { type Publisher, publish, reclaimAll, writePlans } from "../../src/io/publisher.ts";
-import type { UpdateBase, ZoneUpdate } from "../../src/io/transfer-link.ts";
+import type { ReceivedText, UpdateBase, ZoneUpdate } from "../../src/io/transfer-link.ts";
 import { updatesFinder } from "../../src/io/updates-file.ts";
+import { readKept } from "../../src/io/zone-file.ts";
 import { type PlaceOf, placeNowhere } from "../../src/resource/place.ts";
+import { isSecondary } from "../../src/resource/roles.ts";
 import type { Zone } from "../../src/resource/types.ts";
 import { type Adviser, createAdviser } from "../../src/server/advice.ts";
 import { buildSteering } from "../../src/table/build-steering.ts";
@@ -54,7 +56,9 @@ export interface Loop {
   /** What the first update of a zone stands on; null if its file is not what is served. */
   baseOf(apex: string): UpdateBase | null;
   /** What is wrong with a text that is to become the file of a zone; no fault is an error if nothing. */
-  check(zone: Zone, text: string): Promise<readonly Fault[]>;
+  check(zone: Zone, text: ReceivedText): Promise<readonly Fault[]>;
+  /** The text of a secondary that could not be saved; null if its file is up to date. */
+  setUnsaved(apex: string, text: Uint8Array | null): void;
   /** The other end of the prober's channel; the targets are sent again. */
   setProber(port: MessagePort): void;
   /** Files that were read for each zone and map, for the watcher. */
@@ -156,6 +160,7 @@ export function createLoop(options: LoopOptions): Loop {
       state.offered = null;
     },
     check: async (zone, text) => (await compilers.check(zone, text)).faults,
+    setUnsaved: compilers.setUnsaved,
     setProber(port) {
       state.prober = port;
       const { targets } = state;
@@ -177,8 +182,21 @@ function isAsRead({ filesRead }: LoopState, apex: string): boolean {
 
 function feed(s: LoopState, event: ControlEvent): void {
   if (s.closed) return;
-  for (const effect of step(s.core, event)) carryOut(s, effect);
+  for (const effect of step(s.core, event)) {
+    carryOut(s, effect);
+    if (event.kind === "configured" && effect.kind === "compile-zones")
+      holdExpired(s, effect.zones);
+  }
   if (event.kind === "tick") reclaimAll(s.options.publisher);
+}
+
+/** Expired data on disk does not come back for the moment until the transfer thread reports it. */
+function holdExpired(s: LoopState, zones: readonly Zone[]): void {
+  for (const { apex, file } of zones.filter(isSecondary)) {
+    const kept = s.core.zones.get(apex)?.inForce === false ? readKept(file) : null;
+    if (kept === null || kept.expiresAt > Date.now()) continue;
+    feed(s, { kind: "zone-expired", now: s.options.now(), apex, expired: true });
+  }
 }
 
 function zoneCompiled(s: LoopState, result: ZoneResult): void {

@@ -78,7 +78,8 @@ import { resultOf } from "./settled.ts";
 import { openWithStaged } from "./staged-revision.ts";
 import { createStrategies, type StrategiesOptions } from "./strategies.ts";
 import { createTicks } from "./ticks.ts";
-import { createControlTransfer, type TransferHandlers } from "./transfer.ts";
+import { createControlTransfer } from "./transfer.ts";
+import { createTransferHandlers, type ReportTargets } from "./transfer-reports.ts";
 import { createTransitionLog } from "./transition-log.ts";
 import { createView, faultLine } from "./view.ts";
 import { createWants } from "./wanted-transfers.ts";
@@ -310,12 +311,9 @@ function assemble(data: ControlData, entries: ThreadEntries, post: Post) {
     loop: () => loop,
   });
   const reported: Reported = { ...NOTHING_REPORTED, secondaries: new Map() };
-  const transfer = createControlTransfer(wantedBy(configuration, log), {
-    onReport: (report) => onTransferReport(parts, report),
-    check: (apex, text) => checkReceivedZone(parts, apex, text),
-    baseOf: (apex) => loop.baseOf(apex),
-    onNeeded: () => post({ kind: "transfers" }),
-  });
+  const onNeeded = (): void => post({ kind: "transfers" });
+  const handlers = createTransferHandlers((): ReportTargets => parts, now, onNeeded);
+  const transfer = createControlTransfer(wantedBy(configuration, log), handlers);
   const saved = servesSaved ? steeringOf(publisher, configuration, data) : null;
   const shared = { log, transitions, now };
   const loop = createLoop({
@@ -480,47 +478,6 @@ function apply(parts: EarlyParts, post: Post, loaded: LastGood, keep: () => Pack
   const forgotten = catalogs.handedOn();
   if (forgotten.length > 0) parts.transfer.forget(forgotten);
   files.configured();
-}
-
-function onTransferReport(
-  { actions, loop, reported, resolvers }: EarlyParts,
-  report: Parameters<TransferHandlers["onReport"]>[0],
-): void {
-  switch (report.kind) {
-    case "secondaries":
-      for (const apex of report.removed) reported.secondaries.delete(apex);
-      for (const one of report.list) reported.secondaries.set(one.apex, one);
-      break;
-    case "upstreams":
-      reported.upstreams = report.list;
-      break;
-    case "zone-updated":
-      loop.update(report);
-      break;
-    case "name-asked":
-      resolvers.asked(report.name, report.client);
-      break;
-    case "flushed":
-      actions.flushed(report.apex, report.reason);
-      break;
-    case "zone-written":
-      loop.feed({ kind: "files-changed", now: now(), zones: [report.apex], maps: [] });
-      break;
-    case "zone-expired": {
-      const { apex, expired } = report;
-      loop.feed({ kind: "zone-expired", now: now(), apex, expired });
-    }
-  }
-}
-
-/** Null if there is no such zone. */
-function checkReceivedZone(
-  { configuration, loop }: Pick<Parts, "configuration" | "loop">,
-  apex: string,
-  text: string,
-): ReturnType<TransferHandlers["check"]> {
-  const zone = configuration.desired().zones.find((one) => one.apex === apex);
-  return zone === undefined ? null : loop.check(zone, text);
 }
 
 /** What the API shows and carries out. */

@@ -9,6 +9,7 @@ import { changesOf, createFilter } from "../../src/base/sorted-list.ts";
 import type { ChangeResult } from "../../src/control/documents.ts";
 import {
   needsTransfer,
+  type ReceivedText,
   type TransferAction,
   type TransferOrder,
   type TransferReport,
@@ -39,11 +40,15 @@ export interface ControlTransfer {
 
 /** What control does upon the words of the transfer thread. */
 export interface TransferHandlers {
-  onReport(report: Exclude<TransferReport, { kind: "check" | "base" | "changed" }>): void;
+  onReport(
+    report: Exclude<TransferReport, { kind: "check" | "base" | "served" | "changed" }>,
+  ): void;
   /** What is wrong with a text that is to become the file of a zone; null if there is no such zone. */
-  check(apex: string, text: string): Promise<readonly Fault[]> | null;
+  check(apex: string, text: ReceivedText): Promise<readonly Fault[]> | null;
   /** What the first update of a zone stands on; null if that is not known. */
   baseOf(apex: string): UpdateBase | null;
+  /** Whether the table has the zone as its source says, once what is under way is published. */
+  isServed(apex: string): Promise<boolean>;
   /** There is something to do, and nobody to do it: called until there is a channel. */
   onNeeded(): void;
 }
@@ -63,6 +68,10 @@ export function createControlTransfer(
       const { id, apex } = report;
       const base = handlers.baseOf(apex);
       return port.postMessage({ kind: "base", id, base } satisfies TransferOrder);
+    }
+    if (report.kind === "served") {
+      const isServed = await handlers.isServed(report.apex);
+      return port.postMessage({ kind: "served", id: report.id, isServed } satisfies TransferOrder);
     }
     if (report.kind !== "check") return handlers.onReport(report);
     const { id, apex, text } = report;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Commands for a single zone: reload, refresh, retransfer, notify, flush. */
+import { realpathSync } from "node:fs";
 import { severityOf } from "../../src/base/faults.ts";
 import type { Condition, ZoneAction } from "../../src/control/documents.ts";
 import type { DesiredState, Zone } from "../../src/resource/types.ts";
@@ -55,7 +56,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
       const zone = desired().zones.find((one) => one.apex === apex);
       if (zone === undefined) return null;
       if (action === "reload") return reload(apex);
-      const refusal = whyNot(zone, action);
+      const refusal = whyNot(zone, action) ?? (action === "flush" ? whyShared(loop, zone) : null);
       if (refusal !== null) return refuse(refusal);
       const done = action === "flush" ? flush(apex) : Promise.resolve(null);
       transfer.ask(apex, action);
@@ -70,4 +71,26 @@ function whyNot({ transfer }: Zone, action: ZoneAction): string | null {
     return "the zone has no servers in `notify`";
   const asks = action === "refresh" || action === "retransfer";
   return asks && transfer.primaries.length === 0 ? "the zone has no primaries" : null;
+}
+
+/** A flush writes absolute names, which no other zone could load or include. */
+function whyShared({ core, filesRead }: Loop, { apex, file }: Zone): string | null {
+  const own = realPath(file);
+  for (const { zone } of core.zones.values()) {
+    if (zone.apex === apex || zone.forward !== undefined) continue;
+    const read = filesRead.zones.get(zone.apex)?.map((one) => one.file) ?? [];
+    if ([...new Set([zone.file, ...read])].some((one) => realPath(one) === own)) {
+      return `${file} is also used by the zone ${zone.apex}; give ${apex} a file of its own`;
+    }
+  }
+  return null;
+}
+
+/** Without symbolic links; a path that leads nowhere stays as it is. */
+function realPath(path: string): string {
+  try {
+    return realpathSync.native(path);
+  } catch {
+    return path;
+  }
 }

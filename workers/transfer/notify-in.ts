@@ -14,6 +14,7 @@ import type { WantedZone } from "../../src/io/transfer-link.ts";
 import { soaSerial } from "../../src/zone/serial.ts";
 import { addressOf, askerOf, mayAsk } from "./asker.ts";
 import type { TransferContext } from "./context.ts";
+import { primariesOf } from "./primaries.ts";
 import type { Asked, Handler } from "./requests.ts";
 import type { Secondaries } from "./secondaries.ts";
 
@@ -47,10 +48,10 @@ export function createNotifyHandler(context: TransferContext, secondaries: Secon
 function primaryOf(context: TransferContext, zone: WantedZone, asked: Asked): number {
   const { key } = askerOf(context, asked);
   const from = addressOf(asked);
-  return zone.transfer.primaries.findIndex((id) => {
-    const remote = context.remoteOf(id);
-    const known = remote?.addresses.some(({ host }) => host === from) ?? false;
-    return known && (remote!.key === null || remote!.key === key);
+  return primariesOf(context, zone).findIndex(({ id, address }) => {
+    if (address?.host !== from) return false;
+    const remote = context.remoteOf(id)!;
+    return remote.key === null || remote.key === key;
   });
 }
 

@@ -2,19 +2,26 @@
 /** Requests to the control thread that are not answered yet. */
 import type { MessagePort } from "node:worker_threads";
 import type { Fault } from "../../src/base/faults.ts";
-import type { TransferOrder, TransferReport, UpdateBase } from "../../src/io/transfer-link.ts";
+import type {
+  ReceivedText,
+  TransferOrder,
+  TransferReport,
+  UpdateBase,
+} from "../../src/io/transfer-link.ts";
 
 /** Each resolves with null if there is no control thread, or it ends before it answers. */
 export interface Asked {
   /** What is wrong with a received text; of its faults a warning is no reason to refuse it. */
-  check(apex: string, text: string): Promise<readonly Fault[] | null>;
+  check(apex: string, text: ReceivedText): Promise<readonly Fault[] | null>;
   /** What the first update of a zone stands on; null also if control does not know. */
   baseOf(apex: string): Promise<UpdateBase | null>;
+  /** Whether the table has a secondary as it was received. It waits for a running compilation. */
+  isServed(apex: string): Promise<boolean | null>;
 }
 
 export interface Questions {
   readonly asked: Asked;
-  answered(order: Extract<TransferOrder, { kind: "checked" | "base" }>): void;
+  answered(order: Extract<TransferOrder, { kind: "checked" | "base" | "served" }>): void;
   /** The control thread is gone, or another one. */
   forsake(): void;
 }
@@ -38,8 +45,12 @@ export function createQuestions(control: () => MessagePort | null): Questions {
     asked: {
       check: (apex, text) => ask((id) => ({ kind: "check", id, apex, text })),
       baseOf: (apex) => ask((id) => ({ kind: "base", id, apex })),
+      isServed: (apex) => ask((id) => ({ kind: "served", id, apex })),
     },
-    answered: (order) => answer(order.id, order.kind === "checked" ? order.faults : order.base),
+    answered(order) {
+      if (order.kind === "served") answer(order.id, order.isServed);
+      else answer(order.id, order.kind === "checked" ? order.faults : order.base);
+    },
     forsake() {
       for (const id of [...waiting.keys()]) answer(id, null);
     },

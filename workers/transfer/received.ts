@@ -9,7 +9,7 @@
  */
 import { type Fault, severityOf } from "../../src/base/faults.ts";
 import { compileZone } from "../../src/compile/zone.ts";
-import type { WantedZone } from "../../src/io/transfer-link.ts";
+import type { ReceivedText, WantedZone } from "../../src/io/transfer-link.ts";
 import { COUNTER_RECEIVED_UNSOUND } from "../../src/layout/gen/counters.ts";
 import type { TransferContext } from "./context.ts";
 
@@ -20,7 +20,7 @@ const FAULTS_TOLD_MAX = 5;
 export async function checkReceived(
   context: TransferContext,
   zone: WantedZone,
-  text: string,
+  text: ReceivedText,
 ): Promise<string | null> {
   const faults = (await context.check(zone.apex, text)) ?? checkHere(zone, text);
   const errors = faults.filter((one) => severityOf(one) === "error");
@@ -35,7 +35,8 @@ export async function checkReceived(
   return `the received zone has errors: ${first.key}: ${first.detail}${more}`;
 }
 
-function checkHere(zone: WantedZone, text: string): readonly Fault[] {
+function checkHere(zone: WantedZone, text: ReceivedText): readonly Fault[] {
   const { apex, file, steeredNames: steered = [], strict = false } = zone;
-  return compileZone({ apex, file, text, steered, strict, known: null }).faults;
+  const job = { apex, file, steered, strict, known: null };
+  return compileZone(typeof text === "string" ? { ...job, text } : { ...job, octets: text }).faults;
 }

@@ -139,13 +139,23 @@ export async function runTransfer(
     await changeZone(context, updates, order);
   });
 
+  // A restart would meet the same error, and would end the transfers of all other zones.
+  const guard = (work: () => void): void => {
+    try {
+      work();
+    } catch (error) {
+      log.error({ err: error }, "an order to the transfer thread failed");
+    }
+  };
   const onZone = (apex: string, action: TransferAction): void => {
     if (action === "flush") context.report({ kind: "flushed", apex, reason: updates.flush(apex) });
     else if (action !== "notify") secondaries.ask(apex, action === "retransfer");
     else notifyOf(apex, versions.serialOf(apex), notifier);
   };
   const onOrder = (order: TransferOrder): void => {
-    if (order.kind === "checked" || order.kind === "base") return void questions.answered(order);
+    if (order.kind === "checked" || order.kind === "base" || order.kind === "served") {
+      return void questions.answered(order);
+    }
     if (order.kind === "wanted" || order.kind === "wanted-zones") {
       const changes = zoneChangesOf(order, wanted);
       wanted = wantedAfter(order, wanted);
@@ -153,15 +163,15 @@ export async function runTransfer(
       for (const apex of changes.removed) zones.delete(apex);
       for (const zone of changes.put) zones.set(zone.apex, zone);
       remotes = new Map(wanted.remotes.map((remote) => [remote.id, remote]));
-      for (const one of [versions, notifier, secondaries, updates]) one.wanted(changes);
+      for (const one of [versions, notifier, secondaries, updates])
+        guard(() => one.wanted(changes));
       configured.resolve();
     } else if (order.kind === "refused") updates.refused(order.apex);
     else if (order.kind === "forget") secondaries.forget(order.files);
     else if (order.kind === "zone") onZone(order.apex, order.action);
     else if (order.kind === "change") void change(order);
     else {
-      versions.published();
-      updates.published();
+      for (const one of [versions, updates]) guard(one.published);
     }
     context.report({ kind: "seen" });
   };
@@ -170,7 +180,7 @@ export async function runTransfer(
     questions.forsake();
     link.control = port;
     setTimeout(configured.resolve, CONFIGURED_MS_MAX).unref();
-    port.on("message", onOrder);
+    port.on("message", (order: TransferOrder) => guard(() => onOrder(order)));
     port.on("close", () => {
       if (link.control !== port) return;
       link.control = null;

@@ -1,64 +1,57 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Manages all secondary zones of this server: it carries out the actions of their state machines
- * (src/transfer/secondary.ts) and stores received zones.
+ * (src/transfer/secondary.ts).
  *
  * A received zone becomes a master file in the state folder, which is checked, compiled and
  * published like any other. So a bad transfer is refused like a bad file, and after a restart the
  * stored zone is served before any primary is queried.
  *
  * Invariants
- *   S1  A version counts as received only when its file is safely on disk.
- *   S2  Steps are applied to the version in the table, if they begin with that version. Otherwise
- *       the whole zone is transferred.
- *   S3  At most TRANSFERS_MAX zones are fetched at a time; the others wait their turn.
- *   S4  Data for a zone that was removed, or that has other primaries now, is dropped. A zone with
- *       other changed settings continues as before.
- *   S5  A new version replaces the present one only after it has passed all zone checks. So a
- *       restart, with or without a saved table, serves the last valid version (received.ts).
+ *   S1  Versions and confirmations count whether or not they can be saved (kept-zones.ts).
+ *   S2  Steps are asked for only if the table has the version that was received last. It may still
+ *       have the data of a former role of the zone, under the same serial.
+ *   S3  Each address of a primary has places of its own, for transfers and for queries (places.ts).
+ *   S4  A transfer of a zone that was removed, or that has other primaries now, is dropped. The
+ *       version that it had stays. A zone with other changed settings continues as before.
+ *   S5  A new version replaces the present one only after it has passed all zone checks
+ *       (transfer-in.ts).
  *   S6  Intervals use the monotonic clock, so setting the system clock delays no refresh and no
  *       expiry. Only stored and displayed times are UNIX time.
  */
-import { existsSync } from "node:fs";
 import { reasonOf } from "../../src/base/reason.ts";
-import { Type } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
-import { get32 } from "../../src/dns/sink.ts";
 import type { TsigKey } from "../../src/dns/tsig.ts";
 import type { SecondaryStatus, WantedZone } from "../../src/io/transfer-link.ts";
-import {
-  beginZoneFile,
-  type KeptZone,
-  readKept,
-  removeKept,
-  writeKept,
-  type ZoneFileWriter,
-} from "../../src/io/zone-file.ts";
 import { apexOf } from "../../src/resource/changes.ts";
-import { servedZone, zoneRRsets } from "../../src/table/zone-records.ts";
-import type { Receipt, TransferRecord, TransferStep } from "../../src/transfer/receive.ts";
+import { isSecondary } from "../../src/resource/roles.ts";
+import type { TransferRecord } from "../../src/transfer/receive.ts";
 import {
+  busyWith,
   createSecondary,
   expiryOf,
   type Secondary,
+  type SecondaryData,
   type SecondaryEffect,
-  type SecondaryNews,
-  type SecsLeft,
-  type SoaTimes,
   stepSecondary,
 } from "../../src/transfer/secondary.ts";
-import { diffOfSteps, patchRRsets } from "../../src/transfer/steps.ts";
-import { viewForSteps } from "../../src/transfer/zone-view.ts";
-import { lineOfReceived, masterFile } from "../../src/zone/master.ts";
 import { serialNewer, soaSerial } from "../../src/zone/serial.ts";
 import type { TransferContext, WantedChanges } from "./context.ts";
-import { checkReceived } from "./received.ts";
+import { createKeptZones, type KeptZones } from "./kept-zones.ts";
+import { createPlaces, type Places } from "./places.ts";
+import { type Primary, primariesOf } from "./primaries.ts";
 import { soaInForce } from "./served-soa.ts";
-import { askSoa, CLIENT_LIMITS, fetchZone, type ZoneServer } from "./zone-client.ts";
+import { type TransferEnd, timesOf, transferIn } from "./transfer-in.ts";
+import { askSoa, type ZoneServer } from "./zone-client.ts";
 
-/** S3: each may fill a socket's buffers, and the disk. */
-const TRANSFERS_MAX = 8;
+/** S3. BIND sends ten transfers at a time, to all its clients together. */
+const PLACES_PER_PRIMARY = 8;
+/** Each transfer may fill a socket's buffers, and the disk. */
+const TRANSFERS_MAX = 64;
+const QUERIES_MAX = 256;
 const TICK_MS = 500;
+/** The primaries of a round confirm a zone one after the other; that is saved once. */
+const SAVED_EXPIRY_SLACK_MS = 1000;
 
 /** S6: UNIX time as the clock had it when the thread began, and from there by the monotonic one. */
 const steadyNow = (): number => Math.round(performance.timeOrigin + performance.now());
@@ -69,8 +62,8 @@ export interface Secondaries {
   /** The configuration came into force; `wanted` of the context is new. */
   wanted(changes: WantedChanges): void;
   /**
-   * A NOTIFY that may be heeded: `primary` is the number of the primary that sent it, −1 for somebody
-   * else. Nothing if the zone is no secondary.
+   * A NOTIFY that may be heeded: `primary` is the number of the primary that sent it (primaries.ts),
+   * −1 for somebody else. Nothing if the zone is no secondary.
    */
   notified(apex: string, primary: number, serial: number | null): void;
   /** Forgets what was kept in these files, of zones that are wanted no more. */
@@ -84,133 +77,273 @@ export interface Secondaries {
 
 interface Held {
   zone: WantedZone;
+  readonly primaries: readonly Primary[];
   machine: Secondary;
+  /** S2: the table was seen with a version of this secondary. */
+  isServed: boolean;
+  /** The expiry that was saved last. */
+  savedUntil: number;
+  /** Primaries whose last request failed. */
+  failing: readonly number[];
+  /** S4: one for each request under way. */
+  readonly requests: Set<AbortController>;
 }
+
+interface State {
+  readonly context: TransferContext;
+  readonly keyById: (id: string) => TsigKey | null;
+  readonly zones: Map<string, Held>;
+  /** Zones whose status the control thread does not have. */
+  readonly changed: Set<string>;
+  readonly kept: KeptZones;
+  readonly transfers: Places;
+  readonly queries: Places;
+}
+
+type Request = Extract<SecondaryEffect, { readonly primary: number }>;
 
 export function createSecondaries(
   context: TransferContext,
-  keyById: (id: string) => TsigKey | null,
+  keyById: State["keyById"],
 ): Secondaries {
-  const zones = new Map<string, Held>();
-  const waiting: (() => Promise<void>)[] = [];
-  let running = 0;
-  /** Zones whose status the control thread does not have. */
-  const changed = new Set<string>();
-
-  const say = (apex: string, event: SecondaryNews): void => {
+  const s: State = {
+    context,
+    keyById,
+    zones: new Map(),
+    changed: new Set(),
+    kept: createKeptZones(context.log, (apex) => reportVersion(s, apex)),
+    transfers: createPlaces(PLACES_PER_PRIMARY, TRANSFERS_MAX),
+    queries: createPlaces(PLACES_PER_PRIMARY, QUERIES_MAX),
+  };
+  const { zones, kept } = s;
+  const say = (apex: string, news: TransferEnd): void => {
     const held = zones.get(apex);
-    if (held !== undefined) sayTo(held, event);
+    if (held !== undefined) step(s, held, news);
   };
-
-  const sayTo = (held: Held, event: SecondaryNews): void => {
-    const timed = { ...event, now: steadyNow(), chance: Math.random() };
-    const step = stepSecondary(held.machine, timed);
-    if (step.secondary !== held.machine) changed.add(held.zone.apex);
-    held.machine = step.secondary;
-    for (const effect of step.effects) carryOut(held, effect);
-  };
-
-  const carryOut = (held: Held, effect: SecondaryEffect): void => {
-    const { apex } = held.zone;
-    if (effect.kind === "expired" || effect.kind === "restored") {
-      const expired = effect.kind === "expired";
-      context.log.warn({ zone: apex }, expired ? "zone has expired" : "zone is valid again");
-      context.report({ kind: "zone-expired", apex, expired });
-      return;
-    }
-    // S4
-    const isWanted = (): boolean => zones.get(apex) === held;
-    waiting.push(async () => {
-      if (!isWanted()) return;
-      const { zone } = held;
-      const server = serverOf(context, zone, effect.primary, keyById);
-      const event =
-        "key" in server
-          ? effect.kind === "ask-soa"
-            ? await lookAt(server, zone, isWanted)
-            : await transfer(context, server, zone, effect.whole, isWanted)
-          : server;
-      if (!isWanted()) return;
-      if (event.kind === "failed") {
-        const from = "key" in server ? server.remote.id : "";
-        context.log.warn({ zone: apex, primary: from, reason: event.reason }, "transfer failed");
-      }
-      const have = held.machine.serial;
-      if (event.kind === "soa" && have !== null && isBehind(event.serial, have)) {
-        const primary = zone.transfer.primaries[effect.primary];
-        const { expiresAt } = held.machine;
-        const expires = expiresAt === null ? null : new Date(expiresAt).toISOString();
-        context.log.warn(
-          { zone: apex, primary, serial: event.serial, have, expires },
-          "the primary has an older serial than this server, so nothing is fetched and the zone will expire",
-        );
-      }
-      sayTo(held, event);
-    });
-    next();
-  };
-
-  const next = (): void => {
-    while (running < TRANSFERS_MAX) {
-      const job = waiting.shift();
-      if (job === undefined) return;
-      running += 1;
-      void job().finally(() => {
-        running -= 1;
-        next();
-      });
-    }
-  };
-
-  const take = (zone: WantedZone): void => {
-    const { apex } = zone;
-    const before = zones.get(apex);
-    const held = before && isSame(before.zone, zone) ? before : { zone, machine: machineOf(zone) };
-    held.zone = zone;
-    zones.set(apex, held);
-    changed.add(apex);
-    if (held.machine.expired) context.report({ kind: "zone-expired", apex, expired: true });
-    sayTo(held, { kind: "tick" });
-  };
-
-  const tick = (): void => {
-    for (const held of zones.values()) sayTo(held, { kind: "tick" });
-    report(context, zones, changed);
-  };
-  const timer = setInterval(tick, TICK_MS);
+  const timer = setInterval(() => {
+    for (const held of zones.values()) step(s, held, { kind: "tick" });
+    kept.retry();
+    reportStatus(s);
+  }, TICK_MS);
 
   return {
     wanted({ removed, put }) {
-      const own = put.filter(({ transfer }) => transfer.primaries.length === 0).map(apexOf);
-      for (const apex of [...removed, ...own]) if (zones.delete(apex)) changed.add(apex);
-      for (const zone of put) if (zone.transfer.primaries.length > 0) take(zone);
-      report(context, zones, changed);
+      const others = put.filter((zone) => !isSecondary(zone)).map(apexOf);
+      for (const apex of [...removed, ...others]) {
+        abandon(s, apex);
+        kept.drop(apex);
+      }
+      for (const zone of put.filter(isSecondary)) take(s, zone);
+      reportStatus(s);
     },
     notified: (apex, primary, serial) => say(apex, { kind: "notified", primary, serial }),
     forget(files) {
-      for (const file of files) removeKept(file);
+      for (const file of files) kept.forget(file);
     },
-    ask(apex, whole) {
-      say(apex, { kind: "asked", whole });
-    },
+    ask: (apex, whole) => say(apex, { kind: "asked", whole }),
     expireOf(apex) {
       const at = zones.get(apex)?.machine.expiresAt ?? null;
       return at === null ? null : Math.max(0, Math.floor((at - steadyNow()) / 1000));
     },
     close() {
       clearInterval(timer);
-      waiting.length = 0;
-      zones.clear();
+      for (const apex of zones.keys()) abandon(s, apex);
+      kept.retry(true);
     },
   };
 }
 
+/** S4. */
+function take(s: State, zone: WantedZone): void {
+  const { context, zones } = s;
+  const { apex } = zone;
+  const primaries = primariesOf(context, zone);
+  const known = zones.get(apex);
+  const before = known?.zone.file === zone.file ? known : undefined;
+  let held = before;
+  if (held === undefined || JSON.stringify(held.primaries) !== JSON.stringify(primaries)) {
+    const machine = createSecondary(primaries.length, before?.machine ?? firstData(s, zone));
+    abandon(s, apex);
+    held = {
+      zone,
+      primaries,
+      machine,
+      isServed: false,
+      savedUntil: 0,
+      failing: [],
+      requests: new Set(),
+    };
+  }
+  held.zone = zone;
+  zones.set(apex, held);
+  s.changed.add(apex);
+  // The control thread may be a new one.
+  if (s.kept.unsavedText(apex) !== null) reportVersion(s, apex);
+  step(s, held, { kind: "tick" });
+}
+
+/** S4. Its connections are closed, so that a silent primary holds neither places nor the thread. */
+function abandon({ zones, changed }: State, apex: string): void {
+  for (const request of zones.get(apex)?.requests ?? []) request.abort();
+  if (zones.delete(apex)) changed.add(apex);
+}
+
+function firstData({ context, kept }: State, zone: WantedZone): SecondaryData {
+  const saved = kept.read(zone.file);
+  if (saved !== null) {
+    const setBy = setByMs();
+    return { ...saved, confirmedAt: saved.confirmedAt - setBy, expiresAt: saved.expiresAt - setBy };
+  }
+  // The data of a former role is served until the first transfer, but not beyond its expire time.
+  const soa = soaInForce(context, nameFromText(zone.apex)!);
+  const expiresAt = soa === null ? null : expiryOf(steadyNow(), timesOf(soa.rdata), null, null);
+  return { serial: null, times: null, confirmedAt: null, expiresAt };
+}
+
+function step(s: State, held: Held, news: TransferEnd): void {
+  const { context } = s;
+  const { apex } = held.zone;
+  const before = held.machine;
+  const timed = { ...news, now: steadyNow(), chance: Math.random() };
+  const { secondary, effects } = stepSecondary(before, timed);
+  if (secondary === before) return;
+  held.machine = secondary;
+  s.changed.add(apex);
+  if (news.kind === "received") {
+    save(s, held, news.text ?? null);
+    context.log.info({ zone: apex, serial: news.serial }, "zone received");
+    reportVersion(s, apex);
+  } else if (secondary.expiresAt !== before.expiresAt) {
+    if (Math.abs(secondary.expiresAt! - held.savedUntil) >= SAVED_EXPIRY_SLACK_MS) save(s, held);
+  }
+  for (const effect of effects) {
+    if ("primary" in effect) {
+      carryOut(s, held, effect).catch((error: unknown) => {
+        context.log.error({ zone: apex, err: error }, "a request to a primary failed");
+      });
+      continue;
+    }
+    const expired = effect.kind === "expired";
+    context.log.warn({ zone: apex }, expired ? "zone has expired" : "zone is valid again");
+    context.report({ kind: "zone-expired", apex, expired });
+  }
+}
+
+/** A restart counts the time to expiry from the last confirmation (transfer/secondary.ts B2). */
+function save({ kept }: State, held: Held, text?: Uint8Array | null): void {
+  const { serial, times, confirmedAt, expiresAt } = held.machine;
+  if (serial === null || times === null || confirmedAt === null || expiresAt === null) return;
+  const setBy = setByMs();
+  held.savedUntil = expiresAt;
+  const timers = { serial, times, confirmedAt: confirmedAt + setBy, expiresAt: expiresAt + setBy };
+  kept.save(held.zone, timers, text);
+}
+
+/** Has the present version compiled: from memory if it is not on disk. */
+function reportVersion({ context, kept }: State, apex: string): void {
+  const unsaved = kept.unsavedText(apex);
+  const report = { kind: "zone-written", apex } as const;
+  context.report(unsaved === null ? report : { ...report, unsaved });
+}
+
+/** S3, S4. */
+async function carryOut(s: State, held: Held, request: Request): Promise<void> {
+  const isWanted = (): boolean => s.zones.get(held.zone.apex) === held;
+  const places = request.kind === "transfer" ? s.transfers : s.queries;
+  const peer = JSON.stringify(held.primaries[request.primary]);
+  await places.enter(peer);
+  const abort = new AbortController();
+  held.requests.add(abort);
+  try {
+    if (!isWanted()) return;
+    const news = await send(s, held, request, abort.signal).catch((error: unknown) =>
+      failure(request, reasonOf(error)),
+    );
+    if (!isWanted()) return;
+    logFailure(s, held, request.primary, news);
+    step(s, held, news);
+  } finally {
+    held.requests.delete(abort);
+    places.leave(peer);
+  }
+}
+
+function failure({ kind, primary }: Request, reason: string): TransferEnd {
+  return kind === "transfer" ? { kind: "failed", reason } : { kind: "no-soa", primary, reason };
+}
+
+async function send(
+  s: State,
+  held: Held,
+  request: Request,
+  signal: AbortSignal,
+): Promise<TransferEnd> {
+  const { zone } = held;
+  const { primary } = request;
+  const server = serverOf(s, held.primaries[primary]!, signal);
+  if (typeof server === "string") return failure(request, server);
+  if (request.kind === "ask-soa") {
+    const answer = await askSoa(server, nameFromText(zone.apex)!);
+    if (answer.kind === "failed") return failure(request, answer.reason);
+    return { kind: "soa", primary, serial: answer.serial, left: answer.left };
+  }
+  const have = request.whole ? null : await baseOfSteps(s.context, held);
+  const isUnsaved = s.kept.unsavedText(zone.apex) !== null;
+  return transferIn(s.context, { server, zone, have, isUnsaved });
+}
+
+/** S2. The SOA in force; null if the whole zone is needed. */
+async function baseOfSteps(context: TransferContext, held: Held): Promise<TransferRecord | null> {
+  const { apex } = held.zone;
+  const present = (): TransferRecord | null => {
+    const soa = held.isServed ? soaInForce(context, nameFromText(apex)!) : null;
+    return soa !== null && soaSerial(soa.rdata) === held.machine.serial ? soa : null;
+  };
+  if (present() === null) held.isServed = (await context.isServed(apex)) === true;
+  return present();
+}
+
+/** Why it cannot be asked, in words. */
+function serverOf(
+  { context, keyById }: State,
+  { id, address }: Primary,
+  signal: AbortSignal,
+): ZoneServer | string {
+  const whole = context.remoteOf(id);
+  if (whole === undefined || address === null) return `the remote ${id} does not exist`;
+  const remote = { ...whole, addresses: [address] };
+  if (remote.key === null) return { remote, key: null, signal };
+  const key = keyById(remote.key);
+  // Without its key a server is not asked at all: an unsigned answer is not what was wanted.
+  return key === null ? `key ${remote.key} has no secret` : { remote, key, signal };
+}
+
+/** While other primaries confirm the zone, the trouble of one is logged only when it begins. */
+function logFailure({ context }: State, held: Held, number: number, news: TransferEnd): void {
+  const { serial: have, expiresAt, outcome } = held.machine;
+  const about = { zone: held.zone.apex, primary: held.primaries[number]!.id };
+  const isOlder = news.kind === "soa" && have !== null && isBehind(news.serial, have);
+  const isKnown = held.failing.includes(number);
+  held.failing = held.failing.filter((one) => one !== number);
+  if (news.kind === "failed" || news.kind === "no-soa") {
+    held.failing = [...held.failing, number];
+    if (news.kind === "no-soa" && outcome === "confirmed" && isKnown) return;
+    context.log.warn({ ...about, reason: news.reason }, "transfer failed");
+  } else if (isOlder && outcome !== "confirmed" && !held.machine.expired) {
+    const expires = expiresAt === null ? null : new Date(expiresAt).toISOString();
+    context.log.warn(
+      { ...about, serial: news.serial, have, expires },
+      "the primary has an older serial than this server, so nothing is fetched until the zone expires",
+    );
+  }
+}
+
+function isBehind(serial: number, have: number): boolean {
+  return serial !== have && !serialNewer(serial, have);
+}
+
 /** Sends the status of the zones in `changed`, and empties it. */
-function report(
-  context: TransferContext,
-  zones: ReadonlyMap<string, Held>,
-  changed: Set<string>,
-): void {
+function reportStatus({ context, zones, changed }: State): void {
   if (changed.size === 0) return;
   const list = [...changed].flatMap((apex) => zones.get(apex) ?? []).map(statusOf);
   const removed = [...changed].filter((apex) => !zones.has(apex));
@@ -218,230 +351,19 @@ function report(
   context.report({ kind: "secondaries", list, removed });
 }
 
-function isBehind(serial: number, have: number): boolean {
-  return serial !== have && !serialNewer(serial, have);
-}
-
-function isSame(a: WantedZone, b: WantedZone): boolean {
-  const key = ({ file, transfer }: WantedZone): string =>
-    JSON.stringify([file, transfer.primaries]);
-  return key(a) === key(b);
-}
-
-/** From what was kept; without the file that goes with it there is nothing. */
-function machineOf(zone: WantedZone): Secondary {
-  const kept = existsSync(zone.file) ? keptBefore(zone.file) : null;
-  const none = { serial: null, times: null, confirmedAt: null, expiresAt: null };
-  const setBy = setByMs();
-  const steady = kept && {
-    ...kept,
-    confirmedAt: kept.confirmedAt - setBy,
-    expiresAt: kept.expiresAt - setBy,
-  };
-  return createSecondary(zone.transfer.primaries.length, steady ?? none);
-}
-
-/** What was kept; written by a clock that was ahead, it counts from now. */
-function keptBefore(file: string): KeptZone | null {
-  const kept = readKept(file);
-  if (kept === null) return null;
-  const aheadMs = Math.max(0, kept.confirmedAt - Date.now());
-  const { confirmedAt, expiresAt } = kept;
-  return { ...kept, confirmedAt: confirmedAt - aheadMs, expiresAt: expiresAt - aheadMs };
-}
-
-function statusOf({ zone, machine }: Held): SecondaryStatus {
-  const { serial, busy, expired, lastError, primary } = machine;
+function statusOf({ zone, primaries, machine }: Held): SecondaryStatus {
+  const { serial, expired, lastError, confirmedAt, nextAt, expiresAt } = machine;
   const setBy = setByMs();
   const shown = (at: number): number => (at === 0 ? 0 : at + setBy);
-  const { confirmedAt, nextAt, expiresAt } = machine;
   return {
     apex: zone.apex,
     serial,
-    busy,
+    busy: busyWith(machine),
     expired,
     lastError,
     nextAt: shown(nextAt),
-    primary: zone.transfer.primaries[primary] ?? "",
+    primary: primaries[machine.transfer?.primary ?? machine.primary]!.id,
     confirmedAt: confirmedAt === null ? null : shown(confirmedAt),
     expiresAt: expiresAt === null ? null : shown(expiresAt),
   };
-}
-
-function serverOf(
-  { remoteOf }: TransferContext,
-  zone: WantedZone,
-  primary: number,
-  keyById: (id: string) => TsigKey | null,
-): ZoneServer | { readonly kind: "failed"; readonly reason: string } {
-  const id = zone.transfer.primaries[primary];
-  const remote = remoteOf(id ?? "");
-  if (remote === undefined) return { kind: "failed", reason: `the remote ${id} does not exist` };
-  if (remote.key === null) return { remote, key: null };
-  const key = keyById(remote.key);
-  // Without its key a server is not asked at all: an unsigned answer is not what was wanted.
-  if (key === null) return { kind: "failed", reason: `key ${remote.key} has no secret` };
-  return { remote, key };
-}
-
-const UNWANTED = { kind: "failed", reason: "the zone was removed or changed meanwhile" } as const;
-
-async function lookAt(
-  server: ZoneServer,
-  { apex, file }: WantedZone,
-  isWanted: () => boolean,
-): Promise<SecondaryNews> {
-  const answer = await askSoa(server, nameFromText(apex)!);
-  if (answer.kind === "failed") return answer;
-  if (!isWanted()) return UNWANTED;
-  const kept = keptBefore(file);
-  // Confirmed: a restart counts the time to expiry from now (transfer/secondary.ts B2).
-  const { serial, left } = answer;
-  if (kept?.serial === serial) confirm(file, kept, left);
-  return { kind: "soa", serial, left };
-}
-
-/** `expiresAt` is null for a new version. */
-function confirm(
-  file: string,
-  { serial, times, expiresAt }: Pick<KeptZone, "serial" | "times"> & { expiresAt: number | null },
-  left: SecsLeft,
-): void {
-  const now = Date.now();
-  const until = expiryOf(now, times, left, expiresAt);
-  writeKept(file, { serial, times, confirmedAt: now, expiresAt: until });
-}
-
-async function transfer(
-  context: TransferContext,
-  server: ZoneServer,
-  zone: WantedZone,
-  whole: boolean,
-  isWanted: () => boolean,
-): Promise<SecondaryNews> {
-  const apex = nameFromText(zone.apex)!;
-  const have = whole ? null : soaInForce(context, apex);
-  let writer: ZoneFileWriter | null = null;
-  let first: TransferRecord | null = null;
-  try {
-    const take = (record: TransferRecord): void => {
-      first ??= record;
-      writer ??= beginZoneFile(zone.file);
-      writer.write(lineOfReceived(record));
-    };
-    // More than the table holds is never served: a message has hardly more than its records take there.
-    const octetsMax = Math.min(CLIENT_LIMITS.octetsMax, 2 * context.memory.table.u8.length);
-    const receipt = await fetchZone(server, apex, have, take, { ...CLIENT_LIMITS, octetsMax });
-    if (!isWanted()) return UNWANTED;
-    return await conclude(context, zone, apex, receipt, first, writer, isWanted);
-  } catch (error) {
-    return { kind: "failed", reason: reasonOf(error) };
-  } finally {
-    // After a commit there is nothing left of it.
-    (writer as ZoneFileWriter | null)?.discard();
-  }
-}
-
-async function conclude(
-  context: TransferContext,
-  zone: WantedZone,
-  apex: Uint8Array,
-  receipt: Receipt,
-  soa: TransferRecord | null,
-  writer: ZoneFileWriter | null,
-  isWanted: () => boolean,
-): Promise<SecondaryNews> {
-  switch (receipt.kind) {
-    case "whole":
-      return replace(context, zone, writer!, soa!.rdata, receipt.left ?? null, isWanted);
-    case "steps": {
-      const after = applySteps(context, zone, apex, receipt.steps);
-      if (typeof after === "string") return { kind: "failed", reason: after };
-      try {
-        const left = receipt.left ?? null;
-        return await replace(context, zone, after.writer, after.soa, left, isWanted);
-      } finally {
-        after.writer.discard();
-      }
-    }
-    case "current": {
-      const kept = keptBefore(zone.file);
-      const left = receipt.left ?? null;
-      if (kept !== null) confirm(zone.file, kept, left);
-      return { kind: "current", left };
-    }
-    case "failed":
-      return { kind: "failed", reason: receipt.reason };
-    default:
-      return { kind: "failed", reason: "the transfer ended early" };
-  }
-}
-
-/** S4, S5: puts what was written in the place of the zone's file, if it may be. */
-async function replace(
-  context: TransferContext,
-  zone: WantedZone,
-  writer: ZoneFileWriter,
-  soa: Uint8Array,
-  left: SecsLeft,
-  isWanted: () => boolean,
-): Promise<SecondaryNews> {
-  const wrong = await checkReceived(context, zone, writer.finish());
-  if (!isWanted()) return UNWANTED;
-  if (wrong !== null) return { kind: "failed", reason: wrong };
-  writer.commit();
-  return keep(context, zone, soa, left);
-}
-
-/** The file is in its place: remember what it is, and have it compiled. */
-function keep(
-  context: TransferContext,
-  { apex, file }: WantedZone,
-  rdata: Uint8Array,
-  left: SecsLeft,
-): SecondaryNews {
-  const at = rdata.length - 20;
-  const serial = soaSerial(rdata);
-  const times: SoaTimes = {
-    refreshSecs: get32(rdata, at + 4),
-    retrySecs: get32(rdata, at + 8),
-    expireSecs: get32(rdata, at + 12),
-  };
-  confirm(file, { serial, times, expiresAt: null }, left);
-  context.log.info({ zone: apex, serial }, "zone received");
-  context.report({ kind: "zone-written", apex });
-  return { kind: "received", serial, times, left };
-}
-
-/** A version that was written, and the RDATA of its SOA. */
-interface Patched {
-  readonly writer: ZoneFileWriter;
-  readonly soa: Uint8Array;
-}
-
-/** Writes the version that the steps lead to; why not, in words. */
-function applySteps(
-  context: TransferContext,
-  zone: WantedZone,
-  apex: Uint8Array,
-  steps: readonly TransferStep[],
-): Patched | string {
-  const { table } = context.memory;
-  const misfit = "the differences do not match our version";
-  return context.watch.read((root) => {
-    const header = servedZone(table, root, apex);
-    if (header === null) return misfit;
-    const diff = diffOfSteps(viewForSteps(table, header, steps), steps);
-    const soa = diff?.added.find((one) => one.type === Type.SOA);
-    if (diff === null || soa === undefined) return misfit;
-    const writer = beginZoneFile(zone.file);
-    try {
-      const pieces = masterFile(soa, patchRRsets(zoneRRsets(table, header), diff));
-      for (const piece of pieces) writer.write(piece);
-    } catch (error) {
-      writer.discard();
-      throw error;
-    }
-    return { writer, soa: soa.rdatas[0]! };
-  });
 }

@@ -17,6 +17,8 @@ import { Class, Rcode, Type } from "../../src/dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
 import type { WantedZone, ZoneChange } from "../../src/io/transfer-link.ts";
 import { updatesFinder } from "../../src/io/updates-file.ts";
+import { apexOf } from "../../src/resource/changes.ts";
+import { hasOwnFile } from "../../src/resource/roles.ts";
 import type { ZoneHeader } from "../../src/table/table-image.ts";
 import { servedZone } from "../../src/table/zone-records.ts";
 import { addressOf, askerOf, mayAsk } from "./asker.ts";
@@ -53,7 +55,7 @@ export function createUpdates(context: TransferContext): Updates {
   /** Zones that may have a journal of updates. Of all others there is nothing to follow. */
   const changed = new Set<string>();
   const updated = (): readonly WantedZone[] =>
-    [...changed].flatMap((apex) => context.zoneOf(apex) ?? []);
+    [...changed].flatMap((apex) => context.zoneOf(apex) ?? []).filter(hasOwnFile);
   /** Those of the zones that are served. */
   const look = (
     zones: readonly WantedZone[],
@@ -83,6 +85,7 @@ export function createUpdates(context: TransferContext): Updates {
     flush(apex) {
       const zone = context.zoneOf(apex);
       if (zone === undefined) return "the zone does not exist";
+      if (!hasOwnFile(zone)) return "the zone has no file of its own";
       return context.watch.read((root) => {
         const header = servedZone(table, root, nameFromText(apex)!);
         if (header === null) return "the zone is not served";
@@ -92,12 +95,12 @@ export function createUpdates(context: TransferContext): Updates {
         return reason;
       });
     },
-    wanted({ put }) {
+    wanted({ removed, put }) {
       served.reset();
+      const resting = put.filter((zone) => !hasOwnFile(zone)).map(apexOf);
+      for (const apex of [...removed, ...resting]) store.close(apex);
       const journalOf = updatesFinder(context.stateFolder);
-      for (const { apex } of put) {
-        if (journalOf(apex) !== null) changed.add(apex);
-      }
+      for (const zone of put) if (journalOf(zone) !== null) changed.add(zone.apex);
       look(updated(), served.look);
     },
     published: () =>

@@ -63,6 +63,8 @@ export interface UpdateStore {
    * of the journal's versions.
    */
   unserved(zone: WantedZone, header: ZoneHeader): ZoneDiff | "unknown" | null;
+  /** Forgets what was read of a journal: an operator may remove it while it is not in use. */
+  close(apex: string): void;
 }
 
 const OTHER_VERSION = "the journal belongs to another version than the served one";
@@ -174,6 +176,7 @@ export function createUpdateStore(context: TransferContext): UpdateStore {
       if (steps?.length === 0) return null;
       return (steps === null ? null : diffOf(table, header, steps)) ?? "unknown";
     },
+    close: (apex) => void files.delete(apex),
   };
 }
 
@@ -227,7 +230,7 @@ function isServed({ built }: ZoneResult, header: ZoneHeader): boolean {
   return built !== null && sameOctets(built.shards.digests, header.shardDigests);
 }
 
-/** M3. False if the file has changed since `stamp`. Keeps its mode, and a link to it. */
+/** M3. False if the file has changed since `stamp`. Keeps its owner, its mode, and a link to it. */
 function rewrite(
   path: string,
   stamp: string,
@@ -235,8 +238,9 @@ function rewrite(
   rrsets: () => Iterable<RRset>,
 ): boolean {
   const target = realpathSync(path);
-  const writer = beginZoneFile(target, statSync(target).mode & 0o777);
+  const writer = beginZoneFile(target);
   try {
+    writer.takeRights(statSync(target));
     const hash = createHash("sha256");
     let soa: RRset | null = null;
     for (const one of rrsets()) if (one.type === Type.SOA) soa = one;

@@ -7,13 +7,14 @@
  * order until one can be reached.
  *
  * Invariants
- *   C1  A promise always ends, and with a value: each connection has a deadline between two
- *       messages, and one for all of them.
+ *   C1  A promise always ends: each connection has a deadline between two messages, and one for all
+ *       of them. It rejects only with what a callback has thrown.
  *   C2  If a key is configured, answers without its signature are rejected (RFC 8945).
  *   C3  With TLS the certificate must be valid for the name: strict (RFC 9103 §9.3.2).
  */
 import { randomInt } from "node:crypto";
 import { connect, type Socket } from "node:net";
+import { addAbortSignal } from "node:stream";
 import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
 import { createFramer, pushChunk } from "../../src/answer/stream.ts";
 import { reasonOf } from "../../src/base/reason.ts";
@@ -42,6 +43,8 @@ export interface ZoneServer {
   readonly remote: Remote;
   /** Null for none. */
   readonly key: TsigKey | null;
+  /** Closes the connection. */
+  readonly signal?: AbortSignal;
 }
 
 export interface ClientLimits {
@@ -233,7 +236,7 @@ export async function exchange(
 ): Promise<string | null> {
   const reasons: string[] = [];
   for (const address of server.remote.addresses) {
-    const opened = await open(server.remote, address, limits.connectMs);
+    const opened = await open(server, address, limits.connectMs);
     if (typeof opened !== "string") return talk(opened, server.key, query, limits, onMessage);
     reasons.push(`${address.host}: ${opened}`);
   }
@@ -242,7 +245,7 @@ export async function exchange(
 
 /** A connection that is ready to be written to, or why there is none. */
 function open(
-  remote: Remote,
+  { remote, signal }: ZoneServer,
   { host, port }: ServerAddress,
   connectMs: number,
 ): Promise<Socket | string> {
@@ -270,6 +273,7 @@ function open(
       resolve(reasonOf(error));
       return;
     }
+    if (signal !== undefined) addAbortSignal(signal, socket);
     const timer = setTimeout(() => end("the connection timed out"), connectMs);
     const end = (result: Socket | string): void => {
       clearTimeout(timer);
@@ -303,7 +307,7 @@ function talk(
   const verifier = key === null ? null : createVerifier(key, signed!.mac, tsigCrypto);
   const octets = signed?.octets ?? query;
   const framer = createFramer();
-  return new Promise((resolve) => {
+  return new Promise((resolve, reject) => {
     let ended = false;
     const timer = setTimeout(() => end("the answer timed out"), idleMs);
     const last = setTimeout(() => end(`the transfer did not end within ${wholeMs} ms`), wholeMs);
@@ -329,12 +333,18 @@ function talk(
       end(verifier === null || verifier.mayEnd() ? null : "the last message is not signed");
     };
     socket.on("data", (chunk) => {
-      // A copy: what is kept of a message must not be overwritten by the next chunk.
-      const taken = pushChunk(framer, chunk, (all, at, size) => {
-        take(all.slice(at, at + size));
-        return true;
-      });
-      if (taken < 0) end("the message is shorter than a header");
+      try {
+        // A copy: what is kept of a message must not be overwritten by the next chunk.
+        const taken = pushChunk(framer, chunk, (all, at, size) => {
+          take(all.slice(at, at + size));
+          return true;
+        });
+        if (taken < 0) end("the message is shorter than a header");
+      } catch (error) {
+        // Thrown in a listener, it would end the thread.
+        reject(error);
+        end(null);
+      }
     });
     socket.on("close", () => end("the server closed the connection"));
     socket.write(Buffer.concat([Uint8Array.of(octets.length >> 8, octets.length & 0xff), octets]));

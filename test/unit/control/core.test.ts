@@ -7,6 +7,7 @@ import type { ControlEffect } from "../../../src/control/effect.ts";
 import { type ControlCore, served } from "../../../src/control/state.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
 import type { Outcome } from "../../../src/health/types.ts";
+import type { DesiredState } from "../../../src/resource/types.ts";
 import { CONFIG, createFolder, desiredState, drive, publications } from "../../support/control.ts";
 import { countryMmdb, zoneText } from "../../support/daemon.ts";
 
@@ -445,10 +446,31 @@ test("zones that go are told of", (t) => {
   assert.deepEqual([note.from, note.to], ["2 zones", "1 removed"]);
 });
 
+/** plain.example is received, into the file that it had. */
+function withSecondary(state: DesiredState): DesiredState {
+  const zones = state.zones.map((zone) => {
+    const transfer = { ...zone.transfer, primaries: ["p"] };
+    return zone.apex === "plain.example." ? { ...zone, transfer } : zone;
+  });
+  return { ...state, zones };
+}
+
+test("N9: an expired secondary that gets a file is served, and expires no more", (t) => {
+  const { folder } = createFolder(t);
+  const core = createCore();
+  const apex = "plain.example.";
+  drive(core, configured(withSecondary(desiredState(folder))));
+  drive(core, { kind: "zone-expired", now: 1, apex, expired: true });
+  drive(core, configured(desiredState(folder), 2));
+  drive(core, { kind: "zone-expired", now: 3, apex, expired: true });
+  const { phase, inForce } = core.zones.get(apex)!;
+  assert.deepEqual([phase, inForce], ["loaded", true]);
+});
+
 test("N9: a zone that expires is a placeholder, whatever is compiled, until it is good again", (t) => {
   const { folder, write } = createFolder(t);
   const core = createCore();
-  drive(core, configured(desiredState(folder)));
+  drive(core, configured(withSecondary(desiredState(folder))));
   const apex = "plain.example.";
   const gone = drive(core, { kind: "zone-expired", now: 1, apex, expired: true });
   const [only] = publications(gone);

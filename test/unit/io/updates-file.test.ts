@@ -10,6 +10,7 @@ import { openUpdates, updatesFinder, updatesPath } from "../../../src/io/updates
 import type { TransferRecord, TransferStep } from "../../../src/transfer/receive.ts";
 import { soaSerial } from "../../../src/zone/serial.ts";
 import { createFolder } from "../../support/control.ts";
+import { wantedZone } from "../../support/transfer-thread.ts";
 
 const owner = nameFromText("example.org.")!;
 const base = sha256(new Uint8Array([1]));
@@ -33,13 +34,14 @@ const ends = (steps: readonly TransferStep[]): number[][] =>
 test("K1: entries are there after the file is opened again, and what was torn is written over", (t) => {
   const { folder } = createFolder(t);
   const path = updatesPath(folder, "example.org.");
-  assert.equal(updatesFinder(folder)("example.org."), null);
+  assert.equal(updatesFinder(folder)(wantedZone("example.org.")), null);
   const file = openUpdates(path);
   assert.equal(file.log, null);
   file.begin(base, null, []);
   file.append(step(1), 1);
-  assert.equal(updatesFinder(folder)("example.org."), path);
-  assert.equal(updatesFinder(folder)("example.net."), null);
+  assert.equal(updatesFinder(folder)(wantedZone("example.org.")), path);
+  assert.equal(updatesFinder(folder)(wantedZone("example.org.", { primaries: ["p"] })), null);
+  assert.equal(updatesFinder(folder)(wantedZone("example.net.")), null);
   assert.equal(statSync(path).mode & 0o077, 0);
   const sound = readFileSync(path);
   file.append(step(2), 1);

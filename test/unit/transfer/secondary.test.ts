@@ -5,6 +5,7 @@ import fc from "fast-check";
 import {
   createSecondary,
   expiryOf,
+  PATIENCE_MS,
   type Secondary,
   type SecondaryEffect,
   type SecondaryNews,
@@ -42,7 +43,10 @@ function short(effect: SecondaryEffect): string {
 const tick = { kind: "tick" } as const;
 const failed = { kind: "failed", reason: "timeout" } as const;
 const received = (serial: number) => ({ kind: "received", serial, times: TIMES }) as const;
-const soa = (serial: number) => ({ kind: "soa", serial }) as const;
+const soa = (serial: number, primary = 0) => ({ kind: "soa", primary, serial }) as const;
+const noSoa = (primary = 0) => ({ kind: "no-soa", primary, reason: "timeout" }) as const;
+const notified = (primary: number, serial: number | null) =>
+  ({ kind: "notified", primary, serial }) as const;
 const KEPT = { serial: 5, times: TIMES, confirmedAt: 0, expiresAt: 86_400_000 };
 
 test("a new zone is fetched whole, then refreshed by its SOA (RFC 1034 §4.3.5)", () => {
@@ -67,16 +71,81 @@ test("B4: a failed incremental transfer is followed by a whole one", () => {
   assert.equal(w.say(1, failed), "soa@1");
 });
 
-test("B3, B1: each primary once, then a pause of `retry`; the next round begins elsewhere", () => {
+test("B3, B1: each primary once, then a pause of `retry`", () => {
   const w = world(3, KEPT);
   assert.equal(w.say(1, tick), "soa@0");
-  assert.equal(w.say(1, failed), "soa@1");
-  assert.equal(w.say(1, soa(4)), "soa@2", "one that is behind confirms nothing");
+  assert.equal(w.say(1, noSoa(0)), "soa@1");
+  assert.equal(w.say(1, soa(4, 1)), "soa@2", "one that is behind confirms nothing");
   assert.match(w.state.lastError!, /older than ours, 5/);
-  assert.equal(w.say(1, failed), "");
+  assert.equal(w.say(1, noSoa(2)), "");
   assert.equal(w.state.lastError, "timeout");
   assert.equal(w.say(600_000, tick), "");
   assert.equal(w.say(600_001, tick), "soa@0");
+});
+
+test("B3: a primary with our serial does not hide a newer one", () => {
+  const w = world(2, KEPT);
+  assert.equal(w.say(1, tick), "soa@0");
+  assert.equal(w.say(1, soa(5)), "soa@1");
+  assert.equal(w.say(1, soa(6, 1)), "ixfr@1");
+  assert.equal(w.say(1, received(6)), "");
+  assert.equal(w.say(1 + HOUR, tick), "soa@1", "the next round begins with it");
+  assert.equal(w.say(1 + HOUR, soa(6, 1)), "soa@0");
+  assert.equal(w.say(1 + HOUR, soa(5)), "");
+  assert.deepEqual([w.state.lastError, w.state.nextAt], [null, 1 + 2 * HOUR]);
+});
+
+test("B1: a newer version that cannot be fetched is tried again after `retry`", () => {
+  const w = world(2, KEPT);
+  w.say(0, tick);
+  w.say(0, soa(6));
+  w.say(0, failed);
+  assert.equal(w.say(0, failed), "soa@1");
+  w.say(7, soa(5, 1));
+  const { lastError, nextAt, confirmedAt } = w.state;
+  assert.deepEqual([lastError, nextAt, confirmedAt], ["timeout", 600_000, 7]);
+});
+
+test("B3: a silent primary delays neither the first transfer, nor NOTIFY, nor refresh", () => {
+  const w = world(2);
+  assert.equal(w.say(0, tick), "soa@0");
+  assert.equal(w.say(PATIENCE_MS - 1, tick), "");
+  assert.equal(w.say(PATIENCE_MS, tick), "soa@1");
+  assert.equal(w.say(PATIENCE_MS, soa(5, 1)), "axfr@1");
+  assert.equal(w.say(PATIENCE_MS, received(5)), "");
+  assert.equal(w.say(2000, notified(1, 6)), "soa@1");
+  assert.equal(w.say(2000, soa(6, 1)), "ixfr@1");
+  assert.equal(w.say(2000, received(6)), "");
+  assert.equal(w.say(2000 + HOUR, tick), "soa@1");
+});
+
+test("B5: expired data gives way to an older serial", () => {
+  const w = world(1, KEPT);
+  w.say(1, tick);
+  assert.equal(w.say(1, soa(2)), "");
+  assert.equal(w.say(KEPT.expiresAt, tick), "expired soa@0");
+  assert.equal(w.say(KEPT.expiresAt, soa(2)), "axfr@0");
+  assert.equal(w.say(KEPT.expiresAt, received(2)), "restored");
+});
+
+test("B2: a zone that its primary confirms never expires, whatever its times", () => {
+  const cases = [
+    [60, 30, 5, null],
+    [60, 30, 5, 5],
+    [30, 30, 0, 0],
+    [3600, 600, 86_400, 10],
+  ] as const;
+  for (const [refreshSecs, retrySecs, expireSecs, left] of cases) {
+    const w = world(1);
+    w.say(0, tick);
+    w.say(0, { ...received(5), times: { refreshSecs, retrySecs, expireSecs }, left });
+    for (let now = 0; now < 200_000; now += 500) {
+      if (w.say(now, tick) !== "") w.say(now, { ...soa(5), left });
+      assert.ok(w.state.confirmedAt! + 60_000 >= now && w.state.expiresAt! > now + 500);
+    }
+  }
+  const times = { refreshSecs: 60, retrySecs: 30, expireSecs: 5 };
+  assert.equal(expiryOf(0, times, null, null), 90_000);
 });
 
 test("without data retries are quick at first and then slower", () => {
@@ -96,11 +165,11 @@ test("without data retries are quick at first and then slower", () => {
 test("B2: expiry counts from the last confirmation, and the next one restores", () => {
   const w = world(1, KEPT);
   w.say(1, tick);
-  w.say(1, failed);
+  w.say(1, noSoa());
   const end = w.state.expiresAt!;
   assert.equal(end, 86_400_000);
   assert.match(w.say(end - 1, tick), /^soa@0$/);
-  w.say(end - 1, failed);
+  w.say(end - 1, noSoa());
   assert.equal(w.say(end, tick), "expired");
   assert.equal(w.say(end + 1, tick), "", "said once");
   assert.equal(w.say(end + HOUR, tick), "soa@0");
@@ -117,12 +186,15 @@ test("RFC 1996 §3.11: NOTIFY begins a round with its sender, unless the serial 
   const w = world(2, KEPT);
   w.say(1, tick);
   w.say(1, soa(5));
-  assert.equal(w.say(2, { kind: "notified", primary: 1, serial: 5 }), "");
-  assert.equal(w.say(2, { kind: "notified", primary: 1, serial: 6 }), "soa@1");
-  assert.equal(w.say(3, { kind: "notified", primary: 0, serial: null }), "", "busy: afterwards");
-  assert.equal(w.say(4, soa(6)), "ixfr@1");
-  assert.equal(w.say(5, received(6)), "soa@1");
-  assert.equal(w.say(6, soa(6)), "");
+  w.say(1, soa(5, 1));
+  assert.equal(w.say(2, notified(1, 5)), "");
+  assert.equal(w.say(2, notified(1, 6)), "soa@1");
+  assert.equal(w.say(3, soa(6, 1)), "ixfr@1");
+  assert.equal(w.say(4, notified(0, 7)), "", "after the transfer");
+  assert.equal(w.say(5, received(6)), "soa@0");
+  assert.equal(w.say(6, notified(0, 8)), "soa@1", "it is asked again when it has answered");
+  assert.equal(w.say(7, soa(6)), "soa@0");
+  assert.equal(w.say(8, soa(8)), "ixfr@0");
 });
 
 test("an operator may ask for a look, or for the whole zone", () => {
@@ -144,38 +216,45 @@ test("bounds hold what a SOA asks for", () => {
   assert.equal(w.state.nextAt, 2000);
 });
 
-test("whatever comes in whatever order, one thing is on its way at most", () => {
-  const event: fc.Arbitrary<SecondaryNews> = fc.oneof(
-    fc.constantFrom<SecondaryNews>(
-      tick,
-      failed,
-      { kind: "current" },
-      { kind: "asked", whole: true },
-    ),
-    fc.integer({ min: 3, max: 8 }).map(soa),
-    fc.integer({ min: 3, max: 8 }).map(received),
-    fc.record({
-      kind: fc.constant("notified" as const),
-      primary: fc.integer({ min: -1, max: 1 }),
-      serial: fc.option(fc.integer({ min: 3, max: 8 })),
-    }),
-  );
+test("whatever came in whatever order, it ends with the newest version of its primaries", () => {
+  const serial = fc.integer({ min: 5, max: 12 });
+  const happening = fc.record({
+    kind: fc.constantFrom("tick", "change", "answer", "fail", "retransfer"),
+    primary: fc.nat(2),
+    later: fc.nat(HOUR / 100),
+    serial,
+  });
   fc.assert(
-    fc.property(fc.array(fc.tuple(fc.nat(HOUR), event), { maxLength: 60 }), (events) => {
-      const w = world(2, KEPT);
+    fc.property(fc.array(happening, { maxLength: 60 }), (happenings) => {
+      const w = world(3, KEPT);
+      const serials = [5, 5, 5];
+      const open: string[] = [];
       let now = 0;
-      for (const [later, said] of events) {
+      const say = (news: SecondaryNews): void => {
+        open.push(...(w.say(now, news).match(/\w+@\d/g) ?? []));
+        assert.equal(new Set(open).size, open.length, "one query to each");
+        assert.ok(open.filter((one) => one.includes("xfr")).length <= 1, "one transfer");
+      };
+      const end = (at: number, fails: boolean): void => {
+        const [kind, number] = open.splice(at % open.length, 1)[0]!.split("@");
+        const primary = Number(number);
+        if (kind === "soa") say(fails ? noSoa(primary) : soa(serials[primary]!, primary));
+        else say(fails ? failed : received(serials[primary]!));
+      };
+      for (const { kind, primary, later, serial } of happenings) {
         now += later;
-        const before = w.state.busy;
-        const asked = w
-          .say(now, said)
-          .split(" ")
-          .filter((one) => one.includes("@"));
-        assert.ok(asked.length <= 1);
-        const ends = !["tick", "notified", "asked"].includes(said.kind);
-        if (before !== "nothing" && !ends) assert.deepEqual(asked, []);
-        assert.equal(w.state.busy === "nothing", w.state.asked === 0);
+        if (kind === "tick") say(tick);
+        else if (kind === "retransfer") say({ kind: "asked", whole: true });
+        else if (kind === "change") {
+          serials[primary] = Math.max(serials[primary]!, serial);
+          say(notified(primary, null));
+        } else if (open.length > 0) end(primary, kind === "fail");
       }
+      while (open.length > 0) end(0, false);
+      now += HOUR;
+      say(tick);
+      while (open.length > 0) end(0, false);
+      assert.equal(w.state.serial, Math.max(...serials));
     }),
   );
 });
@@ -188,7 +267,7 @@ test("RFC 7314 §4: a server that trusts its zone for less is believed for less,
   w.say(0, { ...received(5), left: 3600 });
   assert.equal(w.state.expiresAt, HOUR);
   // The same version: the later of the two ends, within what the SOA says.
-  assert.equal(w.say(HOUR - 10, tick), "");
+  assert.equal(w.state.nextAt, HOUR / 2, "it asks before the end");
   assert.equal(w.say(HOUR, tick), "expired soa@0");
   assert.equal(w.say(HOUR, { ...soa(5), left: 7200 }), "restored");
   assert.equal(w.state.expiresAt, 3 * HOUR);

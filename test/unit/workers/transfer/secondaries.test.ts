@@ -1,20 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Zones that are wanted otherwise, or not at all, while their transfers are under way (S4). */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type Fault, fault } from "../../../../src/base/faults.ts";
 import { compileZone } from "../../../../src/compile/zone.ts";
-import { Type } from "../../../../src/dns/iana.ts";
+import { composeQuery } from "../../../../src/dns/compose.ts";
+import { Opcode, Type } from "../../../../src/dns/iana.ts";
 import { nameToText } from "../../../../src/dns/names.ts";
-import { writeKept } from "../../../../src/io/zone-file.ts";
+import type { WantedZone } from "../../../../src/io/transfer-link.ts";
+import { readKept, writeKept } from "../../../../src/io/zone-file.ts";
+import type { Remote } from "../../../../src/resource/types.ts";
 import { createQuestions } from "../../../../workers/transfer/questions.ts";
 import { createSecondaries } from "../../../../workers/transfer/secondaries.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 import { framed, parse } from "../../../support/daemon-client.ts";
+import { startSimplePrimary } from "../../../support/simple-primary.ts";
 import {
   startTransferThread,
   type TransferThread,
@@ -94,7 +98,7 @@ test("S4: what comes for a zone that is wanted no more is kept nowhere", async (
   await want(thread, port, ["example.org."]);
   await until("it is asked", () => asked.length === 1);
   await want(thread, port, []);
-  await answer(asked[0]!);
+  await until("its connection is closed", () => asked[0]!.socket.destroyed);
   assert.deepEqual(files(), [false, false, false]);
   assert.ok(!thread.reports.some((one) => one.kind === "zone-written"));
 
@@ -203,4 +207,48 @@ test("S6: a clock that was ahead and is put right delays neither refresh nor exp
   ahead.mock.restore();
   await until("it looks again", () => failures >= 3);
   await until("it expires", () => reported.includes("zone-expired"));
+});
+
+function remoteAt(id: string, ...ports: readonly number[]): Remote {
+  const addresses = ports.map((port, i) => ({ host: `127.0.0.${i + 1}`, port }));
+  return { id, addresses, key: null, source: null, tls: null };
+}
+
+function secondaryOf(thread: TransferThread, apex: string, ...primaries: string[]): WantedZone {
+  return wantedZone(apex, { primaries }, { file: join(thread.folder, "zones", `${apex}zone`) });
+}
+
+function hasSerial(thread: TransferThread, apex: string, serial: number): Promise<boolean> {
+  const all = () => thread.reports.flatMap((one) => (one.kind === "secondaries" ? one.list : []));
+  const last = () => all().findLast((one) => one.apex === apex);
+  return until(`${apex} has ${serial}`, () => last()?.serial === serial);
+}
+
+test("S1, S3: several primaries, a silent one among them, and a disk that takes nothing", async (t) => {
+  const silent = await startSimplePrimary(t, { manner: () => "silent" });
+  const first = await startSimplePrimary(t);
+  const second = await startSimplePrimary(t, {}, "127.0.0.2");
+  const thread = await startTransferThread(t);
+  // A file in the place of the folder refuses root, too.
+  writeFileSync(join(thread.folder, "zones"), "");
+  const stuck = Array.from({ length: 20 }, (_, i) => secondaryOf(thread, `z${i}.`, "silent"));
+  await thread.want({
+    remotes: [remoteAt("silent", silent.port), remoteAt("pair", first.port, second.port)],
+    zones: [...stuck, secondaryOf(thread, "a.example.", "silent", "pair")],
+  });
+  await hasSerial(thread, "a.example.", 10);
+  assert.equal(silent.asked.filter((one) => one.startsWith("AXFR")).length, 8);
+
+  second.serial = 11;
+  const notify = composeQuery({ name: "a.example.", type: "SOA", opcode: Opcode.NOTIFY });
+  const askedBefore = first.asked.length;
+  await thread.ask(notify, { client: "127.0.0.2" });
+  await hasSerial(thread, "a.example.", 11);
+  assert.ok(first.asked.slice(askedBefore).every((one) => one.startsWith("SOA")));
+  const written = () => thread.reports.findLast((one) => one.kind === "zone-written")!;
+  assert.match(Buffer.from(written().unsaved!).toString(), /A 198\.51\.100\.11\n/);
+
+  rmSync(join(thread.folder, "zones"));
+  await thread.restart();
+  assert.equal(readKept(join(thread.folder, "zones", "a.example.zone"))?.serial, 11);
 });
