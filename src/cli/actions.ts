@@ -113,6 +113,8 @@ export interface ImportReport {
   }[];
   /** Files that the configuration needs and that were written for it. */
   readonly written?: readonly string[];
+  /** For which `check` refuses the configuration. */
+  readonly errors?: readonly Fault[];
 }
 
 /** Two configurations that are to be compared. */

@@ -72,7 +72,7 @@ export async function runExplainOffline(
 
 /** `azimuth import`: the new configuration to stdout, what it lacks to stderr. */
 export async function runImport(
-  { actions, terminal }: VerbContext,
+  context: VerbContext,
   wish: {
     readonly from: ImportSource;
     readonly file: string;
@@ -81,11 +81,9 @@ export async function runImport(
     readonly strict: boolean;
   },
 ): Promise<number> {
-  const {
-    yaml,
-    notes,
-    written = [],
-  } = await actions.importConfig(wish.from, wish.file, wish.zones);
+  const { actions, terminal } = context;
+  const report = await actions.importConfig(wish.from, wish.file, wish.zones);
+  const { yaml, notes, written = [], errors = [] } = report;
   for (const { file, line, text } of notes) {
     const where = line === 0 ? file : `${file}:${line}`;
     terminal.err(`${printable(where)}: ${printable(text)}\n`);
@@ -96,6 +94,11 @@ export async function runImport(
     terminal.err(`azimuth: wrote ${count} to ${printable(wish.zones)}\n`);
   }
   terminal.out(yaml);
+  if (errors.length > 0) {
+    tellFaults(context, errors);
+    terminal.err("azimuth: the configuration was printed, but `azimuth check` refuses it\n");
+    return exitCodes.NEGATIVE;
+  }
   return wish.strict && notes.length > 0 ? exitCodes.NEGATIVE : exitCodes.GOOD;
 }
 

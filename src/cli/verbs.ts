@@ -320,7 +320,8 @@ export const verbs = [
         default: "azimuth-zones",
       },
     ],
-    negative: "the file cannot be read, or with --strict something could not be converted",
+    negative:
+      "the file cannot be read, `check` refuses the result, or with --strict something could not be converted",
     examples: [
       { line: "azimuth import bind /etc/bind/named.conf", doc: "from BIND" },
       { line: "azimuth import gdnsd /etc/gdnsd/config", doc: "from gdnsd" },

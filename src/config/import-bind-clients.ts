@@ -2,9 +2,9 @@
 /**
  * The clients that a named.conf answers. Azimuth answers queries from all clients, so data that
  * BIND serves only to some is left out: views with conditions, and zones under an `allow-query` or
- * a `blackhole`.
+ * a `blackhole` with most of the Internet.
  */
-import { type BindLists, isEmpty, isOpen } from "./import-bind-lists.ts";
+import { type BindLists, isOpen } from "./import-bind-lists.ts";
 import { blockOf, find, keyword, type Statement, wordOf } from "./import-bind-text.ts";
 import { type Draft, note } from "./import-draft.ts";
 
@@ -64,9 +64,7 @@ export function queryLimit(
     const list = find(scopes, name);
     return list !== null && !isOpen(lists, list);
   });
-  const ignored = find(scopes, "blackhole");
-  if (limiting === undefined && ignored !== null && !isEmpty(lists, ignored)) return "blackhole";
-  return limiting ?? null;
+  return limiting ?? (lists.blackhole?.isPrivate ? "blackhole" : null);
 }
 
 /** BIND writes a boolean in three ways, in any case. */

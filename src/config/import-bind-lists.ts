@@ -6,6 +6,8 @@
  * becomes an empty list with a note: leaving out only the exception would allow the clients that it
  * excludes.
  */
+import { type Prefix, parsePrefix, printPrefix } from "../geo/prefix.ts";
+import { subtractPrefixes } from "../geo/subtract.ts";
 import { after, blockOf, type Part, type Statement, wordOf } from "./import-bind-text.ts";
 import {
   accessRow,
@@ -13,6 +15,7 @@ import {
   type Draft,
   type DraftAccess,
   INCLUDE_DEPTH_MAX,
+  networkOf,
   note,
   type Place,
 } from "./import-draft.ts";
@@ -25,6 +28,16 @@ export interface BindLists {
   readonly port: string;
   /** Statements `server`, which may say with what key one is spoken to. */
   readonly peers: readonly Statement[];
+  readonly blackhole?: Blackhole | undefined;
+}
+
+/** The networks that BIND ignores (import-bind-blackhole.ts). */
+export interface Blackhole {
+  readonly networks: readonly Prefix[];
+  /** They are most of the Internet. */
+  readonly isPrivate: boolean;
+  /** It has more, whose addresses are not known. */
+  readonly isVague?: true;
 }
 
 export type AccessLists = readonly (string | DraftAccess)[];
@@ -69,19 +82,26 @@ export function accessRows(
     note(draft, at, `${what} is left out as a whole: it has exceptions (!)`);
     return [];
   }
-  return rows.flatMap((row) => accessRow(draft, at, { ...row, tls }) ?? []);
+  return rows
+    .flatMap((row) => outside(context.lists.blackhole, row))
+    .flatMap((row) => accessRow(draft, at, { ...row, tls }) ?? []);
+}
+
+/** What is left of a rule without the blackhole, which counts before any key. */
+function outside(blackhole: Blackhole | undefined, row: Row): readonly Row[] {
+  if (blackhole === undefined) return [row];
+  if (blackhole.isVague) return [];
+  const texts = row.prefix === null ? ["0.0.0.0/0", "::/0"] : [networkOf(row.prefix)];
+  if (texts.includes(null)) return [row];
+  const whole = texts.map((text) => parsePrefix(text!) as Prefix);
+  const left = whole.flatMap((one) => subtractPrefixes(one, blackhole.networks));
+  if (whole.every((one) => left.includes(one))) return [row];
+  return left.map((one) => ({ prefix: printPrefix(one), key: row.key }));
 }
 
 /** A context for questions about a list, whose notes are no news. */
 function quietly(lists: BindLists, { at }: Statement): ListContext {
   return { draft: createDraft(), lists, at, what: "" };
-}
-
-/** Whether nobody is in a list. */
-export function isEmpty(lists: BindLists, statement: Statement): boolean {
-  const context = quietly(lists, statement);
-  // A note tells of a row that was left out.
-  return rowsOf(context, blockOf(statement))?.length === 0 && context.draft.notes.length === 0;
 }
 
 /** Whether a list lets in everybody, so that leaving it out changes nothing. */

@@ -5,18 +5,29 @@
  * A server may have its key in a statement of its own, `server 192.0.2.1 { keys k; };`. Without the
  * key, a zone would be accepted from any server at that address.
  */
-import { covers, parseAddress, parsePrefix } from "../geo/prefix.ts";
+import { contains, covers, parseAddress, parsePrefix } from "../geo/prefix.ts";
 import type { ListContext } from "./import-bind-lists.ts";
 import { after, blockOf, find, keyword, type Statement, wordOf } from "./import-bind-text.ts";
-import { type Draft, INCLUDE_DEPTH_MAX, note, remoteId } from "./import-draft.ts";
+import { type Draft, INCLUDE_DEPTH_MAX, note, remoteId, sourceFor } from "./import-draft.ts";
+
+/** Options with the local address of transfers and of NOTIFY. */
+export const SOURCE_KEYS: readonly string[] = ["transfer-source", "notify-source"].flatMap(
+  (key) => [key, `${key}-v6`],
+);
+
+export interface ServersContext extends ListContext {
+  /** In which the source address is looked for, the innermost first. */
+  readonly scopes: readonly (readonly Statement[])[];
+}
 
 /** `also-notify port 53 { 192.0.2.1 key "k"; };`: ids of the servers. */
-export function serversOf(context: ListContext, statement: Statement): readonly string[] {
-  return serversAt(context, statement, null, 0);
+export function serversOf(context: ServersContext, statement: Statement): readonly string[] {
+  const option = keyword(statement) === "also-notify" ? "notify-source" : "transfer-source";
+  return serversAt({ ...context, option }, statement, null, 0);
 }
 
 function serversAt(
-  context: ListContext,
+  context: ServersContext & { readonly option: string },
   statement: Statement,
   outerKey: string | null,
   depth: number,
@@ -35,16 +46,40 @@ function serversAt(
     if (list !== undefined) {
       return depth < INCLUDE_DEPTH_MAX ? serversAt(context, list, key, depth + 1) : [];
     }
-    const server = { host, port: Number(after(parts, "port") ?? port) };
-    return remoteId(draft, at, { ...server, key: key ?? peerKey(lists.peers, host) }) ?? [];
+    const address = parseAddress(host);
+    if (address && lists.blackhole?.networks.some((one) => contains(one, address.octets))) {
+      note(draft, at, `${what}: server ${host} is left out: it is in the blackhole`);
+      return [];
+    }
+    const peer = peerOf(lists.peers, host);
+    const source = sourceOf(context, statement, peer, host);
+    const server = { host, port: Number(after(parts, "port") ?? port), source };
+    return remoteId(draft, at, { ...server, key: key ?? keyOf(peer) }) ?? [];
   });
   return [...new Set(ids)];
 }
 
-/** The key of the narrowest statement `server` that has the address. */
-function peerKey(peers: readonly Statement[], host: string): string | null {
+/** `source` of the list (BIND 9.20) goes before the statement `server`, and that before the zone. */
+function sourceOf(
+  { draft, at, scopes, option }: ServersContext & { readonly option: string },
+  list: Statement,
+  peer: readonly Statement[],
+  host: string,
+): string | undefined {
+  const suffix = host.includes(":") ? "-v6" : "";
+  const own = after(list.parts, `source${suffix}`);
+  if (own !== null) return sourceFor(draft, at, host, [own]);
+  const found = find([peer, ...scopes], option + suffix);
+  if (found === null) return undefined;
+  const port = after(found.parts, "port") ?? "*";
+  if (port !== "*") note(draft, found.at, `${keyword(found)}: the port is not mapped`);
+  return sourceFor(draft, found.at, host, [wordOf(found.parts[1])]);
+}
+
+/** The block of the narrowest statement `server` that has the address. */
+function peerOf(peers: readonly Statement[], host: string): readonly Statement[] {
   const address = parseAddress(host);
-  if (address === null) return null;
+  if (address === null) return [];
   const whole = { ...address, length: address.octets.length * 8 };
   const found = peers
     .flatMap((peer) => {
@@ -55,17 +90,20 @@ function peerKey(peers: readonly Statement[], host: string): string | null {
       return typeof prefix !== "string" && covers(prefix, whole) ? [{ peer, prefix }] : [];
     })
     .sort((a, b) => b.prefix.length - a.prefix.length)[0];
-  if (found === undefined) return null;
-  const keys = find([blockOf(found.peer)], "keys");
+  return found === undefined ? [] : blockOf(found.peer);
+}
+
+function keyOf(peer: readonly Statement[]): string | null {
+  const keys = find([peer], "keys");
   if (keys === null) return null;
   return wordOf(keys.parts[1]) || wordOf(blockOf(keys)[0]?.parts[0]) || null;
 }
 
-/** What is said of a server beside its key. */
+/** What is said of a server beside its key and the source addresses. */
 export function tellPeers(draft: Draft, peers: readonly Statement[]): void {
   for (const peer of peers) {
     for (const one of blockOf(peer)) {
-      if (keyword(one) === "keys") continue;
+      if (keyword(one) === "keys" || SOURCE_KEYS.includes(keyword(one))) continue;
       note(draft, one.at, `server ${wordOf(peer.parts[1])}: ${keyword(one)} is not mapped`);
     }
   }

@@ -3,14 +3,17 @@
  * `azimuth import bind`: converts a named.conf to azimuth.yaml (the statements of BIND 9.18).
  *
  * An option is looked up first in the zone, then in the view, then in the global options, as in
- * BIND.
+ * BIND. The files of PowerDNS's BIND backend are read too: there a zone of type `native` is a primary
+ * that sends no NOTIFY.
  */
 import { resolve } from "node:path";
 import { nameFromText } from "../dns/names.ts";
+import { blackholeOf } from "./import-bind-blackhole.ts";
 import { CLIENT_KEYS, isNo, queryLimit, viewOf } from "./import-bind-clients.ts";
 import { fillListen } from "./import-bind-listen.ts";
 import { type AccessLists, accessOf, type BindLists } from "./import-bind-lists.ts";
-import { serversOf, tellPeers } from "./import-bind-servers.ts";
+import { SOURCE_KEYS, serversOf, tellPeers } from "./import-bind-servers.ts";
+import { fillSettings, SETTING_KEYS } from "./import-bind-settings.ts";
 import {
   bindStatements,
   blockOf,
@@ -26,6 +29,7 @@ import {
   type Imported,
   imported,
   note,
+  putZone,
   type ReadText,
   wireName,
   zoneRules,
@@ -42,6 +46,8 @@ const SILENT_OPTIONS = new Set([
   "port",
   ...["directory", "listen-on", "listen-on-v6", "allow-transfer", "allow-notify", "allow-update"],
   ...["also-notify", "notify", "catalog-zones", ...CLIENT_KEYS],
+  ...SETTING_KEYS,
+  ...SOURCE_KEYS,
 ]);
 
 function fill(draft: Draft, statements: readonly Statement[], folder: string): void {
@@ -58,7 +64,8 @@ function fill(draft: Draft, statements: readonly Statement[], folder: string): v
   // Those of a view stand for all others.
   const peersOf = (some: readonly Statement[]) => some.filter((one) => keyword(one) === "server");
   const peers = [inner, statements].map(peersOf).find((some) => some.length > 0) ?? [];
-  const lists: BindLists = { ...common, peers };
+  const blackhole = blackholeOf(draft, find([options], "blackhole"), { ...common, peers });
+  const lists: BindLists = { ...common, peers, blackhole };
   tellPeers(draft, peers);
   for (const one of statements) {
     if (SILENT_TOP.has(keyword(one))) continue;
@@ -66,12 +73,12 @@ function fill(draft: Draft, statements: readonly Statement[], folder: string): v
   }
   for (const one of options) {
     if (SILENT_OPTIONS.has(keyword(one)) || isOurWay(one)) continue;
-    note(draft, one.at, `options: ${keyword(one)} is not mapped`);
+    tellUnmapped(draft, "options", one);
   }
   for (const one of inner) {
     const word = keyword(one);
     if (SILENT_TOP.has(word) || SILENT_OPTIONS.has(word) || isOurWay(one)) continue;
-    note(draft, one.at, `view: ${keyword(one)} is not mapped`);
+    tellUnmapped(draft, "view", one);
   }
   const all = [...statements, ...inner];
   for (const one of all.filter((each) => keyword(each) === "key")) {
@@ -81,6 +88,7 @@ function fill(draft: Draft, statements: readonly Statement[], folder: string): v
     addKey(draft, one.at, { name: wordOf(one.parts[1]), algorithm, secret });
   }
   fillListen(draft, options, lists);
+  fillSettings(draft, [inner, options], lists);
   const directory = wordOf(find([options], "directory")?.parts[1]);
   const base = directory === "" ? folder : resolve(folder, directory);
   const zones = all.filter((one) => keyword(one) === "zone");
@@ -94,13 +102,27 @@ function fill(draft: Draft, statements: readonly Statement[], folder: string): v
 const isOurWay = (one: Statement): boolean =>
   keyword(one) === "recursion" && isNo(wordOf(one.parts[1]));
 
+const SIGNING = new Set(["dnssec-policy", "inline-signing", "auto-dnssec"]);
+
+function tellUnmapped(draft: Draft, what: string, one: Statement): void {
+  const text = `${what}: ${keyword(one)} is not mapped`;
+  if (!SIGNING.has(keyword(one))) note(draft, one.at, text);
+  else if (!/^(?:none|off|no|false|0)$/i.test(wordOf(one.parts[1]))) {
+    const why = "Azimuth does not sign zones, it serves existing signatures";
+    const harm = "An unsigned file makes the zone fail validation while its parent has a DS record";
+    note(draft, one.at, `${text}: ${why}. ${harm}`);
+  }
+}
+
 /** What BIND does unasked and Azimuth does not. */
 function tellDefaults(
   draft: Draft,
   zones: readonly Statement[],
   outer: readonly (readonly Statement[])[],
 ): void {
-  const served = zones.filter((one) => draft.zones.has(wireName(wordOf(one.parts[1]))));
+  const served = zones.filter(
+    (one) => draft.zones.has(wireName(wordOf(one.parts[1]))) && typeOf(blockOf(one)) !== NATIVE,
+  );
   const open = served.find((one) => find([blockOf(one), ...outer], "allow-transfer") === null);
   if (open !== undefined) {
     const text = "without allow-transfer BIND allows transfers to everybody, Azimuth to nobody";
@@ -153,7 +175,10 @@ function addCatalogs(
     const primaries =
       from < 0
         ? []
-        : serversOf({ draft, lists, at: one.at, what }, { ...one, parts: one.parts.slice(from) });
+        : serversOf(
+            { draft, lists, at: one.at, what, scopes },
+            { ...one, parts: one.parts.slice(from) },
+          );
     if (primaries.length === 0) {
       leave("it has no default-primaries, and the primaries of its members are not read");
       continue;
@@ -164,18 +189,20 @@ function addCatalogs(
       return accessOf({ draft, lists, at: found.at, what: `${what}: ${name}` }, found);
     };
     const also = isSilent(scopes, true) ? null : find(scopes, "also-notify");
-    const notify = also === null ? [] : serversOf({ draft, lists, at: also.at, what: apex }, also);
+    const notify =
+      also === null ? [] : serversOf({ draft, lists, at: also.at, what: apex, scopes }, also);
     const members = {
       primaries,
       notify,
       allowTransfer: access("allow-transfer"),
       allowNotify: access("allow-notify"),
     };
-    draft.zones.set(apex, { ...row, catalog: { members } });
+    putZone(draft, one.at, apex, { ...row, catalog: { members } });
   }
 }
 
-const PRIMARY = new Set(["primary", "master"]);
+const NATIVE = "native";
+const PRIMARY = new Set(["primary", "master", NATIVE]);
 const SECONDARY = new Set(["secondary", "slave"]);
 const typeOf = (own: readonly Statement[]): string =>
   wordOf(find([own], "type")?.parts[1]).toLowerCase();
@@ -184,6 +211,7 @@ const isSecondary = (zone: Statement): boolean => SECONDARY.has(typeOf(blockOf(z
 const ZONE_KEYS = new Set([
   ...["type", "file", "primaries", "masters", "also-notify", "notify"],
   ...["allow-transfer", "allow-notify", "allow-update", ...CLIENT_KEYS],
+  ...SOURCE_KEYS,
 ]);
 
 /** Why a zone cannot be served here as it was there; null if it can. */
@@ -223,27 +251,29 @@ function addZone(
   }
   for (const one of own) {
     if (ZONE_KEYS.has(keyword(one))) continue;
-    note(draft, one.at, `zone ${apex}: ${keyword(one)} is not mapped`);
+    tellUnmapped(draft, `zone ${apex}`, one);
   }
   const list = (name: string): AccessLists | null => {
     const found = find(scopes, name);
     if (found === null) return null;
     return accessOf({ draft, lists, at: found.at, what: `zone ${apex}: ${name}` }, found);
   };
-  const also = isSilent(scopes, SECONDARY.has(type)) ? null : find(scopes, "also-notify");
-  const notify = also === null ? [] : serversOf({ draft, lists, at: also.at, what: apex }, also);
+  const also =
+    type === NATIVE || isSilent(scopes, SECONDARY.has(type)) ? null : find(scopes, "also-notify");
+  const notify =
+    also === null ? [] : serversOf({ draft, lists, at: also.at, what: apex, scopes }, also);
   const allowTransfer = list("allow-transfer") ?? [];
   const allowNotify = SECONDARY.has(type) ? (list("allow-notify") ?? []) : [];
   const rules = zoneRules({ notify, allowTransfer, allowNotify });
   if (SECONDARY.has(type)) {
     const from = find([own], "primaries", "masters");
     const primaries =
-      from === null ? [] : serversOf({ draft, lists, at: from.at, what: apex }, from);
+      from === null ? [] : serversOf({ draft, lists, at: from.at, what: apex, scopes }, from);
     if (primaries.length === 0) {
       leave("none of its primaries could be converted");
       return;
     }
-    draft.zones.set(apex, { primaries, ...rules });
+    putZone(draft, zone.at, apex, { primaries, ...rules });
     return;
   }
   const file = wordOf(find([own], "file")?.parts[1]);
@@ -259,5 +289,5 @@ function addZone(
     return false;
   });
   const allowUpdate = keyed.length === 0 ? {} : { allowUpdate: keyed };
-  draft.zones.set(apex, { file: resolve(base, file), ...rules, ...allowUpdate });
+  putZone(draft, zone.at, apex, { file: resolve(base, file), ...rules, ...allowUpdate });
 }

@@ -13,7 +13,8 @@
 import { globSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { Document, isPair, isScalar, visit, type YAMLMap, type YAMLSeq } from "yaml";
-import { parsePrefix } from "../geo/prefix.ts";
+import { parseAddress, parsePrefix } from "../geo/prefix.ts";
+import { LIST_MAX } from "../resource/schema-transfer.ts";
 import { parseServer } from "../resource/server-address.ts";
 
 /** Something that was not mapped. */
@@ -86,6 +87,7 @@ interface DraftKey {
 interface DraftRemote {
   readonly addresses: readonly string[];
   readonly key?: string;
+  readonly source?: string;
 }
 
 export interface Draft {
@@ -199,13 +201,35 @@ export function keyId(draft: Draft, name: string): string | null {
 export function remoteId(
   draft: Draft,
   at: Place,
-  {
-    host,
-    port,
-    key,
-  }: { readonly host: string; readonly port: number; readonly key: string | null },
+  server: {
+    readonly host: string;
+    readonly port: number;
+    readonly key: string | null;
+    readonly source?: string | undefined;
+  },
 ): string | null {
-  return serverId(draft, at, { name: null, addresses: [{ host, port }], key });
+  const { host, port, key, source } = server;
+  return serverId(draft, at, { name: null, addresses: [{ host, port }], key, source });
+}
+
+/**
+ * The local address for messages to `host`: the first of its family among `written`, which may have
+ * ports, as in `192.0.2.1@5300`. Undefined for any.
+ */
+export function sourceFor(
+  draft: Draft,
+  at: Place,
+  host: string,
+  written: readonly string[],
+): string | undefined {
+  const own = written.filter((one) => one.includes(":") === host.includes(":"));
+  const [source = "*", port = "0"] = own[0]?.split("@") ?? [];
+  if (port !== "0") note(draft, at, `the source port ${port} is not mapped: ports are random`);
+  if (own.length > 1)
+    note(draft, at, `of the source addresses ${own.join(", ")} the first is used`);
+  const address = parseAddress(source);
+  if (address === null && source !== "*") note(draft, at, `the source ${source} is not an address`);
+  return address?.octets.some((octet) => octet !== 0) ? source : undefined;
 }
 
 /** The same for a server that has a name, or several addresses that are tried in their order. */
@@ -216,14 +240,16 @@ export function serverId(
     readonly name: string | null;
     readonly addresses: readonly { readonly host: string; readonly port: number }[];
     readonly key: string | null;
+    readonly source?: string | undefined;
   },
 ): string | null {
-  const addresses = server.addresses.flatMap(({ host, port }) => {
+  const all = server.addresses.flatMap(({ host, port }) => {
     const address = parseServer(host, port);
     if (typeof address !== "string") return [addressText(address)];
     note(draft, at, `server ${host} is left out: ${address}`);
     return [];
   });
+  const addresses = fitted(draft, at, `server ${server.name}: addresses`, all, LIST_MAX.addresses);
   const key = server.key === null ? null : keyId(draft, server.key);
   if (server.key !== null && key === null) {
     const name = server.name ?? server.addresses[0]!.host;
@@ -231,12 +257,59 @@ export function serverId(
     return null;
   }
   if (addresses.length === 0) return null;
-  const same = `${addresses.join()} ${key}`;
+  const { source } = server;
+  const same = `${addresses.join()} ${key} ${source}`;
   const known = draft.remotes.get(same);
   if (known !== undefined) return known.id;
   const id = freeId(draft, server.name);
-  draft.remotes.set(same, { id, fields: { addresses, ...(key === null ? {} : { key }) } });
+  const fields = key === null ? { addresses } : { addresses, key };
+  draft.remotes.set(same, { id, fields: source === undefined ? fields : { ...fields, source } });
   return id;
+}
+
+/** Each entry once, and no more than `most`: a shorter list never allows more. */
+function fitted<T>(
+  draft: Draft,
+  at: Place,
+  what: string,
+  list: readonly T[],
+  most: number,
+): readonly T[] {
+  const unique = [...new Map(list.map((one) => [JSON.stringify(one), one])).values()];
+  if (unique.length > most) {
+    note(draft, at, `${what}: only the first ${most} of ${unique.length} entries are kept`);
+  }
+  return unique.slice(0, most);
+}
+
+const LISTS = [
+  ["primaries", LIST_MAX.primaries],
+  ["notify", LIST_MAX.notify],
+  ["allowTransfer", LIST_MAX.access],
+  ["allowNotify", LIST_MAX.access],
+  ["allowUpdate", LIST_MAX.access],
+] as const;
+
+/** Adds or replaces a zone. Its lists, and those of its members, are cut to the lengths that we allow. */
+export function putZone(draft: Draft, at: Place, apex: string, zone: DraftZone): void {
+  const fit = (row: DraftZone): DraftZone => {
+    const lists = LISTS.flatMap(([key, most]) => {
+      const list: readonly unknown[] | undefined = row[key];
+      return list === undefined
+        ? []
+        : [[key, fitted(draft, at, `zone ${apex}: ${key}`, list, most)]];
+    });
+    return { ...row, ...Object.fromEntries(lists) };
+  };
+  if (zone.catalog === undefined) {
+    draft.zones.set(apex, fit(zone));
+    return;
+  }
+  const members = fit(zone.catalog.members);
+  const groups = Object.entries(zone.catalog.groups ?? {}).map(([id, row]) => [id, fit(row)]);
+  const catalog =
+    groups.length === 0 ? { members } : { members, groups: Object.fromEntries(groups) };
+  draft.zones.set(apex, { ...fit(zone), catalog });
 }
 
 /** The name that a server has there, if it can be an id here. */
@@ -282,6 +355,11 @@ export function accessRow(
 
 function isAddress(text: string): boolean {
   return typeof parseServer(text, 53) !== "string" && !/^\[|\.\d+:\d+$/.test(text);
+}
+
+/** An address or a network as a network; null if it is neither. */
+export function networkOf(text: string): string | null {
+  return typeof parsePrefix(network(text)) === "string" ? null : network(text);
 }
 
 function network(prefix: string): string {

@@ -7,7 +7,14 @@
  * out only that rule would allow the clients that it excludes. A rule that allows is left out if it
  * has an unknown condition, or one without an equivalent here.
  */
-import { accessRow, type Draft, type DraftAccess, note, serverId } from "./import-draft.ts";
+import {
+  accessRow,
+  type Draft,
+  type DraftAccess,
+  note,
+  serverId,
+  sourceFor,
+} from "./import-draft.ts";
 import { type Block, type Item, isOn, lastOf } from "./import-knot-text.ts";
 
 export type KnotAction = "transfer" | "notify" | "update";
@@ -21,7 +28,7 @@ export interface KnotNames {
   readonly acls: ReadonlyMap<string, Block>;
   /** Rules that were read before: zones share them, and each is noted once. */
   readonly known: Map<string, Rule>;
-  readonly ids: Map<string, string | null>;
+  readonly ids: Map<string, readonly string[]>;
 }
 
 /** Null is a rule that denies. */
@@ -55,12 +62,13 @@ export function serversOf(names: KnotNames, item: Item | undefined): readonly st
   return [...new Set(ids)];
 }
 
-function draftServer(draft: Draft, id: string, block: Block): string | null {
+/** A remote here has one source address, so one with `via` may become one for each family. */
+function draftServer(draft: Draft, id: string, block: Block): readonly string[] {
   for (const secure of ["tls", "quic"]) {
     if (!isOn(lastOf(block, secure))) continue;
     const text = `server ${id} is left out: add tls by hand, with the name in its certificate`;
     note(draft, block.at, text);
-    return null;
+    return [];
   }
   for (const [key, { at }] of block.items) {
     if (!REMOTE_KEYS.has(key)) note(draft, at, `server ${id}: ${key} is not mapped`);
@@ -69,10 +77,15 @@ function draftServer(draft: Draft, id: string, block: Block): string | null {
     const [host = "", port = "53"] = text.split("@");
     return { host, port: Number(port) };
   });
-  return serverId(draft, block.at, { name: id, addresses, key: lastOf(block, "key") || null });
+  const key = lastOf(block, "key") || null;
+  const via = wordsOf(block, "via");
+  const bySource = Map.groupBy(addresses, ({ host }) => sourceFor(draft, block.at, host, via));
+  return [...bySource].flatMap(
+    ([source, own]) => serverId(draft, block.at, { name: id, addresses: own, key, source }) ?? [],
+  );
 }
 
-const REMOTE_KEYS = new Set(["id", "address", "key", "automatic-acl", "comment"]);
+const REMOTE_KEYS = new Set(["id", "address", "via", "key", "automatic-acl", "comment"]);
 
 /** A peer has to show a certificate, or to speak QUIC: neither can be asked for here. */
 const PEER_CONDITIONS = ["cert-key", "cert-hostname", "quic"];

@@ -6,6 +6,8 @@
  * Our YAML reader cannot be used: in Knot's "simplified YAML" a key may occur several times for
  * several values, and words may begin with characters that are reserved in YAML (`%s.zone`).
  */
+import { posix } from "node:path";
+import { append } from "../base/append.ts";
 import {
   folderOf,
   ImportError,
@@ -54,14 +56,23 @@ interface DraftSection {
 
 /** All sections of a file and of what it includes. Throws an ImportError. */
 export function knotSections(file: string, read: ReadText): readonly Section[] {
-  return sectionsOf(file, read, 0, { file, line: 0 });
+  const sections: DraftSection[] = [];
+  readSections(file, read, 0, { file, line: 0 }, sections);
+  return sections;
 }
 
 const LINE = /^([ \t]*)(?:(-)[ \t]+)?([a-z][a-z0-9-]*)[ \t]*:(?:[ \t]+(.*))?$/is;
 
-function sectionsOf(file: string, read: ReadText, depth: number, from: Place): DraftSection[] {
+/** Adds to `sections`, those of all files so far. */
+function readSections(
+  file: string,
+  read: ReadText,
+  depth: number,
+  from: Place,
+  sections: DraftSection[],
+): void {
   const lines = readIncluded(file, read, depth, from).split(/\r?\n/);
-  const sections: DraftSection[] = [];
+  let open: DraftSection | undefined;
   for (const [i, text] of lines.entries()) {
     const at = { file, line: i + 1 };
     const line = withoutComment(text, at);
@@ -69,27 +80,34 @@ function sectionsOf(file: string, read: ReadText, depth: number, from: Place): D
     const [, indent = "", dash, key, rest = ""] = LINE.exec(line) ?? [];
     if (key === undefined) throw new ImportError(at, "expected `key: value`");
     const item = { at, key: key.toLowerCase(), values: valuesOf(rest, at) };
-    if (indent === "" && dash === undefined) sections.push(...topOf(item, read, depth));
-    else putItem(sections, item, dash !== undefined);
+    if (indent !== "" || dash !== undefined) {
+      putItem(open, item, dash !== undefined);
+      continue;
+    }
+    const before = sections.at(-1);
+    readTop(item, read, depth, sections);
+    if (sections.at(-1) !== before) open = sections.at(-1);
   }
-  return sections;
 }
 
-/** A section that begins, or what an include brings. */
-function topOf(item: Item, read: ReadText, depth: number): DraftSection[] {
+/** A section that begins, an include, or `clear`, which drops the earlier sections that it matches. */
+function readTop(item: Item, read: ReadText, depth: number, sections: DraftSection[]): void {
   const { at, key, values } = item;
-  if (key !== "include") {
-    if (values.length > 0) throw new ImportError(at, `${key} is outside any section`);
-    return [{ at, name: key, blocks: [] }];
-  }
-  // Knot passes a folder by, whether a pattern or a name leads there.
-  return includedFiles(values[0] ?? "", folderOf(at.file)).flatMap((one) =>
-    isFolder(one) ? [] : sectionsOf(one, read, depth + 1, at),
-  );
+  const [value = ""] = values;
+  if (key === "include") {
+    // Knot passes a folder by, whether a pattern or a name leads there.
+    const files = includedFiles(value, folderOf(at.file)).filter((one) => !isFolder(one));
+    for (const one of files) readSections(one, read, depth + 1, at, sections);
+  } else if (key === "clear") {
+    if (value === "") throw new ImportError(at, "clear has no pattern");
+    const kept = sections.filter(({ name }) => !posix.matchesGlob(name, value));
+    sections.length = 0;
+    append(sections, kept);
+  } else if (values.length > 0) throw new ImportError(at, `${key} is outside any section`);
+  else sections.push({ at, name: key, blocks: [] });
 }
 
-function putItem(sections: readonly DraftSection[], item: Item, begins: boolean): void {
-  const section = sections.at(-1);
+function putItem(section: DraftSection | undefined, item: Item, begins: boolean): void {
   if (section === undefined) throw new ImportError(item.at, `${item.key} is outside any section`);
   if (begins || section.blocks.length === 0) section.blocks.push({ at: item.at, items: new Map() });
   const { items } = section.blocks.at(-1)!;

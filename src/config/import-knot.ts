@@ -15,11 +15,13 @@ import {
   type Imported,
   imported,
   note,
+  putZone,
   type ReadText,
   wireName,
   zoneRules,
 } from "./import-draft.ts";
 import { accessOf, type KnotNames, remotesOf, rowsOfRemote, serversOf } from "./import-knot-acl.ts";
+import { fillSettings, isMappedModule, SETTING_KEYS } from "./import-knot-settings.ts";
 import {
   type Block,
   type Item,
@@ -46,7 +48,8 @@ interface Knot extends KnotNames {
 
 function fill(draft: Draft, sections: readonly Section[]): void {
   for (const { at, name } of sections) {
-    if (!MAPPED.has(name)) note(draft, at, `the section ${name} is not mapped`);
+    if (MAPPED.has(name) || isMappedModule(name)) continue;
+    note(draft, at, `the section ${name} is not mapped`);
   }
   const blocks = (name: string) =>
     sections.filter((one) => one.name === name).flatMap((one) => one.blocks);
@@ -57,6 +60,7 @@ function fill(draft: Draft, sections: readonly Section[]): void {
   }
   const servers = blocks("server");
   fillServer(draft, servers);
+  fillSettings(draft, sections);
   const knot: Knot = {
     draft,
     remotes: byId("remote"),
@@ -86,7 +90,7 @@ function fillServer(draft: Draft, servers: readonly Block[]): void {
         else if (/^[\da-f:.]+$/i.test(host)) draft.listen.push(`[${host}]:${port}`);
         else note(draft, at, `server: listen ${value} is not mapped: it is not an address`);
       }
-    } else if (key !== "automatic-acl" && key !== "comment") {
+    } else if (key !== "automatic-acl" && key !== "comment" && !SETTING_KEYS.has(key)) {
       note(draft, at, `server: ${key} is not mapped`);
     }
   }
@@ -100,6 +104,11 @@ const ZONE_KEYS = new Set([
 function tellUnmapped(draft: Draft, what: string, { items }: Block): void {
   for (const { at, key, values } of items.values()) {
     if (ZONE_KEYS.has(key)) continue;
+    if (key === "module" || key === "global-module") {
+      const others = values.filter((one) => !isMappedModule(one));
+      for (const one of others) note(draft, at, `${what}: ${key} ${one} is not mapped`);
+      continue;
+    }
     const why =
       key === "dnssec-signing"
         ? ": Azimuth does not sign zones, it serves existing signatures"
@@ -140,8 +149,8 @@ function addZone(knot: Knot, zone: Block): void {
   const made = zoneOf(knot, apex, items);
   if (made === null)
     note(draft, zone.at, `zone ${apex} is left out: none of its primaries could be converted`);
-  else if (role !== "interpret") draft.zones.set(apex, made);
-  else draft.zones.set(apex, { ...made, ...catalogField(knot, apex, zone, items) });
+  else if (role !== "interpret") putZone(draft, zone.at, apex, made);
+  else putZone(draft, zone.at, apex, { ...made, ...catalogField(knot, apex, zone, items) });
 }
 
 /** Whether a module keeps some clients from asking; global ones stand in the default template. */

@@ -24,18 +24,15 @@ import {
   includedFiles,
   note,
   type Place,
+  putZone,
   type ReadText,
   readIncluded,
   remoteId,
+  sourceFor,
   wireName,
   zoneRules,
 } from "./import-draft.ts";
-
-interface Attribute {
-  readonly at: Place;
-  readonly key: string;
-  readonly values: readonly string[];
-}
+import { type Attribute, fillSettings, SETTING_KEYS } from "./import-nsd-settings.ts";
 
 interface Section {
   readonly at: Place;
@@ -104,6 +101,7 @@ function fill(draft: Draft, sections: readonly Section[]): void {
   const named = (name: string) => sections.filter((one) => one.name === name);
   const server = named("server").flatMap((one) => one.attributes);
   fillServer(draft, server);
+  fillSettings(draft, server);
   for (const { at, attributes } of named("key")) {
     const [name, algorithm, secret] = ["name", "algorithm", "secret"].map((key) =>
       oneOf(attributes, key),
@@ -169,7 +167,7 @@ function fillServer(draft: Draft, server: readonly Attribute[]): void {
         draft.listen.push(host.includes(":") ? `[${host}]:${own}` : `${host}:${own}`);
       else note(draft, at, `${host}: interface names are not mapped: write the address`);
       if (values.length > 1) note(draft, at, `${values.slice(1).join(" ")} is not mapped`);
-    } else if (!SERVER_KEYS.has(key)) {
+    } else if (!SERVER_KEYS.has(key) && !SETTING_KEYS.has(key)) {
       note(draft, at, `server: ${key} is not mapped`);
     }
   }
@@ -230,10 +228,11 @@ function addZone(
   const catalog = catalogOf(draft, apex, attributes, patterns);
   const file = oneOf(attributes, "zonefile");
   if (attributes.some(({ key }) => key === "request-xfr")) {
-    if (primaries.length > 0) draft.zones.set(apex, { primaries, ...rules, ...catalog });
+    if (primaries.length > 0) putZone(draft, at, apex, { primaries, ...rules, ...catalog });
     else note(draft, at, `zone ${apex} is left out: none of its primaries could be converted`);
   } else if (file === "") note(draft, at, `zone ${apex} is left out: it has no zonefile`);
-  else draft.zones.set(apex, { file: resolve(folder, fileName(file, apex)), ...rules, ...catalog });
+  else
+    putZone(draft, at, apex, { file: resolve(folder, fileName(file, apex)), ...rules, ...catalog });
 }
 
 /** Without `allow-query` everybody may ask; with it, those whom it lists. */
@@ -248,9 +247,10 @@ function limitsQueries(attributes: readonly Attribute[]): boolean {
 /** Whom a zone, or the zones of a pattern, come from, go to and hear. */
 function settingsOf(draft: Draft, what: string, attributes: readonly Attribute[]) {
   const all = (key: string) => attributes.filter((one) => one.key === key);
+  const sources = all("outgoing-interface");
   return {
-    primaries: all("request-xfr").flatMap((one) => serverOf(draft, one) ?? []),
-    notify: all("notify").flatMap((one) => serverOf(draft, one) ?? []),
+    primaries: all("request-xfr").flatMap((one) => serverOf(draft, one, sources) ?? []),
+    notify: all("notify").flatMap((one) => serverOf(draft, one, sources) ?? []),
     allowTransfer: accessOf(draft, what, all("provide-xfr")),
     allowNotify: accessOf(draft, what, all("allow-notify")),
   };
@@ -303,6 +303,7 @@ const ZONE_KEYS: ReadonlySet<string> = new Set([
   "notify",
   "allow-notify",
   "allow-query",
+  "outgoing-interface",
   "catalog",
   "catalog-member-pattern",
 ]);
@@ -323,7 +324,11 @@ function fileName(pattern: string, apex: string): string {
 }
 
 /** `[AXFR|UDP] address[@port] key [tls-auth]`. */
-function serverOf(draft: Draft, { at, values }: Attribute): string | null {
+function serverOf(
+  draft: Draft,
+  { at, values }: Attribute,
+  sources: readonly Attribute[],
+): string | null {
   const words = /^(?:AXFR|UDP)$/i.test(values[0] ?? "") ? values.slice(1) : values;
   const [spec = "", key = "NOKEY", tls] = words;
   if (tls !== undefined) {
@@ -335,7 +340,14 @@ function serverOf(draft: Draft, { at, values }: Attribute): string | null {
     return null;
   }
   const [host = "", port = "53"] = spec.split("@");
-  return remoteId(draft, at, { host, port: Number(port), key: key === "NOKEY" ? null : key });
+  const written = sources.map((one) => one.values[0] ?? "");
+  const source = sourceFor(draft, sources[0]?.at ?? at, host, written);
+  return remoteId(draft, at, {
+    host,
+    port: Number(port),
+    key: key === "NOKEY" ? null : key,
+    source,
+  });
 }
 
 /** A list with BLOCKED gives nothing: an access list here cannot say what it excepts. */

@@ -23,6 +23,9 @@ import {
 } from "./fields.ts";
 import { parseServer } from "./server-address.ts";
 
+/** Entries of a list: addresses of a remote, and the lists of a zone. */
+export const LIST_MAX = { addresses: 16, primaries: 16, notify: 64, access: 256 } as const;
+
 export const keyFields = z
   .strictObject({
     name: nameField(
@@ -63,7 +66,7 @@ const remoteTlsFields = z
 
 export const remoteFields = z
   .strictObject({
-    addresses: z.array(serverAddress).min(1).max(16).meta({
+    addresses: z.array(serverAddress).min(1).max(LIST_MAX.addresses).meta({
       description:
         "Addresses of the server. A primary is asked at each of them. The default port is 53, or 853 with `tls`.",
       "x-type": "list of address:port",
@@ -86,7 +89,7 @@ const accessFields = z
 const accessList = (doc: string) =>
   z
     .array(z.union([text({ max: 255, doc: "Short form." }), accessFields]))
-    .max(256)
+    .max(LIST_MAX.access)
     .meta({
       description: `${doc} An entry is \`any\`, an address, a network, the id of a remote, or a mapping of conditions (\`prefix\`, \`key\`, \`tls\`).`,
       "x-type": "access list",
@@ -94,7 +97,7 @@ const accessList = (doc: string) =>
 
 /** Of a zone, or of all zones in `zoneDefaults`. */
 export const transferShape = {
-  notify: z.array(reference("Id.")).max(64).optional().meta({
+  notify: z.array(reference("Id.")).max(LIST_MAX.notify).optional().meta({
     description: "Remotes that receive a NOTIFY when the zone has changed.",
     "x-type": "list of ids",
   }),
@@ -133,7 +136,7 @@ export const primariesField = (doc: string) =>
   z
     .array(reference("Id."))
     .min(1)
-    .max(16)
+    .max(LIST_MAX.primaries)
     .optional()
     .meta({ description: doc, "x-type": "list of ids" });
 

@@ -251,7 +251,8 @@ export function createActions(early: Early | null): Actions {
       return withText(wish, (text) => diffZoneFile(wish, text));
     },
     importConfig: async (from, file, zonesFolder) => {
-      return (await import("./importing.ts")).importConfig(from, file, zonesFolder);
+      const report = (await import("./importing.ts")).importConfig(from, file, zonesFolder);
+      return (await import("./import-check.ts")).withErrors(report);
     },
     askFleet: async (socket, question) => {
       return (await import("./fleet-client.ts")).askFleet(socket, question);

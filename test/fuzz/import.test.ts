@@ -25,6 +25,8 @@ const SAMPLES: readonly (readonly [string, (file: string, read: ReadText) => Imp
 acl a { 10/8; !10.0.0.1; key k; };
 primaries p port 54 { 192.0.2.1 key k; 2001:db8::1; };
 options { directory "/z"; listen-on { 127.0.0.1; }; allow-transfer { a; };
+  blackhole { !10.1/16; a; }; version "v"; transfer-source 192.0.2.9;
+  rate-limit { responses-per-second 5; exempt-clients { 10/8; }; };
   catalog-zones { zone "c.example" default-primaries { p; }; }; };
 view "v" { zone "a.example" { type primary; file "a"; also-notify { p; }; allow-update { key k; }; };
 zone "c.example" { type secondary; primaries { p; }; }; };
@@ -35,6 +37,11 @@ zone "c.example" { type secondary; primaries { p; }; }; };
       importKnot,
       `server:
   listen: [ 127.0.0.1@54, ::1 ]
+  nsid: 0x6e73
+clear: !(server)
+mod-rrl:
+  - id: m
+    rate-limit: 5
 key:
   - id: k
     algorithm: hmac-sha256
@@ -51,6 +58,7 @@ acl:
 template:
   - id: default
     storage: "/z"
+    global-module: mod-rrl/m
     acl: a
 zone:
   - domain: a.example
@@ -68,6 +76,7 @@ zone:
       `server:
   ip-address: 127.0.0.1@54
   zonesdir: "/z"
+  nsid: 6e73 rrl-ratelimit: 5 tcp-count: 9
 key: name: k algorithm: hmac-sha256 secret: "${SECRET}"
 pattern:
   name: p

@@ -26,8 +26,12 @@ test("a zone for some clients is left out, whoever says so", (t) => {
   assert.deepEqual(all.zones, ["open.example"]);
   const ignoring = (list: string) =>
     imported(t, `options { blackhole { ${list} }; };\n${zone("plain")}`).zones;
-  assert.deepEqual(ignoring("none;"), ["plain.example"]);
-  for (const list of ["10/8;", "localnets;", "!10/8;"]) assert.deepEqual(ignoring(list), [], list);
+  for (const list of ["none;", "10/8; 224/3; 8000::/1;", "localnets;", "!10/8;"]) {
+    assert.deepEqual(ignoring(list), ["plain.example"], list);
+  }
+  for (const list of ["!10/8; any;", "! { 10/8; }; 0/0;", "{ 0/1; 128/2; };"]) {
+    assert.deepEqual(ignoring(list), [], list);
+  }
 });
 
 test("the members of a catalog have the options around, not those of the catalog", (t) => {

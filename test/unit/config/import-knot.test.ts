@@ -127,7 +127,7 @@ test("zones, keys, servers and rules of a knot.conf", (t) => {
   const members = { ...fetched, notify: [] };
   const quiet = { primaries: ["server-1"], notify: [], allowTransfer: [], allowNotify: [] };
   assert.deepEqual(parse(yaml!), {
-    node: { listen: ["127.0.0.1:5311", "[::1]:53"] },
+    node: { listen: ["127.0.0.1:5311", "[::1]:53"], identity: { serverId: "ns1" } },
     keys: { k1: { algorithm: "hmac-sha256", secret: SECRET } },
     remotes: {
       "server-1": { addresses: ["192.0.2.2:53"] },
@@ -164,7 +164,6 @@ test("zones, keys, servers and rules of a knot.conf", (t) => {
 const TOLD = [
   "5 the section log is not mapped",
   "12 key old is left out: hmac-md5 is not supported",
-  "4 server: identity is not mapped",
   "36 acl never: queries cannot be denied, Azimuth answers everybody",
   "5 template default: semantic-checks is not mapped",
   "27 server quiet: no-edns is not mapped",
