@@ -17,6 +17,10 @@ replicas: 2
 config:
   zones: {}
 
+# Sections of azimuth.yaml as a text, which Helm leaves as it is. In `config` it sorts the keys, which
+# changes the meaning of catalog.groups, and reads `country: NO` as false.
+configText: ""
+
 # Zone files by name: `example.org: |` and the text of the file. At most 1 MiB in all. Those that
 # config.zones does not name are served as they are.
 zoneFiles: {}

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The Helm chart: what it renders is valid, the server accepts its configuration, and wrong values are named. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { test } from "node:test";
 import { parse, parseAllDocuments, stringify } from "yaml";
 import { severityOf } from "../../src/base/faults.ts";
 import { checkConfig } from "../../src/server/offline.ts";
 import { createFolder } from "../support/control.ts";
+import { createSite, type Site, startTestDaemon, until, zoneText } from "../support/daemon.ts";
+import { ask } from "../support/daemon-client.ts";
 import { noHelm, openSchemas, render } from "../support/helm.ts";
 
 interface Resource {
   readonly kind: string;
-  readonly metadata: { readonly name: string };
+  readonly metadata: { readonly name: string; readonly labels: Readonly<Record<string, string>> };
   readonly data: Readonly<Record<string, string>>;
   // biome-ignore lint/suspicious/noExplicitAny: as many shapes as kinds.
   readonly spec: any;
@@ -47,18 +49,25 @@ test("what the chart renders is valid for Kubernetes", { skip: noHelm }, (t) => 
   const few = { persistence: { enabled: false }, service: { type: "ClusterIP" } };
   const texts = [{}, all, few].map((values) => render(values).yaml);
   const told = schemas.validate(texts.join("\n---\n"));
-  assert.match(told, /^Summary: 17 resources .* Valid: 16, Invalid: 0, Errors: 0, Skipped: 1$/);
+  assert.match(told, /^Summary: 20 resources .* Valid: 19, Invalid: 0, Errors: 0, Skipped: 1$/);
   const wrong = schemas.validate(texts[0]!.replace("podManagementPolicy", "podManagement"));
   assert.match(wrong, /podManagement' not allowed/);
 });
 
 test("the server accepts the configurations of the guide", { skip: noHelm }, async (t) => {
-  for (const values of [{}, block("pops:"), block("replicas: 1"), block("primaries:")]) {
+  for (const values of [
+    {},
+    block("pops:"),
+    block("replicas: 1"),
+    block("primaries:"),
+    block("configText"),
+  ]) {
     const found = resources(values);
     const { data } = found.find(({ kind }) => kind === "ConfigMap")!;
     const { write } = createFolder(t);
     const { volumes } = found.find(({ kind }) => kind === "StatefulSet")!.spec.template.spec;
-    for (const { key, path } of volumes[0].configMap.items) write(path, data[key]!);
+    const zones = found.find(({ metadata }) => metadata.name === volumes[1].configMap.name)!;
+    for (const [key, text] of Object.entries(zones.data ?? {})) write(`zones/${key}`, text);
     const config = parse(data["azimuth.yaml"]!);
     // To read the database of countries takes a second, each time.
     if (config.maps) config.maps.world = { default: "EU" };
@@ -86,9 +95,64 @@ test("servers follow the rate of queries", { skip: noHelm }, () => {
 test("wrong values are refused by name", { skip: noHelm }, () => {
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [{ replicaCount: 3 }, /'replicaCount' not allowed/],
+    [{ configText: "node: {}" }, /node belongs in config/],
     [{ replicas: 0 }, /'\/replicas': minimum: got 0, want 1/],
     [{ config: { node: { listen: ["*:5353"] } } }, /'\/config\/node\/listen'/],
     [{ autoscaling: { enabled: true, minReplicas: 20 } }, /minReplicas is greater than/],
   ];
   for (const [values, wanted] of cases) assert.match(render(values).error, wanted);
+});
+
+test("a new zone does not change the pods", { skip: noHelm }, () => {
+  const pods = (zoneFiles: object) =>
+    resources({ zoneFiles }).find(({ kind }) => kind === "StatefulSet")!.spec.template;
+  assert.deepEqual(pods({ "example.org": "a", "example.net": "b" }), pods({}));
+});
+
+test("configText keeps its order and its words", { skip: noHelm }, () => {
+  const configText =
+    "zones:\n  cat.example: { catalog: { groups: { vip: {}, basic: {} } } }\npops: { osl: { country: NO } }\n";
+  const { data } = resources({ configText }).find(({ kind }) => kind === "ConfigMap")!;
+  const { zones, pops } = parse(data["azimuth.yaml"]!);
+  assert.deepEqual(Object.keys(zones["cat.example"].catalog.groups), ["vip", "basic"]);
+  assert.equal(pops.osl.country, "NO");
+});
+
+test("the job of Prometheus has the name that the alerts use", { skip: noHelm }, () => {
+  const found = resources({ serviceMonitor: { enabled: true } });
+  const { jobLabel } = found.find(({ kind }) => kind === "ServiceMonitor")!.spec;
+  const service = found.find(({ metadata }) => metadata.name === "azimuth-servers")!;
+  assert.equal(service.metadata.labels[jobLabel], "azimuth");
+});
+
+/** Updates `zones/` as the kubelet does: a new folder, a switch of `..data`, and a link for each key. */
+function project(site: Site, turn: number, files: Readonly<Record<string, string>>): void {
+  const at = (name: string): string => site.path(`zones/${name}`);
+  for (const [key, text] of Object.entries(files)) site.write(`zones/..${turn}/${key}`, text);
+  symlinkSync(`..${turn}`, at("..data_tmp"));
+  renameSync(at("..data_tmp"), at("..data"));
+  const linked = readdirSync(at("")).filter((name) => !name.startsWith(".."));
+  for (const key of Object.keys(files)) {
+    if (!linked.includes(key)) symlinkSync(`..data/${key}`, at(key));
+  }
+  for (const key of linked) if (!(key in files)) rmSync(at(key));
+  rmSync(at(`..${turn - 1}`), { recursive: true, force: true });
+}
+
+test("a server follows the volume of the zones, also if its configuration comes first", async (t) => {
+  const site = createSite(t, { zoneFolders: ["zones"] });
+  const zone = (serial: number): string => zoneText(serial, `www A 192.0.2.${serial}`);
+  project(site, 1, { "a.example.zone": zone(1) });
+  const server = await startTestDaemon(site);
+  const serves = (name: string, address: string | undefined) =>
+    until(`${name} is ${address}`, async () => (await ask(server.v4, name))[0] === address);
+  await serves("www.a.example", "192.0.2.1");
+  project(site, 2, { "a.example.zone": zone(2) });
+  await serves("www.a.example", "192.0.2.2");
+  site.configure({ zoneFolders: ["zones"], zones: { "c.example": { file: "zones/c.zone" } } });
+  await server.api("/api/v1/reload", "POST");
+  project(site, 3, { "b.example.zone": zone(3), "c.zone": zone(4) });
+  await serves("www.b.example", "192.0.2.3");
+  await serves("www.c.example", "192.0.2.4");
+  await serves("www.a.example", undefined);
 });

@@ -24,8 +24,20 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- $own := dict "listen" (list "*:53") "state" "/var/lib/azimuth" "api" (printf "*:%d" (int .Values.api.port)) "apiAccess" $access }}
 {{- $node := mergeOverwrite (dict) $own (deepCopy (.Values.config.node | default dict)) }}
 {{- $config := set (deepCopy .Values.config) "node" $node }}
-{{- if and .Values.zoneFiles (not (hasKey $config "zoneFolders")) }}
+{{- $text := .Values.configText | default "" }}
+{{- $written := fromYaml $text }}
+{{- if hasKey $written "Error" }}{{ fail (printf "configText: %s" $written.Error) }}{{ end }}
+{{- range $section, $_ := $written }}
+{{- if get $config $section }}
+{{- fail (printf "section %s belongs either in config or in configText; node belongs in config" $section) }}
+{{- end }}
+{{- $config = unset $config $section }}
+{{- end }}
+{{- if and .Values.zoneFiles (not (hasKey $config "zoneFolders")) (not (hasKey $written "zoneFolders")) }}
 {{- $config = set $config "zoneFolders" (list "zones") }}
 {{- end }}
 {{- toYaml $config }}
+{{- with $text }}
+{{ trimPrefix "---\n" . }}
+{{- end }}
 {{- end }}

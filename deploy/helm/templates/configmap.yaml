@@ -7,6 +7,15 @@ metadata:
 data:
   azimuth.yaml: |
     {{- include "azimuth.config" . | nindent 4 }}
-  {{- range $name, $text := .Values.zoneFiles }}
-  zone.{{ $name }}: {{ $text | quote }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "azimuth.name" . }}-zones
+  labels: {{- include "azimuth.labels" . | nindent 4 }}
+{{- with .Values.zoneFiles }}
+data:
+  {{- range $name, $text := . }}
+  {{ printf "%s.zone" $name | quote }}: {{ $text | quote }}
   {{- end }}
+{{- end }}

@@ -11,6 +11,8 @@ metadata:
     {{- include "azimuth.labels" . | nindent 4 }}
     {{- with .Values.serviceMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
 spec:
+  # The job is then called azimuth, as the alerts expect.
+  jobLabel: app.kubernetes.io/name
   selector:
     matchLabels:
       {{- include "azimuth.selector" . | nindent 6 }}

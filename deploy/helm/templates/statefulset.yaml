@@ -78,6 +78,7 @@ spec:
           {{- end }}
           volumeMounts:
             - { name: config, mountPath: /etc/azimuth, readOnly: true }
+            - { name: zones, mountPath: /etc/azimuth/zones, readOnly: true }
             - { name: state, mountPath: /var/lib/azimuth }
             - { name: tmp, mountPath: /tmp }
             {{- if .Values.secretName }}
@@ -88,11 +89,10 @@ spec:
         - name: config
           configMap:
             name: {{ include "azimuth.name" . }}
-            items:
-              - { key: azimuth.yaml, path: azimuth.yaml }
-              {{- range $name, $_ := .Values.zoneFiles }}
-              - { key: zone.{{ $name }}, path: zones/{{ $name }}.zone }
-              {{- end }}
+        # No list of items: a new zone would change the pod, and restart all servers.
+        - name: zones
+          configMap:
+            name: {{ include "azimuth.name" . }}-zones
         - name: tmp
           emptyDir: {}
         {{- if not .Values.persistence.enabled }}
