@@ -47,7 +47,8 @@ const UNITS: Readonly<Record<string, Changes>> = {
     ...AS_AZIMUTH,
     [/^WorkingDirectory=.*$/m, "WorkingDirectory=/var/lib/azimuth"],
   ],
-  "azimuth-announce.service": AS_AZIMUTH,
+  // deploy/debian/azimuth-generator adds the group where it exists.
+  "azimuth-announce.service": [...AS_AZIMUTH, [/^#.*\nSupplementaryGroups=bird\n/m, ""]],
   "azimuth-agent.service": [],
 };
 
@@ -72,8 +73,11 @@ if (folder === undefined || rest.length > 0) {
   console.error("use: package-debian.ts <folder> [--revision <number>] [--compress <method>]");
   process.exit(2);
 }
+// Each folder of the package gives its mode to the one that it is unpacked into, also the root.
+process.umask(0o022);
 const stage = mkdtempSync(join(tmpdir(), "azimuth-debian-"));
 try {
+  chmodSync(stage, 0o755);
   const version = `${manifestOf(ROOT).version}-${values.revision}`;
   const architecture = ARCHITECTURES[process.arch] ?? process.arch;
   stageProgram(join(stage, "usr/lib/azimuth/package"), version);
@@ -135,6 +139,8 @@ function stageSystem(stage: string): void {
   put("etc/azimuth/azimuth.yaml", read("deploy/debian/azimuth.yaml"));
   mkdirSync(join(stage, "etc/azimuth/keys"), { mode: 0o700 });
   for (const name of Object.keys(UNITS)) put(`lib/systemd/system/${name}`, unitOf(name, read));
+  const generator = read("deploy/debian/azimuth-generator");
+  put("lib/systemd/system-generators/azimuth-generator", generator, 0o755);
   const manual = join(stage, "usr/share/doc/azimuth");
   for (const path of DOCS) cpSync(join(ROOT, path), join(manual, path), { recursive: true });
   put("usr/share/doc/azimuth/copyright", read("LICENSE"));

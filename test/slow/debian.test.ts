@@ -46,6 +46,8 @@ zones:
 EOF
 cat > /etc/azimuth/example.org.zone <<'EOF'
 ${zoneText(1, "a A 192.0.2.10")}EOF
+# A group that does not exist would keep a unit from starting.
+if grep ^SupplementaryGroups /lib/systemd/system/azimuth*.service; then exit 1; fi
 azimuth check >&2
 setpriv --reuid=azimuth --regid=azimuth --clear-groups azimuth serve /etc/azimuth/azimuth.yaml >&2 &
 until azimuth status >/dev/null 2>&1; do sleep 0.2; done
@@ -75,6 +77,13 @@ test("a newer package takes over without a lost query", { skip }, async (t) => {
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   const packages = join(folder, "packages");
   const files = ["1", "2"].map((one) => packageOf(packages, one).replace(packages, "/packages"));
+  const first = join(folder, files[0]!);
+  const listing = execFileSync("dpkg-deb", ["--contents", first], {
+    encoding: "utf8",
+    maxBuffer: 1 << 26,
+  });
+  assert.match(listing, /^drwxr-xr-x .* \.\/\n/);
+  assert.match(listing, /^-rwxr-xr-x .*\/system-generators\/azimuth-generator$/m);
   const layer = mkdtempSync(join(folder, "layer-"));
   const port = await freePort();
   const namespaces = ["--mount", "--pid", "--fork", "--kill-child", "--propagation", "private"];

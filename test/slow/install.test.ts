@@ -111,7 +111,8 @@ for (const way of ["its repository", "a tarball of npm pack"]) {
     const home = site.path("home");
     mkdirSync(home);
     writeFileSync(join(home, "package.json"), '{ "private": true }\n');
-    await run(home, env, "npm", "install", source);
+    const options = way === "its repository" ? ["--allow-git=root"] : [];
+    await run(home, env, "npm", "install", ...options, source);
     await assertWhole(t, site, home);
   });
 }

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What starts the server elsewhere names what is here: files, the launcher, one and the same verb. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { chmodSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
 import { ignoredIn } from "../../scripts/docker/build.ts";
 import { readCommand, readCopy, readStages } from "../../scripts/docker/dockerfile.ts";
 import { PLATFORM_PACKAGE } from "../../src/io/native.ts";
+import { createFolder } from "../support/control.ts";
 import { codeOf, exists, filesIn, ROOT, read } from "./tree.ts";
 
 const START = "bin/azimuth.mjs serve";
@@ -145,10 +149,35 @@ test("image, unit and pages start the server in the same way", () => {
 
 test("the unit hands over the key files that the guide names", () => {
   const unit = read("deploy/azimuth.service");
-  const [, name, folder] = /^LoadCredential=(\w+):\/etc\/(.+)$/m.exec(unit)!;
+  const [, name, folder] = /^LoadCredential=(\w+):\/etc\/(.+)$/m.exec(
+    read("deploy/azimuth-keys.conf"),
+  )!;
   // An absolute path that is not there would keep the service from starting.
   assert.ok(/^ConfigurationDirectory=(.*)$/m.exec(unit)![1]!.split(" ").includes(folder!));
   assert.ok(read("docs/install.md").includes(`/run/credentials/azimuth.service/${name}_`));
+});
+
+test("only a systemd that can hand over a folder of keys is asked to", (t) => {
+  for (const unit of ["azimuth", "azimuth-agent"]) {
+    assert.doesNotMatch(read(`deploy/${unit}.service`), /^LoadCredential=/m);
+  }
+  const [credentials] = /^LoadCredential=.*$/m.exec(read("deploy/azimuth-keys.conf"))!;
+  const versions = {
+    "245 (245.4-4ubuntu3.24)": "SupplementaryGroups=azimuth",
+    "247 (247.3-7+deb11u5)": "SupplementaryGroups=azimuth",
+    "249 (249.11-0ubuntu3.12)": "SupplementaryGroups=azimuth",
+    "252 (252.38-1~deb12u1)": credentials,
+  };
+  for (const [version, line] of Object.entries(versions)) {
+    const { folder, write } = createFolder(t);
+    chmodSync(write("systemctl", `#!/bin/sh\necho "systemd ${version}"; echo +PAM\n`), 0o755);
+    const env = { PATH: `${folder}:/usr/bin:/bin` };
+    execFileSync("sh", [join(ROOT, "deploy/debian/azimuth-generator"), folder], { env });
+    for (const unit of ["azimuth", "azimuth-agent"]) {
+      const text = readFileSync(join(folder, `${unit}.service.d/50-azimuth.conf`), "utf8");
+      assert.equal(text, `[Service]\n${line}\n`, version);
+    }
+  }
 });
 
 test("the unit of the agent starts it, and goes along with the package", () => {
