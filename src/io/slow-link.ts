@@ -29,7 +29,7 @@ import {
   PACKET_SLOT_VERDICT,
 } from "../layout/gen/slab.ts";
 import type { TableViews } from "../table/reader.ts";
-import type { SlowAsk, SlowReply, SlowRequest } from "./slow.ts";
+import type { SlowAsk, SlowReply, SlowRequest, SlowSecondaries } from "./slow.ts";
 
 /** How long a request waits for a transfer thread that is being started. Milliseconds. */
 const HELD_MS_MAX = 5000;
@@ -49,6 +49,8 @@ export interface SlowAsker {
 export interface SlowLink {
   /** Requests under way. */
   readonly waiting: number;
+  /** The networks that may transfer a zone, as the transfer thread has sent them last. */
+  readonly secondaries: SlowSecondaries["networks"];
   /** A new line to the transfer thread; what went over the old one is lost. */
   connect(port: MessagePort): void;
   /** Hands a request over; gives its id, or 0 if it cannot be taken. */
@@ -70,6 +72,7 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
   let line: MessagePort | null = null;
   let lastId = 0;
   let closed = false;
+  let secondaries: SlowSecondaries["networks"] = [];
 
   const handOver = ({ octets, ...rest }: SlowRequest): void =>
     line?.postMessage({ octets, ...rest }, [octets.buffer as ArrayBuffer]);
@@ -92,13 +95,18 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
     get waiting() {
       return askers.size;
     },
+    get secondaries() {
+      return secondaries;
+    },
     connect(port) {
       line?.removeAllListeners();
       line?.close();
       line = port;
       lose();
-      port.on("message", (message: SlowReply) => {
-        if (line === port) heard(message);
+      port.on("message", (message: SlowReply | SlowSecondaries) => {
+        if (line !== port) return;
+        if (message.kind === "reply") heard(message);
+        else secondaries = message.networks;
       });
       port.on("close", () => {
         if (line !== port) return;

@@ -13,6 +13,7 @@
  *   L2  Only a few replies of a request are in transit at a time: the reader sends `written` when
  *       the octets of a reply have been passed to the socket. So a slow client fills no memory.
  */
+import type { Prefix } from "../geo/prefix.ts";
 
 export interface SlowRequest {
   readonly kind: "request";
@@ -45,4 +46,10 @@ export interface SlowReply {
   /** One whole message, without the length of a stream; empty sends nothing. Handed over. */
   readonly octets: Uint8Array;
   readonly last: boolean;
+}
+
+/** Transfer thread → reader, unasked: the networks that may transfer a zone. */
+export interface SlowSecondaries {
+  readonly kind: "secondaries";
+  readonly networks: readonly Prefix[];
 }

@@ -15,7 +15,7 @@ import {
   until,
   zoneText,
 } from "../support/daemon.ts";
-import { ask } from "../support/daemon-client.ts";
+import { ask, frame, openStream } from "../support/daemon-client.ts";
 import { axfr } from "../support/imported.ts";
 import { freePort } from "../support/ports.ts";
 import type { SharedKey } from "../support/primaries.ts";
@@ -113,6 +113,24 @@ test("other servers follow our zones", async (t) => {
   const site = createSite(t, sectionsOf(primaryPort));
   for (const { apex, size } of cases) site.write(`${apex}zone`, zoneText(1, ...records(size, 7)));
   const server = await startTestDaemon(site);
+
+  await t.test(
+    "a client that may transfer zones may open more connections than others",
+    async () => {
+      const answered = async (from: string): Promise<number> => {
+        const streams = await Promise.all(
+          Array.from({ length: 128 }, () => openStream(server.v4, from)),
+        );
+        for (const { socket } of streams)
+          socket.write(frame({ name: "nsd0.example.", type: "SOA" }));
+        const ends = await Promise.allSettled(streams.map((one) => one.got(1)));
+        for (const { socket } of streams) socket.destroy();
+        return ends.filter(({ status }) => status === "fulfilled").length;
+      };
+      await until("all are answered", async () => (await answered("127.0.0.1")) === 128);
+      assert.ok((await answered("127.0.1.1")) <= 50);
+    },
+  );
 
   for (const { kind, apex, key, size, port } of cases) {
     const skip = missing(kind) || (spawnSync("dig", ["-v"]).error !== undefined && "no dig here");

@@ -2,7 +2,11 @@
 /**
  * Limits the connections of a client address and of its network (RFC 9210 §4.1), so that neither
  * one host nor the owner of a whole network can use all of them.
+ *
+ * A client that may transfer zones gets more, because a new secondary opens a connection for each
+ * zone: NSD up to 128 at a time.
  */
+import { contains, type Prefix } from "../../src/geo/prefix.ts";
 
 export interface AdmissionLimits {
   readonly connectionsPerClientMax: number;
@@ -19,17 +23,32 @@ export interface Admission {
   leave(client: Uint8Array, family: number): void;
 }
 
-export function createAdmission(limits: AdmissionLimits): Admission {
+/** Clients that may transfer zones, and the connections that each of them and its network may have. */
+export interface SecondaryLimit {
+  readonly networks: () => readonly Prefix[];
+  readonly connectionsMax: number;
+}
+
+export function createAdmission(limits: AdmissionLimits, secondaries?: SecondaryLimit): Admission {
   const clients = new Map<string, number>();
   const networks = new Map<string, number>();
   const networkOf = (client: Uint8Array, family: number): string =>
     keyOf(client, family, family === 4 ? limits.prefixV4 : limits.prefixV6);
+  const hasRoomAsSecondary = (address: Uint8Array, inUse: number): boolean =>
+    secondaries !== undefined &&
+    inUse < secondaries.connectionsMax &&
+    secondaries.networks().some((network) => contains(network, address));
   return {
     enter(client, family) {
       const own = keyOf(client, family, 128);
       const network = networkOf(client, family);
-      if ((clients.get(own) ?? 0) >= limits.connectionsPerClientMax) return false;
-      if ((networks.get(network) ?? 0) >= limits.connectionsPerPrefixMax) return false;
+      const ofNetwork = networks.get(network) ?? 0;
+      const hasRoom =
+        (clients.get(own) ?? 0) < limits.connectionsPerClientMax &&
+        ofNetwork < limits.connectionsPerPrefixMax;
+      if (!hasRoom && !hasRoomAsSecondary(client.subarray(0, family === 4 ? 4 : 16), ofNetwork)) {
+        return false;
+      }
       add(clients, own, 1);
       add(networks, network, 1);
       return true;

@@ -29,7 +29,7 @@ import {
   COUNTER_TCP_TIMED_OUT,
 } from "../../src/layout/gen/counters.ts";
 import { createOrder, type Order, type Place, placeOf } from "../order.ts";
-import { type Admission, createAdmission } from "./admission.ts";
+import { type Admission, createAdmission, type SecondaryLimit } from "./admission.ts";
 import type { Asker } from "./answer.ts";
 
 export interface Connection extends Asker {
@@ -95,17 +95,19 @@ interface State {
   isDraining: boolean;
 }
 
-/** `now` is a clock in milliseconds that never goes back. */
+/** `now` is a clock in milliseconds that never goes back. `secondaries` may have half of all. */
 export function createConnections(
   limits: TcpLimits,
   count: (counter: number) => void,
   now: () => number,
+  secondaries: SecondaryLimit["networks"] = () => [],
 ): Connections {
+  const connectionsMax = limits.connectionsMax / 2;
   const state: State = {
     limits,
     count,
     now,
-    admission: createAdmission(limits),
+    admission: createAdmission(limits, { networks: secondaries, connectionsMax }),
     all: new Set(),
     byUse: createOrder<TrackedConnection>(),
     byAge: createOrder<TrackedConnection>(),

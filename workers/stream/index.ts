@@ -62,11 +62,12 @@ const count = (counter: number): void => {
 };
 const answered = (answers: number, since: number): void =>
   addDurations(counters, HISTOGRAM_ANSWER_TIME, performance.now() - since, answers);
-const connections = createConnections(limits, count, () => performance.now());
+const slow = createSlowLink(SLOW_WAITING_MAX, askForTransfer);
+const secondaries = () => slow.secondaries;
+const connections = createConnections(limits, count, () => performance.now(), secondaries);
 // Units of 100 ms (RFC 7828 §3.1). When time is short, less is granted, and said.
 const follow = (): void => mirror?.follow(Math.min(0xffff, Math.floor(connections.idleMs() / 100)));
 const answerer = createStreamAnswerer(reader, follow);
-const slow = createSlowLink(SLOW_WAITING_MAX, askForTransfer);
 const { settings, limits: buckets } = reader.memory;
 const time = createStreamTime(settings, buckets, counters);
 const context: DnsContext = {

@@ -9,9 +9,10 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MessagePort } from "node:worker_threads";
+import { Breach } from "../../src/base/assert.ts";
 import { changesOf, withChanges } from "../../src/base/sorted-list.ts";
 import type { ChangeResult } from "../../src/control/documents.ts";
-import { Rcode, Type } from "../../src/dns/iana.ts";
+import { Type } from "../../src/dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
 import { TsigError, type TsigKey } from "../../src/dns/tsig.ts";
 import { counterBlock, mapMemory } from "../../src/io/memory.ts";
@@ -31,18 +32,19 @@ import {
 import { apexOf } from "../../src/resource/changes.ts";
 import type { Remote } from "../../src/resource/types.ts";
 import type { TransferCommand, TransferData, TransferMessage } from "../../src/server/messages.ts";
-import { createLog, type Log } from "../../src/telemetry/log.ts";
+import { createLog } from "../../src/telemetry/log.ts";
 import type { TransferContext, WantedChanges } from "./context.ts";
 import { createForwarder } from "./forwarder.ts";
 import { createNotifier, type Notifier } from "./notifier.ts";
 import { createNotifyHandler } from "./notify-in.ts";
 import { createOutgoing } from "./out.ts";
 import { createQuestions } from "./questions.ts";
+import { createReaders } from "./readers.ts";
 import { createReplyEdns } from "./reply-edns.ts";
-import { type Asked, createRequestHandler, type Handler, replyTo } from "./requests.ts";
+import { type Asked, createRequestHandler, type Handler } from "./requests.ts";
 import { createSecondaries } from "./secondaries.ts";
 import { createQueryHandler } from "./signed-query.ts";
-import { type SlowHandler, serveReader } from "./slow-jobs.ts";
+import type { SlowHandler } from "./slow-jobs.ts";
 import { createTableWatch } from "./table-watch.ts";
 import { createUpdates, type Updates } from "./update-in.ts";
 import { createZoneVersions } from "./zone-versions.ts";
@@ -144,6 +146,7 @@ export async function runTransfer(
     try {
       work();
     } catch (error) {
+      if (error instanceof Breach) throw error;
       log.error({ err: error }, "an order to the transfer thread failed");
     }
   };
@@ -165,6 +168,7 @@ export async function runTransfer(
       remotes = new Map(wanted.remotes.map((remote) => [remote.id, remote]));
       for (const one of [versions, notifier, secondaries, updates])
         guard(() => one.wanted(changes));
+      readers.wanted(wanted.zones);
       configured.resolve();
     } else if (order.kind === "refused") updates.refused(order.apex);
     else if (order.kind === "forget") secondaries.forget(order.files);
@@ -198,7 +202,7 @@ export async function runTransfer(
     onCommand((command) => {
       if (command.kind === "control") onControl(command.port);
       else if (command.kind === "slow") readers.connect(command.name, command.port);
-      else if (command.kind === "drain") void readers.ended(command.ms).then(resolve);
+      else if (command.kind === "drain") void lookFor(readers.haveEnded, command.ms).then(resolve);
       else {
         const forwards = command.finishMs !== undefined && wanted.zones.some((one) => one.forward);
         void leave(command.finishMs ?? 0).then(forwards ? () => post({ kind: "left" }) : resolve);
@@ -208,28 +212,6 @@ export async function runTransfer(
   });
   readers.close();
   link.control?.close();
-}
-
-/** The channels to the threads that received the requests, by their names. */
-function createReaders(handle: SlowHandler, log: Log) {
-  const ports = new Map<string, MessagePort>();
-  return {
-    /** Instead of the port that it had before. */
-    connect(name: string, port: MessagePort): void {
-      ports.get(name)?.close();
-      ports.set(name, port);
-      port.on("close", () => ports.get(name) === port && ports.delete(name));
-      serveReader(port, handle, ({ octets }, error) => {
-        log.error({ err: error }, "a request failed and gets SERVFAIL");
-        return replyTo(octets, Rcode.SERVFAIL);
-      });
-    },
-    /** Resolves when all of them have ended, or after that time. */
-    ended: (ms: number) => lookFor(() => ports.size === 0, ms),
-    close(): void {
-      for (const port of ports.values()) port.close();
-    },
-  };
 }
 
 /** The same handler; control hears of the names of browsers. */
