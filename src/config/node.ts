@@ -6,7 +6,7 @@
  * The properties of the machine are an argument, so tests and containers do not depend on the host.
  */
 import { type Fault, fault } from "../base/faults.ts";
-import { type Prefix, parsePrefix } from "../geo/prefix.ts";
+import { type Prefix, parseNetwork } from "../geo/prefix.ts";
 import type { ControlTarget } from "../health/types.ts";
 import { WORKERS_MAX } from "../layout/limits.ts";
 import { check } from "../resource/issues.ts";
@@ -249,7 +249,7 @@ function decodeProxy(
   placeOf: PlaceOf,
   faults: Fault[],
 ): NodeProxy {
-  const allow = fields.allow.map(parsePrefix).filter((prefix) => typeof prefix !== "string");
+  const allow = fields.allow.map(parseNetwork).filter((prefix) => typeof prefix !== "string");
   if (fields.listen.length > 0 && allow.length === 0) {
     const detail =
       "allow is missing: it must list the proxies, because a sender of PROXY headers can claim any client address";

@@ -13,10 +13,10 @@ import {
   flag,
   integer,
   nameField,
+  networkField,
   oneOf,
   pathField,
   pattern,
-  prefixField,
   push,
   text,
 } from "../resource/fields.ts";
@@ -177,8 +177,9 @@ const proxyFields = z
     listen: listenList(
       "Addresses for load balancers that use the PROXY protocol, over UDP and TCP.",
     ),
-    allow: z.array(prefixField).max(1024).default([]).meta({
-      description: "Networks of the load balancers. Data from other addresses is ignored.",
+    allow: z.array(networkField).max(1024).default([]).meta({
+      description:
+        "Addresses or networks of the load balancers. Data from other addresses is ignored.",
       "x-type": "list of prefixes",
     }),
   })

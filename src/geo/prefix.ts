@@ -64,6 +64,13 @@ export function parsePrefix(text: string): Prefix | PrefixRefusal {
   return { family: address.family, octets: address.octets, length };
 }
 
+/** The same, but an address without a length is the network of that one host. */
+export function parseNetwork(text: string): Prefix | PrefixRefusal {
+  const address = parseAddress(text);
+  if (address === null) return parsePrefix(text);
+  return { family: address.family, octets: address.octets, length: address.octets.length * 8 };
+}
+
 /** RFC 5952: lower case, no leading zeros, the first longest run of zero groups as `::`. */
 export function printAddress(octets: Uint8Array): string {
   if (octets.length === 4) return octets.join(".");

@@ -16,7 +16,7 @@ import * as z from "zod";
 import type { FaultKey } from "../base/faults.ts";
 import { isSteerable, RR_TYPES, typeNumber } from "../dns/iana.ts";
 import { nameFromText } from "../dns/names.ts";
-import { parseAddress, parsePrefix } from "../geo/prefix.ts";
+import { parseAddress, parseNetwork, parsePrefix } from "../geo/prefix.ts";
 import { asciiAuthority } from "./host.ts";
 import { parseMoment } from "./moment.ts";
 import { suggestionText } from "./suggest.ts";
@@ -190,6 +190,18 @@ export const prefixField = z
     if (typeof prefix === "string") push(context, "CONFIG_PREFIX", prefix);
   })
   .register(z.globalRegistry, { description: "Network such as 192.0.2.0/24.", "x-type": "prefix" });
+
+/** For lists of clients, where a single address is usual. */
+export const networkField = z
+  .string()
+  .check((context) => {
+    const prefix = parseNetwork(context.value);
+    if (typeof prefix === "string") push(context, "CONFIG_PREFIX", prefix);
+  })
+  .register(z.globalRegistry, {
+    description: "Address, or network such as 192.0.2.0/24.",
+    "x-type": "prefix",
+  });
 
 /** A domain name in text form; absolute unless `origin` says otherwise. */
 export function nameField(doc: string) {

@@ -98,6 +98,7 @@ test("transports beside TCP need what makes them safe, and addresses of their ow
   expectMarked('node: { proxy: <CONFIG_KEY_MISSING>{ listen: ["*:5353"] } }');
   expectMarked('node: { proxy: { listen: ["*:5353"], allow: [<CONFIG_PREFIX>192.0.2.1/24] } }');
   expectMarked('node: { proxy: { listen: ["*:5353"], allow: [192.0.2.0/24] } }');
+  expectMarked('node: { proxy: { listen: ["*:5353"], allow: [192.0.2.1, "2001:db8::1"] } }');
 });
 
 test("control targets are addresses that can be reached; without them there are none", () => {
