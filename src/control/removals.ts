@@ -32,10 +32,16 @@ export function removedZones(before: Zones, after: Zones): readonly string[] {
 export function refuseRemoval(before: Zones, after: Zones, file: string): Fault | null {
   const gone = removedZones(before, after);
   const total = before.zones.length;
+  const detail = massRemoval(gone, total);
+  if (detail === null) return null;
+  return fault("CONFIG_ZONES_REMOVED", { file, line: 0, column: 0 }, detail);
+}
+
+/** The same rule for any zones that would go of `total`: the reason in words, or null. */
+export function massRemoval(gone: readonly string[], total: number): string | null {
   const most = gone.length >= UNSAID_MIN && gone.length > total / 2;
   if (gone.length === 0 || (!most && gone.length < total)) return null;
-  const detail = `${gone.length} of ${total} zones would be removed: ${naming(gone)}. If this is intended, run \`azimuth reload\` or send SIGHUP`;
-  return fault("CONFIG_ZONES_REMOVED", { file, line: 0, column: 0 }, detail);
+  return `${gone.length} of ${total} zones would be removed: ${naming(gone)}. If this is intended, run \`azimuth reload\` or send SIGHUP`;
 }
 
 /** One note for all zones that go; none if all stay. Nothing else says why their names are refused. */

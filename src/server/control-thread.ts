@@ -51,6 +51,8 @@ export interface ControlHandlers {
   readonly onServing: () => void;
   /** It takes commands after a start. */
   readonly onUp?: () => void;
+  /** It takes the channel to the transfer thread: once after each start, before its API is up. */
+  readonly onTakesTransfers?: () => void;
   /** Another configuration came into force. */
   readonly onConfigured?: () => void;
   /** A transfer thread is missing. */
@@ -115,8 +117,13 @@ export function createControlThread(
       const worker = startWorker(entries.control, data, spare);
       unsaved = "the control thread did not end in order";
       heardAt = performance.now();
+      let takesTransfers = false;
       worker.on("message", (report: ControlReport) => {
         heardAt = performance.now();
+        if (!takesTransfers && (report.kind === "configured" || report.kind === "ready")) {
+          takesTransfers = true;
+          handlers.onTakesTransfers?.();
+        }
         if (report.kind === "ready") {
           node = withApiPort(node, report.api);
           supervised.running(post);

@@ -203,8 +203,8 @@ async function startThreads(
     const transferReader = readers.reserve("transfer");
     const xdpReader = node.xdp.interfaces.length === 0 ? null : readers.reserve("xdp");
     if (needsTransfer(lastGood?.state.zones ?? [])) transfer.need();
-    // Side by side: none waits for another, and nobody transfers before all are up.
-    transfer.begin(transferReader);
+    // Side by side: none waits for another, and nobody transfers before TCP listens.
+    transfer.begin(transferReader, others);
     const given = {
       ...{ configFile, node, startedAtMs, dataPlane, cookieSecret, ...watch.report() },
       ...{ memory: memory.shared, isClaimed: claim.isTaken() },
@@ -271,8 +271,9 @@ function createThreads(
   const transfer = createTransferThread(entries.transfer, node, memory, supervised);
   const control: ControlThread = createControlThread(entries, supervised, log, {
     onServing,
+    onTakesTransfers: () =>
+      transfer.controlIsUp((port) => control.send({ kind: "transfer", port }, [port])),
     onUp: () => {
-      transfer.controlIsUp((port) => control.send({ kind: "transfer", port }, [port]));
       xdp.controlIsUp();
       raft.controlIsUp();
       tellAddresses();

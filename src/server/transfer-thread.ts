@@ -24,8 +24,11 @@ import {
 } from "./supervised-threads.ts";
 
 export interface TransferThread {
-  /** From now on the thread may be started; `reader` is its number among the readers. */
-  begin(reader: number): void;
+  /**
+   * From now on the thread may be started; `reader` is its number among the readers. It gets its
+   * zones after `listening`, because its first NOTIFY makes secondaries connect.
+   */
+  begin(reader: number, listening?: Promise<unknown>): void;
   /** If it has been needed so far, resolves when it takes requests, and rejects if it cannot start. */
   started(): Promise<unknown>;
   /** Starts the thread if there is none yet. */
@@ -45,6 +48,7 @@ export function createTransferThread(
   let post: SupervisedThread | null = null;
   let up = false;
   let needed = false;
+  let listens: Promise<unknown> = Promise.resolve();
   const channels = createChannels(supervised, () => (up ? (post?.worker ?? null) : null));
 
   /** Null before `begin` and after the thread was started. */
@@ -61,7 +65,8 @@ export function createTransferThread(
   };
 
   return {
-    begin(reader) {
+    begin(reader, listening) {
+      listens = listening ?? listens;
       const data: TransferData = {
         memory: memory.shared,
         reader,
@@ -96,7 +101,13 @@ export function createTransferThread(
       if (!supervised.isHolding) start();
     },
     readerIsUp: channels.readerIsUp,
-    controlIsUp: channels.controlIsUp,
+    controlIsUp(send) {
+      // A failure to listen ends the start, and is reported there.
+      listens.then(
+        () => channels.controlIsUp(send),
+        () => {},
+      );
+    },
   };
 }
 

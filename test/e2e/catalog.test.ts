@@ -256,4 +256,15 @@ test("a catalog from a file, whose members come from whom it says; clashes, coo,
   await server.api("/api/v1/reload", "POST");
   await isGone(server, "one.example.");
   await until("what was kept is gone", () => !existsSync(kept(site, "one.example.")));
+
+  // The same for a version of the catalog itself.
+  list("new", 3, ...["a", "b", "c"].map((name) => `${name}.zones PTR ${name}.example.`));
+  configure("new");
+  const status = async () => (await zoneOf(server, "new.example")).catalog;
+  await until("it has members", async () => (await status()).members === 3);
+  list("new", 4);
+  await until("they are held", async () => /^3 of 5 zones would be/.test((await status()).broken));
+  assert.equal((await status()).members, 3);
+  await server.api("/api/v1/reload", "POST");
+  assert.deepEqual([(await status()).members, (await status()).broken], [0, null]);
 });

@@ -19,10 +19,13 @@
  *       removal.
  *   G4  A start does not go back: if the saved table is older than the remembered state of a
  *       catalog, the table does not decide about its members.
+ *   G5  A version that would remove most zones of the server removes none until an operator
+ *       confirms it (control/removals.ts, RFC 9432 §6). Its other changes apply.
  */
 import { sameOctets } from "../../src/base/octets.ts";
 import { reasonOf } from "../../src/base/reason.ts";
 import { createFilter } from "../../src/base/sorted-list.ts";
+import { massRemoval } from "../../src/control/removals.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { type CatalogList, readCatalogs, writeCatalogs } from "../../src/io/catalog-file.ts";
 import { removeKept } from "../../src/io/zone-file.ts";
@@ -39,6 +42,7 @@ import type { TableViews } from "../../src/table/reader.ts";
 import { servedZone, zoneRRsets } from "../../src/table/zone-records.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import {
+  type CatalogMember,
   type Clash,
   groupOf,
   type Membership,
@@ -57,6 +61,8 @@ export interface Catalogs {
   extend(state: DesiredState): DesiredState;
   /** What extend() gave is in force. Removes what was kept of others, and gives those files. */
   handedOn(): readonly string[];
+  /** G5: the next look removes the members that the present versions no longer list. */
+  confirm(): void;
   /** Null for a zone that is no member. */
   memberOf(apex: string): CatalogMembership | null;
   /** Null for a zone that is no catalog. */
@@ -89,6 +95,8 @@ interface Seen {
   readonly serial: number;
   readonly digests: Uint8Array;
   readonly broken: string | null;
+  /** G5: members stay that it does not list. */
+  readonly isHeld?: boolean;
 }
 
 /** What is known of all catalogs and their members. */
@@ -117,6 +125,8 @@ interface CatalogState {
   /** By catalog, as long as `zones` holds. */
   readonly counts: Map<string, Pick<CatalogStatus, "members" | "withoutPrimaries">>;
   unsaved: boolean;
+  /** G5: catalogs whose present version may remove any members. */
+  readonly confirmed: Set<string>;
 }
 
 export function createCatalogs(
@@ -141,6 +151,7 @@ export function createCatalogs(
     extended: null,
     counts: new Map(),
     unsaved: false,
+    confirmed: new Set(),
   };
   const catalogsIn = createFilter<Zone>(apexOf, ({ transfer }) => Boolean(transfer.catalog));
   return {
@@ -176,6 +187,9 @@ export function createCatalogs(
       save(s);
       return files;
     },
+    confirm() {
+      for (const [apex, { isHeld }] of s.seen) if (isHeld === true) s.confirmed.add(apex);
+    },
     memberOf: (apex) => memberOf(s, apex),
     statusOf(apex) {
       if (templatesOf(s.given, apex) === null) return null;
@@ -209,7 +223,9 @@ function read(s: CatalogState, apex: string, views: TableViews, root: number): b
   if (header === null) return false;
   const { serial, shardDigests } = header;
   const before = seen.get(apex);
-  if (before?.serial === serial && sameOctets(before.digests, shardDigests)) return false;
+  const isSeen = before?.serial === serial && sameOctets(before.digests, shardDigests);
+  const isConfirmed = s.confirmed.delete(apex) && isSeen;
+  if (isSeen && !isConfirmed) return false;
   const now = { serial, digests: shardDigests.slice() };
   const known = lists.get(apex);
   // G4
@@ -218,14 +234,41 @@ function read(s: CatalogState, apex: string, views: TableViews, root: number): b
     return false;
   }
   const catalog = readCatalog(name, zoneRRsets(views, header));
-  const broken = "broken" in catalog ? catalog.broken : null;
-  seen.set(apex, { ...now, broken });
-  if ("members" in catalog) lists.set(apex, { serial, members: catalog.members });
-  else {
+  if ("broken" in catalog) {
+    seen.set(apex, { ...now, broken: catalog.broken });
     const text = "catalog cannot be used; its members stay as they were";
-    log.warn({ zone: apex, serial, reason: broken }, text);
+    log.warn({ zone: apex, serial, reason: catalog.broken }, text);
+    return false;
   }
-  return broken === null;
+  // G5
+  const gone = droppedMembers(s, apex, catalog.members);
+  const total = (s.given?.zones.length ?? 0) + s.memberships.length;
+  const reason = isConfirmed
+    ? null
+    : massRemoval(
+        gone.map(({ zone }) => zone),
+        total,
+      );
+  seen.set(apex, { ...now, broken: reason, isHeld: reason !== null });
+  lists.set(apex, { serial, members: [...catalog.members, ...(reason === null ? [] : gone)] });
+  if (reason !== null) {
+    const fields = { zone: apex, serial, code: "CONFIG_ZONES_REMOVED", reason };
+    log.warn(fields, "catalog would remove most zones; they stay in service");
+  }
+  return true;
+}
+
+/** Members of a catalog that neither its new version, nor another catalog, nor the configuration has. */
+function droppedMembers(
+  { lists, owned, given }: CatalogState,
+  apex: string,
+  members: readonly CatalogMember[],
+): readonly CatalogMember[] {
+  const others = [...lists].flatMap(([catalog, list]) => (catalog === apex ? [] : list.members));
+  const listed = new Set([...members, ...others].map(({ zone }) => zone));
+  return (lists.get(apex)?.members ?? []).filter(
+    ({ zone }) => !listed.has(zone) && owned.has(zone) && !(given && zoneAt(given, zone)),
+  );
 }
 
 /** Decides whose each listed zone is; true if the members are others than before. */

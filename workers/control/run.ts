@@ -140,8 +140,10 @@ export async function runControl(
   // Until it succeeds status and metrics say what is wrong with the state folder.
   if (!data.isClaimed) saver.soon();
 
-  const reload = createReloads(() => reloadAll(parts));
-  const revisions = createRevisions(configuration.state, reload, (loaded) =>
+  const takeCommands = awaitCommands(onCommand, transfer);
+  const reloadFiles = createReloads(() => reloadAll(parts));
+  const reload = confirming(parts, reloadFiles);
+  const revisions = createRevisions(configuration.state, reloadFiles, (loaded) =>
     post({ kind: "loaded", ...loaded }),
   );
   const { cluster, otlp, webhooks, transitions } = parts;
@@ -175,7 +177,7 @@ export async function runControl(
   post({ kind: "ready", api: api.addresses });
 
   await new Promise<void>((resolve) => {
-    onCommand((command) => {
+    takeCommands((command) => {
       if (command.kind === "reload") void reload();
       else if (command.kind === "revision") void revisions.load(command.revision);
       else if (command.kind === "listening") update(command);
@@ -184,8 +186,7 @@ export async function runControl(
       else if (command.kind === "prober") {
         prober = command.port;
         listenToProber({ ...parts, now }, prober, probeWatch);
-      } else if (command.kind === "transfer") transfer.connect(command.port);
-      else if (!cluster.take(command)) resolve();
+      } else if (!cluster.take(command)) resolve();
     });
   });
   ticks.stop();
@@ -200,6 +201,33 @@ export async function runControl(
   await saver.close();
   await history.close();
   post({ kind: "stopped", unsaved: saver.problem() });
+}
+
+/** NOTIFY and UPDATE do not wait for the API: their channel is taken at once, other commands later. */
+function awaitCommands(
+  onCommand: (handle: (command: ControlCommand) => void) => void,
+  transfer: Parts["transfer"],
+): typeof onCommand {
+  const early: ControlCommand[] = [];
+  let take = (command: ControlCommand): void => void early.push(command);
+  onCommand((command) =>
+    command.kind === "transfer" ? transfer.connect(command.port) : take(command),
+  );
+  return (handle) => {
+    take = handle;
+    for (const command of early.splice(0)) handle(command);
+  };
+}
+
+/** An operator's reload confirms that catalogs remove most zones, also catalogs that it has just read. */
+function confirming({ catalogs, lookAtCatalogs }: Parts, reload: () => Promise<ReloadResult>) {
+  return async (): Promise<ReloadResult> => {
+    const result = await reload();
+    lookAtCatalogs();
+    catalogs.confirm();
+    lookAtCatalogs();
+    return result;
+  };
 }
 
 async function reloadAll({ configuration, files, loop }: Parts): Promise<ReloadResult> {

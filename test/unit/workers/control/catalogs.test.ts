@@ -228,3 +228,23 @@ test("members that nobody is known to have are not served, and told of", (t) => 
   assert.match(bench.said[0]!.text, /have no primaries/);
   assert.equal(bench.catalogs.statusOf("catalog.example.")?.withoutPrimaries, 1);
 });
+
+test("G5: a version that drops most zones removes none until that is confirmed", (t) => {
+  const bench = createBench(t);
+  const members = Array.from({ length: 12 }, (_, i) => `m${i}.zones PTR z${i}.example.`);
+  const broken = () => bench.catalogs.statusOf("catalog.example.")!.broken;
+  bench.put("catalog.example.", V2, ...members);
+  const file = bench.kept("z5.example.");
+  bench.put("catalog.example.", V2, ...members.slice(0, 2));
+  assert.match(broken()!, /^10 of 14 zones would be removed/);
+  bench.restart();
+  bench.put("catalog.example.", V2, ...members.slice(0, 2), "new.zones PTR new.example.");
+  assert.deepEqual([bench.zones().length, existsSync(file)], [15, true]);
+  bench.catalogs.confirm();
+  bench.handOn();
+  assert.deepEqual([bench.zones().length, existsSync(file), broken()], [5, false, null]);
+  bench.put("catalog.example.", V2);
+  assert.equal(bench.zones().length, 5, "a confirmation counts once");
+  bench.put("catalog.example.", V2, ...members.slice(0, 2));
+  assert.deepEqual([bench.zones().length, broken()], [4, null]);
+});
