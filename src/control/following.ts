@@ -128,8 +128,11 @@ export function admitOutcome({ following, probed }: ControlCore, outcome: Outcom
   // W6.
   if (outcome.passed && outcome.abstained !== true) alone?.add(family);
   if (alone === null || doubted.has(outcome.key)) return doubted.has(outcome.key);
-  const isOther = (one: ProbeTarget): boolean => one.family === family && one.key !== outcome.key;
-  return alone.has(family) || !probed.values().some(isOther);
+  if (alone.has(family)) return true;
+  for (const one of probed.values()) {
+    if (one.family === family && one.key !== outcome.key) return false;
+  }
+  return true;
 }
 
 /** Takes over what is new, and asks for the probes that it takes. */
