@@ -153,6 +153,10 @@ export const faults = {
     severity: "warning",
     text: "all attempts of a probe should end before its next round",
   },
+  CONFIG_PROBE_HOST_FORM: {
+    severity: "warning",
+    text: "`host` should be a host, or host and port; a running server sends other text as it is, `azimuth check` refuses it",
+  },
   CONFIG_PROBE_PORT: {
     severity: "warning",
     text: "port 443 should be probed with TLS (`https`, `grpcs`), and port 80 without",
@@ -167,6 +171,10 @@ export const faults = {
     severity: "error",
     text: "a secret file must be readable and in a known format; until it is, the previous key stays in use",
     see: "docs/transfers.md",
+  },
+  SECRET_FILE_INCOMPLETE: {
+    severity: "warning",
+    text: "a secret should be complete base64; a running server accepts it without its final `=`, `azimuth check` does not",
   },
   SECRET_FILE_NAME: {
     severity: "warning",
@@ -588,7 +596,7 @@ export const faults = {
   },
   ZONE_STRICT: {
     severity: "error",
-    text: "a zone with `strict: true` may have no warnings",
+    text: "a zone with `strict: true` may have no warnings; a running server accepts those about likely typing errors",
     see: "RFC 2181 §5.2",
   },
   ZONE_UPDATES_BROKEN: {

@@ -6,6 +6,7 @@
  * may do it; a large zone is compiled by two (shared-work.ts). A zone with an error gives no segments: what
  * served before goes on serving.
  */
+
 import { type BigIntStats, statSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import type { MessagePort } from "node:worker_threads";
@@ -40,6 +41,7 @@ import {
 import { packZone, type RRset, zoneOfRRsets } from "../zone/records.ts";
 import { createScanner, type IncludedFile } from "../zone/scan.ts";
 import { FILES_MAX, POOL_SIZE_MAX } from "../zone/state.ts";
+import { refusesStrict } from "../zone/strict.ts";
 import { RECORD_WORDS, type SteeredOwner, type ZoneValue } from "../zone/value.ts";
 import { HELPER_SIZE_MIN, sizeOf } from "./batches.ts";
 import type { WorkLink } from "./shared-work.ts";
@@ -59,6 +61,8 @@ export interface ZoneJob {
   readonly known: Uint8Array | null;
   /** A warning refuses the zone, too. */
   readonly strict?: boolean;
+  /** For a command and not for a server: `strict` spares no warning. */
+  readonly isCheck?: boolean;
   /** Octets of the table that the zone is for; no bound but the format's unless given. */
   readonly tableOctets?: number;
   /** Journal of the updates on top of the file; null or left out for none. */
@@ -278,7 +282,8 @@ function compileWith(
   const faults = [...scanFaults, ...found, ...dates];
   if (built === null) return failed(faults);
   const strict = job.strict === true;
-  if (strict && faults.length > 0) return failed([...faults, refusedByWarning(job, faults)]);
+  const isRefused = strict && faults.some((one) => job.isCheck === true || refusesStrict(one));
+  if (isRefused) return failed([...faults, refusedByWarning(job, faults)]);
   // An edit by span sees only what it changes, and a strict zone is looked at as a whole.
   const source =
     faults.length > 0 || strict || hasJournal

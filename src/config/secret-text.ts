@@ -84,6 +84,13 @@ export function tsigSecretOf(text: string, algorithm: string): string | SecretEr
   return { line, error: `the key is for hmac-${hash}, but the configuration has ${algorithm}` };
 }
 
+/** A text that has only characters of base64, complete or not: release 0.1.0 accepted it. */
+export function bareSecretOf(text: string): string | null {
+  const secret = text.trim();
+  // One character has less than an octet.
+  return BASE64.test(secret) && secret.replaceAll("=", "").length > 1 ? secret : null;
+}
+
 /** The name that such a file gives its key, lower case and absolute; null if it gives none. */
 export function tsigNameOf(text: string): string | null {
   const plain = withoutComments(text).trim();

@@ -80,11 +80,22 @@ export function decodeProbe(id: string, fields: ProbeFields, context: RowContext
     }
     return [from, to];
   });
+  const host = fields.host === "" ? "" : asciiAuthority(fields.host);
+  if (host === null) {
+    // Release 0.1.0 sent any text as it was. It had no other kind with a host.
+    const key = kind === "http" ? "CONFIG_PROBE_HOST_FORM" : "CONFIG_VALUE";
+    add(
+      context,
+      key,
+      [...path, "host"],
+      `${JSON.stringify(fields.host)} is not a host, or host and port`,
+    );
+  }
   return {
     id,
     ...fields,
     statuses,
-    host: asciiAuthority(fields.host) ?? "",
+    host: host ?? fields.host,
     port: fields.port ?? (kind === "https" || kind === "grpcs" ? 443 : 80),
     method: expect === "" ? fields.method : "GET",
     ca: fields.ca === undefined ? "" : context.resolvePath(fields.ca),

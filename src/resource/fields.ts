@@ -91,9 +91,13 @@ export function optionalText(row: { max: number; doc: string }) {
     .register(z.globalRegistry, { description: row.doc, "x-type": "text" });
 }
 
-/** A host that may have a port; empty stands for "not said". */
-export function hostField(doc: string) {
-  const right = (value: string) => value === "" || asciiAuthority(value) !== null;
+/**
+ * A host that may have a port; empty stands for "not said". `isLoose`: any text that fits into a header,
+ * which the decoder then judges.
+ */
+export function hostField(doc: string, isLoose = false) {
+  const right = (value: string) =>
+    value === "" || asciiAuthority(value) !== null || (isLoose && /^[\t -~]+$/.test(value));
   return z
     .string()
     .max(255)

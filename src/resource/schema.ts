@@ -142,6 +142,7 @@ export const probeFields = z
     path: text({ max: 2048, doc: "HTTP only: path of the request." }).default("/"),
     host: hostField(
       "HTTP and gRPC: Host header. With TLS, the certificate must be valid for this name. If empty, the endpoint's address is used.",
+      true,
     ).default(""),
     statuses: z
       .array(z.union([status, statusRange]))

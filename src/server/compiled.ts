@@ -46,6 +46,8 @@ export interface CompileOptions {
    * do not depend on any.
    */
   readonly databases?: ReadonlyMap<string, string> | undefined;
+  /** As for ZoneJob. */
+  readonly isCheck?: boolean;
   /** As if all probes passed; otherwise endpoints with probes are not confirmed yet. */
   readonly allUp?: boolean;
 }
@@ -59,6 +61,7 @@ export function compileAll(
     anywhere = false,
     databases,
     allUp = false,
+    isCheck = false,
   }: CompileOptions = {},
 ): {
   compiled: Compiled | null;
@@ -76,7 +79,12 @@ export function compileAll(
   const publisher = createPublisher(memory);
   const core = createCore();
   const updatesOf = updatesFinder(loaded.node.stateFolder);
-  const sources = { updatesOf, placeOf: loaded.placeOf, databases: databases ?? new Map() };
+  const sources = {
+    updatesOf,
+    isCheck,
+    placeOf: loaded.placeOf,
+    databases: databases ?? new Map(),
+  };
   const feed = (first: ControlEvent): void => {
     const queue = [first];
     // It grows meanwhile. Taking events out at the front would move all others, each time.
@@ -94,6 +102,7 @@ export function compileAll(
 
 interface Sources {
   readonly updatesOf: UpdatesFinder;
+  readonly isCheck: boolean;
   /** The core does not know where a map is configured, and its faults are to say so. */
   readonly placeOf: PlaceOf;
   readonly databases: ReadonlyMap<string, string>;
@@ -104,13 +113,14 @@ function carryOut(
   core: ControlCore,
   publisher: Publisher,
   effect: ControlEffect,
-  { updatesOf, placeOf, databases }: Sources,
+  { updatesOf, isCheck, placeOf, databases }: Sources,
   faults: Fault[],
 ): ControlEvent[] {
   if (effect.kind === "compile-zones") {
     return effect.zones.map((zone) => {
       const result = compileZone({
         ...zone,
+        isCheck,
         known: null,
         updates: updatesOf(zone),
         tableOctets: publisher.memory.shared.table.byteLength,

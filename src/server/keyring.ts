@@ -13,6 +13,7 @@ import { textOf } from "../base/text.ts";
 import type { EdnsConfig, NodeConfig } from "../config/node.ts";
 import type { WebhookConfig } from "../config/node-telemetry.ts";
 import {
+  bareSecretOf,
   cookieSecretsOf,
   type SecretError,
   tsigNameOf,
@@ -110,7 +111,10 @@ function keyFaults({ id, name, algorithm, secretFile }: TsigKey): Fault[] {
   const text = readText(secretFile);
   if (typeof text !== "string") return [secretFault(secretFile, `key ${id}`, text)];
   const secret = tsigSecretOf(text, algorithm);
-  if (typeof secret !== "string") return [secretFault(secretFile, `key ${id}`, secret)];
+  if (typeof secret !== "string") {
+    const found = secretFault(secretFile, `key ${id}`, secret);
+    return [bareSecretOf(text) === null ? found : { ...found, key: "SECRET_FILE_INCOMPLETE" }];
+  }
   const found = tsigNameOf(text);
   if (found === null || found === name) return [];
   const detail = `key ${id}: the file names the key ${found}, but the configuration has ${name}`;
@@ -139,7 +143,9 @@ function readCookieSecrets(file: string): readonly string[] | SecretError {
 function secretOf({ secret, secretFile, algorithm }: TsigKey): string | SecretError {
   if (secretFile === "") return secret;
   const text = readText(secretFile);
-  return typeof text === "string" ? tsigSecretOf(text, algorithm) : text;
+  if (typeof text !== "string") return text;
+  const found = tsigSecretOf(text, algorithm);
+  return typeof found === "string" ? found : (bareSecretOf(text) ?? found);
 }
 
 function readText(file: string): string | SecretError {

@@ -58,7 +58,7 @@ export function checkZoneFile(wish: CheckWish, text?: string): ZoneReport | Refu
   const nowSecs = Math.floor(Date.now() / 1000);
   const tableOctets = TABLE_OCTETS;
   const from = { apex, file, ...textAt(text) };
-  const job = { ...from, steered, known: null, strict, nowSecs, tableOctets };
+  const job = { ...from, steered, known: null, strict, isCheck: true, nowSecs, tableOctets };
   const { built, faults, recordCount } = compileZone(job);
   if (built === null) return { faults, zone: null };
   const { serial, ownerCount, signed } = built;

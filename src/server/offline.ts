@@ -26,7 +26,7 @@ import { createScorer, strategyFaults } from "./strategies.ts";
 
 /** `azimuth check`: everything that a server would read, all faults at once. */
 export async function checkConfig(config: string, anywhere = false): Promise<CheckReport> {
-  const { compiled, faults } = compileAll(config, { anywhere });
+  const { compiled, faults } = compileAll(config, { anywhere, isCheck: true });
   if (compiled === null) return { faults: faults.map(refuse), summary: {} };
   const { state, placeOf } = compiled.loaded;
   const { maps } = compiled.core;
@@ -44,11 +44,17 @@ export async function checkConfig(config: string, anywhere = false): Promise<Che
 }
 
 /**
- * A server that was started with an unknown country code must start with it again, so to servers it
- * is a warning. Whoever checks a configuration can still mend it: here it is an error.
+ * A server must start with what a released version has served, so to servers these are warnings.
+ * A check is the time to mend them, so here they are errors.
  */
+const ERRORS_OF_CHECK: Partial<Record<Fault["key"], Fault["key"]>> = {
+  CONFIG_COUNTRY_UNKNOWN: "CONFIG_COUNTRY",
+  CONFIG_PROBE_HOST_FORM: "CONFIG_VALUE",
+  SECRET_FILE_INCOMPLETE: "SECRET_FILE",
+};
+
 function refuse(found: Fault): Fault {
-  return found.key === "CONFIG_COUNTRY_UNKNOWN" ? { ...found, key: "CONFIG_COUNTRY" } : found;
+  return { ...found, key: ERRORS_OF_CHECK[found.key] ?? found.key };
 }
 
 /**

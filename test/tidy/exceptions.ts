@@ -38,8 +38,10 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/cli/fleet-remote.ts": "test/unit/cli/run-fleet.test.ts asks over HTTP",
   "src/resource/edit.ts": "test/unit/config/edit.test.ts compares it with whole loads",
   "src/telemetry/mishaps.ts": "test/unit/telemetry/guard.test.ts counts in several threads",
-  "src/server/start-readers.ts": "every test of a whole server; its order in test/e2e/restart.test.ts",
+  "src/server/start-readers.ts":
+    "every test of a whole server; its order in test/e2e/restart.test.ts",
   "src/server/listener-watch.ts": "test/slow/addresses.test.ts adds and removes addresses",
+  "src/zone/strict.ts": "test/unit/server/offline-released.test.ts has a zone for each warning",
   "src/cli/words.ts": "test/unit/cli/program.test.ts gives wrong words",
   "src/cli/database-verbs.ts": "rows; test/unit/cli/verbs.test.ts checks those of all verbs",
   "src/config/schema-databases.ts": "rows; test/unit/config/node-databases.test.ts reads them",

@@ -9,6 +9,7 @@
  *       always concern one owner, so only the changed owners are checked. A strict zone is checked
  *       as a whole, since warnings may concern others.
  */
+
 import { severityOf } from "../../src/base/faults.ts";
 import { steeredOwner } from "../../src/compile/zone.ts";
 import type { ChangeResult } from "../../src/control/documents.ts";
@@ -27,6 +28,7 @@ import type { ZoneDiff } from "../../src/zone/diff.ts";
 import { indexZone } from "../../src/zone/owner-index.ts";
 import { type RRset, zoneOfRRsets } from "../../src/zone/records.ts";
 import { soaSerial } from "../../src/zone/serial.ts";
+import { refusesStrict } from "../../src/zone/strict.ts";
 import type { TransferContext } from "./context.ts";
 import type { ServedUpdates } from "./update-served.ts";
 import type { UpdateStore } from "./update-store.ts";
@@ -257,7 +259,7 @@ function findError(
     : touchedRRsets(viewOf(context, header, diffs), diff);
   const value = zoneOfRRsets(header.apex, rrsets, file);
   const faults = checkZone(value, indexZone(value), steeredNames.map(steeredOwner));
-  const wrong = faults.find((one) => strict || severityOf(one) === "error");
+  const wrong = faults.find((one) => (strict ? refusesStrict(one) : severityOf(one) === "error"));
   if (wrong !== undefined) {
     context.log.warn(
       { zone: apex, detail: wrong.detail },
