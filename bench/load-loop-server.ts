@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The name server of the loop (test/support/load-loop.ts) as a real process, in real time. Its POPs are
+ * HTTP servers on loopback, and the resolvers ask over UDP with their client subnets.
+ */
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { createServer, type Server as HttpServer } from "node:http";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { askUdp } from "../test/support/daemon-client.ts";
+import {
+  addressOf,
+  type LoopCase,
+  type LoopServer,
+  loopFiles,
+  type Machines,
+  POPS,
+} from "../test/support/load-loop.ts";
+import { freePort } from "../test/support/ports.ts";
+import { type Server, startProcess } from "./server.ts";
+
+/** How much later than the first reports the first probes are answered, if they are to be late. */
+const LATE_MS = 700;
+
+/** `root`: the folder of the version under test. `close` ends the POPs. */
+export async function openLoopServer(
+  one: LoopCase,
+  folder: string,
+  machines: Machines,
+  root: string,
+): Promise<LoopServer & { close(): void }> {
+  const [port, popPort] = [await freePort(), await freePort()];
+  const node = { listen: [`127.0.0.1:${port}`], workers: 1, api: "off", log: { level: "error" } };
+  for (const [name, content] of Object.entries(loopFiles(one, popPort, node))) {
+    writeFileSync(join(folder, name), content);
+  }
+  const pops = await openPops(one, machines, popPort);
+  const config = join(folder, "azimuth.yaml");
+  const command = [process.execPath, join(root, "bin/azimuth.mjs"), "serve", "--config", config];
+  let server: Server | null = null;
+  /** When second 0 was; the loop stands still while the server starts. */
+  let zeroMs = 0;
+  let reached = 0;
+  const start = async (): Promise<void> => {
+    server = await startProcess(port, "www0.example.org", command, undefined, 120_000);
+    zeroMs = performance.now() - reached * 1000;
+  };
+  await start();
+  return {
+    start,
+    async stop() {
+      await server?.stop();
+      server = null;
+    },
+    reach(secs) {
+      reached = secs;
+      return pause(Math.max(0, zeroMs + secs * 1000 - performance.now()));
+    },
+    async ask({ policy, subnet }) {
+      const query = { name: `${policy}.example.org`, type: "A", ecs: subnet };
+      const reply = await askUdp({ host: "127.0.0.1", port }, query, 1).catch(() => null);
+      const record = reply?.message.answers[0];
+      const pop = POPS.findIndex((_, i) => addressOf(i) === record?.rdata.join("."));
+      return record === undefined || pop < 0 ? null : { pop, ttlSecs: record.ttl };
+    },
+    close() {
+      for (const pop of pops) pop.close().closeAllConnections();
+    },
+  };
+}
+
+/** A POP that is lost answers with errors. */
+function openPops(one: LoopCase, machines: Machines, port: number): Promise<HttpServer[]> {
+  const { promise: reported, resolve: onReport } = Promise.withResolvers<void>();
+  const mayPass = one.probesLate === true ? reported.then(() => pause(LATE_MS)) : null;
+  return Promise.all(
+    POPS.map(async (_, pop) => {
+      const server = createServer(({ url }, response) => {
+        if (pop === machines.lost) response.writeHead(503).end();
+        else if (url === "/load") {
+          onReport();
+          response.end(JSON.stringify({ load: machines.loads[pop] }));
+        } else void Promise.resolve(mayPass).then(() => response.end());
+      });
+      await once(server.listen(port, addressOf(pop)), "listening");
+      return server;
+    }),
+  );
+}

@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The closed loop of load sharing: six POPs report the load of 1,500 resolvers of very different sizes,
+ * which keep each answer for its TTL. 55 % of the capacity is in use. The largest POP is lost and comes
+ * back, then one country sends three times its traffic, and then the name server may be restarted.
+ *
+ * The name server is an argument: the control core in simulated time (load-loop-core.ts), or a real
+ * process (bench/load-loop-server.ts).
+ */
+import { stringify } from "yaml";
+import { countryMmdb, zoneText } from "./daemon.ts";
+import { createPrng, nextRandom } from "./prng.ts";
+
+export interface LoopCase {
+  readonly seed?: number;
+  /** False: the POPs report no load. */
+  readonly reports?: boolean;
+  /** 300 and 60 seconds instead of 10; all phases are five times as long. */
+  readonly defaultTtls?: boolean;
+  /** So many pools and names share the machines. */
+  readonly pools?: number;
+  /** Of the name `mail`, whose pool has no load. */
+  readonly mailTtlSecs?: number;
+  /** A policy for the same pool that nobody asks. */
+  readonly idleTtlSecs?: number;
+  /** The first load reports come before the first results of probes. */
+  readonly probesLate?: boolean;
+  /** After the crowd has settled, the name server is away for so long. */
+  readonly restartSecs?: number;
+}
+
+/** With the demand of the countries that are nearest to each. The first one is lost. */
+export const POPS = [
+  { id: "fra", at: [50.1, 8.7], capacity: 2400, demand: { DE: 880, CH: 220, IT: 400 } },
+  { id: "lhr", at: [51.5, -0.5], capacity: 2000, demand: { GB: 850, IE: 200, PT: 200 } },
+  { id: "waw", at: [52.2, 21], capacity: 1600, demand: { PL: 450, SE: 200, UA: 150 } },
+  { id: "iad", at: [39, -77.5], capacity: 2000, demand: { US: 800, CA: 200 } },
+  { id: "sin", at: [1.4, 104], capacity: 1200, demand: { IN: 250, ID: 200, JP: 150 } },
+  { id: "gru", at: [-23.4, -46.5], capacity: 800, demand: { BR: 250, AR: 100 } },
+] as const;
+
+const COUNTRIES = POPS.flatMap(({ demand }, pop) =>
+  Object.entries(demand).map(([code, load]) => ({ code, load, pop })),
+);
+const RESOLVERS = 1500;
+const CROWDED = "DE";
+
+export interface Resolver {
+  /** The name that it asks for, which is that of the policy. */
+  readonly policy: string;
+  readonly country: string;
+  readonly subnet: string;
+  readonly key: number;
+}
+
+/** What the POPs would say at the moment. */
+export interface Machines {
+  loads: readonly number[];
+  /** Index of the POP that is lost; -1: none. */
+  lost: number;
+}
+
+export interface LoopServer {
+  /** Lets the time pass until this second. */
+  reach(secs: number): Promise<void>;
+  /** `pop` is an index. Null: no answer. */
+  ask(resolver: Resolver): Promise<{ readonly pop: number; readonly ttlSecs: number } | null>;
+  stop(): Promise<void>;
+  start(): Promise<void>;
+}
+
+export const addressOf = (pop: number): string => `127.0.0.${11 + pop}`;
+
+/** The files of the name server. The POPs answer probes and report at `port`. */
+export function loopFiles(one: LoopCase, port: number, node: object = {}) {
+  const { reports = true, mailTtlSecs, idleTtlSecs } = one;
+  const byName = <T>(value: (name: string) => T) =>
+    Object.fromEntries(namesOf(one).map((name) => [name, value(name)]));
+  const endpoints = Object.fromEntries(
+    POPS.map(({ id, capacity }, i) => [id, { pop: id, v4: addressOf(i), capacity }]),
+  );
+  const ttls = one.defaultTtls === true ? {} : { ttlSecs: 10, ttlDegradedSecs: 10 };
+  const pools: Record<string, object> = byName(() => ({
+    probes: ["web"],
+    load: reports ? "agent" : undefined,
+    endpoints,
+  }));
+  const policies: Record<string, object> = byName((pool) => ({ pool, ...ttls }));
+  if (mailTtlSecs !== undefined) {
+    pools["mail"] = { endpoints: { mx: { pop: "fra", v4: "192.0.2.25" } } };
+    policies["mail"] = { pool: "mail", ttlSecs: mailTtlSecs };
+  }
+  if (idleTtlSecs !== undefined) policies["idle"] = { pool: "www0", ttlSecs: idleTtlSecs };
+  const steer = Object.fromEntries(Object.keys(policies).map((id) => [id, id]));
+  const config = {
+    node,
+    pops: Object.fromEntries(
+      POPS.map(({ id, at: [latitude, longitude] }) => [id, { latitude, longitude }]),
+    ),
+    probes: { web: { kind: "http", port, path: "/health", intervalMs: 1000, timeoutMs: 1000 } },
+    loads: { agent: { format: "json", port, path: "/load", load: "load" } },
+    pools,
+    maps: { world: { country: "loop.mmdb", default: "EU/DE" } },
+    policies,
+    zones: { "example.org": { file: "example.org.zone", steer } },
+  };
+  const networks = COUNTRIES.map(({ code }, i) => [`${20 + i}.0.0.0/8`, code]);
+  return {
+    "azimuth.yaml": stringify(config, { aliasDuplicateObjects: false }),
+    "example.org.zone": zoneText(1),
+    "loop.mmdb": countryMmdb(Object.fromEntries(networks)),
+  };
+}
+
+function namesOf({ pools = 1 }: LoopCase): readonly string[] {
+  return Array.from({ length: pools }, (_, i) => `www${i}`);
+}
+
+/** Load ÷ capacity of the fullest living POP during one phase. */
+export interface Phase {
+  readonly peak: number;
+  /** On average over the last 20 seconds. */
+  readonly end: number;
+  readonly overSecs: number;
+  /** From then on it stays within 5 points of the end. */
+  readonly settledSecs: number;
+}
+
+export interface LoopCourse {
+  readonly steady: Phase;
+  readonly loss: Phase;
+  readonly crowd: Phase;
+  readonly restart: Phase | null;
+}
+
+/** `open` starts the name server. */
+export async function runLoop(
+  one: LoopCase,
+  open: (machines: Machines) => Promise<LoopServer>,
+): Promise<LoopCourse> {
+  const resolvers = createResolvers(one);
+  const machines: Machines = { loads: loadsOf(resolvers, 1), lost: -1 };
+  const server = await open(machines);
+  let now = 0;
+  const run = async (secs: number, crowd = 1, isAway = false): Promise<number[]> => {
+    const fullest: number[] = [];
+    for (const end = now + secs; now < end; now += 1) {
+      await server.reach(now);
+      if (!isAway) await askAgain(server, resolvers, now, one.mailTtlSecs !== undefined);
+      machines.loads = loadsOf(resolvers, crowd);
+      const ratios = machines.loads.map((load, i) => load / POPS[i]!.capacity);
+      fullest.push(Math.max(...ratios.filter((_, i) => i !== machines.lost)));
+    }
+    return fullest;
+  };
+  try {
+    const scale = one.defaultTtls === true ? 5 : 1;
+    const steady = phaseOf(await run(90 * scale));
+    machines.lost = 0;
+    const loss = phaseOf(await run(90 * scale));
+    machines.lost = -1;
+    await run(120 * scale);
+    const crowd = phaseOf(await run(180 * scale, 3));
+    if (one.restartSecs === undefined) return { steady, loss, crowd, restart: null };
+    await server.stop();
+    await run(one.restartSecs, 3, true);
+    await server.start();
+    return { steady, loss, crowd, restart: phaseOf(await run(180 * scale, 3)) };
+  } finally {
+    await server.stop();
+  }
+}
+
+interface Caching extends Resolver {
+  readonly load: number;
+  /** The POP of its answer, and the second in which that ends. */
+  pop: number;
+  until: number;
+}
+
+function createResolvers(one: LoopCase): readonly Caching[] {
+  const prng = createPrng(one.seed ?? 1);
+  const names = namesOf(one);
+  const total = COUNTRIES.reduce((sum, { load }) => sum + load, 0);
+  return COUNTRIES.flatMap(({ code, load, pop }, country) => {
+    const length = Math.round((RESOLVERS * load) / total);
+    const sizes = Array.from({ length }, (_, i) => (i + 1) ** -0.6);
+    const sum = sizes.reduce((all, size) => all + size, 0);
+    return sizes.map((size, i) => ({
+      policy: names[i % names.length]!,
+      country: code,
+      subnet: `${20 + country}.${nextRandom(prng) % 256}.${i}.0/24`,
+      key: nextRandom(prng) | 0,
+      load: (load * size) / sum,
+      pop,
+      until: nextRandom(prng) % (one.defaultTtls === true ? 300 : 10),
+    }));
+  });
+}
+
+/** Resolvers whose answer has ended ask again, and keep the old one if they get none. */
+async function askAgain(
+  server: LoopServer,
+  resolvers: readonly Caching[],
+  now: number,
+  hasMail: boolean,
+): Promise<void> {
+  const due = resolvers.filter(({ until }) => until <= now);
+  const answers = await Promise.all(due.map((resolver) => server.ask(resolver)));
+  due.forEach((resolver, i) => {
+    const answer = answers[i] ?? null;
+    if (answer === null) return;
+    resolver.pop = answer.pop;
+    resolver.until = now + answer.ttlSecs;
+  });
+  if (hasMail) await server.ask({ ...resolvers[(now * 97) % resolvers.length]!, policy: "mail" });
+}
+
+function loadsOf(resolvers: readonly Caching[], crowd: number): readonly number[] {
+  const loads = POPS.map(() => 0);
+  for (const { pop, load, country } of resolvers) {
+    loads[pop]! += load * (country === CROWDED ? crowd : 1);
+  }
+  return loads;
+}
+
+function phaseOf(fullest: readonly number[]): Phase {
+  const end = fullest.slice(-20).reduce((sum, one) => sum + one, 0) / 20;
+  return {
+    peak: Math.max(...fullest),
+    end,
+    overSecs: fullest.filter((one) => one > 1).length,
+    settledSecs: fullest.findLastIndex((one) => Math.abs(one - end) > 0.05) + 1,
+  };
+}
