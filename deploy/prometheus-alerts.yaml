@@ -24,6 +24,11 @@ groups:
         expr: azimuth_file_refused > 0
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} cannot use {{ $labels.file }}" }
+      - alert: AzimuthStrategyFailed
+        expr: azimuth_strategy_failed == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "the strategy {{ $labels.strategy }} fails on {{ $labels.instance }}" }
       - alert: AzimuthDatabaseRefused
         expr: azimuth_database_refused == 1
         for: 1d

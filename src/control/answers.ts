@@ -12,8 +12,8 @@ import type { ControlCore } from "./state.ts";
 const KEPT = 0.92;
 
 export interface AnswerCounts {
-  /** Since the words were taken, by run of neighbouring regions (src/io/tallies.ts). */
-  readonly totals: Float64Array;
+  /** Since the words were taken, by run of neighbouring regions (src/io/tallies.ts). Null after a restart. */
+  readonly totals: Float64Array | null;
   readonly recent: Float64Array;
   /** Whether anything was asked of late. */
   readonly isAsked: boolean;
@@ -26,10 +26,10 @@ export function countAnswers(
   return new Map(
     [...answers].map(([policy, totals]) => {
       const before = core.answered.get(policy);
-      const isSame = before?.totals.length === totals.length;
+      const isSame = before?.recent.length === totals.length;
       const recent = totals.map((total, part) => {
         // Words of a new configuration begin at 0.
-        const more = isSame ? Math.max(0, total - before.totals[part]!) : total;
+        const more = isSame ? Math.max(0, total - (before.totals?.[part] ?? total)) : total;
         return (isSame ? before.recent[part]! * KEPT : 0) + more;
       });
       return [policy, { totals, recent, isAsked: recent.some((one) => one > 0) }];

@@ -8,13 +8,14 @@ import { leaseOfPlan } from "../steer/lease.ts";
 import { overlayShares, replaceLeft, type Sharing } from "../steer/overlay.ts";
 import type { RegionPlan } from "../steer/plans.ts";
 import { relieve } from "../steer/relief.ts";
-import { type BalanceInput, rowAt } from "../steer/rows.ts";
+import { type BalanceInput, rowAt, siteLoads } from "../steer/rows.ts";
 import { latenciesOf } from "../steer/score.ts";
-import { loadsOf } from "../steer/sites.ts";
+import type { EndpointLoad } from "../steer/sites.ts";
 import { type Strength, ways } from "../steer/strength.ts";
 import { candidatesOf } from "../steer/wishes.ts";
 import { askedBy } from "./answers.ts";
 import { clientLatency } from "./latencies.ts";
+import { earlierBalanceOf } from "./learned.ts";
 import { allProbeLatencies, probedMs } from "./probe-latencies.ts";
 import type { ControlCore, PlannedWith, PolicyRecord } from "./state.ts";
 
@@ -31,7 +32,8 @@ export function balanceOf(
   const { planned } = core;
   const before = planned.balance;
   if (before !== null && isCurrent(core, before, next, records, now)) return before;
-  return balanceClients(inputOf(core, next, records), before, now);
+  if (before !== null) core.earlierBalance = null;
+  return balanceClients(inputOf(core, next, records), before, now, earlierBalanceOf(core, now));
 }
 
 /** Rows that are shared anew at each change of health; of more only when reports are due. */
@@ -44,10 +46,10 @@ function isCurrent(
   records: readonly PolicyRecord[],
   now: number,
 ): boolean {
-  const { length } = before.shares;
-  if (now - before.movedAt >= balanceStepMs(length)) return false;
+  const { rowCount } = before;
+  if (now - before.movedAt >= balanceStepMs(rowCount)) return false;
   const isSame = records.every(({ structure }, i) => structure === before.structures[i]);
-  if (length > QUICK_ROWS_MAX && isSame) return true;
+  if (rowCount > QUICK_ROWS_MAX && isSame) return true;
   return (
     strengths === before.strengths &&
     records.every(({ structure, plans }) => core.policies.get(structure.policy.id)?.plans === plans)
@@ -61,18 +63,15 @@ export function inputOf(
   policies: readonly PolicyRecord[],
 ): BalanceInput {
   const { loads } = core;
+  const lastLoads = core.loadTable.lastFacts;
   const latency = (map: string, region: string, pop: string): number | null =>
     clientLatency(core, map, region, pop)?.ms ?? null;
   const servers = allProbeLatencies(core);
   const probed: BalanceInput["probed"] = ({ location }, pop) =>
     servers.length === 0 ? null : probedMs(servers, location, pop);
   const scores: BalanceInput["scores"] = (...names) => core.scores.get(scoreKey(...names));
-  // No name may have a policy that others name, and then nobody asks it.
-  const named = new Set(policies.flatMap(({ structure }) => structure.named ?? []));
-  const unasked = new Set([...named].map(({ id }) => id));
-  const asked: BalanceInput["asked"] = (policy, region) =>
-    askedBy(core, policy, region) ?? (unasked.has(policy) ? 0 : null);
-  return { policies, index, groups, strengths, loads, latency, probed, scores, asked };
+  const asked: BalanceInput["asked"] = (policy, region) => askedBy(core, policy, region);
+  return { policies, index, groups, strengths, loads, lastLoads, latency, probed, scores, asked };
 }
 
 /** Scorers that compare latencies. */
@@ -92,7 +91,7 @@ export function comparedLatencies(
   if (strategy !== undefined || !TIMED.has(scorer ?? "distance")) return new Map();
   const { rows } = balance;
   const input = inputOf(core, core.planned, [...core.policies.values()]);
-  const loads = loadsOf(rows.sites, input.groups, input.index, input.strengths, input.loads);
+  const loads = siteLoads(input, rows);
   const all = candidatesOf(input, rows, loads, rowAt(input, rows, rows.first[place]! + region));
   const latencies = latenciesOf(all);
   const { name } = record.structure.regions[region]!;
@@ -114,7 +113,17 @@ export function reliefOf(core: ControlCore, now: number): Uint8Array | null {
   if (relief !== null && balance !== null && now - balance.observedAt < BALANCE_STEP_MS) {
     return relief;
   }
-  return relieve(groups, endpoints, loads, relief);
+  return relieve(groups, endpoints, loads, relief, silentLoads(core, planned));
+}
+
+/** The last reports of endpoints that serve, and whose load is not known any more. */
+export function silentLoads(
+  { loads, loadTable }: ControlCore,
+  { endpoints, verdicts }: Pick<PlannedWith, "endpoints" | "verdicts">,
+): ReadonlyMap<string, EndpointLoad> {
+  const isUp = (id: string): boolean =>
+    ways[verdicts[endpoints.at.get(id) ?? -1]?.status ?? "down"] === ways.up;
+  return new Map([...loadTable.lastFacts].filter(([id]) => !loads.has(id) && isUp(id)));
 }
 
 /**

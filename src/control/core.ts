@@ -61,6 +61,7 @@ import type {
 } from "./event.ts";
 import { admitOutcome, follow, hearFollowed, probedHere } from "./following.ts";
 import { forcedTable, noteForced } from "./forced.ts";
+import { recallLearned } from "./learned.ts";
 import { ageLoads, createLoadTable, reportLoads, wantLoads } from "./loads.ts";
 import { judgeAll, noteOverload, replan, retime } from "./plan.ts";
 import {
@@ -103,6 +104,7 @@ export function createCore(): ControlCore {
     tracks: new Map(),
     ...{ vantages: null, agreed: new Map(), places: [], following: null },
     earlierPlaces: new Map(),
+    earlierBalance: null,
     loads: loadTable.facts,
     drains: loadTable.draining,
     loadTable,
@@ -208,7 +210,9 @@ function onConfigured(core: ControlCore, event: Configured): readonly ControlEff
   if (saved) takeSaved(core, saved, !isSameSteering(saved.state, state));
   core.ends = event.ends ?? new Map();
   core.verdicts = [];
-  effects.push(probe(core, now, beliefs), ...follow(core, now));
+  effects.push(probe(core, now, beliefs));
+  if (isFirst && event.recalled) recallLearned(core, event.recalled, event.earlier ?? [], now);
+  effects.push(...follow(core, now));
   judgeAll(core, now);
   if (isFirst) core.firstRoundBy = settleTime(core, now);
   if (event.tableInForce && isFirst) {

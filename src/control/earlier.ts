@@ -5,7 +5,7 @@
  * while its other servers are gone (V2 of src/health/speakers.ts).
  *
  * Invariant
- *   E1  A status is never taken over: only probes and other servers decide whether a target is up.
+ *   E1  This list gives no target a status. Only a recent one is taken over, by learned.ts.
  *   E2  What regions believed before the start keeps no target out of service that passes the probes of a
  *       server that hears too few others: it might do so for as long as they are gone.
  */

@@ -13,6 +13,7 @@ import type { BuiltZone } from "../table/build-zone.ts";
 import type { clientSources } from "./documents.ts";
 import type { EarlierTarget } from "./earlier.ts";
 import type { Followed } from "./following.ts";
+import type { Recalled } from "./learned.ts";
 import type { SavedSteering } from "./state.ts";
 
 /** The operator's wishes changed: a whole, checked configuration. */
@@ -34,6 +35,8 @@ export interface Configured {
   readonly saved?: SavedSteering | null;
   /** What a server before this one has remembered; only the first configuration takes it. */
   readonly earlier?: readonly EarlierTarget[];
+  /** The same for what it has learned. */
+  readonly recalled?: Recalled | null;
 }
 
 /** A zone was compiled, or could not be (`built` null: faults say why). */

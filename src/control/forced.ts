@@ -209,8 +209,8 @@ export function forceVerdicts(
     return {
       ...verdict,
       ...(leaving === undefined ? {} : { returnMs: leaving.ms }),
-      recoveredAt: Math.max(verdict.recoveredAt ?? 0, back),
-      returnedAt: Math.max(verdict.returnedAt ?? 0, back),
+      recoveredAt: Math.max(verdict.recoveredAt ?? back, back),
+      returnedAt: Math.max(verdict.returnedAt ?? back, back),
     };
   });
 }

@@ -18,6 +18,7 @@ import {
   type LoadTrack,
   newLoadTrack,
   observeLoad,
+  resumeLoad,
 } from "../health/load.ts";
 import { type LoadPlan, planLoads } from "../health/load-targets.ts";
 import type { LoadReading, ProbedConfiguration } from "../health/types.ts";
@@ -32,6 +33,8 @@ export interface LoadTable {
   readonly tracks: Map<string, LoadTrack>;
   /** By `pool/endpoint`: known loads. */
   readonly facts: Map<string, LoadFact>;
+  /** The same for the last that was known of each: a silent agent leaves its machine as large as it was. */
+  readonly lastFacts: Map<string, LoadFact>;
   /** Endpoints that want no new clients. */
   readonly draining: Set<string>;
   /** Changes that were noted since `minuteAt`, and those that were only counted. */
@@ -50,6 +53,7 @@ export function createLoadTable(): LoadTable {
     users: new Map(),
     tracks: new Map(),
     facts: new Map(),
+    lastFacts: new Map(),
     draining: new Set(),
     noted: 0,
     unnoted: 0,
@@ -89,6 +93,7 @@ export function wantLoads(
   table.users = users;
   for (const key of table.tracks.keys()) if (!users.has(key)) table.tracks.delete(key);
   table.facts.clear();
+  for (const id of table.lastFacts.keys()) if (!plan.endpoints.has(id)) table.lastFacts.delete(id);
   const drained = new Set(table.draining);
   table.draining.clear();
   for (const key of users.keys()) {
@@ -97,6 +102,51 @@ export function wantLoads(
     const track = table.tracks.get(key) ?? { ...newLoadTrack(now), draining };
     table.tracks.set(key, track);
     putFacts(table, key, track);
+  }
+}
+
+/** The last load of an endpoint, for the next server. */
+export interface LearnedLoad extends LoadFact {
+  readonly endpoint: string;
+  /** Its lease has not run out. */
+  readonly isKnown: boolean;
+  /** Key of the target that has reported it; null: it is from a cluster, or not known. */
+  readonly target: string | null;
+}
+
+export function learnedLoads(table: LoadTable): readonly LearnedLoad[] {
+  const { plan, tracks, facts, lastFacts } = table;
+  return [...new Map([...lastFacts, ...facts])].map(([endpoint, { load, capacity }]) => {
+    const key = plan.endpoints.get(endpoint)?.key ?? "";
+    const target = tracks.get(key)?.status === "known" ? key : null;
+    return { endpoint, load, capacity, isKnown: facts.has(endpoint), target };
+  });
+}
+
+/** Takes over what an earlier server knew. `now` null: its loads are too old to count as known. */
+export function recallLoads(
+  table: LoadTable,
+  learned: { readonly loads: readonly LearnedLoad[]; readonly draining: readonly string[] },
+  now: number | null,
+): void {
+  const { plan, tracks } = table;
+  const change = (key: string, to: (track: LoadTrack) => LoadTrack): void => {
+    tracks.set(key, to(tracks.get(key)!));
+    putFacts(table, key, tracks.get(key)!);
+  };
+  for (const endpoint of learned.draining) {
+    const key = plan.endpoints.get(endpoint)?.key ?? null;
+    if (key !== null) change(key, (track) => ({ ...track, draining: true }));
+  }
+  for (const { endpoint, load, capacity, isKnown, target } of learned.loads) {
+    const use = plan.endpoints.get(endpoint);
+    if (use === undefined) continue;
+    table.lastFacts.set(endpoint, { load, capacity });
+    if (!isKnown || now === null) continue;
+    // A configured capacity is not one that was reported.
+    const reported = { load, capacity: use.capacity > 0 ? 0 : capacity };
+    if (target === null) table.facts.set(endpoint, { load, capacity });
+    else if (target === use.key) change(target, (track) => resumeLoad(track, reported, now));
   }
 }
 
@@ -121,6 +171,7 @@ export function reportLoads(
 /** Forgets what is too old, and sums up what was not noted. */
 export function ageLoads(table: LoadTable, now: number): readonly TransitionNote[] {
   const notes: TransitionNote[] = [];
+  for (const [id, fact] of table.facts) table.lastFacts.set(id, fact);
   for (const [key, before] of table.tracks) {
     const after = expireLoad(before, now, table.plan.targets.get(key)!.probe.intervalMs);
     if (after !== before) notes.push(...putTrack(table, key, before, after, now));

@@ -24,7 +24,7 @@ import { relieve } from "../steer/relief.ts";
 import { regionsOfPolicy } from "../steer/site-region.ts";
 import { type Strength, strengthOf } from "../steer/strength.ts";
 import { type PlanRule, STAGE_POLICIES_MAX } from "../table/plans.ts";
-import { balanceOf, reliefOf, shareRows } from "./balance.ts";
+import { balanceOf, reliefOf, shareRows, silentLoads } from "./balance.ts";
 import { delayVerdicts } from "./delays.ts";
 import { agreedBefore, forgetEarlierPlaces } from "./earlier.ts";
 import type {
@@ -65,8 +65,8 @@ export function judgeAll(core: ControlCore, now: number): readonly TransitionNot
 
 /** Whether a target has no outcome yet. */
 export function isAwaitingOutcomes({ tracks }: Pick<ControlCore, "tracks">): boolean {
-  for (const { status, abstained } of tracks.values()) {
-    if (status === "unknown" && !abstained) return true;
+  for (const { status, provisional, abstained } of tracks.values()) {
+    if ((status === "unknown" || provisional) && !abstained) return true;
   }
   return false;
 }
@@ -238,7 +238,9 @@ export function planAll(
   const structures = structuresOf(desired.policies, regionsOf, table);
   const { groups } = table;
   const verdicts = settledVerdicts(core, judged, now);
-  const relief = core.loads.size === 0 ? null : relieve(groups, endpoints, core.loads, null);
+  const silent = silentLoads(core, { endpoints, verdicts });
+  const relief =
+    core.loads.size === 0 ? null : relieve(groups, endpoints, core.loads, null, silent);
   const strengths = groups.map((group) => strengthOf(group, endpoints, verdicts, now, relief));
   const { overloadedSince } = core;
   const state = { relief, balance: null, overloadedSince };

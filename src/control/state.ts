@@ -16,6 +16,7 @@ import type { DesiredState, GeoMap, Zone } from "../resource/types.ts";
 import type { Balance } from "../steer/balance.ts";
 import type { EndpointIndex } from "../steer/endpoints.ts";
 import type { Group } from "../steer/groups.ts";
+import type { LearnedBalance } from "../steer/learned.ts";
 import type { PolicyStructure } from "../steer/lines.ts";
 import type { Sharing } from "../steer/overlay.ts";
 import type { RegionPlan } from "../steer/plans.ts";
@@ -165,6 +166,8 @@ export interface ControlCore extends Judged {
   places: readonly string[];
   /** What they believed before the start, by target, until this server can tell (earlier.ts). */
   earlierPlaces: ReadonlyMap<string, PlaceStatuses>;
+  /** How clients were shared before the start, until this server shares them (learned.ts). */
+  earlierBalance: { readonly balance: LearnedBalance; readonly until: number } | null;
   /** What a cluster believes that this server follows; null if it probes by itself. */
   following: Following | null;
   /** By `pool/endpoint`: only endpoints whose load is known at the moment. In a server the map of `loadTable`. */

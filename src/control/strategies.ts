@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The inputs for the operator's own strategies, and their last results. */
-import { rowAt } from "../steer/rows.ts";
-import { loadsOf } from "../steer/sites.ts";
-import { candidatesOf } from "../steer/wishes.ts";
+import type { Policy } from "../resource/types.ts";
+import { rowAt, siteLoads } from "../steer/rows.ts";
+import { candidatesOf, nearSitesByPool } from "../steer/wishes.ts";
 import { inputOf, scoreKey } from "./balance.ts";
 import type { ControlCore } from "./state.ts";
 
-/** One region of one policy, with the sites that may serve it. Fits a StrategyInput of src/plugins. */
+/** One region of one policy, with the sites of one pool. Fits a StrategyInput of src/plugins. */
 export interface StrategyQuestion {
   readonly strategy: string;
   readonly region: { readonly name: string; readonly policy: string };
@@ -19,6 +19,8 @@ export interface StrategyQuestion {
     readonly health: number;
     readonly utilisation: number | null;
   }[];
+  /** The pool takes clients only when those before it are full. */
+  readonly isOverflow: boolean;
 }
 
 export function strategyQuestions(core: ControlCore): readonly StrategyQuestion[] {
@@ -26,39 +28,77 @@ export function strategyQuestions(core: ControlCore): readonly StrategyQuestion[
   if (balance === null) return [];
   const { rows } = balance;
   const input = inputOf(core, core.planned, [...core.policies.values()]);
-  const loads = loadsOf(rows.sites, input.groups, input.index, input.strengths, input.loads);
+  const loads = siteLoads(input, rows);
   return input.policies.flatMap(({ structure, plans }, policy) => {
-    const { id, strategy } = structure.policy;
+    const { id, strategy, allocator = "water-fill" } = structure.policy;
     if (strategy === undefined) return [];
     return plans.flatMap((plan, region) => {
       if (plan.entries.length === 0) return [];
-      const all = candidatesOf(
-        input,
-        rows,
-        loads,
-        rowAt(input, rows, rows.first[policy]! + region),
-      );
-      const sites = all.map(({ site, km, rttMs, health, utilisation }) => {
-        const { pool, pop } = rows.sites.sites[site]!;
-        const known = { distanceKm: Math.round(km), rttMs, health, utilisation };
-        return { pool, pop: pop.id, country: pop.country, ...known };
-      });
+      const row = rowAt(input, rows, rows.first[policy]! + region);
+      const [first, ...later] = nearSitesByPool(input, rows, row);
+      if (first === undefined) return [];
       const { name } = structure.regions[region]!;
-      return sites.length === 0 ? [] : [{ strategy, region: { name, policy: id }, sites }];
+      return [first, ...(allocator === "water-fill" ? later : [])].map((near) => {
+        const all = candidatesOf(input, rows, loads, row, near);
+        const sites = all.map(({ site, km, rttMs, health, utilisation }) => {
+          const { pool, pop } = rows.sites.sites[site]!;
+          const known = { distanceKm: Math.round(km), rttMs, health, utilisation };
+          return { pool, pop: pop.id, country: pop.country, ...known };
+        });
+        return { strategy, region: { name, policy: id }, sites, isOverflow: near !== first };
+      });
     });
   });
 }
 
-/** Scores by the key of `scoreKey`; null: filtered out. */
+type Scores = ControlCore["scores"];
+
+/** Scores by the key of `scoreKey`; null: filtered out. A question without any keeps those of `before`. */
 export function scoreTable(
   questions: readonly StrategyQuestion[],
-  scores: readonly (readonly (number | null)[])[],
-): ReadonlyMap<string, number | null> {
+  scores: readonly (readonly (number | null)[] | null)[],
+  before: Scores = new Map(),
+): Scores {
   const table = new Map<string, number | null>();
   questions.forEach(({ region, sites }, i) => {
     sites.forEach(({ pool, pop }, j) => {
-      table.set(scoreKey(region.policy, region.name, pool, pop), scores[i]![j]!);
+      const key = scoreKey(region.policy, region.name, pool, pop);
+      const score = scores[i] === null ? before.get(key) : scores[i]![j];
+      if (score !== undefined) table.set(key, score);
     });
   });
   return table;
+}
+
+/** All scores, with new ones for the policies of these questions. */
+export function mergeScores(
+  core: ControlCore,
+  questions: readonly StrategyQuestion[],
+  scores: readonly (readonly (number | null)[] | null)[],
+): Scores {
+  const asked = new Set(questions.map(({ region }) => region.policy));
+  const others = [...core.scores].filter(([key]) => !asked.has(policyOf(key)));
+  return new Map([...others, ...scoreTable(questions, scores, core.scores)]);
+}
+
+/** The scores of the policies that have one of these strategies. */
+export function keepScores(core: ControlCore, isKept: (strategy: string) => boolean): Scores {
+  if (core.scores.size === 0) return core.scores;
+  const kept = new Set(
+    policiesOf(core).flatMap(({ id, strategy }) => (strategy && isKept(strategy) ? id : [])),
+  );
+  return new Map([...core.scores].filter(([key]) => kept.has(policyOf(key))));
+}
+
+export function wantedStrategies(core: ControlCore): ReadonlySet<string> {
+  return new Set(policiesOf(core).flatMap(({ strategy }) => strategy ?? []));
+}
+
+/** Those that are wanted, and those that serve meanwhile. */
+function policiesOf(core: ControlCore): readonly Policy[] {
+  return [...core.desired.policies, ...(core.serving?.desired.policies ?? [])];
+}
+
+function policyOf(scoreKey: string): string {
+  return scoreKey.slice(0, scoreKey.indexOf("\n"));
 }

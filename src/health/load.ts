@@ -101,6 +101,13 @@ export function newLoadTrack(now: number): LoadTrack {
   };
 }
 
+/** A new track that goes on from numbers that were accepted before a restart. */
+export function resumeLoad(track: LoadTrack, fact: LoadFact, now: number): LoadTrack {
+  const gauge = (value: number): Gauge => ({ value, seenAt: now, refusal: null, jump: null });
+  const capacity = fact.capacity > 0 ? gauge(fact.capacity) : track.capacity;
+  return { ...track, status: "known", since: now, load: gauge(fact.load), capacity };
+}
+
 /** Folds one reading into a track. Readings older than the last one are ignored. */
 export function observeLoad(track: LoadTrack, reading: LoadReading, rule: LoadRule): LoadTrack {
   const { at, figures, reason } = reading;

@@ -4,7 +4,7 @@
  *
  * They run before queries arrive, not for each query, in a thread that does nothing else. Their
  * results are checked first: a score that is not a number, or a region without any site, is an
- * error of the file and moves no clients.
+ * error for that region alone.
  */
 import { reasonOf } from "../base/reason.ts";
 
@@ -42,10 +42,15 @@ export interface StrategyInput {
   readonly strategy: string;
   readonly region: StrategyRegion;
   readonly sites: readonly StrategySite[];
+  /** The sites of a later pool, which take clients only when the first is full: none need be left. */
+  readonly isOverflow?: boolean;
 }
 
-/** By input: a score for each site; null for those that were filtered out. */
-export type StrategyScores = readonly (readonly (number | null)[])[];
+export interface StrategyAnswer {
+  /** One for each site, null for those that were filtered out. Null if the strategy gave none. */
+  readonly scores: readonly (number | null)[] | null;
+  readonly error: string | null;
+}
 
 /** The strategy that a module exports; or why it has none. */
 export function strategyIn(
@@ -62,33 +67,30 @@ export function strategyIn(
   return { name, score, ...(filter === undefined ? {} : { filter }) };
 }
 
-/** Runs the strategies; the first error ends it. */
-export function scoreInputs(
+/** Runs a strategy for one region. */
+export function scoreInput(
   strategies: ReadonlyMap<string, Strategy>,
-  inputs: readonly StrategyInput[],
-): StrategyScores | { readonly error: string } {
-  const all: (readonly (number | null)[])[] = [];
-  for (const { strategy: name, region, sites } of inputs) {
-    const strategy = strategies.get(name);
-    if (strategy === undefined) return { error: `there is no strategy ${name}` };
-    const scores: (number | null)[] = [];
-    for (const site of sites) {
-      const where = `${name}: ${region.name}, ${site.pop}`;
-      try {
-        const isKept = strategy.filter?.(site, region) ?? true;
-        const score = isKept ? strategy.score(site, region) : null;
-        if (score !== null && !Number.isFinite(score)) {
-          return { error: `${where}: the score is ${String(score)}, which is not a number` };
-        }
-        scores.push(score);
-      } catch (error) {
-        return { error: `${where}: ${reasonOf(error)}` };
+  { strategy: name, region, sites, isOverflow = false }: StrategyInput,
+): StrategyAnswer {
+  const strategy = strategies.get(name);
+  if (strategy === undefined) return { scores: null, error: `there is no strategy ${name}` };
+  const scores: (number | null)[] = [];
+  for (const site of sites) {
+    const fail = (reason: string): StrategyAnswer => ({
+      scores: null,
+      error: `${name}: ${region.name}, ${site.pop}: ${reason}`,
+    });
+    try {
+      const isKept = strategy.filter?.(site, region) ?? true;
+      const score = isKept ? strategy.score(site, region) : null;
+      if (score !== null && !Number.isFinite(score)) {
+        return fail(`the score is ${String(score)}, which is not a number`);
       }
+      scores.push(score);
+    } catch (error) {
+      return fail(reasonOf(error));
     }
-    if (sites.length > 0 && scores.every((score) => score === null)) {
-      return { error: `${name}: ${region.name} is left without a site` };
-    }
-    all.push(scores);
   }
-  return all;
+  const isLeft = isOverflow || sites.length === 0 || scores.some((score) => score !== null);
+  return { scores, error: isLeft ? null : `${name}: ${region.name} is left without a site` };
 }

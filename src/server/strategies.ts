@@ -10,7 +10,7 @@ import type { Worker } from "node:worker_threads";
 import { type Fault, fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { scoreTable, strategyQuestions } from "../control/strategies.ts";
-import type { StrategyInput, StrategyScores } from "../plugins/strategy.ts";
+import type { StrategyAnswer, StrategyInput } from "../plugins/strategy.ts";
 import { suggestionText } from "../resource/suggest.ts";
 import type { Compiled } from "./compiled.ts";
 import { threadEntries } from "./entries.ts";
@@ -21,10 +21,12 @@ import {
   strategyFiles,
 } from "./strategy-thread.ts";
 
+type Scores = readonly StrategyAnswer["scores"][];
+
 /** Strategies that are loaded. */
 interface Strategies {
   readonly names: readonly string[];
-  score(inputs: readonly StrategyInput[]): Promise<StrategyScores | { readonly error: string }>;
+  score(inputs: readonly StrategyInput[]): Promise<Scores | { readonly error: string }>;
   close(): Promise<void>;
 }
 
@@ -116,10 +118,19 @@ async function openStrategies(
     async score(inputs) {
       worker.postMessage(inputs);
       const report = await reportOf(worker, answerMs);
-      if (report.kind === "scored") return report.scores;
+      if (report.kind === "scored") return scoresOf(inputs, report.answers);
       return { error: report.kind === "failed" ? report.error : "it did not answer" };
     },
   };
+}
+
+/** An error for a later pool refuses nothing: the scorer then orders its POPs. */
+function scoresOf(
+  inputs: readonly StrategyInput[],
+  answers: readonly StrategyAnswer[],
+): Scores | { readonly error: string } {
+  const failed = answers.find(({ error }, i) => error !== null && inputs[i]!.isOverflow !== true);
+  return failed === undefined ? answers.map(({ scores }) => scores) : { error: failed.error! };
 }
 
 /** What the thread says next. */

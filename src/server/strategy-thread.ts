@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The thread of the operator's own strategies: how it is started, and its messages. A server keeps
- * it running (workers/control/strategies.ts). Commands that try a configuration use it for a few
- * requests (strategies.ts).
+ * one running for each file (workers/control/strategy-file.ts). Commands that try a configuration use
+ * one for all files, for a few requests (strategies.ts).
  */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
-import type { StrategyScores } from "../plugins/strategy.ts";
+import type { StrategyAnswer } from "../plugins/strategy.ts";
 
 /** Loading and one round of scores. A busy machine must not cost an honest file its place. */
 export const STRATEGY_ANSWER_MS = 10_000;
@@ -20,7 +20,7 @@ export interface StrategyData {
 
 export type StrategyReport =
   | { readonly kind: "loaded"; readonly names: readonly string[] }
-  | { readonly kind: "scored"; readonly scores: StrategyScores | { readonly error: string } }
+  | { readonly kind: "scored"; readonly answers: readonly StrategyAnswer[] }
   | { readonly kind: "failed"; readonly error: string };
 
 /** It loads the files, reports that, and then answers each list of inputs with its scores. */
@@ -40,13 +40,14 @@ export function strategyFiles(folder: string): {
   try {
     const names = readdirSync(folder).filter((name) => /^[^.].*\.m?[jt]s$/.test(name));
     const files = names.sort().map((name) => join(folder, name));
+    // A link that leads nowhere fails by itself when it is loaded.
     const stamps = files.map((file) => {
-      const { mtimeMs, size, ino } = statSync(file);
-      return [file, mtimeMs, size, ino];
+      const found = statSync(file, { throwIfNoEntry: false });
+      return [file, found?.mtimeMs, found?.size, found?.ino];
     });
     return { files, stamp: JSON.stringify(stamps) };
   } catch {
-    // A folder that is not there has no strategies; one that is being written is looked at again.
+    // A folder that is not there has no strategies.
     return { files: [], stamp: "" };
   }
 }

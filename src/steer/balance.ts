@@ -11,14 +11,17 @@
  *   B1  It moves clients only among endpoints that are up, of pools that the region's own row names.
  *   B2  A share that would change by less than SHARE_STEP stays: rewriting the table at each report
  *       would move clients without need.
- *   B3  Learned values are stored by name, so they survive a change of the configuration.
+ *   B3  Learned values are passed on by name (learned.ts), so they survive a change of the
+ *       configuration and a restart.
+ *   B4  A policy affects others only by the load of its clients at the sites that they share: not by
+ *       its TTL, its size or its later pools.
  */
 
 import { sameValue } from "../base/same-value.ts";
 import { PLAN_PART_ALL } from "../layout/limits.ts";
-import type { Policy } from "../resource/types.ts";
 import { absentAt } from "./absent.ts";
 import { createDemand, type Demand, observeLoad } from "./demand.ts";
+import { type LearnedBalance, learnedOf, takeLearned } from "./learned.ts";
 import { newWalk, nextRank, type PolicyStructure } from "./lines.ts";
 import { createMissed } from "./missed.ts";
 import { familiesOf, only, type Sharing, shareEntries } from "./overlay.ts";
@@ -30,14 +33,23 @@ import {
   type Rows,
   rowAt,
   rowsOf,
-  siteRanks,
+  siteLoads,
   strengthsAt,
 } from "./rows.ts";
-import { kmTo, loadsOf, type SiteLoads } from "./sites.ts";
+import { kmTo, type SiteLoads } from "./sites.ts";
 import { leaveOutPops } from "./skips.ts";
 import { fillGroups, type Share } from "./spill.ts";
 import { type Strength, ways } from "./strength.ts";
-import { createIsLeftOut, isScored, scoreSites, wishesOf } from "./wishes.ts";
+import {
+  concernedOf,
+  createIsLeftOut,
+  isBalanced,
+  isScored,
+  plannedShares,
+  preferredRanks,
+  scoreSites,
+  wishesOf,
+} from "./wishes.ts";
 
 /** From one look at the reports to the next. Milliseconds. */
 export const BALANCE_STEP_MS = 5000;
@@ -60,6 +72,8 @@ export interface Balance {
   readonly rows: Rows;
   readonly structures: readonly PolicyStructure[];
   readonly demand: Demand;
+  /** Rows of the policies that load or scores concern. */
+  readonly rowCount: number;
   /** By row: the shares in force, by site. */
   readonly shares: readonly (readonly Share[])[];
   /** By policy and region: how clients are shared, where the plan alone does not say it. */
@@ -74,37 +88,30 @@ export interface Balance {
 
 /**
  * The balance at this moment; null if nobody reports and no policy has a scorer. `before` may be that of
- * other policies.
+ * other policies. Without it, `earlier` is what was learned before a restart.
  */
 export function balanceClients(
   input: BalanceInput,
   before: Balance | null,
   now: number,
+  earlier: LearnedBalance | null = null,
 ): Balance | null {
-  const { policies, groups, index, strengths } = input;
+  const { policies, strengths } = input;
   if (input.loads.size === 0 && !policies.some((one) => isBalanced(one.structure.policy)))
     return null;
   const rows = before !== null && isSame(before, input) ? before.rows : rowsOf(input);
-  const loads = loadsOf(rows.sites, groups, index, strengths, input.loads);
-  const wishes = wishesOf(input, rows, loads);
-  const old = before?.rows === rows ? before : begin(input, rows, wishes, before);
+  const loads = siteLoads(input, rows);
+  const concerned = concernedOf(input);
+  const wishes = wishesOf(input, rows, loads, concerned);
+  const old = before?.rows === rows ? before : begin(input, rows, wishes, before, earlier, now);
   const { demand } = old;
+  const rowCount = policies.reduce(
+    (sum, { plans }, i) => sum + (concerned[i] ? plans.length : 0),
+    0,
+  );
   const sinceMs = now - old.observedAt;
-  const isDue = sinceMs >= balanceStepMs(wishes.length);
-  if (isDue) {
-    const guess = wishes.map((_, row) => {
-      const { structure, region } = rowAt(input, rows, row);
-      return input.asked?.(structure.policy.id, region) ?? null;
-    });
-    observeLoad(demand, {
-      guess,
-      load: loads.load,
-      shares: old.shares,
-      stepMs: Math.min(sinceMs, 4 * balanceStepMs(wishes.length)),
-      ttlMs: 1000 * policies.reduce((most, one) => Math.max(most, one.structure.policy.ttlSecs), 1),
-      delayMs: REPORT_DELAY_MS,
-    });
-  }
+  const isDue = sinceMs >= balanceStepMs(rowCount);
+  if (isDue) observe(input, old, loads, concerned, Math.min(sinceMs, 4 * balanceStepMs(rowCount)));
   const filled = fill(input, rows, loads, wishes, demand);
   const sinceMoveMs = Math.min(now - old.movedAt, BALANCE_STEP_MS);
   const shares = wishes.map((wish, row) => {
@@ -126,12 +133,33 @@ export function balanceClients(
   const moved = movedOf(input, rows, loads, shares, old);
   const structures = policies.map(({ structure }) => structure);
   const observedAt = isDue ? now : old.observedAt;
-  return { rows, structures, demand, shares, moved, strengths, observedAt, movedAt: now };
+  return { rows, structures, demand, rowCount, shares, moved, strengths, observedAt, movedAt: now };
 }
 
-/** Its plans are not the last word, whether anybody reports or not. */
-function isBalanced(policy: Policy): boolean {
-  return isScored(policy) || policy.moveMaxRatio !== undefined;
+/** Takes the reports into the demand of `old`. */
+function observe(
+  input: BalanceInput,
+  old: Balance,
+  { load }: SiteLoads,
+  concerned: readonly boolean[],
+  stepMs: number,
+): void {
+  const { rows, demand } = old;
+  const guess = old.shares.map(() => 0);
+  const ttlMs = old.shares.map(() => 1000);
+  const shares = old.shares.map((own, row) => {
+    if (!concerned[rows.policyOf[row]!]) return own;
+    const at = rowAt(input, rows, row);
+    const { policy } = at.structure;
+    const plan = input.policies[at.policy]!.plans[at.region]!;
+    // Answers from before a failure have the normal TTL, and a TTL may have grown beyond it.
+    const normalSecs = Math.min(...(plan.asked ?? [policy]).map(({ ttlSecs }) => ttlSecs));
+    ttlMs[row] = 1000 * Math.max(1, normalSecs, plan.ttlSecs);
+    guess[row] = input.asked?.(policy.id, at.region) ?? 0;
+    // While no site is known to be up nothing is shared, and clients go where the plan says.
+    return own.length > 0 ? own : plannedShares(input, rows, at);
+  });
+  observeLoad(demand, { guess, load, shares, stepMs, ttlMs, delayMs: REPORT_DELAY_MS });
 }
 
 function isSame({ structures, rows }: Balance, { policies, groups }: BalanceInput): boolean {
@@ -152,22 +180,26 @@ function fill(
 ): ReadonlyMap<number, readonly Share[]> {
   const ranks = function* (row: number): Generator<readonly number[]> {
     const at = rowAt(input, rows, row);
-    if ((at.by.allocator ?? "water-fill") !== "water-fill") return;
+    if (!isFilled(at)) return;
     const isLeftOut = createIsLeftOut(input, rows, loads, at);
-    const ranks = isScored(at.by)
-      ? scoreSites(input, rows, loads, at).map(({ site }) => [site])
-      : siteRanks(input, rows, at);
-    for (const rank of ranks) {
+    for (const rank of preferredRanks(input, rows, loads, at)) {
       const open = rank.filter((site) => !isLeftOut(site));
       if (open.length > 0) yield open;
     }
   };
   const harm = (row: number): number => {
-    if (Number.isNaN(rows.harm[row]!)) rows.harm[row] = harmOf(rows, rowAt(input, rows, row));
+    const at = rowAt(input, rows, row);
+    // Its clients cannot be moved, so the others have to go.
+    if (!isFilled(at)) return Number.POSITIVE_INFINITY;
+    if (Number.isNaN(rows.harm[row]!)) rows.harm[row] = harmOf(rows, at);
     return rows.harm[row]!;
   };
   const limit = limitsOf(input, rows, demand, wishes, loads.capacity);
   return fillGroups({ demand: demand.asked, nearest: wishes, ranks, harm, limit }).shares;
+}
+
+function isFilled({ by }: Row): boolean {
+  return (by.allocator ?? "water-fill") === "water-fill";
 }
 
 /** How much farther the second rank of a region is than the first. */
@@ -175,85 +207,72 @@ function harmOf({ sites }: Rows, { structure, region }: Row): number {
   const [section] = structure.lines[structure.lineOf[region]!]!.own;
   const walk = newWalk();
   const [first, next] = [0, 1].map(() => section && nextRank(structure, region, section, walk));
-  if (!first || !next) return Number.POSITIVE_INFINITY;
+  if (!first || !next) return Number.MAX_VALUE;
   const km = ([group]: readonly number[]): number =>
     kmTo(structure.regions[region]!, sites.sites[sites.ofGroup[group!]!]!.pop);
   return km(next) - km(first);
 }
 
-/** Up to where each site is filled: all sites of a pool alike, as far as the pool has to go. */
+/**
+ * Up to where each site is filled: all sites of a pool alike, as far as the pool has to go. Beyond its
+ * capacity it has to go only for clients that have no next pool.
+ */
 function limitsOf(
-  { index }: BalanceInput,
-  { sites, succeeded }: Rows,
+  input: BalanceInput,
+  rows: Rows,
   { asked, trim }: Demand,
   wishes: readonly (readonly Share[])[],
   capacity: Float64Array,
 ): Float64Array {
+  const { sites } = rows.sites;
   const able = capacity.map((one, site) => one / Math.exp(trim[site]!));
-  const totals = new Map<string, { asked: number; able: number }>();
-  for (const { pool } of sites.sites) totals.set(pool, { asked: 0, able: 0 });
-  sites.sites.forEach(({ pool }, site) => {
+  const totals = new Map(sites.map(({ pool }) => [pool, { asked: 0, bound: 0, able: 0 }]));
+  sites.forEach(({ pool }, site) => {
     totals.get(pool)!.able += able[site]!;
   });
   wishes.forEach((shares, row) => {
+    if (shares.length === 0) return;
+    const { structure, region } = rowAt(input, rows, row);
+    const last = structure.lines[structure.lineOf[region]!]!.own.findLast((one) => !one.standby);
     for (const { group: site, part } of shares) {
-      totals.get(sites.sites[site]!.pool)!.asked += part * asked[row]!;
+      const { pool } = sites[site]!;
+      const total = totals.get(pool)!;
+      total.asked += part * asked[row]!;
+      if (pool === last?.pool) total.bound += part * asked[row]!;
     }
   });
   return able.map((one, site) => {
     if (one === 0) return 0;
-    const { pool } = sites.sites[site]!;
+    const { pool } = sites[site]!;
     const total = totals.get(pool)!;
-    const needed = (HEADROOM * total.asked) / total.able;
-    const { targetRatio } = index.pools.get(pool)!;
-    return one * Math.max(targetRatio, succeeded.has(pool) ? Math.min(1, needed) : needed);
+    const ratioOf = (demand: number): number => (HEADROOM * demand) / total.able;
+    const { targetRatio } = input.index.pools.get(pool)!;
+    return one * Math.max(targetRatio, Math.min(1, ratioOf(total.asked)), ratioOf(total.bound));
   });
 }
 
-/**
- * B3: what is known of regions and sites that the policies before had as well: what they ask for, and
- * where their clients are.
- */
+/** B3: a balance for new rows, with what is known of them. */
 function begin(
   input: BalanceInput,
   rows: Rows,
   wishes: readonly (readonly Share[])[],
   before: Balance | null,
+  earlier: LearnedBalance | null,
+  now: number,
 ): Balance {
-  const { sites } = rows.sites;
-  const rowsAll = wishes.map((_, row) => rowAt(input, rows, row));
-  const guess = rowsAll.map(({ structure, region }) => structure.regions[region]!.addresses ?? 1);
-  const demand = createDemand(guess, wishes, sites.length);
-  const shares = [...wishes];
   const structures = input.policies.map(({ structure }) => structure);
-  const begun = { rows, structures, demand, shares, moved: new Map(), strengths: input.strengths };
-  if (before === null) return { ...begun, observedAt: Number.NEGATIVE_INFINITY, movedAt: 0 };
-  const nameOf = (structure: PolicyStructure, region: number): string =>
-    JSON.stringify([structure.policy.id, structure.regions[region]!.name]);
-  const oldRows = new Map<string, number>();
-  before.structures.forEach((structure, i) => {
-    structure.regions.forEach((_, region) => {
-      oldRows.set(nameOf(structure, region), before.rows.first[i]! + region);
-    });
-  });
-  const siteName = ({ pool, pop }: (typeof sites)[number]): string =>
-    JSON.stringify([pool, pop.id]);
-  const newSites = new Map(sites.map((site, i) => [siteName(site), i]));
-  const siteOf = before.rows.sites.sites.map((site) => newSites.get(siteName(site)) ?? -1);
-  const carry = (old: readonly Share[]): readonly Share[] =>
-    old.flatMap(({ group, part }) => (siteOf[group]! < 0 ? [] : [{ group: siteOf[group]!, part }]));
-  rowsAll.forEach(({ structure, region }, row) => {
-    const old = oldRows.get(nameOf(structure, region));
-    if (old === undefined) return;
-    demand.asked[row] = before.demand.asked[old]!;
-    demand.settling[row] = carry(before.demand.settling[old]!);
-    demand.present[row] = carry(before.demand.present[old]!);
-    shares[row] = carry(before.shares[old]!);
-  });
-  siteOf.forEach((site, old) => {
-    if (site >= 0) demand.trim[site] = before.demand.trim[old]!;
-  });
-  return { ...begun, observedAt: before.observedAt, movedAt: before.movedAt };
+  const guess = structures.flatMap(({ regions }) => regions.map(({ addresses = 1 }) => addresses));
+  const demand = createDemand(guess, wishes, rows.sites.sites.length);
+  const learner = { rows, structures, demand, shares: [...wishes] };
+  const learned = before === null ? earlier : learnedOf(before);
+  if (learned !== null) takeLearned(learner, learned);
+  // The time without a server does not count: reports go on where they have ended, too.
+  const { observedAt, movedAt } = before ?? {
+    observedAt: earlier === null ? Number.NEGATIVE_INFINITY : now,
+    movedAt: earlier === null ? 0 : now,
+  };
+  const { strengths } = input;
+  return { ...learner, rowCount: 0, moved: new Map(), strengths, observedAt, movedAt };
 }
 
 /** B2 */

@@ -8,7 +8,8 @@
  *
  * **Cached answers.** A client uses an old answer until its TTL ends, and reports are smoothed. So
  * loads are compared with the shares of that earlier time, not with the present ones: otherwise
- * clients that still use their old site would count as new demand.
+ * clients that still use their old site would count as new demand. Each region has the TTL of its
+ * own policy.
  *
  * **Trim.** The remaining difference between expected and reported load is attributed to the group:
  * a different machine, or an estimated capacity. This correction changes slowly, is limited and
@@ -58,10 +59,10 @@ export interface Observation {
   /** By region: the shares in force since the last step. */
   readonly shares: readonly (readonly Share[])[];
   readonly stepMs: number;
-  /** By region: how much it has asked of late, in any unit; null: not known. */
-  readonly guess?: readonly (number | null)[];
-  /** How long answers are kept. */
-  readonly ttlMs: number;
+  /** By region: how much it has asked of late, in any unit. */
+  readonly guess?: readonly number[];
+  /** By region: how long answers are kept. */
+  readonly ttlMs: readonly number[];
   /** Time that reports take and are smoothed over. */
   readonly delayMs: number;
 }
@@ -70,15 +71,15 @@ export interface Observation {
 export function observeLoad(demand: Demand, observation: Observation): void {
   const { asked, settling, present, trim } = demand;
   const { load, shares, stepMs, ttlMs, delayMs } = observation;
-  const settled = 1 - Math.exp((-2 * stepMs) / ttlMs);
   const reported = 1 - Math.exp(-stepMs / delayMs);
   shares.forEach((next, region) => {
     const old = settling[region]!;
+    const settled = 1 - Math.exp((-2 * stepMs) / ttlMs[region]!);
     if (old !== next) settling[region] = approach(old, next, settled);
     const seen = present[region]!;
     if (seen !== settling[region]) present[region] = approach(seen, settling[region]!, reported);
   });
-  if (observation.guess?.every((one) => one !== null)) weighRegions(demand, observation.guess);
+  if (observation.guess !== undefined) weighRegions(demand, observation.guess);
   beginRegions(demand, load);
   const ratio = compare(expectedLoad(demand), load);
   present.forEach((groups, region) => {
@@ -92,8 +93,9 @@ export function observeLoad(demand: Demand, observation: Observation): void {
     }
     if (known > 0) asked[region] = asked[region]! * (1 - known + factor);
   });
-  const gain = (TRIM_GAIN * stepMs) / (ttlMs / 2 + delayMs);
+  const groupTtlMs = meanTtls(demand, ttlMs);
   compare(expectedLoad(demand), load).forEach((one, group) => {
+    const gain = (TRIM_GAIN * stepMs) / (groupTtlMs[group]! / 2 + delayMs);
     const change = Number.isNaN(one) ? 0 : gain * (one - 1);
     const bounded = Math.max(-TRIM_STEP_MAX, Math.min(TRIM_STEP_MAX, change));
     const next = trim[group]! * (1 - TRIM_LEAK) + bounded;
@@ -101,15 +103,35 @@ export function observeLoad(demand: Demand, observation: Observation): void {
   });
 }
 
+/** By group: the TTL of its clients, on average by their demand; NaN if it has none. */
+function meanTtls({ asked, present, trim }: Demand, ttlMs: readonly number[]): Float64Array {
+  const sum = new Float64Array(trim.length);
+  const weighted = new Float64Array(trim.length);
+  present.forEach((groups, region) => {
+    for (const { group, part } of groups) {
+      sum[group] = sum[group]! + part * asked[region]!;
+      weighted[group] = weighted[group]! + part * asked[region]! * ttlMs[region]!;
+    }
+  });
+  return weighted.map((one, group) => one / sum[group]!);
+}
+
 /** Part of what a group's regions ask for that is divided anew at each step. */
 const WEIGHED = 0.2;
 
-/** Brings the regions of each group nearer to how they compare by their queries. The sums stay. */
+/**
+ * Brings the regions of each group nearer to how they compare by their queries. The sums stay. Where
+ * no region of a group has asked this server, nothing is known, and nothing changes.
+ */
 function weighRegions({ guess, asked, present }: Demand, queries: readonly number[]): void {
+  const counted = new Set<number>();
+  present.forEach((shares, region) => {
+    if (queries[region]! > 0) for (const { group } of shares) counted.add(group);
+  });
   const groups = new Map<number, { asked: number; queries: number }>();
   present.forEach((shares, region) => {
     // A region that has never asked has no clients to speak of, and may get some.
-    guess[region] = queries[region]! + 1e-3;
+    if (shares.some(({ group }) => counted.has(group))) guess[region] = queries[region]! + 1e-3;
     for (const { group, part } of shares) {
       const sum = groups.get(group) ?? { asked: 0, queries: 0 };
       groups.set(group, sum);
@@ -121,7 +143,8 @@ function weighRegions({ guess, asked, present }: Demand, queries: readonly numbe
     let wanted = 0;
     for (const { group, part } of shares) {
       const sum = groups.get(group)!;
-      wanted += (part * guess[region]! * sum.asked) / sum.queries;
+      const byQueries = (guess[region]! * sum.asked) / sum.queries;
+      wanted += part * (counted.has(group) ? byQueries : asked[region]!);
     }
     if (shares.length > 0) asked[region] = asked[region]! * (1 - WEIGHED) + wanted * WEIGHED;
   });
@@ -165,8 +188,12 @@ function compare(expected: Float64Array, load: Float64Array): Float64Array {
   );
 }
 
-/** Shares on the way from `old` to `next`; `next` itself when they are as good as there. */
+/**
+ * Shares on the way from `old` to `next`; `next` itself when they are as good as there. No shares mean
+ * that nothing is known, not that there are no clients, so there is no way from them or to them.
+ */
 function approach(old: readonly Share[], next: readonly Share[], pace: number): readonly Share[] {
+  if (old.length === 0 || next.length === 0 || pace > 0.999) return next;
   const parts = new Map(old.map(({ group, part }) => [group, part * (1 - pace)]));
   let apart = 0;
   for (const { group, part } of next) {

@@ -11,11 +11,11 @@
 import { PLAN_PART_ALL } from "../layout/limits.ts";
 import { allocators } from "./allocate.ts";
 import { largestShares } from "./overlay.ts";
-import { type BalanceInput, type Row, type Rows, rowAt, siteRanks, strengthsAt } from "./rows.ts";
-import { loadsOf, type SiteLoads } from "./sites.ts";
+import { type BalanceInput, type Row, type Rows, rowAt, siteLoads, strengthsAt } from "./rows.ts";
+import type { SiteLoads } from "./sites.ts";
 import type { Share } from "./spill.ts";
 import { type EndpointFact, type Strength, strengthOf } from "./strength.ts";
-import { candidatesOf, isScored, nearSites, scoreSites } from "./wishes.ts";
+import { candidatesOf, isScored, nearSites, preferredRanks, scoreSites } from "./wishes.ts";
 
 const WELL: EndpointFact = {
   status: "up",
@@ -81,8 +81,8 @@ function asIfWell(input: BalanceInput): BalanceInput {
 }
 
 /** Sites without a report have nothing to do. */
-function idleLoads({ groups, index, strengths, loads }: BalanceInput, { sites }: Rows): SiteLoads {
-  const { load, capacity } = loadsOf(sites, groups, index, strengths, loads);
+function idleLoads(input: BalanceInput, rows: Rows): SiteLoads {
+  const { load, capacity } = siteLoads(input, rows);
   return { load: load.map((one) => (Number.isNaN(one) ? 0 : one)), capacity };
 }
 
@@ -102,11 +102,8 @@ function* wishedSites(
     for (const { site } of scored.slice(0, at.skip)) yield site;
     yield* countingSites(allocators[allocator](scored.slice(at.skip)));
   } else {
-    const ranks = isScored(at.by)
-      ? scoreSites(well, rows, loads, at).map(({ site }) => [site])
-      : siteRanks(well, rows, at);
     let left = served.size;
-    for (const rank of ranks) {
+    for (const rank of preferredRanks(well, rows, loads, at)) {
       yield* rank;
       left -= rank.filter((site) => served.has(site)).length;
       if (left === 0) return;

@@ -17,26 +17,32 @@ const STEP_SLACK = 0.75;
 
 /**
  * By endpoint index: steps of its weight that it takes, 1..RAMP_STEPS. `before` is the last result. An
- * endpoint in several groups takes the least that one of them asks for.
+ * endpoint in several groups takes the least that one of them asks for. `silent`: the last reports of
+ * endpoints that serve and report no more; they count as being as full as the others.
  */
 export function relieve(
   groups: readonly Group[],
   index: EndpointIndex,
   loads: ReadonlyMap<string, EndpointLoad>,
   before: Uint8Array | null,
+  silent: ReadonlyMap<string, EndpointLoad> = new Map(),
 ): Uint8Array {
   const steps = new Uint8Array(index.endpoints.length).fill(RAMP_STEPS);
   for (const { pool, endpoints } of groups) {
     if (endpoints.length < 2) continue;
     const members = endpoints.map((endpoint) => {
       const { id, endpoint: one } = index.endpoints[endpoint]!;
-      const fact = loads.get(id);
-      return { endpoint, weight: one.weight, fact, room: one.capacity || (fact?.capacity ?? 0) };
+      const fact = loads.get(id) ?? silent.get(id);
+      const room = one.capacity || (fact?.capacity ?? 0);
+      return { endpoint, weight: one.weight, fact, room, isSilent: !loads.has(id) };
     });
     const reporting = members.filter(({ fact, weight }) => fact !== undefined && weight > 0);
     if (reporting.length < 2 || reporting.some(({ room }) => room === 0)) continue;
-    const total = reporting.reduce((sum, { fact }) => sum + fact!.load, 0);
-    const room = reporting.reduce((sum, one) => sum + one.room, 0);
+    const heard = reporting.filter(({ isSilent }) => !isSilent);
+    const counted = heard.length > 0 ? heard : reporting;
+    const roomOf = (all: typeof members): number => all.reduce((sum, one) => sum + one.room, 0);
+    const room = roomOf(reporting);
+    const total = (counted.reduce((sum, { fact }) => sum + fact!.load, 0) * room) / roomOf(counted);
     const ratio = Math.max(index.pools.get(pool)!.targetRatio, total / room);
     const parts = fillMembers(
       reporting.map(({ weight }) => weight),

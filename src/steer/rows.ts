@@ -11,7 +11,7 @@ import type { EndpointIndex } from "./endpoints.ts";
 import type { Group } from "./groups.ts";
 import { type PolicyStructure, ranksOf } from "./lines.ts";
 import type { RegionPlan } from "./plans.ts";
-import { type EndpointLoad, kmTo, type Sites, sitesOf } from "./sites.ts";
+import { type EndpointLoad, kmTo, loadsOf, type SiteLoads, type Sites, sitesOf } from "./sites.ts";
 import { type Strength, ways } from "./strength.ts";
 
 /** A policy with the plans that its regions have while there is room everywhere. */
@@ -27,11 +27,13 @@ export interface BalanceInput {
   readonly strengths: readonly Strength[];
   /** By `pool/endpoint`. */
   readonly loads: ReadonlyMap<string, EndpointLoad>;
+  /** The same for the last report of each endpoint, however old. */
+  readonly lastLoads?: ReadonlyMap<string, EndpointLoad>;
   /** Measured between a region of a map and a POP, in milliseconds; null if it is not. */
   readonly latency?: (map: string, region: string, pop: string) => number | null;
   /** The same between a name server in the region and the POP. */
   readonly probed?: (region: Region, pop: string) => number | null;
-  /** How much a region has asked of late, in any unit; null while nothing is known of the policy. */
+  /** How much a region has asked of late, in any unit; null if the policy was not asked. */
   readonly asked?: (policy: string, region: number) => number | null;
   /** Of the operator's own strategy; null: left out, undefined: not known. */
   readonly scores?: (
@@ -51,8 +53,6 @@ export interface Rows {
   readonly policyOf: Uint16Array;
   /** By policy and site: the group of that policy; -1 if it has none. */
   readonly groupAt: readonly Int32Array[];
-  /** Pools after which a row of `match` names another. */
-  readonly succeeded: ReadonlySet<string>;
   /** By row: what its clients lose at the next rank, whoever lives; NaN until it is asked for. */
   readonly harm: Float64Array;
 }
@@ -64,13 +64,11 @@ export function rowsOf({ policies, groups, index }: BalanceInput): Rows {
     first[i + 1] = first[i]! + plans.length;
   });
   const policyOf = new Uint16Array(first[policies.length]!);
-  const succeeded = new Set<string>();
   const groupAt = policies.map(({ structure }, i) => {
     policyOf.fill(i, first[i]!, first[i + 1]!);
     const own = new Int32Array(sites.sites.length).fill(-1);
     for (const line of structure.lines) {
       const service = line.own.filter(({ standby }) => !standby);
-      for (const { pool } of service.slice(0, -1)) succeeded.add(pool);
       for (const group of service.flatMap((section) => section.groups)) {
         const site = sites.ofGroup[group]!;
         if (site >= 0) own[site] = group;
@@ -79,7 +77,12 @@ export function rowsOf({ policies, groups, index }: BalanceInput): Rows {
     return own;
   });
   const harm = new Float64Array(policyOf.length).fill(Number.NaN);
-  return { sites, groups, first, policyOf, groupAt, succeeded, harm };
+  return { sites, groups, first, policyOf, groupAt, harm };
+}
+
+export function siteLoads(input: BalanceInput, { sites }: Rows): SiteLoads {
+  const { groups, index, strengths, loads, lastLoads } = input;
+  return loadsOf(sites, groups, index, strengths, loads, lastLoads);
 }
 
 export interface Row {

@@ -4,9 +4,10 @@
  * Policies with a different slow start have separate groups there, but the machines are the same.
  *
  * The load of an endpoint without reports is unknown, never zero. If some endpoints of a site
- * report, the others are assumed to be equally busy in proportion to their weights. The capacities
- * of endpoints count only if every endpoint in service has one. Otherwise the capacity of the POP
- * counts, and its pools share it in proportion to their present use.
+ * report, the others are assumed to be equally busy in proportion to their weights. A silent endpoint
+ * keeps its last capacity, or is as large as its neighbours: an overloaded machine is the one whose
+ * agent stalls. The capacities of endpoints count only if every endpoint in service has one.
+ * Otherwise the capacity of the POP counts, and its pools share it in proportion to their use.
  */
 import type { Region } from "../geo/types.ts";
 import type { Pop } from "../resource/types.ts";
@@ -58,46 +59,81 @@ export interface SiteLoads {
   readonly capacity: Float64Array;
 }
 
+/** `last`: the last report of each endpoint, however old. */
 export function loadsOf(
   { sites }: Sites,
   groups: readonly Group[],
   index: EndpointIndex,
   strengths: readonly Strength[],
   loads: ReadonlyMap<string, EndpointLoad>,
+  last: ReadonlyMap<string, EndpointLoad> = loads,
 ): SiteLoads {
-  const load = new Float64Array(sites.length).fill(Number.NaN);
-  const capacity = new Float64Array(sites.length).fill(Number.POSITIVE_INFINITY);
+  const load = new Float64Array(sites.length);
+  const capacity = new Float64Array(sites.length);
+  /** The load, or the last one that was known. */
+  const use = new Float64Array(sites.length);
   const byPop = new Map<Pop, number>();
   sites.forEach(({ pop, group }, site) => {
     const strength = strengths[group]!;
-    let [sum, reported, weight, room, limited] = [0, 0, 0, 0, true];
-    groups[group]!.endpoints.forEach((endpoint, i) => {
+    const members = groups[group]!.endpoints.flatMap((endpoint, i): readonly Member[] => {
       const { id, endpoint: one } = index.endpoints[endpoint]!;
       const { ramp, answers } = strength.shares[i]!;
-      if ((answers & strength.serves[ways.up]!) === 0) return;
+      if ((answers & strength.serves[ways.up]!) === 0) return [];
       const fact = loads.get(id);
-      const own = one.weight * ramp;
-      weight += own;
-      const able = one.capacity || (fact?.capacity ?? 0);
-      limited &&= able > 0;
-      room += able;
-      if (fact === undefined) return;
-      reported += own;
-      sum += fact.load;
+      const room = one.capacity || ((fact ?? last.get(id))?.capacity ?? 0);
+      return [{ weight: one.weight, ramp, room, load: fact?.load, lastLoad: last.get(id)?.load }];
     });
-    if (reported > 0) load[site] = (sum * weight) / reported;
+    load[site] = totalLoad(members, "load");
+    use[site] = Number.isNaN(load[site]) ? totalLoad(members, "lastLoad") : load[site];
     // A site that has just come back takes its clients bit by bit.
-    if (weight === 0) capacity[site] = 0;
-    else if (limited) capacity[site] = room * (strength.weight / strength.fullWeight);
-    if (reported > 0) byPop.set(pop, (byPop.get(pop) ?? 0) + load[site]!);
+    const part = strength.weight / strength.fullWeight;
+    capacity[site] = members.length === 0 ? 0 : totalRoom(members) * part;
+    if (!Number.isNaN(use[site])) byPop.set(pop, (byPop.get(pop) ?? 0) + use[site]);
   });
   sites.forEach(({ pop }, site) => {
     const total = byPop.get(pop);
-    if (pop.capacity === 0 || total === undefined || Number.isNaN(load[site]!)) return;
-    const part = total === 0 ? 1 : load[site]! / total;
+    if (pop.capacity === 0 || total === undefined || Number.isNaN(use[site]!)) return;
+    const part = total === 0 ? 1 : use[site]! / total;
     capacity[site] = Math.min(capacity[site]!, pop.capacity * part);
   });
   return { load, capacity };
+}
+
+/** An endpoint that serves. */
+interface Member {
+  readonly weight: number;
+  readonly ramp: number;
+  /** Its capacity; 0 if it is not known. */
+  readonly room: number;
+  readonly load: number | undefined;
+  readonly lastLoad: number | undefined;
+}
+
+/** NaN if it is known of none. */
+function totalLoad(members: readonly Member[], of: "load" | "lastLoad"): number {
+  let [sum, reported, all] = [0, 0, 0];
+  for (const member of members) {
+    const own = member.weight * member.ramp;
+    all += own;
+    if (member[of] === undefined) continue;
+    reported += own;
+    sum += member[of];
+  }
+  return reported === 0 ? Number.NaN : (sum * all) / reported;
+}
+
+function totalRoom(members: readonly Member[]): number {
+  let [sum, known, all] = [0, 0, 0];
+  for (const { weight, room, load, lastLoad } of members) {
+    // It reports, and names no limit.
+    if (room === 0 && (load ?? lastLoad) !== undefined) return Number.POSITIVE_INFINITY;
+    all += weight;
+    known += room === 0 ? 0 : weight;
+    sum += room;
+  }
+  // Without any report, an endpoint without a capacity has none on purpose.
+  const isSilent = members.every(({ load, lastLoad }) => (load ?? lastLoad) === undefined);
+  return known === 0 || (isSilent && known < all) ? Number.POSITIVE_INFINITY : (sum * all) / known;
 }
 
 /** How far a POP counts for a region (reach.ts); 0 for a region without coordinates. */

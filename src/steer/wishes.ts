@@ -27,45 +27,73 @@ export function isScored({ scorer, allocator, strategy }: Policy): boolean {
   );
 }
 
+/** Its plans are not the last word, whether anybody reports or not. */
+export function isBalanced(policy: Policy): boolean {
+  return isScored(policy) || policy.moveMaxRatio !== undefined;
+}
+
+/** By policy: whether load or scores concern it. The others are not modelled, and affect nobody. */
+export function concernedOf({ policies, index, loads }: BalanceInput): readonly boolean[] {
+  const reporting = new Set(index.endpoints.flatMap(({ id, pool }) => (loads.has(id) ? pool : [])));
+  return policies.map(
+    ({ structure: { policy, named = [], lines } }) =>
+      [policy, ...named].some(isBalanced) ||
+      lines.some(({ own }) => own.some(({ pool }) => reporting.has(pool))),
+  );
+}
+
 /** By row: shares by site; empty if load and scores do not concern it. */
 export function wishesOf(
   input: BalanceInput,
   rows: Rows,
   loads: SiteLoads,
+  concerned = concernedOf(input),
 ): readonly (readonly Share[])[] {
-  const { sites, groupAt, first } = rows;
-  return input.policies.flatMap(({ structure, plans }, policy) => {
+  return input.policies.flatMap(({ plans }, policy) => {
+    if (!concerned[policy]) return plans.map(() => NOBODY);
     const known = new Map<RegionPlan, readonly Share[]>();
     return plans.map((plan, region) => {
       const before = known.get(plan);
       if (before !== undefined) return before;
-      const { by = structure.policy } = plan;
-      const shares = by.order === "nearest" ? sharesOf(plan, input.strengths) : NOBODY;
-      const bySite = shares.map(({ group, part }) => ({ group: sites.ofGroup[group]!, part }));
-      const isOurs = bySite.every(({ group }) => group >= 0 && groupAt[policy]![group]! >= 0);
-      if (!isOurs || bySite.length === 0) return NOBODY;
-      if (isScored(by)) {
-        return byScore(input, rows, loads, rowAt(input, rows, first[policy]! + region));
-      }
-      const next = byCapacity(bySite, loads.capacity);
+      const row = rowAt(input, rows, rows.first[policy]! + region);
+      const planned = isUp(plan, input.strengths) ? plannedShares(input, rows, row) : NOBODY;
+      if (planned.length === 0) return NOBODY;
+      if (isScored(row.by)) return byScore(input, rows, loads, row);
+      const next = byCapacity(planned, loads.capacity);
       known.set(plan, next);
       return next;
     });
   });
 }
 
-/** By group: what a plan gives to those that serve the families of its first entry. */
-function sharesOf(
-  { state, entries }: RegionPlan,
-  strengths: readonly Strength[],
+/** The entries of a plan that serve the families of its first one. */
+function leadingEntries({ entries }: RegionPlan): RegionPlan["entries"] {
+  return entries.filter(({ families }) => families === entries[0]!.families);
+}
+
+function isUp(plan: RegionPlan, strengths: readonly Strength[]): boolean {
+  return (
+    plan.state !== planStates.ALL_DOWN &&
+    leadingEntries(plan).every(
+      ({ group, families }) => (strengths[group]!.serves[ways.up]! & families) !== 0,
+    )
+  );
+}
+
+/** By site: where the plan alone sends clients, be the sites up or not. Empty if not to its own sites. */
+export function plannedShares(
+  { policies, strengths }: BalanceInput,
+  { sites, groupAt }: Rows,
+  { policy, region, by }: Row,
 ): readonly Share[] {
-  const families = entries[0]?.families ?? 0;
-  const own = entries.filter((entry) => entry.families === families);
-  const isUp = own.every(({ group }) => (strengths[group]!.serves[ways.up]! & families) !== 0);
-  if (state === planStates.ALL_DOWN || !isUp) return NOBODY;
-  const weights = own.map(({ group, part }) => strengths[group]!.weight * part);
-  const sum = weights.reduce((total, one) => total + one, 0);
-  return own.map(({ group }, i) => ({ group, part: weights[i]! / sum }));
+  if (by.order !== "nearest") return NOBODY;
+  const shares = leadingEntries(policies[policy]!.plans[region]!).map(({ group, part }) => ({
+    group: sites.ofGroup[group]!,
+    part: Math.max(1, strengths[group]!.weight) * part,
+  }));
+  if (!shares.every(({ group }) => group >= 0 && groupAt[policy]![group]! >= 0)) return NOBODY;
+  const sum = shares.reduce((total, { part }) => total + part, 0);
+  return shares.map(({ group, part }) => ({ group, part: part / sum }));
 }
 
 /** Equally near sites share by what they can take, if that is known of all of them. */
@@ -112,29 +140,64 @@ export function createIsLeftOut(
   return (site) => left.has(rows.groupAt[row.policy]![site]!);
 }
 
-/** Those that are scored. Not looked for farther: the order of all POPs takes time (nearest.ts). */
-export function nearSites(input: BalanceInput, rows: Rows, row: Row): readonly number[] {
+/**
+ * The sites that are scored, pool by pool in the order of the row. Not looked for farther than needed:
+ * the order of all POPs takes time (nearest.ts).
+ */
+export function* nearSitesByPool(
+  input: BalanceInput,
+  rows: Rows,
+  row: Row,
+): Generator<readonly number[]> {
   const { sites } = rows.sites;
-  const near: number[] = [];
+  let pool = "";
+  let near: number[] = [];
   for (const rank of siteRanks(input, rows, row)) {
-    if (near.length > 0 && sites[rank[0]!]!.pool !== sites[near[0]!]!.pool) break;
+    if (sites[rank[0]!]!.pool !== pool) {
+      if (near.length > 0 && near.length < CANDIDATES_MAX) yield near;
+      pool = sites[rank[0]!]!.pool;
+      near = [];
+    }
+    if (near.length >= CANDIDATES_MAX) continue;
     near.push(...rank);
-    if (near.length >= CANDIDATES_MAX) break;
+    if (near.length >= CANDIDATES_MAX) yield near.slice(0, CANDIDATES_MAX);
   }
-  return near.slice(0, CANDIDATES_MAX);
+  if (near.length > 0 && near.length < CANDIDATES_MAX) yield near;
 }
 
-/** The sites of the pool that serves a region, the nearest first. */
+/** Those of the pool that serves the region. */
+export function nearSites(input: BalanceInput, rows: Rows, row: Row): readonly number[] {
+  const [first = []] = nearSitesByPool(input, rows, row);
+  return first;
+}
+
+/** The order in which the sites of a row are filled: pool after pool, each by distance or by score. */
+export function* preferredRanks(
+  input: BalanceInput,
+  rows: Rows,
+  loads: SiteLoads,
+  row: Row,
+): Generator<readonly number[]> {
+  if (!isScored(row.by)) return yield* siteRanks(input, rows, row);
+  let isOverflow = false;
+  for (const near of nearSitesByPool(input, rows, row)) {
+    for (const { site } of scoreSites(input, rows, loads, row, near, isOverflow)) yield [site];
+    isOverflow = true;
+  }
+}
+
+/** Sites of one pool as a region sees them, the nearest first; by default of the pool that serves it. */
 export function candidatesOf(
   input: BalanceInput,
   rows: Rows,
   { load, capacity }: SiteLoads,
   row: Row,
+  near = nearSites(input, rows, row),
 ): readonly Candidate[] {
   const { sites } = rows.sites;
   const { policy, regions } = row.structure;
   const candidates: Candidate[] = [];
-  for (const site of nearSites(input, rows, row)) {
+  for (const site of near) {
     const { group, pop } = sites[site]!;
     const { shares, serves, fullWeight } = input.strengths[group]!;
     const living = shares.filter(({ answers }) => (answers & serves[ways.up]!) !== 0).length;
@@ -153,19 +216,25 @@ export function candidatesOf(
   return candidates;
 }
 
-/** The same with their scores, the best first. */
+/**
+ * The same with their scores, the best first. If a strategy leaves out all sites, the scorer decides,
+ * since clients must go somewhere; but a pool that would only take overflow then takes none.
+ */
 export function scoreSites(
   input: BalanceInput,
   rows: Rows,
   loads: SiteLoads,
   row: Row,
+  near = nearSites(input, rows, row),
+  isOverflow = false,
 ): readonly Scored[] {
-  const candidates = candidatesOf(input, rows, loads, row);
+  const candidates = candidatesOf(input, rows, loads, row, near);
   const policy = row.by;
   const own = policy.strategy === undefined ? null : ownScores(input, rows, row, candidates);
   const { distanceWeight = 0.4, latencyWeight = 0.6, raw = false } = policy;
   const weights = { distance: distanceWeight, latency: latencyWeight, raw };
-  const scores = own ?? scorers[policy.scorer ?? "distance"](candidates, weights);
+  const isUsable = own !== null && (isOverflow || own.some((score) => score !== null));
+  const scores = isUsable ? own : scorers[policy.scorer ?? "distance"](candidates, weights);
   return candidates
     .flatMap(({ site, utilisation }, i) => {
       const score = scores[i]!;
@@ -185,6 +254,5 @@ function ownScores(
     const { pool, pop } = sites.sites[site]!;
     return scores?.(by.id, structure.regions[region]!.name, pool, pop.id);
   });
-  const isWhole = own.every((score) => score !== undefined) && own.some((score) => score !== null);
-  return isWhole ? (own as (number | null)[]) : null;
+  return own.every((score) => score !== undefined) ? own : null;
 }

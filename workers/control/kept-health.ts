@@ -2,12 +2,14 @@
 /**
  * Remembers over a restart which targets are down or have just recovered, and what single regions believe
  * (src/control/earlier.ts). It is read at the start, and written when it changes, at most once a second.
+ * What changes all the time has a file of its own (kept-learned.ts).
  */
 import { reasonOf } from "../../src/base/reason.ts";
 import { sameValue } from "../../src/base/same-value.ts";
 import { type EarlierTarget, targetsToRemember } from "../../src/control/earlier.ts";
 import { HEALTH_FILE_NAME, readHealth, writeHealth } from "../../src/io/health-file.ts";
 import type { KeptDelaysOptions } from "./kept-delays.ts";
+import { createKeptLearned, type KeptLearned } from "./kept-learned.ts";
 
 /** From one look to the next. Milliseconds. */
 const LOOK_MS = 1000;
@@ -15,8 +17,11 @@ const LOOK_MS = 1000;
 export interface KeptHealth {
   /** Of the server before this one. */
   readonly earlier: readonly EarlierTarget[];
+  readonly recall: KeptLearned["take"];
   /** Writes what has changed. */
   tick(): void;
+  /** The same, at once: the server ends. */
+  close(): Promise<void>;
 }
 
 export function createKeptHealth(options: KeptDelaysOptions): KeptHealth {
@@ -29,23 +34,33 @@ export function createKeptHealth(options: KeptDelaysOptions): KeptHealth {
   let written = isOther ? null : earlier;
   let lookedAt = Number.NEGATIVE_INFINITY;
   let failed = "";
+  const learned = createKeptLearned(options);
+  const save = (): void => {
+    // Before there is a configuration nothing is known, and the file stays.
+    if (loop.core.tracks.size === 0) return;
+    lookedAt = now();
+    const rows = targetsToRemember(loop.core, lookedAt);
+    if (sameValue(rows, written)) return;
+    try {
+      writeHealth(stateFolder, rows, offsetMs());
+      written = rows;
+      failed = "";
+    } catch (error) {
+      const reason = reasonOf(error);
+      if (reason !== failed) log.error({ reason }, `${HEALTH_FILE_NAME} could not be saved`);
+      failed = reason;
+    }
+  };
   return {
     earlier,
+    recall: learned.take,
     tick() {
-      // Before there is a configuration nothing is known, and the file stays.
-      if (now() < lookedAt + LOOK_MS || loop.core.tracks.size === 0) return;
-      lookedAt = now();
-      const rows = targetsToRemember(loop.core, lookedAt);
-      if (sameValue(rows, written)) return;
-      try {
-        writeHealth(stateFolder, rows, offsetMs());
-        written = rows;
-        failed = "";
-      } catch (error) {
-        const reason = reasonOf(error);
-        if (reason !== failed) log.error({ reason }, `${HEALTH_FILE_NAME} could not be saved`);
-        failed = reason;
-      }
+      if (now() >= lookedAt + LOOK_MS) save();
+      learned.tick();
+    },
+    close() {
+      save();
+      return learned.close();
     },
   };
 }

@@ -139,11 +139,13 @@ export function createLatencyService({
 function createOwnProbes({ core }: Pick<Loop, "core">, startedAt: number) {
   /** Location path; "" if unknown. */
   let place = "";
-  let last: PlacedLatencies | null = null;
+  /** Undefined before the first look: then what was measured before a restart holds. */
+  let last: PlacedLatencies | null | undefined;
+  const latest = () => (last === undefined ? (core.measured.probes ?? null) : last);
   // The first probes after a start take longer.
   let lookedAt = startedAt;
   return {
-    last: () => last,
+    last: latest,
     configured(location: string | null, { pops }: Pick<DesiredState, "pops">): void {
       const found = location === null ? "" : serverPlace(location, pops);
       place = typeof found === "string" ? "" : found.location;
@@ -152,7 +154,7 @@ function createOwnProbes({ core }: Pick<Loop, "core">, startedAt: number) {
     look(now: number): boolean {
       if (now < lookedAt + PROBES_MS) return false;
       lookedAt = now;
-      const before = JSON.stringify(last);
+      const before = JSON.stringify(latest());
       last = place === "" ? null : probeLatencies(core, place);
       return JSON.stringify(last) !== before;
     },

@@ -48,7 +48,7 @@ import { createCatalogs } from "./catalogs.ts";
 import { createChallengeService } from "./challenges.ts";
 import { createChangedFiles } from "./changed-files.ts";
 import { type ClusterService, createClusterService } from "./cluster.ts";
-import type { Configuration, ConfigurationOptions } from "./configuration.ts";
+import type { ConfigurationOptions } from "./configuration.ts";
 import { createDatabases } from "./databases.ts";
 import { createForcedService, type ForcedServiceOptions } from "./forced-states.ts";
 import { createKeptDelays } from "./kept-delays.ts";
@@ -72,7 +72,7 @@ import { refusedFiles } from "./refused-files.ts";
 import { createReloads } from "./reloads.ts";
 import { createResolverService } from "./resolvers.ts";
 import { createRevisions } from "./revisions.ts";
-import { findSteering, statesOf } from "./saved-steering.ts";
+import { steeringOf } from "./saved-steering.ts";
 import { createSaver } from "./saver.ts";
 import { resultOf } from "./settled.ts";
 import { openWithStaged } from "./staged-revision.ts";
@@ -196,7 +196,7 @@ export async function runControl(
   // The prober ends with its port, and this thread could not end while it listens.
   for (const one of [prober, transfer, webhooks, otlp, files]) one?.close();
   await api.close();
-  await Promise.all([strategies.close(), parts.databases.close()]);
+  await Promise.all([strategies.close(), parts.databases.close(), parts.health.close()]);
   await compilersEnd;
   await saver.close();
   await history.close();
@@ -258,8 +258,8 @@ function note(
 }
 
 /** Parts with metrics of their own. */
-function countingOf({ anycast, cluster, databases, otlp, webhooks }: Parts) {
-  return [webhooks, otlp, cluster, databases, anycast];
+function countingOf({ anycast, cluster, databases, otlp, strategies, webhooks }: Parts) {
+  return [webhooks, otlp, cluster, databases, anycast, strategies];
 }
 
 function familiesOf(
@@ -383,15 +383,6 @@ function openSettings(words: Int32Array, { cookieSecret }: ControlData) {
   return (node: LastGood["node"], { zones }: LastGood["state"]) => apply(node, kindsOf(zones));
 }
 
-/** What the saved table steers by. */
-function steeringOf(
-  { image }: Publisher,
-  { desired }: Pick<Configuration, "desired">,
-  { configFile, node }: ControlData,
-) {
-  return findSteering(image, statesOf(desired(), node.stateFolder, configFile));
-}
-
 /** When a table is in force, this thread gives way to those that answer from it. */
 function awaitTable(servesSaved: boolean) {
   const { promise: firstTable, resolve: onFirstTable } = Promise.withResolvers<void>();
@@ -495,6 +486,7 @@ function apply(parts: EarlyParts, post: Post, loaded: LastGood, keep: () => Pack
     revisionInForce: image.revision,
     saved: parts.saved,
     earlier: parts.health.earlier,
+    recalled: parts.health.recall(),
   });
   // After a small zone, which is compiled at once.
   setImmediate(() => post({ kind: "configured", lastGood: keep() }));
@@ -543,6 +535,7 @@ function viewOf(
     configFaults: () => [...state.faults, ...state.credentialFaults],
     refusedFiles: () => refusedFiles(state, loop.core),
     databases: parts.databases,
+    strategies: parts.strategies,
     configRefused: () => state.isRefused,
     isConfigured: () => state.isConfigured,
     unsaved: saver.problem,

@@ -9,12 +9,24 @@
 import type { SavedSteering } from "../../src/control/state.ts";
 import type { Region } from "../../src/geo/types.ts";
 import { sha256 } from "../../src/io/digest.ts";
+import type { Publisher } from "../../src/io/publisher.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
 import { readLastGood } from "../../src/server/last-good.ts";
+import type { ControlData } from "../../src/server/messages.ts";
 import { buildSteering } from "../../src/table/build-steering.ts";
 import { equalDigests } from "../../src/table/digest.ts";
 import { regionsOf } from "../../src/table/map-regions.ts";
 import type { TableImage } from "../../src/table/table-image.ts";
+import type { Configuration } from "./configuration.ts";
+
+/** What the saved table steers by. */
+export function steeringOf(
+  { image }: Pick<Publisher, "image">,
+  { desired }: Pick<Configuration, "desired">,
+  { configFile, node }: ControlData,
+): SavedSteering | null {
+  return findSteering(image, statesOf(desired(), node.stateFolder, configFile));
+}
 
 /**
  * Configurations that the table may have been made from. To be called before the one that is wanted is

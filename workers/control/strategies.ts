@@ -1,31 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Runs the operator's own strategies in a thread, and keeps the last valid version.
- *
- * Invariants
- *   G1  When the folder changes, a second thread loads all its files. It first computes the scores
- *       that are needed now, and replaces the first thread only if there is no error.
- *   G2  A thread that does not answer in time, or whose answer is an error, is ended. Its last
- *       valid scores are used until the folder changes.
- *   G3  Each result is reported once.
+ * Runs the operator's own strategies: watches their folder, has each file compute its scores every few
+ * seconds (strategy-file.ts), and shows which of them fail.
  */
-import type { Worker } from "node:worker_threads";
-import { reasonOf } from "../../src/base/reason.ts";
+import { basename, parse } from "node:path";
 import {
+  keepScores,
+  mergeScores,
   type StrategyQuestion,
-  scoreTable,
   strategyQuestions,
+  wantedStrategies,
 } from "../../src/control/strategies.ts";
-import type { StrategyScores } from "../../src/plugins/strategy.ts";
-import {
-  STRATEGY_ANSWER_MS,
-  type StrategyReport,
-  startStrategyThread,
-  strategyFiles,
-} from "../../src/server/strategy-thread.ts";
+import { STRATEGY_ANSWER_MS, strategyFiles } from "../../src/server/strategy-thread.ts";
 import type { Log } from "../../src/telemetry/log.ts";
+import type { Family } from "../../src/telemetry/metrics.ts";
 import type { TransitionRing } from "../../src/telemetry/transitions.ts";
 import type { Loop } from "./loop.ts";
+import {
+  closeFile,
+  createStrategyFile,
+  type Failure,
+  reloadFile,
+  runFile,
+  type StrategyFile,
+  type StrategyHost,
+} from "./strategy-file.ts";
 
 /** From one look at the folder and the questions to the next. Milliseconds. */
 const STEP_MS = 5000;
@@ -33,6 +32,8 @@ const STEP_MS = 5000;
 export interface Strategies {
   /** To be called often; does something every few seconds. */
   tick(): void;
+  warnings(): readonly string[];
+  families(): readonly Family[];
   close(): Promise<void>;
 }
 
@@ -47,118 +48,132 @@ export interface StrategiesOptions {
   readonly answerMs?: number;
 }
 
-interface Runner {
-  readonly worker: Worker;
-  readonly files: number;
-  /** What it was asked last; null while nothing is under way. */
-  asked: readonly StrategyQuestion[] | null;
-  timer: NodeJS.Timeout | null;
-}
-
 interface State extends StrategiesOptions {
   /** What the folder had at the last look. */
   stamp: string;
   lookedAt: number;
-  current: Runner | null;
-  /** G1: on its way to become the current one. */
-  next: Runner | null;
+  /** By path. */
+  readonly files: Map<string, StrategyFile>;
+  /** Strategies that policies name and no file has. */
+  missing: readonly string[];
+  /** By strategy: those of this round, once one was asked for. */
+  questions: ReadonlyMap<string, readonly StrategyQuestion[]> | null;
 }
 
 export function createStrategies(options: StrategiesOptions): Strategies {
-  const lookedAt = Number.NEGATIVE_INFINITY;
-  const s: State = { ...options, stamp: "", lookedAt, current: null, next: null };
+  const s: State = {
+    ...options,
+    stamp: "",
+    lookedAt: Number.NEGATIVE_INFINITY,
+    files: new Map(),
+    missing: [],
+    questions: null,
+  };
+  const host = hostOf(s);
   return {
     tick() {
-      if (s.folder === null || s.now() < s.lookedAt + STEP_MS) return;
+      if (s.now() < s.lookedAt + STEP_MS) return;
       s.lookedAt = s.now();
-      const { files, stamp } = strategyFiles(s.folder);
-      if (stamp !== s.stamp) {
-        s.stamp = stamp;
-        start(s, files);
-      } else if (s.current !== null && s.current.asked === null) {
-        const questions = strategyQuestions(s.loop.core);
-        if (questions.length > 0) ask(s, s.current, questions);
-      }
+      s.questions = null;
+      if (s.folder !== null) lookAtFolder(s, s.folder, host);
+      const wanted = wantedStrategies(s.loop.core);
+      for (const file of s.files.values()) runFile(file, wanted);
+      forgetMissing(s, wanted);
     },
+    warnings: () => [
+      ...[...s.files.values()].flatMap((file) =>
+        [file.refusal, file.error].flatMap((failure) => (failure ? textOf(file, failure) : [])),
+      ),
+      ...s.missing.map((name) => `there is no strategy ${name}; the scorer decides instead`),
+    ],
+    families: () => familiesOf(s),
     async close() {
-      const runners = [s.current, s.next].flatMap((runner) => runner ?? []);
-      for (const runner of runners) end(s, runner);
-      await Promise.all(runners.map(({ worker }) => worker.terminate()));
+      await Promise.all([...s.files.values()].map(closeFile));
     },
   };
 }
 
-/** G1 */
-function start(s: State, files: readonly string[]): void {
-  if (s.next !== null) end(s, s.next);
-  if (files.length === 0) {
-    if (s.current !== null) end(s, s.current);
-    s.loop.feed({ kind: "scored", now: s.now(), scores: new Map() });
-    return;
+function lookAtFolder(s: State, folder: string, host: StrategyHost): void {
+  const { files, stamp } = strategyFiles(folder);
+  if (stamp === s.stamp) return;
+  s.stamp = stamp;
+  for (const [path, file] of s.files) {
+    if (files.includes(path)) reloadFile(file);
+    else {
+      void closeFile(file);
+      s.files.delete(path);
+    }
   }
-  const worker = startStrategyThread(s.entry, files);
-  const runner: Runner = { worker, files: files.length, asked: null, timer: null };
-  s.next = runner;
-  expect(s, runner);
-  worker.on("message", (report: StrategyReport) => hear(s, runner, report));
-  worker.on("error", (error) => fail(s, runner, reasonOf(error)));
-  worker.on("exit", () => fail(s, runner, "its thread has ended"));
-}
-
-/** G2 */
-function expect(s: State, runner: Runner): void {
-  const { answerMs = STRATEGY_ANSWER_MS } = s;
-  const late = (): void => fail(s, runner, `no answer within ${answerMs} ms`);
-  runner.timer = setTimeout(late, answerMs);
-}
-
-function ask(s: State, runner: Runner, questions: readonly StrategyQuestion[]): void {
-  runner.asked = questions;
-  expect(s, runner);
-  runner.worker.postMessage(questions);
-}
-
-function hear(s: State, runner: Runner, report: StrategyReport): void {
-  if (runner.timer !== null) clearTimeout(runner.timer);
-  if (report.kind === "failed") fail(s, runner, report.error);
-  else if (report.kind === "loaded") ask(s, runner, strategyQuestions(s.loop.core));
-  else if ("error" in report.scores) fail(s, runner, report.scores.error);
-  else take(s, runner, report.scores);
-}
-
-function take(s: State, runner: Runner, answers: StrategyScores): void {
-  const { asked } = runner;
-  runner.asked = null;
-  if (runner === s.next) {
-    if (s.current !== null) end(s, s.current);
-    s.current = s.next;
-    s.next = null;
-    note(s, "loaded", "running", `${runner.files} files`);
+  for (const path of files) {
+    if (!s.files.has(path)) s.files.set(path, createStrategyFile(host, path));
   }
-  s.loop.feed({ kind: "scored", now: s.now(), scores: scoreTable(asked ?? [], answers) });
 }
 
-function fail(s: State, runner: Runner, error: string): void {
-  if (runner !== s.current && runner !== s.next) return;
-  const holds =
-    runner === s.current
-      ? "the last good scores stay in use"
-      : s.current === null
-        ? "distance decides instead"
-        : "the previous version stays in use";
-  s.log.error({ reason: error }, `strategies: put aside; ${holds}`);
-  note(s, "running", "put aside", error);
-  end(s, runner);
+/** Drops the scores of strategies that are gone. A file that was never loaded may have any name. */
+function forgetMissing(s: State, wanted: ReadonlySet<string>): void {
+  const names = [...s.files.values()].flatMap(({ name, current }) => [name, current?.name]);
+  s.missing = names.includes(null) ? [] : [...wanted].filter((name) => !names.includes(name));
+  const { core, feed } = s.loop;
+  const scores = keepScores(core, (name) => !s.missing.includes(name));
+  if (scores.size < core.scores.size) feed({ kind: "scored", now: s.now(), scores });
 }
 
-function end(s: State, runner: Runner): void {
-  if (runner.timer !== null) clearTimeout(runner.timer);
-  if (runner === s.current) s.current = null;
-  if (runner === s.next) s.next = null;
-  void runner.worker.terminate();
+function hostOf(s: State): StrategyHost {
+  const { entry, now, loop, answerMs = STRATEGY_ANSWER_MS } = s;
+  return {
+    entry,
+    answerMs,
+    now,
+    questions(name) {
+      s.questions ??= Map.groupBy(strategyQuestions(loop.core), ({ strategy }) => strategy);
+      return s.questions.get(name) ?? [];
+    },
+    scored(questions, answers) {
+      if (questions.length === 0) return;
+      const own = answers.map(({ scores }) => scores);
+      loop.feed({ kind: "scored", now: now(), scores: mergeScores(loop.core, questions, own) });
+    },
+    isTaken: (name, by) =>
+      [...s.files.values()].some(
+        (file) =>
+          file !== by && file.name === name && [file.current?.name, file.next?.name].includes(name),
+      ),
+    report(file, failure) {
+      if (failure !== null) s.log.error({ reason: failure.reason }, textOf(file, failure));
+      s.transitions.record({
+        atMs: Date.now(),
+        kind: "server",
+        subject: "strategies",
+        from: failure === null ? "loaded" : "running",
+        to: failure?.state ?? "running",
+        reason: failure === null ? basename(file.path) : reasonOf(file, failure),
+      });
+    },
+  };
 }
 
-function note({ transitions }: State, from: string, to: string, reason: string): void {
-  const about = { kind: "server", subject: "strategies", from, to, reason } as const;
-  transitions.record({ atMs: Date.now(), ...about });
+/** Errors of a strategy begin with its name, and those of a file with the file's. Others get it here. */
+function reasonOf({ path, name }: StrategyFile, { reason }: Failure): string {
+  const isNamed = [basename(path), name].some((own) => reason.startsWith(`${own}: `));
+  return isNamed ? reason : `${basename(path)}: ${reason}`;
+}
+
+function textOf(file: StrategyFile, failure: Failure): string {
+  return `a strategy is ${failure.state}: ${reasonOf(file, failure)}; ${failure.effect}`;
+}
+
+function familiesOf({ files, missing }: State): readonly Family[] {
+  const failed = new Map(missing.map((name) => [name, 1]));
+  for (const { path, name, refusal, error } of files.values()) {
+    const strategy = name ?? parse(path).name;
+    failed.set(strategy, (refusal ?? error) === null ? (failed.get(strategy) ?? 0) : 1);
+  }
+  return [
+    {
+      name: "azimuth_strategy_failed",
+      help: "1 while the strategy is missing, its file is put aside, or it fails for a region.",
+      type: "gauge",
+      samples: [...failed].map(([strategy, value]) => ({ labels: { strategy }, value })),
+    },
+  ];
 }

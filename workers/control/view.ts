@@ -121,6 +121,7 @@ export interface ViewInput {
   /** What is wrong with certificates, secrets and databases, by file; empty for a sound one. */
   readonly refusedFiles: () => RefusedFiles;
   readonly databases: Pick<Databases, "list" | "put" | "change" | "warnings">;
+  readonly strategies: { warnings(): readonly string[] };
   /** The last configuration that was read is not in force. */
   readonly configRefused: () => boolean;
   /** False while the saved table serves without any good configuration. */
@@ -316,9 +317,8 @@ function warnings(input: ViewInput): readonly string[] {
     ...(unsaved === null ? [] : [`the table could not be saved: ${unsaved}`]),
     ...refusedFileWarnings(input.refusedFiles()),
     ...(input.isConfigured() || input.configRefused() ? [] : [NO_REVISION]),
-    ...input.probeWatch.warnings(),
     ...placeWarnings(input.loop.core),
-    ...input.databases.warnings(),
+    ...[input.probeWatch, input.databases, input.strategies].flatMap((one) => one.warnings()),
     ...input.missing,
     ...xdpWarnings(input.xdp()),
   ];

@@ -10,7 +10,7 @@ import { reasonOf } from "../../src/base/reason.ts";
 import {
   type Strategy,
   type StrategyInput,
-  scoreInputs,
+  scoreInput,
   strategyIn,
 } from "../../src/plugins/strategy.ts";
 import type { StrategyData, StrategyReport } from "../../src/server/strategy-thread.ts";
@@ -38,7 +38,7 @@ async function load({ files }: StrategyData): Promise<void> {
 try {
   await load(workerData as StrategyData);
   port.on("message", (inputs: readonly StrategyInput[]) =>
-    post({ kind: "scored", scores: scoreInputs(strategies, inputs) }),
+    post({ kind: "scored", answers: inputs.map((one) => scoreInput(strategies, one)) }),
   );
   post({ kind: "loaded", names: [...strategies.keys()].sort() });
 } catch (error) {

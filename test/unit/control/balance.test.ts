@@ -4,7 +4,11 @@ import { test } from "node:test";
 import { balanceOf, reliefOf, shareRows } from "../../../src/control/balance.ts";
 import { createCore, step } from "../../../src/control/core.ts";
 import { replan } from "../../../src/control/plan.ts";
+import type { ControlCore } from "../../../src/control/state.ts";
+import { scoreTable, strategyQuestions } from "../../../src/control/strategies.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
+import { type LoopCase, runLoop } from "../../support/load-loop.ts";
+import { openLoopCore } from "../../support/load-loop-core.ts";
 
 test("while nobody reports there is neither relief nor balance, and a policy stays as it is", () => {
   const core = createCore();
@@ -120,4 +124,90 @@ test("other weights of geo-latency-inverse are in force with the reload that bri
   const raw = partOfFra(3, "raw: true");
   assert.ok(byDistance < usual && usual < byLatency, `${byDistance} ${usual} ${byLatency}`);
   assert.ok(Math.abs(raw - 10 / 11) < 0.02, `raw: milliseconds decide, ${raw}`);
+});
+
+test("B4: other policies, a late prober and a restart leave the course of load sharing as it is", async (t) => {
+  const run = (one: LoopCase) =>
+    runLoop(one, (machines) => openLoopCore(one, createFolder(t).folder, machines));
+  const troubles = [{ mailTtlSecs: 3600, probesLate: true }, { idleTtlSecs: 3600 }, {}];
+  const cases = process.env["LONG"] === undefined ? [Object.assign({}, ...troubles)] : troubles;
+  for (const one of cases) {
+    const course = await run({ ...one, restartSecs: 45 });
+    const { loss, crowd, restart } = course;
+    const text = JSON.stringify([one, course]);
+    assert.ok(loss.peak < 0.85 && crowd.end < 0.85 && crowd.overSecs < 60, text);
+    assert.ok(restart!.peak < crowd.end + 0.03, text);
+  }
+});
+
+/** Percent of the clients of the default region, by pool and POP. */
+function sharesOf({ planned }: ControlCore, policy = 0): Record<string, number> {
+  const { rows, shares } = planned.balance!;
+  return Object.fromEntries(
+    shares[rows.first[policy + 1]! - 1]!.map(({ group, part }) => {
+      const { pool, pop } = rows.sites.sites[group]!;
+      return [`${pool}@${pop.id}`, Math.round(100 * part)];
+    }),
+  );
+}
+
+const OWN_AND_RENTED = CONFIG.replace(
+  /pools:.*maps:/s,
+  `pools:
+  own: { endpoints: { fra1: { pop: fra, v4: 192.0.2.1, capacity: 100 } } }
+  rented:
+    endpoints:
+      fra2: { pop: fra, v4: 192.0.2.2, capacity: 1000 }
+      iad2: { pop: iad, v4: 192.0.2.3, capacity: 1000 }
+maps:`,
+);
+
+test("the next pool takes the overflow whatever scores the POPs", (t) => {
+  const { folder } = createFolder(t);
+  const sharesWith = (options: string, score?: (pop: string) => number | null) => {
+    const core = createCore();
+    const text = OWN_AND_RENTED.replace(
+      "pool: web, order: nearest",
+      `pools: [own, rented], ${options}`,
+    );
+    drive(core, {
+      kind: "configured",
+      now: 0,
+      state: desiredState(folder, text),
+      tableInForce: false,
+    });
+    const questions = strategyQuestions(core);
+    const scores = questions.map(({ sites }) =>
+      sites.map(({ pool, pop }) => (pool === "own" ? 0 : score!(pop))),
+    );
+    core.scores = scoreTable(questions, scores);
+    core.answered = new Map([
+      ["nearest", { totals: null, recent: Float64Array.of(0, 1), isAsked: true }],
+    ]);
+    core.loads = new Map([["own/fra1", { load: 300, capacity: 0 }]]);
+    replan(core, 10_000);
+    return sharesOf(core);
+  };
+  const nearest = sharesWith("preset: nearest");
+  assert.deepEqual(nearest, { "own@fra": 33, "rented@fra": 67 });
+  assert.deepEqual(sharesWith("preset: fastest"), nearest);
+  const west = sharesWith("strategy: own", (pop) => +(pop === "iad"));
+  assert.deepEqual(west, { "own@fra": 33, "rented@iad": 67 });
+  assert.deepEqual(
+    sharesWith("strategy: own", () => null),
+    { "own@fra": 100 },
+  );
+});
+
+test("B4: a policy without load is not modelled", (t) => {
+  const core = createCore();
+  const text = OWN_AND_RENTED.replace(
+    "pool: web, order: nearest }",
+    "pool: own }\n  other: { pool: rented }",
+  );
+  const state = desiredState(createFolder(t).folder, text);
+  drive(core, { kind: "configured", now: 0, state, tableInForce: false });
+  core.loads = new Map([["own/fra1", { load: 50, capacity: 0 }]]);
+  replan(core, 10_000);
+  assert.deepEqual([sharesOf(core, 1), core.planned.balance!.rowCount], [{}, 2]);
 });

@@ -5,7 +5,7 @@ import { createDemand, expectedLoad, observeLoad } from "../../../src/steer/dema
 import type { Share } from "../../../src/steer/spill.ts";
 
 const all = (group: number): readonly Share[] => [{ group, part: 1 }];
-const times = { stepMs: 5000, ttlMs: 60_000, delayMs: 38_000 };
+const times = { stepMs: 5000, ttlMs: [60_000, 60_000, 60_000], delayMs: 38_000 };
 
 test("the first report is divided among regions by their addresses", () => {
   const shares = [all(0), all(0), all(1)];
@@ -72,4 +72,12 @@ test("regions that ask are where the clients are, whatever addresses say", () =>
     observeLoad(demand, { ...times, guess, shares, load: Float64Array.of(400) });
   }
   assert.ok(demand.asked[0]! < 2 && demand.asked[1]! > 398, `${demand.asked}`);
+});
+
+test("each region moves at the pace of its own TTL", () => {
+  const demand = createDemand([1, 1], [all(0), all(0)], 2);
+  const load = Float64Array.of(100, 0);
+  observeLoad(demand, { ...times, ttlMs: [10_000, 3_600_000], shares: [all(1), all(1)], load });
+  const moved = demand.settling.map((own) => own.find(({ group }) => group === 1)!.part);
+  assert.ok(moved[0]! > 0.6 && moved[1]! < 0.01, `${moved}`);
 });

@@ -41,4 +41,7 @@ test("a machine of half the capacity gets half as much when the site fills up", 
   // One that does not report is not known to be idle.
   const silent = new Map([["p/big", { load: 900, capacity: 0 }]]);
   assert.deepEqual([...relieve(table.groups, index, silent, null)], [16, 16]);
+  // If it has reported before, it is as full as the others.
+  const last = new Map([["p/small", { load: 1, capacity: 0 }]]);
+  assert.deepEqual([...relieve(table.groups, index, silent, null, last)], [16, 8]);
 });

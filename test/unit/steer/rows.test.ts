@@ -42,7 +42,6 @@ test("rows of all policies follow each other, and each knows the sites that can 
   const input = { policies, index, groups: table.groups, strengths, loads: new Map() };
   const rows = rowsOf(input);
   assert.deepEqual([...rows.first], [0, 2, 4]);
-  assert.deepEqual([...rows.succeeded], ["p"]);
   const namesOf = (row: number): string[] =>
     [...siteRanks(input, rows, rowAt(input, rows, row))].map((rank) =>
       rank

@@ -43,7 +43,7 @@ function world(popCapacity = 0, capacity = 500) {
     );
     return { load: [...load], room: [...room] };
   };
-  return { sites, table, look };
+  return { sites, table, index, look };
 }
 
 test("policies with another slow start share a site; standby endpoints and whole pools are none", () => {
@@ -71,4 +71,23 @@ test("the capacity of a POP is shared by its pools as they use it now", () => {
   const { room } = world(800, 0).look({ "p/a1": 150, "p/a2": 150, "q/a3": 100 });
   assert.deepEqual(room, [600, 300, 200]);
   assert.equal(world(0, 0).look({ "p/a1": 150 }).room[0], Number.POSITIVE_INFINITY);
+});
+
+test("a silent agent leaves its machine as large as it was, or as its neighbours are", () => {
+  const roomOf = (popCapacity: number, now: Record<string, number>, last = now) => {
+    const { sites, table, index } = world(popCapacity, 0);
+    const facts = index.endpoints.map(() => UP);
+    const strengths = table.groups.map((group) => strengthOf(group, index, facts, 0));
+    const [loads, lastLoads] = [now, last].map(
+      (all) => new Map(Object.entries(all).map(([id, capacity]) => [id, { load: 9, capacity }])),
+    );
+    return loadsOf(sites, table.groups, index, strengths, loads!, lastLoads).capacity[0];
+  };
+  const both = { "p/a1": 500, "p/a2": 200 };
+  assert.equal(roomOf(0, { "p/a1": 500 }, both), 700);
+  assert.equal(roomOf(0, {}, both), 700);
+  assert.equal(roomOf(0, { "p/a1": 500 }), 1000);
+  assert.equal(roomOf(600, {}, { "p/a1": 0, "p/a2": 0 }), 600);
+  // It reports, and has no limit.
+  assert.equal(roomOf(0, { "p/a1": 500, "p/a2": 0 }), Number.POSITIVE_INFINITY);
 });

@@ -1,83 +1,141 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
-import { createCore } from "../../../../src/control/core.ts";
+import { type TestContext, test } from "node:test";
+import { createCore, step } from "../../../../src/control/core.ts";
 import type { ControlEvent } from "../../../../src/control/event.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createStrategies } from "../../../../workers/control/strategies.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 
-test("a good strategy runs; one that throws or loops is put aside, and the last good one decides", async (t) => {
-  const { folder } = createFolder(t);
-  const own = join(folder, "own");
-  mkdirSync(own);
+/** Policy `nearest` has the strategy `own`, and `second` has `other`. */
+function start(t: TestContext) {
+  const { folder, write } = createFolder(t);
   const core = createCore();
-  const text = CONFIG.replace("pool: web,", "strategy: own, pool: web,").replace(
-    "    probes: [web]\n",
-    "",
-  );
-  drive(core, {
-    kind: "configured",
-    now: 0,
-    state: desiredState(folder, text),
-    tableInForce: false,
-  });
+  const text = CONFIG.replace("    probes: [web]\n", "")
+    .replaceAll("v4:", "capacity: 100, v4:")
+    .replace("order: nearest }", "strategy: own }\n  second: { pool: web, strategy: other }");
+  const state = desiredState(folder, text);
+  drive(core, { kind: "configured", now: 0, state, tableInForce: false });
   const notes: string[] = [];
   let now = 0;
-  let scored = 0;
   const strategies = createStrategies({
-    folder: own,
+    folder: join(folder, "own"),
     entry: new URL("../../../../workers/strategy/index.ts", import.meta.url),
-    loop: {
-      core,
-      feed: (event: ControlEvent) => {
-        if (event.kind !== "scored") return;
-        core.scores = event.scores;
-        scored += 1;
-      },
-    },
+    loop: { core, feed: (event: ControlEvent) => void step(core, event) },
     log: createLog({ thread: "test", level: "silent" }),
     transitions: { record: ({ to, reason }) => void notes.push(`${to}: ${reason}`) },
     now: () => now,
-    answerMs: 5000,
+    answerMs: 600_000,
   });
   t.after(() => strategies.close());
-  const write = (source: string, name = "own.ts"): void => {
-    writeFileSync(join(own, name), source);
-    now += 10_000;
+  const round = (): void => {
+    now += 5000;
     strategies.tick();
+    step(core, { kind: "tick", now });
   };
-  const iadScores = (): unknown[] =>
-    [...core.scores].flatMap(([key, score]) => (key.endsWith("iad") ? [score] : []));
+  return {
+    core,
+    notes,
+    strategies,
+    round,
+    remove: () => rmSync(join(folder, "own"), { recursive: true }),
+    write: (name: string, source: string) => write(`own/${name}`, `export default ${source};`),
+    /** Lets rounds pass until it holds. */
+    rounds: (what: string, holds: () => boolean) =>
+      until(what, () => {
+        round();
+        return holds();
+      }),
+    /** The POPs of the United States and of all others. */
+    pops: (policy: string) =>
+      core.policies
+        .get(policy)!
+        .rows.map(({ entries }) => core.planned.groups[entries[0]!.group]!.pop!.id)
+        .join(),
+    failed: () =>
+      strategies
+        .families()[0]!
+        .samples.flatMap(({ labels, value }) => (value === 1 ? labels["strategy"] : [])),
+    report(load: number) {
+      core.loads = new Map(["web/fra1", "web/iad1"].map((id) => [id, { load, capacity: 0 }]));
+    },
+  };
+}
 
-  write("export default { score: ({ pop }: { pop: string }) => (pop === 'iad' ? 2 : 1) };");
-  await until("scored is 1", () => scored === 1);
-  assert.ok(iadScores().length > 0 && iadScores().every((score) => score === 2));
-  now += 10_000;
-  strategies.tick();
-  await until("scored is 2", () => scored === 2);
+const prefers = (pop: string, more = "") => `{ score: ({ pop }) => +(pop === "${pop}"), ${more} }`;
 
-  write("export default { score: () => { throw new Error('no luck') } };");
-  await until("notes.length is 2", () => notes.length === 2);
-  write("export default { score: () => { for (;;); } };");
-  await until("notes.length is 3", () => notes.length === 3);
-  write("export default { score: () => 5 };", "own.mjs");
-  await until("notes.length is 4", () => notes.length === 4);
-  assert.ok(iadScores().every((score) => score === 2));
-  assert.deepEqual(
-    notes.map((note) => note.replace(/^(.{60}).*/, "$1…")),
-    [
-      "running: 1 files",
-      "put aside: own: NA/US, iad: no luck",
-      "put aside: no answer within 5000 ms",
-      "put aside: own.ts: there is another own",
-    ],
+test("a new version that fails is put aside, and a removed strategy leaves no scores", async (t) => {
+  const { core, notes, strategies, write, remove, round, rounds, pops, failed } = start(t);
+  write("own.mjs", prefers("iad"));
+  await rounds("it decides", () => pops("nearest") === "iad,iad");
+  assert.deepEqual(strategies.warnings(), [
+    "there is no strategy other; the scorer decides instead",
+  ]);
+
+  write("own.mjs", "{ score() { throw new Error('no luck'); } }");
+  await rounds("it is put aside", () => notes.length === 2);
+  assert.deepEqual(notes, ["running: own.mjs", "put aside: own: NA/US, iad: no luck"]);
+  assert.match(strategies.warnings()[0]!, /no luck; the previous version stays in use$/);
+  assert.deepEqual([pops("nearest"), failed()], ["iad,iad", ["other", "own"]]);
+
+  write("twin.mjs", "{ name: 'own', score: () => 5 }");
+  await rounds("its name is refused", () =>
+    notes.includes("put aside: twin.mjs: there is another own"),
   );
-  rmSync(own, { recursive: true });
-  now += 10_000;
-  strategies.tick();
+  assert.equal(pops("nearest"), "iad,iad");
+  remove();
+  round();
   assert.equal(core.scores.size, 0);
+});
+
+test("G2: a region without a site falls back for that round, and all else goes on", async (t) => {
+  const { notes, strategies, write, rounds, pops, failed, report } = start(t);
+  const filter = "filter: (pop, { name }) => name !== 'NA/US' || (pop.utilisation ?? 0) < 0.8";
+  write("own.mjs", prefers("fra", filter));
+  write(
+    "other.mjs",
+    `{ score: ({ pop, utilisation }) => +(pop === (utilisation > 0.8 ? "iad" : "fra")) }`,
+  );
+  const both = () => `${pops("nearest")} ${pops("second")}`;
+  await rounds("both decide", () => both() === "fra,fra fra,fra");
+  report(85);
+  await rounds(
+    "the region goes by distance",
+    () => failed().length === 1 && pops("nearest") === "iad,fra",
+  );
+  assert.deepEqual(strategies.warnings(), [
+    "a strategy is failing: own: NA/US is left without a site; the scorer decides for this region",
+  ]);
+  report(10);
+  await rounds("the strategy decides again", () => both() === "fra,fra fra,fra");
+  assert.deepEqual([failed(), strategies.warnings()], [[], []]);
+  assert.deepEqual(notes.slice(2), [
+    "failing: own: NA/US is left without a site",
+    "running: own.mjs",
+  ]);
+});
+
+test("G3: a strategy that loops or ends its thread delays no other, and is tried again", async (t) => {
+  const { write, rounds, pops, failed, report, core } = start(t);
+  const score = `({ pop, utilisation }) => {
+    if (utilisation === 0.2) process.exit(1);
+    if (utilisation === 0.3) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
+    return +(pop === "iad");
+  }`;
+  write("own.mjs", `{ score: ${score} }`);
+  write("other.mjs", "{ score: ({ utilisation }) => utilisation ?? 0 }");
+  const other = () => [...core.scores].find(([key]) => key.startsWith("second"))?.[1];
+  await rounds("it decides", () => pops("nearest") === "iad,iad");
+  report(20);
+  await rounds("it has failed", () => failed().join() === "own" && other() === 0.2);
+  assert.equal(pops("nearest"), "iad,iad", "the last good scores stay");
+  report(10);
+  await rounds("it runs again", () => failed().length === 0);
+  for (const load of [30, 40, 30]) {
+    report(load);
+    await rounds("the other one goes on", () => other() === load / 100);
+  }
 });

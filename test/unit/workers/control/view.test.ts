@@ -79,6 +79,7 @@ test("after a start zones of the saved table are warnings until their files are 
     ...{ unsaved: () => null, configRefused: () => false, refusedFiles: () => [] },
     isConfigured: () => true,
     probeWatch: { warnings: () => [] },
+    strategies: { warnings: () => [] },
     ...{ databases: { warnings: () => [] }, missing: [], xdp: () => null, acme: {} },
   };
   const { warnings } = createView(input as unknown as ViewInput).ready();

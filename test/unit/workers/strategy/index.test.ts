@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
+import type { StrategyAnswer } from "../../../../src/plugins/strategy.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 
@@ -23,12 +24,13 @@ test("the example is a strategy, and scores what it is asked", async (t) => {
       sites: [site("iad", 100, 0.9), site("fra", 6500, 0.9), site("lhr", 5900, null)],
     },
   ]);
-  const [{ scores }] = (await once(worker, "message")) as [{ scores: (number | null)[][] }];
+  const [{ answers }] = (await once(worker, "message")) as [{ answers: StrategyAnswer[] }];
+  const scores = answers[0]!.scores!;
   assert.deepEqual(
-    scores[0]!.map((score) => score !== null),
+    scores.map((score) => score !== null),
     [true, false, true],
   );
-  assert.ok(scores[0]![0]! > scores[0]![2]!);
+  assert.ok(scores[0]! > scores[2]!);
 });
 
 test("a file that cannot be loaded is reported with its name", async (t) => {

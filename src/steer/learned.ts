@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What load sharing has learned, by the names of policies, regions and sites. Numbers of rows and
+ * sites belong to one configuration; in this form it survives a reload and a restart.
+ */
+import type { Demand } from "./demand.ts";
+import type { PolicyStructure } from "./lines.ts";
+import type { Rows } from "./rows.ts";
+import type { Share } from "./spill.ts";
+
+export interface LearnedBalance {
+  readonly sites: readonly { readonly pool: string; readonly pop: string; readonly trim: number }[];
+  readonly rows: readonly LearnedRow[];
+}
+
+/** Groups of its shares are indices into `LearnedBalance.sites`. The fields are those of `Demand`. */
+interface LearnedRow {
+  readonly policy: string;
+  readonly region: string;
+  readonly asked: number;
+  readonly shares: readonly Share[];
+  /** Not given: as `shares`, which holds for most regions. */
+  readonly settling?: readonly Share[] | undefined;
+  readonly present?: readonly Share[] | undefined;
+}
+
+/** The parts of a balance that are learned. */
+interface Learner<Shares> {
+  readonly rows: Rows;
+  readonly structures: readonly PolicyStructure[];
+  readonly demand: Demand;
+  readonly shares: Shares;
+}
+
+export function learnedOf(balance: Learner<readonly (readonly Share[])[]>): LearnedBalance {
+  const { rows, structures, demand } = balance;
+  return {
+    sites: rows.sites.sites.map(({ pool, pop }, i) => ({
+      pool,
+      pop: pop.id,
+      trim: demand.trim[i]!,
+    })),
+    rows: structures.flatMap(({ policy, regions }, i) =>
+      regions.flatMap(({ name }, region): readonly LearnedRow[] => {
+        const row = rows.first[i]! + region;
+        const shares = balance.shares[row]!;
+        const asked = demand.asked[row]!;
+        if (asked === 0 && shares.length === 0) return [];
+        const other = (own: readonly Share[]) => (own === shares ? undefined : own);
+        const settling = other(demand.settling[row]!);
+        const present = other(demand.present[row]!);
+        return [{ policy: policy.id, region: name, asked, shares, settling, present }];
+      }),
+    ),
+  };
+}
+
+/** Writes into a new balance what is known of its regions and sites. */
+export function takeLearned(balance: Learner<(readonly Share[])[]>, learned: LearnedBalance): void {
+  const { rows, structures, demand, shares } = balance;
+  const sites = new Map(rows.sites.sites.map(({ pool, pop }, i) => [`${pool}\n${pop.id}`, i]));
+  const siteOf = learned.sites.map(({ pool, pop }) => sites.get(`${pool}\n${pop}`));
+  siteOf.forEach((site, old) => {
+    if (site !== undefined) demand.trim[site] = learned.sites[old]!.trim;
+  });
+  const carry = (old: readonly Share[]): readonly Share[] =>
+    old.flatMap(({ group, part }) => {
+      const site = siteOf[group];
+      return site === undefined ? [] : [{ group: site, part }];
+    });
+  const byPolicy = Map.groupBy(learned.rows, ({ policy }) => policy);
+  structures.forEach(({ policy, regions }, i) => {
+    const own = byPolicy.get(policy.id);
+    if (own === undefined) return;
+    const byRegion = new Map(own.map((old) => [old.region, old]));
+    regions.forEach(({ name }, region) => {
+      const old = byRegion.get(name);
+      if (old === undefined) return;
+      const row = rows.first[i]! + region;
+      const carried = carry(old.shares);
+      // The policy may have lost a pool that other policies still have.
+      if (carried.every(({ group }) => rows.groupAt[i]![group]! >= 0)) shares[row] = carried;
+      demand.asked[row] = old.asked;
+      demand.settling[row] = old.settling === undefined ? carried : carry(old.settling);
+      demand.present[row] = old.present === undefined ? carried : carry(old.present);
+    });
+  });
+}

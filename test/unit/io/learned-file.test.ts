@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { Learned } from "../../../src/control/learned.ts";
+import { readLearned, writeLearned } from "../../../src/io/learned-file.ts";
+import { createFolder } from "../../support/control.ts";
+
+const shares = [{ group: 0, part: 1 }];
+const learned: Learned = {
+  at: 9,
+  tracks: [{ target: "t", status: "up", against: 1, since: -4, falls: 0, rttMs: null, reason: "" }],
+  returns: [{ endpoint: "p/a", at: null, leaving: { from: null, ms: 1000 } }],
+  loads: [{ endpoint: "p/a", load: 3, capacity: 4, isKnown: true, target: null }],
+  draining: ["p/b"],
+  balance: {
+    sites: [{ pool: "p", pop: "fra", trim: -0.7 }],
+    rows: [{ policy: "www", region: "EU", asked: 3, shares, present: shares }],
+  },
+  answers: [["www", [1, 0.5]]],
+  scores: [["key", null]],
+  probes: { location: "EU", ms: { fra: 3 } },
+};
+
+test("it is read as it was written; a damaged file gives a reason and no numbers", async (t) => {
+  const { folder, write } = createFolder(t);
+  assert.equal(readLearned(folder), null);
+  await writeLearned(folder, learned, 1234);
+  assert.deepEqual(readLearned(folder), { version: 1, savedAt: 1234, learned });
+  const text = readFileSync(join(folder, "steering.json"), "utf8");
+  write("steering.json", text.slice(0, 100));
+  assert.equal(readLearned(folder), "the file is not complete JSON");
+  write("steering.json", text.replace('"asked":3', '"asked":-3'));
+  assert.equal(readLearned(folder), "learned.balance.rows.0.asked is not valid");
+});
