@@ -4,10 +4,11 @@
  * (src/control/learned.ts).
  *
  * It is written every few seconds, so it is not forced to disk, and the thread does not wait for it.
+ * It ends in spaces, as room to grow: on a full disk it is overwritten in place.
  * A file that cannot be read does not prevent a start: then everything is learned anew.
  */
 import { existsSync } from "node:fs";
-import { rename, rm, writeFile } from "node:fs/promises";
+import { rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import type { Learned } from "../control/learned.ts";
@@ -18,6 +19,9 @@ const VERSION = 1;
 /** A million regions that are shared by load. */
 const SIZE_MAX = 256 * 1024 * 1024;
 
+/** Room to grow is at least a block of most file systems, and a quarter of the content. */
+const ROOM_MIN = 4096;
+
 /** Gives the size of the file. Rejects with what the file system says. */
 export async function writeLearned(
   stateFolder: string,
@@ -26,15 +30,20 @@ export async function writeLearned(
 ): Promise<number> {
   const file = join(stateFolder, LEARNED_FILE_NAME);
   const aside = `${file}.tmp`;
-  const text = `${JSON.stringify({ version: VERSION, savedAt: unixMs, learned })}\n`;
+  const content = Buffer.from(JSON.stringify({ version: VERSION, savedAt: unixMs, learned }));
+  const padded = (size: number): Buffer => Buffer.alloc(size, " ").fill(content, 0, content.length);
   try {
-    await writeFile(aside, text, { mode: 0o600 });
+    const size = content.length + Math.max(ROOM_MIN, content.length >> 2);
+    await writeFile(aside, padded(size), { mode: 0o600 });
     await rename(aside, file);
+    return size;
   } catch (error) {
-    await rm(aside, { force: true });
-    throw error;
+    await rm(aside, { force: true, recursive: true });
+    const { size } = await stat(file).catch(() => ({ size: 0 }));
+    if (size < content.length) throw error;
+    await writeFile(file, padded(size), { flag: "r+" });
+    return size;
   }
-  return text.length;
 }
 
 export interface LearnedRead {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { Learned } from "../../../src/control/learned.ts";
@@ -33,4 +33,22 @@ test("it is read as it was written; a damaged file gives a reason and no numbers
   assert.equal(readLearned(folder), "the file is not complete JSON");
   write("steering.json", text.replace('"asked":3', '"asked":-3'));
   assert.equal(readLearned(folder), "learned.balance.rows.0.asked is not valid");
+});
+
+test("on a full disk it is overwritten in place, as long as it fits", async (t) => {
+  const { folder } = createFolder(t);
+  const onFullDisk = (draining: readonly string[]) => {
+    // A link into nowhere fails as a full disk does: the new file cannot be made.
+    symlinkSync(join(folder, "nowhere/file"), join(folder, "steering.json.tmp"));
+    return writeLearned(folder, { ...learned, draining }, 2);
+  };
+  await writeLearned(folder, learned, 1);
+  const draining = ["p/b", "p/c"];
+  await onFullDisk(draining);
+  await assert.rejects(onFullDisk(["p/".padEnd(9000, "x")]));
+  assert.deepEqual(readLearned(folder), {
+    version: 1,
+    savedAt: 2,
+    learned: { ...learned, draining },
+  });
 });
