@@ -325,6 +325,8 @@ function takeTogether(
   const unsure = way === ways.up ? search.wanted & livesIn(search, chosen, ways.unknown) : 0;
   if (unsure !== 0) take(search, section, chosen, unsure, ways.unknown);
   serveApart(search, section, way, missing & search.wanted);
+  // Clients prefer IPv6: with that of a later pool they would pass by this one, which has none.
+  if ((section.families & endpointFlags.V6) === 0) search.wanted &= ~endpointFlags.V6;
 }
 
 /** Lets the groups of a rank serve `families`. */
