@@ -66,10 +66,10 @@ function citiesAsNetworks({ draft, at, map, database, rows, networks }: GrainWis
   const lists = database.records.map((record) => found.get(pathOfRecord(record, "city")));
   const { v4Starts, v4Lengths, v4Records, v6High, v6Low, v6Lengths, v6Records } = database;
   v4Records.forEach((record, i) => {
-    lists[record]?.push(prefixText([v4Starts[i]!], v4Lengths[i]!));
+    lists[record]?.push(printPrefix(prefixOfWords([v4Starts[i]!], v4Lengths[i]!)));
   });
   v6Records.forEach((record, i) => {
-    lists[record]?.push(prefixText([v6High[i]!, v6Low[i]!, 0, 0], v6Lengths[i]!));
+    lists[record]?.push(printPrefix(prefixOfWords([v6High[i]!, v6Low[i]!, 0, 0], v6Lengths[i]!)));
   });
   const isTaken = coverOf(Object.values(networks).flatMap(({ prefixes }) => prefixes));
   for (const [path, all] of found) {
@@ -102,7 +102,7 @@ function coverOf(networks: readonly string[]): (prefix: string) => boolean {
 }
 
 /** From words of 32 bits, one for IPv4 and four for IPv6. */
-function prefixText(words: readonly number[], length: number): string {
+export function prefixOfWords(words: readonly number[], length: number): Prefix {
   const octets = Uint8Array.from(words.flatMap((word) => [24, 16, 8, 0].map((by) => word >>> by)));
-  return printPrefix({ family: words.length === 1 ? 4 : 6, octets, length });
+  return { family: words.length === 1 ? 4 : 6, octets, length };
 }

@@ -22,6 +22,7 @@ import {
 import { granularityOf } from "./import-gdnsd-grain.ts";
 import { networksOf } from "./import-gdnsd-nets.ts";
 import { type Rows, rowsOf } from "./import-gdnsd-places.ts";
+import { privateNetworks } from "./import-gdnsd-private.ts";
 import { freeId } from "./import-gdnsd-probes.ts";
 import {
   emptyHash,
@@ -102,10 +103,11 @@ export function mapOf(source: MapSource, name: string, value: Value): GdnsdMap {
   const byDistance = points.size > 0;
   const wish = { draft, at, map: name, database: walked, byDistance, rows, networks };
   const granularity = granularityOf(wish);
+  const all = { ...networks, ...privateNetworks(wish, granularity) };
   draft.steering.maps.set(id, {
     ...(file === null ? {} : { [kindOf(file, walked, byDistance)]: file }),
     ...(granularity === "country" ? {} : { granularity }),
-    ...(Object.keys(networks).length === 0 ? {} : { networks }),
+    ...(Object.keys(all).length === 0 ? {} : { networks: all }),
     default: unknown,
   });
   return map;

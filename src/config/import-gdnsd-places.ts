@@ -6,7 +6,7 @@
  * applies to Paris in any region, unless the region has its own key. Our locations include every
  * level, and the innermost applies. So each record of the database is looked up as in gdnsd, and
  * the rows are made from the results. Without the database a short key is read as a region, and
- * other keys get a note.
+ * other keys get a note. As in gdnsd, the case of ASCII letters in a key does not matter.
  */
 import { continentOf, continents } from "../geo/countries.ts";
 import { cleanPart } from "../geo/location.ts";
@@ -30,8 +30,7 @@ export type Rows = Map<string, readonly string[]>;
 export function rowsOf(context: PlaceContext, map: Hash, otherwise: readonly string[]): Rows {
   const top = map.entries.get("default");
   const rows: Rows = new Map([["default", top === undefined ? otherwise : context.listOf(top)]]);
-  for (const [continent, value] of map.entries) {
-    if (continent === "default") continue;
+  for (const [continent, value] of placesIn(map)) {
     if (!continents.has(continent)) {
       const text = `it is not a continent (${[...continents.keys()].join(", ")})`;
       note(context.draft, value.at, `map: ${continent} is left out: ${text}`);
@@ -40,12 +39,26 @@ export function rowsOf(context: PlaceContext, map: Hash, otherwise: readonly str
     const own = value.kind === "hash" ? value.entries.get("default") : value;
     if (own !== undefined) rows.set(continent, context.listOf(own));
     if (value.kind !== "hash") continue;
-    for (const [country, one] of value.entries) {
-      if (country !== "default") addCountry(context, rows, country, one);
-    }
+    for (const [country, one] of placesIn(value)) addCountry(context, rows, country, one);
   }
   moveCountries(context, rows, map);
   return rows;
+}
+
+const upper = (key: string): string => key.replace(/[a-z]+/g, (letters) => letters.toUpperCase());
+
+const known = new WeakMap<Hash, ReadonlyMap<string, Value>>();
+
+/** The entries beside `default`, with keys in upper case. Of equal keys the first one counts. */
+function placesIn(hash: Hash): ReadonlyMap<string, Value> {
+  const before = known.get(hash);
+  if (before !== undefined) return before;
+  const places = new Map<string, Value>();
+  for (const [key, value] of hash.entries) {
+    if (key !== "default" && !places.has(upper(key))) places.set(upper(key), value);
+  }
+  known.set(hash, places);
+  return places;
 }
 
 function addCountry(context: PlaceContext, rows: Rows, country: string, value: Value): void {
@@ -91,7 +104,7 @@ function addRegions(context: PlaceContext, rows: Rows, { country, usual, records
     for (const [city, list] of lists) if (list.join() !== common.join()) rows.set(city, list);
   }
   for (const [key, value] of country.entries) {
-    if (key === "default" || met.has(key)) continue;
+    if (key === "default" || met.has(upper(key))) continue;
     const text = "no city and no region of the first level is found by it";
     note(context.draft, value.at, `map: ${key} is left out: ${text}`);
   }
@@ -108,9 +121,9 @@ function lookUp(
   let list = usual;
   let hash = country;
   for (const name of [subdivision, city]) {
-    const value = name === "default" ? undefined : hash.entries.get(name);
+    const value = placesIn(hash).get(upper(name));
     if (value === undefined) continue;
-    met.add(name);
+    met.add(upper(name));
     if (value.kind !== "hash") return listOf(value);
     const own = value.entries.get("default");
     if (own !== undefined) list = listOf(own);
@@ -130,11 +143,13 @@ function guessRegions(
     const own = value.kind === "hash" ? value.entries.get("default") : value;
     if (own !== undefined) rows.set(location, listOf(own));
   };
-  for (const [region, value] of country.entries) {
-    if (region === "default") continue;
-    if (!/^[A-Z0-9]{1,3}$/.test(region)) {
-      const text = `write \`${path}/<region>/${region}\` in \`match\``;
-      note(draft, value.at, `map: ${region} is left out, since its region is not known: ${text}`);
+  for (const [key, value] of country.entries) {
+    if (key === "default") continue;
+    const region = upper(key);
+    // `Ulm` is a city, `by` and `BY` are a region.
+    if (!/^(?:[A-Z0-9]{1,3}|[a-z0-9]{1,3})$/.test(key)) {
+      const text = `write \`${path}/<region>/${key}\` in \`match\``;
+      note(draft, value.at, `map: ${key} is left out, since its region is not known: ${text}`);
       continue;
     }
     put(`${path}/${region}`, value);
@@ -153,8 +168,8 @@ function moveCountries({ database }: PlaceContext, rows: Rows, map: Hash): void 
     const ours = continentOf(country);
     const path = `${ours}/${country}`;
     if (ours === null || continent === "" || ours === continent || rows.has(path)) continue;
-    const there = map.entries.get(continent);
-    if (there?.kind === "hash" && there.entries.has(country)) continue;
+    const there = placesIn(map).get(continent);
+    if (there?.kind === "hash" && placesIn(there).has(country)) continue;
     const list = rows.get(continent) ?? usual;
     if ((rows.get(ours) ?? usual).join() !== list.join()) rows.set(path, list);
   }

@@ -11,6 +11,7 @@
  */
 import { ANSWERS_MAX } from "../layout/limits.ts";
 import { type Draft, note, type Place } from "./import-draft.ts";
+import { isTogether } from "./import-gdnsd-families.ts";
 import type { GdnsdMap, Point } from "./import-gdnsd-maps.ts";
 import { freeId } from "./import-gdnsd-probes.ts";
 import { type Member, NOBODY, type Stage } from "./import-gdnsd-sets.ts";
@@ -145,7 +146,7 @@ function optionsOf(
   stages: readonly Stage[],
 ): object {
   const byDistance = stages.some((stage) => stage.members.some(({ place }) => place !== undefined));
-  const isOne = lines.together && !lines.skip && !isUneven(draft, wish, lines.at, stages);
+  const isOne = lines.together && isTogether(draft, wish.source, lines, stages);
   return {
     order: byDistance ? "nearest" : "weight",
     ...(byDistance ? { toleranceRatio: 0 } : {}),
@@ -181,29 +182,6 @@ function rowOf(
   rows.set(id, fields);
   known.set(content, id);
   return id;
-}
-
-/**
- * Whether datacenters that are chosen by distance differ in their address families. Together would then
- * mean the nearest that has both, for IPv4 too.
- */
-function isUneven(
-  draft: Draft,
-  { source }: SteerWish,
-  at: Place,
-  stages: readonly Stage[],
-): boolean {
-  const isMixed = stages.some(({ members }) => {
-    const placed = members.filter(({ place }) => place !== undefined);
-    const kinds = [...Map.groupBy(placed, ({ place }) => place).values()].map((own) =>
-      [own.some(({ v4 }) => v4 !== undefined), own.some(({ v6 }) => v6 !== undefined)].join(),
-    );
-    return new Set(kinds).size > 1;
-  });
-  const text =
-    "clients near a datacenter without IPv6 get IPv6 addresses of the next one that has some";
-  if (isMixed) note(draft, at, `${source}: ${text}`);
-  return isMixed;
 }
 
 /** A map for policies that treat all clients alike. */

@@ -109,7 +109,13 @@ export function stagesOf(context: SetContext, source: SetSource): readonly Stage
       joined(families.map((family) => rankOf(context, source, family, rank))),
     );
   }
-  return joined(families.map((family) => familyStage(context, source, family)));
+  const stages = families.map((family) => familyStage(context, source, family));
+  const all = joined(stages);
+  if (all.length < stages.length && stages.some(({ minUpRatio }) => minUpRatio !== undefined)) {
+    const text = `gdnsd applies up_thresh of ${name} to each address family`;
+    note(context.draft, value.at, `${text}, Azimuth to all addresses together`);
+  }
+  return all;
 }
 
 /** A hash of addresses with the scopes that it inherits from. */

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { createDraft } from "../../../src/config/import-draft.ts";
 import { rowsOf } from "../../../src/config/import-gdnsd-places.ts";
 import { textsOf, vscfText } from "../../../src/config/import-gdnsd-text.ts";
+import { continentOf } from "../../../src/geo/countries.ts";
 import type { WalkedDatabase } from "../../../src/geo/types.ts";
 import { database } from "../../support/geo.ts";
 
@@ -22,6 +23,17 @@ const france = database([
   ["11.2.0.0/16", { continent: "EU", country: "FR", subdivision: "BRE", city: "Brest" }],
   ["11.3.0.0/16", { continent: "AS", country: "CY" }],
 ]);
+const cyprus = `${continentOf("CY")}/CY`;
+
+test("keys count in any case", () => {
+  const text = "na => b, Eu => { fr => { bre => b, PARIS => b } }, as => { cy => a }";
+  const { rows, notes } = places(text, france);
+  const b = ["b"];
+  const inFrance = { "EU/FR/BRE": b, "EU/FR/IDF/Paris": b };
+  assert.deepEqual(rows, { default: ["a", "b"], NA: b, ...inFrance, [cyprus]: ["a"] });
+  assert.deepEqual(notes, []);
+  assert.deepEqual(places("na => { us => { tx => b } }").rows["NA/US/TX"], b);
+});
 
 test("continents and countries with their defaults", () => {
   const text = "default => b, EU => { default => a, DE => [ b, a ] }, NA => { US => a }, AF => []";
