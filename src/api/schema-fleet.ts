@@ -8,12 +8,42 @@ import type {
   RolloutDocument,
 } from "../fleet/documents.ts";
 import { guardNames } from "../fleet/rollout-guard.ts";
+import { servedParts } from "../fleet/served.ts";
 
 const text = z.string();
 const count = z.int().nonnegative();
 const time = z.string().describe("ISO 8601 in UTC.");
 const texts = z.array(text);
 const percent = z.int().min(0).max(100);
+
+const inForce = count.describe("The last revision that it has served whole; 0 for none.");
+
+const report = z
+  .looseObject({
+    digest: z
+      .looseObject({
+        revision: count.describe("Of the configuration that the digests are of."),
+        version: text.describe("Of the program. Only equal versions are compared."),
+        zones: text.describe("Records and options of zones, without serials and secondary zones."),
+        steering: text.describe("POPs, pools, endpoints, probes, maps and policies."),
+        maps: text.describe("The regions of clients, as compiled from the databases."),
+        drains: text.describe("Forced states of the whole cluster."),
+      })
+      .nullable()
+      .describe("Of what it serves. Null while it compiles, and without a revision."),
+    warnings: texts.describe("What needs attention on this machine."),
+  })
+  .optional()
+  .describe("Not given by earlier versions.");
+
+const standing = {
+  refused: count.optional().describe("The revision that it refuses, whole or in part; 0 for none."),
+  report,
+  differs: z
+    .array(z.enum(servedParts))
+    .optional()
+    .describe("What it serves differently from most of the others."),
+};
 
 export const fleetShape: z.ZodType<FleetDocument> = z.looseObject({
   name: text.describe("The server that was asked."),
@@ -27,9 +57,10 @@ export const fleetShape: z.ZodType<FleetDocument> = z.looseObject({
       address: text,
       role: z.enum(["leader", "follower", "learner", "member", "unreachable"]),
       since: time.nullable(),
-      revision: count.describe("The revision that it serves; 0 for none."),
+      revision: inForce,
       revisionSince: time.nullable(),
       reasons: texts.describe("Why it does not serve the latest revision."),
+      ...standing,
     }),
   ),
   rollout: z
@@ -41,14 +72,21 @@ export const fleetShape: z.ZodType<FleetDocument> = z.looseObject({
       z.looseObject({
         name: text,
         follows: text.describe("The server that it is connected to."),
-        revision: count.describe("The revision that it serves; 0 for none."),
+        revision: inForce,
         since: time.describe("When it began to serve that."),
         generation: text.describe("Of the last health of endpoints that it has accepted."),
         reasons: texts.describe("Why it lacks something, or refuses it."),
+        ...standing,
       }),
     )
     .optional()
     .describe("Servers that follow the cluster."),
+  absentSubscribers: z
+    .array(z.looseObject({ name: text, follows: text, revision: inForce, seenAt: time }))
+    .optional()
+    .describe(
+      "Servers that have followed the cluster in the last 24 hours, and are not connected.",
+    ),
   following: z
     .looseObject({
       server: text.nullable().describe("Null while it reaches none."),
@@ -57,6 +95,9 @@ export const fleetShape: z.ZodType<FleetDocument> = z.looseObject({
       doubted: count.describe("Failures that it does not believe yet, and probes itself."),
       refused: count.describe("Messages that it has refused since its start."),
       refusal: text.describe("Why it refuses them now; empty if it does not."),
+      inForce: inForce.optional(),
+      reasons: texts.optional().describe("Why it does not serve the latest revision."),
+      report,
     })
     .optional()
     .describe("Only of a server that follows a cluster."),

@@ -3,6 +3,7 @@
 import type { FleetDocument, FleetMember, HistoryRow } from "../fleet/documents.ts";
 import type { DiffLine } from "../fleet/text-diff.ts";
 import { followingText, subscribersText } from "./follow-text.ts";
+import { differenceLines, warningLines } from "./served-text.ts";
 import { type Cell, cell, paint, type Style, tableText } from "./table.ts";
 
 const ROLES: Readonly<Record<FleetMember["role"], Style>> = {
@@ -37,8 +38,13 @@ export function fleetText(fleet: FleetDocument, colour: boolean): string {
   const notes = [
     ...(trouble === "" ? [] : [trouble]),
     ...members.flatMap(({ name, reasons }) => reasons.map((reason) => `${name}: ${reason}`)),
+    ...(fleet.following?.reasons ?? []),
+    ...differenceLines(fleet),
   ];
-  const lines = notes.map((note) => `${paint(note, "bad", colour)}\n`).join("");
+  const lines = [
+    ...notes.map((note) => `${paint(note, "bad", colour)}\n`),
+    ...warningLines(fleet).map((note) => `${paint(note, "warn", colour)}\n`),
+  ].join("");
   const { following } = fleet;
   const table =
     following === undefined

@@ -137,7 +137,8 @@ export const fleetVerbs = [
     doc: "Prints which server leads, which can be reached, and which revision each has in force. Then come the servers that follow the cluster. On one of those the command prints whom it follows, and how old its health of endpoints is.",
     arguments: [],
     options: ofServer,
-    negative: "no change is possible, or a server does not serve the latest revision",
+    negative:
+      "no change is possible, a server does not serve all of the latest revision, or servers serve different data",
     examples: [{ line: "azimuth fleet", doc: "all servers, with their revisions" }],
   },
   {

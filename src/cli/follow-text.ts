@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Servers that follow a cluster, as text for people. */
 import type { FleetDocument } from "../fleet/documents.ts";
+import { progressOf } from "../fleet/progress.ts";
 import type { FollowingDocument, SubscriberDocument } from "../fleet/subscribers.ts";
 import { type Cell, cell, tableText } from "./table.ts";
 
@@ -15,7 +16,7 @@ export function subscribersText(
 ): string {
   if (subscribers.length === 0) return "";
   const isWell = (one: SubscriberDocument): boolean =>
-    one.revision === revision && one.reasons.length === 0;
+    one.revision === revision && one.reasons.length === 0 && (one.differs ?? []).length === 0;
   const sorted = subscribers.toSorted((a, b) => Number(isWell(a)) - Number(isWell(b)));
   const rows = sorted
     .slice(0, SHOWN_MAX)
@@ -36,7 +37,7 @@ export function subscribersText(
     ...[{ heading: "SINCE" }, { heading: "GENERATION" }, { heading: "" }],
   ];
   const rest = subscribers.length - rows.length;
-  const count = subscribers.filter(isWell).length;
+  const count = subscribers.filter((one) => progressOf(one, revision) === "serves").length;
   const more = rest > 0 ? `and ${rest} more; --json lists all\n` : "";
   const all = `${subscribers.length} servers that follow the cluster`;
   const sum = `${count} of ${all} have revision ${revision}.\n`;
@@ -46,7 +47,7 @@ export function subscribersText(
 /** Of a server that follows a cluster itself. */
 export function followingText(
   name: string,
-  { server, generation, ageSecs, doubted, refused }: FollowingDocument,
+  { server, generation, ageSecs, doubted, refused, inForce }: FollowingDocument,
   revision: number,
 ): string {
   const whom = server === null ? "reaches no server that it could follow" : `follows ${server}`;
@@ -56,5 +57,6 @@ export function followingText(
       : `The health of endpoints is ${ageSecs} s old (generation ${generation}).`;
   const doubts = doubted === 0 ? "" : `It doubts ${doubted} failures, and probes them itself.\n`;
   const refusals = refused === 0 ? "" : `It has refused ${refused} messages since its start.\n`;
-  return `${name} ${whom}, and has revision ${revision}.\n${health}\n${doubts}${refusals}`;
+  const has = (inForce ?? revision) === revision ? "has" : "does not serve all of";
+  return `${name} ${whom}, and ${has} revision ${revision}.\n${health}\n${doubts}${refusals}`;
 }

@@ -9,11 +9,13 @@ import { setTimeout as pause } from "node:timers/promises";
 import { hasError } from "../base/faults.ts";
 import type {
   FleetAnswers,
+  FleetDocument,
   FleetQuestion,
   RevisionFiles,
   RolloutDocument,
   StagesWish,
 } from "../fleet/documents.ts";
+import { conditionOf, progressOf } from "../fleet/progress.ts";
 import type { FileDigest } from "../fleet/revision.ts";
 import { busyText } from "../fleet/rollout.ts";
 import { diffTexts } from "../fleet/text-diff.ts";
@@ -23,6 +25,7 @@ import { diffText, fleetText, historyText } from "./fleet-text.ts";
 import { NOT_STAGED, rolloutText } from "./rollout-text.ts";
 import { jsonText, tellFaults } from "./run-config.ts";
 import type { ServerContext } from "./run-server.ts";
+import { differenceLines, inForceLines, obstacleLines } from "./served-text.ts";
 import { printable } from "./table.ts";
 import { isColoured } from "./terminal.ts";
 import { exitCodes } from "./verbs.ts";
@@ -45,6 +48,8 @@ class Ended extends Error {
 /** The longest that a change is watched on its way into force. Milliseconds. */
 const WATCH_MS = 30_000;
 const LOOK_MS = 200;
+/** A difference that lasts so long is not that of a change on its way. Milliseconds. */
+const SETTLE_MS = 4000;
 /** A running server that was added is connected by then. */
 const CONNECT_MS = 3000;
 /** Octets of a file whose difference is shown. */
@@ -94,13 +99,17 @@ export function runRollback(
 }
 
 export function runHistory(context: ServerContext): Promise<number> {
-  return show(context, { kind: "history" }, historyText);
+  return endWith(async () => {
+    show(context, await ask(context, { kind: "history" }), historyText);
+    return exitCodes.GOOD;
+  });
 }
 
 export function runFleet(context: ServerContext): Promise<number> {
-  return show(context, { kind: "fleet" }, fleetText, ({ trouble, members, revision }) => {
-    const isSound = trouble === "" && members.every((one) => one.revision === revision);
-    return isSound ? exitCodes.GOOD : exitCodes.NEGATIVE;
+  return endWith(async () => {
+    const fleet = await fleetWhen(context, SETTLE_MS, (one) => conditionOf(one) !== "unsettled");
+    show(context, fleet, fleetText);
+    return conditionOf(fleet) === "sound" ? exitCodes.GOOD : exitCodes.NEGATIVE;
   });
 }
 
@@ -117,19 +126,25 @@ export function runFleetServer(
     await ask(context, { kind: "server", name, address: address ?? "", removed, author });
     const since = Date.now();
     for (;;) {
-      const { members } = await ask(context, { kind: "fleet" });
-      const role = members.find((one) => one.name === name)?.role ?? null;
+      const { members, revision } = await ask(context, { kind: "fleet" });
+      const member = members.find((one) => one.name === name);
+      const role = member?.role ?? null;
+      const progress = member && progressOf(member, revision);
       const isMember = role === "leader" || role === "follower" || role === "member";
-      const isDone = removed ? role === null : isMember;
+      const isDone = removed ? role === null : isMember && progress !== "pending";
       // Nobody knows when it is started.
       const waitMs = role === "unreachable" && !removed ? CONNECT_MS : WATCH_MS;
       if (!isDone && Date.now() < since + waitMs) {
         await pause(LOOK_MS);
         continue;
       }
+      const lacks = !removed && isMember && progress !== "serves";
       if (context.json) terminal.out(jsonText({ server: name, role }));
-      else terminal.out(`${printable(serverText(name, removed, isDone))}\n`);
-      return exitCodes.GOOD;
+      else if (!lacks) terminal.out(`${printable(serverText(name, removed, isDone))}\n`);
+      if (!lacks) return exitCodes.GOOD;
+      const text = `${name} belongs to the cluster, but does not serve revision ${revision}`;
+      terminal.err(`azimuth: ${printable([text, ...(member?.reasons ?? [])].join(": "))}\n`);
+      return exitCodes.NEGATIVE;
     }
   });
 }
@@ -198,7 +213,8 @@ async function propose(
   if (!isChange && ends === null) {
     if (context.json) terminal.out(jsonText({ revision: before.revision, changed: false }));
     else terminal.out(`Nothing changes: revision ${base} has the same files.\n`);
-    return exitCodes.GOOD;
+    // A second attempt must not hide that a server has refused the first.
+    return dryRun ? exitCodes.GOOD : watch(context, base);
   }
   const read = async (digest: FileDigest): Promise<Uint8Array> =>
     contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
@@ -211,7 +227,7 @@ async function propose(
   if (!isChange) {
     if (context.json) terminal.out(jsonText({ revision: before.revision, changed: false }));
     else terminal.out(`Revision ${base} is in force for all clients.\n`);
-    return exitCodes.GOOD;
+    return watch(context, base);
   }
   const known = new Set(before.files.map(([, digest]) => digest));
   const fresh = [...contents].filter(([digest]) => !known.has(digest)).map(([, octets]) => octets);
@@ -241,27 +257,36 @@ async function isWanted({ terminal }: ServerContext, isStaged: boolean): Promise
   return /^y(es)?$/i.test(reply?.trim() ?? "");
 }
 
-/** Follows a revision until every server that can be reached has loaded it. */
+/**
+ * Waits until every server that can be reached serves a revision or refuses it, also those that follow the
+ * cluster. One that cannot be reached is named, and is no failure: it gets the revision when it is back.
+ */
 export async function watch(context: ServerContext, revision: number): Promise<number> {
   const { terminal } = context;
-  const until = Date.now() + WATCH_MS;
+  const statesOf = ({ members, subscribers = [] }: FleetDocument) =>
+    new Set([...members, ...subscribers].map((one) => progressOf(one, revision)));
+  const fleet = await fleetWhen(context, WATCH_MS, (one) => !statesOf(one).has("pending"));
+  if (!context.json) {
+    for (const line of inForceLines(fleet, revision)) terminal.out(`${printable(line)}\n`);
+  }
+  for (const line of [...obstacleLines(fleet, revision), ...differenceLines(fleet)]) {
+    terminal.err(`azimuth: ${printable(line)}\n`);
+  }
+  const states = statesOf(fleet);
+  return states.has("refuses") || states.has("pending") ? exitCodes.NEGATIVE : exitCodes.GOOD;
+}
+
+/** The state of the cluster as soon as it `holds`, or after `waitMs`. */
+async function fleetWhen(
+  context: ServerContext,
+  waitMs: number,
+  holds: (fleet: FleetDocument) => boolean,
+): Promise<FleetDocument> {
+  const until = Date.now() + waitMs;
   for (;;) {
-    const { members } = await ask(context, { kind: "fleet" });
-    const late = members.filter((one) => one.revision < revision);
-    const waited = late.filter((one) => one.role !== "unreachable" && one.reasons.length === 0);
-    if (waited.length > 0 && Date.now() < until) {
-      await pause(LOOK_MS);
-      continue;
-    }
-    const there = members.filter((one) => !late.includes(one)).map(({ name }) => name);
-    if (!context.json && there.length > 0) {
-      terminal.out(`It is in force on ${printable(there.join(", "))}.\n`);
-    }
-    for (const { name, role, reasons } of late) {
-      const why = role === "unreachable" ? "cannot be reached, and gets it later" : "not yet";
-      terminal.err(`azimuth: ${printable(`${name}: ${reasons.join("; ") || why}`)}\n`);
-    }
-    return late.some(({ reasons }) => reasons.length > 0) ? exitCodes.NEGATIVE : exitCodes.GOOD;
+    const fleet = await ask(context, { kind: "fleet" });
+    if (holds(fleet) || Date.now() >= until) return fleet;
+    await pause(LOOK_MS);
   }
 }
 
@@ -339,18 +364,13 @@ export async function ask<K extends FleetQuestion["kind"]>(
   throw new Ended(reply.kind === "refused" ? exitCodes.NEGATIVE : exitCodes.UNREACHABLE);
 }
 
-async function show<K extends "history" | "fleet">(
+function show<T extends object>(
   context: ServerContext,
-  question: Extract<FleetQuestion, { readonly kind: K }>,
-  print: (document: FleetAnswers[K], colour: boolean) => string,
-  code: (document: FleetAnswers[K]) => number = () => exitCodes.GOOD,
-): Promise<number> {
-  return endWith(async () => {
-    const document = await ask<K>(context, question);
-    const colour = isColoured(context.terminal, "out", context.color);
-    context.terminal.out(context.json ? jsonText(document) : print(document, colour));
-    return code(document);
-  });
+  document: T,
+  print: (document: T, colour: boolean) => string,
+): void {
+  const colour = isColoured(context.terminal, "out", context.color);
+  context.terminal.out(context.json ? jsonText(document) : print(document, colour));
 }
 
 export async function endWith(run: () => Promise<number>): Promise<number> {

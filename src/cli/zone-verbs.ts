@@ -76,7 +76,7 @@ const told: Readonly<Record<(typeof zoneActions)[number], Said>> = {
   },
   flush: {
     summary: "write accepted updates to the file of a zone",
-    doc: "The journal of updates is then emptied. Comments and $INCLUDE lines of the file are lost.",
+    doc: "The journal of updates is then emptied. Comments and $INCLUDE lines of the file are lost. It is refused in a cluster.",
     examples: [{ line: "azimuth zone flush example.org", doc: "prepare the file for editing" }],
   },
 };

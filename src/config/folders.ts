@@ -35,12 +35,15 @@ export interface Folders {
   readonly faults: readonly Fault[];
 }
 
-/** Expands the section `zoneFolders`. `mayBeMissing`: a folder that is not there counts as empty. */
+/**
+ * Expands the section `zoneFolders`. `hasFile` is given for a revision of a cluster: only its own files
+ * count, and a folder that is not there is empty, because a revision has only files.
+ */
 export function expandFolders(
   raw: unknown,
   resolvePath: (path: string) => string,
   placeOf: PlaceOf,
-  mayBeMissing = false,
+  hasFile?: (file: string) => boolean,
 ): Folders {
   const lists: { readonly files: readonly string[]; readonly place: Place }[] = [];
   const folders = new Set<string>();
@@ -66,10 +69,11 @@ export function expandFolders(
       faults.push(fault("CONFIG_KEY_MISSING", place, "folder or glob is missing"));
       return;
     }
-    const found =
+    const listed =
       folder !== undefined
-        ? listFolder(resolvePath(folder), mayBeMissing)
+        ? listFolder(resolvePath(folder), hasFile !== undefined)
         : listGlob(resolvePath(glob!));
+    const found = hasFile ? { ...listed, files: listed.files.filter(hasFile) } : listed;
     for (const name of found.folders) folders.add(name);
     const written = placeOf([...path, folder !== undefined ? "folder" : "glob"]);
     if (found.error !== null) {

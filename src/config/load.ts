@@ -35,7 +35,7 @@ import { decodeNode, type Machine, type NodeConfig } from "./node.ts";
 import { NO_ACCESS } from "./node-api.ts";
 import { CONFIG_SIZE_MAX, readConfig } from "./read-text.ts";
 import { fileFields } from "./schema.ts";
-import { type Sections, sharedSections, sharedStamp } from "./shared.ts";
+import { hasJoined, type Sections, sharedSections, sharedStamp } from "./shared.ts";
 import { placeSite } from "./site.ts";
 import { octetsDigest } from "./text-digest.ts";
 import { FAULTS_MAX, parseYaml } from "./yaml.ts";
@@ -49,8 +49,10 @@ export interface Loaded {
   readonly folders: readonly string[];
   /** The files in those folders, sorted. Not given: unknown, as in a configuration that was kept. */
   readonly zoneFiles?: readonly string[];
-  /** A server of a cluster has no revision yet, and its own file only says what this machine is. */
+  /** A server of a cluster has no revision, and its own file has no other sections, or outdated ones. */
   readonly awaitsRevision?: true;
+  /** Of the cluster's configuration that it was read from; not given without one. */
+  readonly revision?: number;
   /** Of the text that it was read from: an equal one says the same, unless it names folders. */
   readonly digest: string;
   /** Of that text, for the limit of yaml.ts. Not given: unknown. */
@@ -130,7 +132,7 @@ export function loadConfigText(
     raw["zoneFolders"],
     sections.resolveZones,
     placeOf,
-    sections.isRevision,
+    sections.hasFile,
   );
   const { decoded, faults: shapeFaults } = decodeState(raw, {
     placeOf,
@@ -159,10 +161,13 @@ export function loadConfigText(
   if (node.node === null || hasError(faults)) return bad(firstOf(faults));
 
   const files = filesOf(resolve(file), node.node, state, folders.folders);
-  const digest = textDigest(octets, isShared ? node.node : null);
+  const { revision } = sections;
+  const digest = isShared ? stampedDigest(octets, revision?.stamp ?? "") : octetsDigest(octets);
   const listed = { folders: folders.folders, zoneFiles: folders.files };
   const loaded: Loaded = { node: node.node, state, files, ...listed, digest, nodes, placeOf };
-  const isWaiting = isShared && !sections.isRevision && isOnlyNode(ownRaw);
+  if (revision !== undefined) return good({ ...loaded, revision: revision.number }, faults);
+  const isWaiting =
+    isShared && !options.stagedFolder && (isOnlyNode(ownRaw) || hasJoined(stateFolder));
   return good(isWaiting ? { ...loaded, awaitsRevision: true } : loaded, faults);
 }
 
@@ -183,8 +188,13 @@ function isOnlyNode(raw: Readonly<Record<string, unknown>>): boolean {
 
 /** See Loaded; `node` if it was read as served. */
 export function textDigest(octets: Uint8Array, node: NodeConfig | null): string {
-  const own = octetsDigest(octets);
-  return node?.cluster ? hash("sha256", own + sharedStamp(node.stateFolder)) : own;
+  return node?.cluster
+    ? stampedDigest(octets, sharedStamp(node.stateFolder))
+    : octetsDigest(octets);
+}
+
+function stampedDigest(octets: Uint8Array, stamp: string): string {
+  return hash("sha256", octetsDigest(octets) + stamp);
 }
 
 function unknownSections(raw: object, placeOf: PlaceOf): Fault[] {
@@ -220,6 +230,16 @@ export function credentialFiles({
   for (const file of clusterFiles(node.cluster)) files.add(file);
   for (const { secretFile, ca } of node.webhooks ?? []) files.add(secretFile).add(ca);
   for (const { secretFile, ca } of node.databases ?? []) files.add(secretFile).add(ca);
+  for (const file of sharedCredentialFiles(state)) files.add(file);
+  files.delete("");
+  return [...files];
+}
+
+/** Those of them that sections other than `node` name. */
+export function sharedCredentialFiles(
+  state: Pick<DesiredState, "keys" | "probes" | "loads" | "remotes">,
+): readonly string[] {
+  const files = new Set<string>();
   for (const { secretFile } of state.keys) files.add(secretFile);
   for (const { ca } of state.probes) files.add(ca);
   for (const { ca, tokenFile, certificate, key: own } of state.loads ?? []) {

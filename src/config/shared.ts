@@ -8,14 +8,26 @@
  *
  * Zone files are beside the shared configuration. All other paths in it, such as databases and
  * secrets, refer to files of this machine, relative to the folder of its own configuration.
+ *
+ * The cluster thread may write the next revision at any time. So the stamp is read first and only
+ * once, and it decides which text and which zone files are meant.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { isAbsolute, join } from "node:path";
+import { isAbsolute, join, relative } from "node:path";
 import { type Fault, fault, hasError } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
-import { SHARED_FOLDER, SHARED_LOADED } from "../fleet/revision.ts";
+import {
+  FILES_FOLDER,
+  JOINED_FILE,
+  loadedTree,
+  SHARED_CONFIG_NAME,
+  SHARED_FOLDER,
+  SHARED_LOADED,
+  type Tree,
+} from "../fleet/revision.ts";
 import type { PlaceOf } from "../resource/place.ts";
+import { octetsDigest } from "./text-digest.ts";
 import { parseYaml } from "./yaml.ts";
 
 /** Where sections stand, and what paths in them mean. */
@@ -26,17 +38,33 @@ export interface Sections {
   readonly resolvePath: (path: string) => string;
   /** For folders and patterns of zone files. */
   readonly resolveZones: (path: string) => string;
-  /** A revision has only files, so an empty zone folder is not there at all. */
-  readonly isRevision?: boolean;
+  /** Of a revision: whether a file in a zone folder is one of its own, and not left of another one. */
+  readonly hasFile?: (file: string) => boolean;
+  /** Of the revision in force: its number, and the stamp that was read before its text. */
+  readonly revision?: { readonly number: number; readonly stamp: string };
 }
 
 /** The number and the files of the revision that is there; "" for none. It changes with any of them. */
 export function sharedStamp(stateFolder: string): string {
+  return readStamp(stateFolder, []);
+}
+
+function readStamp(stateFolder: string, faults: Fault[]): string {
+  const file = join(stateFolder, SHARED_LOADED);
   try {
-    return readFileSync(join(stateFolder, SHARED_LOADED), "utf8");
-  } catch {
+    return readFileSync(file, "utf8");
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENOENT" || code === "ENOTDIR") return "";
+    // It must not be taken for a server without a revision, which serves something else.
+    faults.push(fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, reasonOf(error)));
     return "";
   }
+}
+
+/** This server has served a revision: the other sections of its own file are older than that. */
+export function hasJoined(stateFolder: string): boolean {
+  return existsSync(join(stateFolder, JOINED_FILE));
 }
 
 /**
@@ -49,14 +77,16 @@ export function sharedSections(
   faults: Fault[],
   staged = "",
 ): Sections {
-  if (staged === "" && sharedStamp(stateFolder) === "") return own;
+  const stamp = staged === "" ? readStamp(stateFolder, faults) : "";
+  if (staged === "" && stamp === "") return own;
+  const tree = loadedTree(stamp);
   const folder = staged || join(stateFolder, SHARED_FOLDER);
   const file = join(folder, "azimuth.yaml");
   // The error is not that the file of this machine has no zones.
   const nothing = { ...own, raw: { zones: {} } };
   let octets: Uint8Array;
   try {
-    octets = readFileSync(file);
+    octets = readShared(stateFolder, file, tree);
   } catch (error) {
     faults.push(fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, reasonOf(error)));
     return nothing;
@@ -69,7 +99,7 @@ export function sharedSections(
     const detail = "the sections beside node are not those in force";
     faults.push(fault("CONFIG_SHARED", { file: own.file, line: 0, column: 0 }, detail));
   }
-  return {
+  const sections: Sections = {
     raw: (value ?? {}) as Sections["raw"],
     placeOf: placesOf(own.placeOf, placeOf),
     resolvePath(path) {
@@ -77,8 +107,20 @@ export function sharedSections(
       return !isAbsolute(path) && existsSync(shared) ? shared : own.resolvePath(path);
     },
     resolveZones: (path) => join(folder, path),
-    isRevision: true,
+    hasFile: (path) => tree.size === 0 || tree.has(relative(folder, path)),
   };
+  if (staged !== "") return sections;
+  return { ...sections, revision: { number: Number.parseInt(stamp, 10), stamp } };
+}
+
+/** The text that the list of files names, even if `file` is that of the next revision by now. */
+function readShared(stateFolder: string, file: string, tree: Tree): Uint8Array {
+  const octets = readFileSync(file);
+  const digest = tree.get(SHARED_CONFIG_NAME);
+  if (digest === undefined || octetsDigest(octets) === digest) return octets;
+  const copy = join(stateFolder, FILES_FOLDER, digest);
+  const kept = existsSync(copy) ? readFileSync(copy) : null;
+  return kept !== null && octetsDigest(kept) === digest ? kept : octets;
 }
 
 /** Places in the configuration in force; `own` are those in the file of the machine. */

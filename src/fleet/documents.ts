@@ -6,10 +6,11 @@
 import type { SharedForced } from "./changes.ts";
 import type { FileDigest, Revision } from "./revision.ts";
 import type { GuardResult } from "./rollout-guard.ts";
-import type { FollowingDocument, SubscriberDocument } from "./subscribers.ts";
+import type { Standing } from "./served.ts";
+import type { AbsentSubscriber, FollowingDocument, SubscriberDocument } from "./subscribers.ts";
 
 /** One server, as the one that was asked knows it. */
-export interface FleetMember {
+export interface FleetMember extends Standing {
   readonly name: string;
   /** Where the others reach it; "" with an etcd. */
   readonly address: string;
@@ -17,7 +18,7 @@ export interface FleetMember {
   readonly role: "leader" | "follower" | "learner" | "member" | "unreachable";
   /** Since when it can be reached, or cannot; ISO 8601. */
   readonly since: string | null;
-  /** The revision that it serves; 0 for none. */
+  /** The last revision that it has served whole; 0 for none since its start. */
   readonly revision: number;
   readonly revisionSince: string | null;
   /** Why it does not serve the latest one that it has. */
@@ -38,6 +39,8 @@ export interface FleetDocument {
   readonly rollout?: { readonly revision: number; readonly percent: number } | null | undefined;
   /** Servers that follow the cluster, as far as one of its servers can be asked; not given by others. */
   readonly subscribers?: readonly SubscriberDocument[];
+  /** Those that have followed it lately, and are connected to none of its servers now. */
+  readonly absentSubscribers?: readonly AbsentSubscriber[] | undefined;
   /** Whom this server follows; not given by a server of a cluster. */
   readonly following?: FollowingDocument;
 }

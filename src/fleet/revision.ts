@@ -40,6 +40,8 @@ export const STAGED_FOLDER = "cluster/staged";
 export const STAGED_LOADED = "cluster/staged-loaded";
 /** Which staged revision a part of the clients gets. */
 export const STAGE_FILE = "cluster/stage";
+/** Says that a revision was served. It is outside of `cluster`, which operators may remove. */
+export const JOINED_FILE = "cluster.joined";
 
 /** The number of a revision, and its list of files. */
 export function loadedText(revision: number, tree: string): string {

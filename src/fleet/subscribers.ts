@@ -3,13 +3,14 @@
  * Subscribers: servers that follow a cluster without being a part of it. They take its configuration
  * and what it believes of endpoints, and only answer.
  */
+import type { Standing } from "./served.ts";
 
 /** What a subscriber reports of itself. */
-export interface SubscriberStatus {
+export interface SubscriberStatus extends Standing {
   readonly name: string;
   /** The server that it is connected to. */
   readonly follows: string;
-  /** The revision that it serves; 0 for none. */
+  /** The last revision that it has served whole; 0 for none since its start. */
   readonly revision: number;
   /** Since when; milliseconds of UNIX time. */
   readonly sinceMs: number;
@@ -25,6 +26,12 @@ export interface SubscriberDocument extends Omit<SubscriberStatus, "sinceMs"> {
   readonly since: string;
 }
 
+/** A subscriber that cannot be reached. */
+export interface AbsentSubscriber extends Pick<SubscriberStatus, "name" | "follows" | "revision"> {
+  /** When it was seen last; ISO 8601. */
+  readonly seenAt: string;
+}
+
 /** Whom a subscriber follows. */
 export interface FollowingDocument {
   /** Null while it has no connection. */
@@ -38,4 +45,9 @@ export interface FollowingDocument {
   /** Messages that were refused since the start, and why the last one was; "" if it was not. */
   readonly refused: number;
   readonly refusal: string;
+  /** The last revision that it has served whole; not given by earlier versions. */
+  readonly inForce?: number | undefined;
+  /** Why it does not serve the latest one that it has. */
+  readonly reasons?: readonly string[] | undefined;
+  readonly report?: Standing["report"];
 }

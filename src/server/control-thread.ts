@@ -193,6 +193,7 @@ function passOn(report: ControlReport, handlers: ControlHandlers): void {
 
 /** A record, so that the compiler asks for each new kind. */
 const clusterNews: Readonly<Record<ClusterNews["kind"], true>> = {
+  serving: true,
   ...{ loaded: true, vantage: true, beliefs: true },
   ...{ "stage-loaded": true, "stage-figures": true },
 };

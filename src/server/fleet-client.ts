@@ -98,6 +98,9 @@ export function sharedFiles(config: string): SharedFiles | Refusal {
 /** Why a text cannot be shared; null if it can. */
 function refuseText(file: string, octets: Uint8Array, shared: string): string | null {
   const { node: _, ...wanted } = parseYaml(file, octets).value as Record<string, unknown>;
+  if (Object.keys(wanted).length === 0) {
+    return "this file has nothing to share, only the section node: name a file with zones, as in `azimuth apply new.yaml`";
+  }
   const rest = parseYaml(file, new TextEncoder().encode(shared)).value;
   if (JSON.stringify(rest) !== JSON.stringify(wanted)) {
     return "section node cannot be told from the others: write it as an indented block";

@@ -108,11 +108,22 @@ export function packLastGood(
   lastGood: LastGood,
   id = randomUUID(),
 ): Uint8Array {
-  const { node, state, files, folders, digest, nodes, faults = [] } = lastGood;
+  const {
+    node,
+    state,
+    files,
+    folders,
+    digest,
+    nodes,
+    faults = [],
+    revision,
+    awaitsRevision,
+  } = lastGood;
+  const own = { node, state, files, folders, ...NO_VERDICT, ...(nodes && { nodes }) };
   const kept: Kept = {
     version: FORMAT,
     configFile,
-    lastGood: { node, state, files, folders, ...NO_VERDICT, ...(nodes && { nodes }) },
+    lastGood: { ...own, ...(revision && { revision }), ...(awaitsRevision && { awaitsRevision }) },
     verdict: { digest, faults },
     reader: thisReader(),
     id,

@@ -15,6 +15,7 @@ import type { UpgradeStatus, UpgradeWish } from "../control/documents.ts";
 import type { Followed } from "../control/following.ts";
 import type { SharedForced } from "../fleet/changes.ts";
 import type { StageFigures } from "../fleet/rollout-guard.ts";
+import type { ServerReport } from "../fleet/served.ts";
 import type { VantageReport, Vantages } from "../health/agree.ts";
 import type { Beliefs } from "../health/beliefs.ts";
 import type { SharedMemory } from "../io/memory.ts";
@@ -125,6 +126,7 @@ export interface UpgradeOrder extends UpgradeWish {
 
 export interface RevisionLoaded {
   readonly revision: number;
+  /** Its configuration is used. It is served whole only if there are no `reasons` either. */
   readonly inForce: boolean;
   /** What is wrong with it. */
   readonly reasons: readonly string[];
@@ -164,6 +166,8 @@ export type RaftCommand = { readonly kind: "stop" } | ClusterNews;
 export type ClusterNews =
   /** What came of a revision of the shared configuration. */
   | ({ readonly kind: "loaded" } & RevisionLoaded)
+  /** What this server serves; sent when that changes. */
+  | { readonly kind: "serving"; readonly report: ServerReport }
   /** What this server believes of endpoints; sent when that changes. */
   | { readonly kind: "vantage"; readonly report: VantageReport }
   /**

@@ -83,7 +83,13 @@ function noteFailure(stateFolder: string, error: Error | null): void {
 }
 
 /** What a cluster thread to come has to hear. */
-const KEPT_NEWS: readonly ClusterNews["kind"][] = ["vantage", "beliefs", "stage-loaded"];
+const KEPT_NEWS: readonly ClusterNews["kind"][] = [
+  "loaded",
+  "serving",
+  "vantage",
+  "beliefs",
+  "stage-loaded",
+];
 
 type Kept = Extract<RaftReport, { readonly kind: "revision" | "vantages" | "staged" | "followed" }>;
 

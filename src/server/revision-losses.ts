@@ -104,7 +104,7 @@ async function openRevision(
     placeOf,
     resolvePath,
     defaultCountryFile: resolvePath("country.mmdb"),
-    foundZones: expandFolders(raw["zoneFolders"], resolvePath, placeOf, true).zones(),
+    foundZones: expandFolders(raw["zoneFolders"], resolvePath, placeOf, () => true).zones(),
     zonesFolder: root,
     learnedFolder: root,
   });

@@ -35,8 +35,16 @@ export function* zoneRRsets(views: TableViews, zone: ZonePlace): Generator<RRset
 
 /** One owner, lower case, of a zone; null if it is no node. */
 export function zoneNode(views: TableViews, zone: ZonePlace, owner: Uint8Array): ShardNode | null {
-  const shard = shardOf(mixHash(nameHash(owner, 0, owner.length)), zone.shardBits);
-  return readShardNode(views, zone.shardRefs[shard]!, zone.apex, owner);
+  return readShardNode(views, zone.shardRefs[ownerShard(zone, owner)]!, zone.apex, owner);
+}
+
+/** The number of the shard that has the apex, and so the SOA. */
+export function apexShard(zone: ZonePlace): number {
+  return ownerShard(zone, zone.apex);
+}
+
+function ownerShard({ shardBits }: ZonePlace, owner: Uint8Array): number {
+  return shardOf(mixHash(nameHash(owner, 0, owner.length)), shardBits);
 }
 
 /** The header of a zone in the table of `root`; null if it is not there, or has no data. */

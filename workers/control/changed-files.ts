@@ -9,7 +9,7 @@ import type { LastGood } from "../../src/server/messages.ts";
 import type { Configuration } from "./configuration.ts";
 import type { Members } from "./folder-events.ts";
 import type { Loop } from "./loop.ts";
-import { AWAITED, createWatcher, type Watcher } from "./watch.ts";
+import { AWAITED, createWatcher } from "./watch.ts";
 
 /** Jobs report what they have read one by one; the watcher hears it in groups. Milliseconds. */
 const GROUP_MS = 100;
@@ -17,7 +17,8 @@ const GROUP_MS = 100;
 const GONE_SHARE_MAX = 1 / 20;
 
 export interface ChangedFiles {
-  readonly watcher: Watcher;
+  /** Looks at all files now, also at those that jobs have only just reported. */
+  look(): void;
   /** Watches the files of the configuration in force, and all that jobs have read. */
   configured(): void;
   /** A job has read `files`, and the one before it `before`. */
@@ -58,7 +59,13 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     fresh = [];
   };
   return {
-    watcher,
+    look() {
+      if (timer !== null) {
+        clearTimeout(timer);
+        watchFresh();
+      }
+      watcher.look();
+    },
     configured() {
       const { loaded } = options.configuration().state;
       // After an edit of a few rows. The files of a removed zone are reported when it leaves the table.

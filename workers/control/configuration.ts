@@ -137,6 +137,8 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       }
       state.unapplied = changesOfNode(next.value.node, data.node);
       if (state.unapplied.length > 0) log.warn({ changed: state.unapplied }, NEEDS_RESTART);
+      // Its revision was removed from the disk while it runs: that one stays until the next.
+      if (next.value.awaitsRevision && state.loaded.revision !== undefined) return true;
       state.loaded = next.value;
       state.credentialFaults = readCredentials(state, log);
       if (state.isConfigured || !state.loaded.awaitsRevision) apply();

@@ -74,6 +74,8 @@ export interface LastPublication {
   placedOctets: number;
   refused: number;
   wordsWritten: number;
+  /** Results of zones and maps, good or bad. */
+  compilations: number;
 }
 
 export interface LoopOptions {
@@ -119,7 +121,7 @@ export function createLoop(options: LoopOptions): Loop {
   const { publisher, log, now } = options;
   const core = createCore();
   const filesRead = { zones: createFilesRead(), maps: createFilesRead() };
-  const last = { publications: 0, placedOctets: 0, refused: 0, wordsWritten: 0 };
+  const last = { publications: 0, placedOctets: 0, refused: 0, wordsWritten: 0, compilations: 0 };
   const adviser = createAdviser(
     (faults) => logFaults(log, "steering", faults),
     options.places ?? (() => placeNowhere("")),
@@ -203,6 +205,7 @@ function zoneCompiled(s: LoopState, result: ZoneResult): void {
   if (s.closed) return;
   const { core, options } = s;
   const { apex, built, updated = false } = result;
+  s.last.compilations += 1;
   const before = versionBefore(options.publisher, core, apex);
   const readBefore = s.filesRead.zones.get(apex);
   const files = updated ? (readBefore ?? []) : result.files;
@@ -221,6 +224,7 @@ function mapCompiled(
 ): void {
   if (s.closed) return;
   const { options, filesRead } = s;
+  s.last.compilations += 1;
   const readBefore = filesRead.maps.get(id) ?? [];
   filesRead.maps.set(id, files);
   options.onFiles(files, readBefore);

@@ -74,14 +74,14 @@ import { createResolverService } from "./resolvers.ts";
 import { createRevisions } from "./revisions.ts";
 import { steeringOf } from "./saved-steering.ts";
 import { createSaver } from "./saver.ts";
-import { resultOf } from "./settled.ts";
+import { reloadAll } from "./settled.ts";
 import { openWithStaged } from "./staged-revision.ts";
 import { createStrategies, type StrategiesOptions } from "./strategies.ts";
 import { createTicks } from "./ticks.ts";
 import { createControlTransfer } from "./transfer.ts";
 import { createTransferHandlers, type ReportTargets } from "./transfer-reports.ts";
 import { createTransitionLog } from "./transition-log.ts";
-import { createView, faultLine } from "./view.ts";
+import { createView } from "./view.ts";
 import { createWants } from "./wanted-transfers.ts";
 import { createWebhooks, type Webhooks } from "./webhooks.ts";
 import { createZoneActions } from "./zone-actions.ts";
@@ -143,9 +143,7 @@ export async function runControl(
   const takeCommands = awaitCommands(onCommand, transfer);
   const reloadFiles = createReloads(() => reloadAll(parts));
   const reload = confirming(parts, reloadFiles);
-  const revisions = createRevisions(configuration.state, reloadFiles, (loaded) =>
-    post({ kind: "loaded", ...loaded }),
-  );
+  const revisions = createRevisions(parts, reloadFiles);
   const { cluster, otlp, webhooks, transitions } = parts;
   const probeWatch = createProbeWatch({ core: loop.core, transitions, wallTime: Date.now });
   await Promise.race([parts.firstTable, pause(API_AFTER_MS)]);
@@ -228,13 +226,6 @@ function confirming({ catalogs, lookAtCatalogs }: Parts, reload: () => Promise<R
     lookAtCatalogs();
     return result;
   };
-}
-
-async function reloadAll({ configuration, files, loop }: Parts): Promise<ReloadResult> {
-  const isGood = configuration.reload(true);
-  files.watcher.look();
-  if (isGood) return resultOf(configuration.state, loop.core);
-  return { ok: false, inForce: false, reasons: configuration.state.faults.map(faultLine) };
 }
 
 /** Has the main thread start another program, unless it does so already. */
@@ -368,7 +359,8 @@ function assemble(data: ControlData, entries: ThreadEntries, post: Post) {
   const cluster = createClusterService({ ...data, ...shared, ...kept, loop, post, onStaged });
   const acme = createChallengeService({ memory, transfer, stateFolder, log });
   const settings = openSettings(memory.settings, data);
-  const actions = createZoneActions({ desired: configuration.desired, loop, transfer, now });
+  const { desired } = configuration;
+  const actions = createZoneActions({ desired, loop, transfer, now, hasCluster: !!node.cluster });
   const api = createApiService({ node, configuration, log });
   const core = { api, post, log, memory, transitions, publisher, saver, catalogs, loop, ...kept };
   const others = { ...helpers, transfer, settings, actions, acme, reported, points };
@@ -538,6 +530,7 @@ function viewOf(
     strategies: parts.strategies,
     configRefused: () => state.isRefused,
     isConfigured: () => state.isConfigured,
+    awaitsRevision: () => state.loaded.awaitsRevision === true,
     unsaved: saver.problem,
     // The main thread hears it as any other SIGTERM. Not at once: the reply goes first.
     stop: () => void setTimeout(() => process.kill(process.pid, "SIGTERM"), STOP_AFTER_MS),

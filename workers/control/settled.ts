@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Waits until a requested change is compiled and published, and reports the result of a reload. */
 import { setTimeout as pause } from "node:timers/promises";
-import { severityOf } from "../../src/base/faults.ts";
+import { type Fault, severityOf } from "../../src/base/faults.ts";
 import type { ReloadResult } from "../../src/control/documents.ts";
 import { mapsComplete } from "../../src/control/plan.ts";
-import { areZonesOthers } from "../../src/control/publication.ts";
+import { areZonesOthers, isCompiling } from "../../src/control/publication.ts";
 import type { ControlCore } from "../../src/control/state.ts";
-import { type ConfigurationState, NEEDS_RESTART } from "./configuration.ts";
+import type { ChangedFiles } from "./changed-files.ts";
+import { type Configuration, NEEDS_RESTART } from "./configuration.ts";
+import { ONLY_SAVED, STILL_COMPILING } from "./unserved-text.ts";
 import { faultLine } from "./view.ts";
 
 /** How long an order may take before its asker hears that it is still under way. Milliseconds. */
@@ -20,8 +22,10 @@ export async function isSettled(core: ControlCore): Promise<boolean> {
   return !isBusy(core);
 }
 
-function isBusy(core: ControlCore): boolean {
-  if (core.zones.compiling.size > 0) return true;
+/** Something is compiled, or waits to be published. */
+export function isBusy(core: ControlCore): boolean {
+  // `called`: a publication is due, which may end an earlier refusal.
+  if (core.zones.compiling.size > 0 || core.called) return true;
   for (const { zone } of core.zones.waiting.values()) {
     const held = core.steeringDirty && !mapsComplete(core) && zone.steered.length > 0;
     if (core.refusal.length === 0 && !held) return true;
@@ -31,20 +35,38 @@ function isBusy(core: ControlCore): boolean {
   return areZonesOthers(core) || (core.steeringDirty && mapsComplete(core));
 }
 
-/** Of a reload whose configuration was good. */
-export async function resultOf(
-  { faults: ofConfiguration, credentialFaults, unapplied }: ConfigurationState,
-  core: ControlCore,
-): Promise<ReloadResult> {
-  const warnings = unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`];
-  if (!(await isSettled(core))) {
-    warnings.push("the compilation is still running: see azimuth status");
+interface Reloading {
+  readonly configuration: Pick<Configuration, "state" | "reload">;
+  readonly files: Pick<ChangedFiles, "look">;
+  readonly loop: { readonly core: ControlCore };
+}
+
+/** Reads all files again. The result is `ok` only if all of them are served. */
+export async function reloadAll({ configuration, files, loop }: Reloading): Promise<ReloadResult> {
+  const { state } = configuration;
+  const { core } = loop;
+  const isGood = configuration.reload(true);
+  // The watcher cannot tell whether a job that runs now has read a file before or after its edit.
+  const wasCompiling = isCompiling(core);
+  files.look();
+  if (!isGood) return { ok: false, inForce: false, reasons: state.faults.map(faultLine) };
+  if (!state.isConfigured) return { ok: false, inForce: false, reasons: [ONLY_SAVED] };
+  // Another reload may replace these meanwhile.
+  const { faults, credentialFaults, unapplied } = state;
+  let isDone = await isSettled(core);
+  if (isDone && wasCompiling) {
+    files.look();
+    isDone = await isSettled(core);
   }
-  const { zones, maps, refusal } = core;
-  const badZones = [...zones.values()].filter((one) => one.phase !== "loaded");
-  const faults = [...refusal, ...[...badZones, ...maps.values()].flatMap((one) => one.faults)];
-  const reasons = [...ofConfiguration, ...credentialFaults, ...faults]
+  const errors = [...faults, ...credentialFaults, ...faultsOf(core)]
     .filter((one) => severityOf(one) === "error")
     .map(faultLine);
-  return { ok: reasons.length === 0, inForce: refusal.length === 0, reasons, warnings };
+  const reasons = isDone ? errors : [STILL_COMPILING, ...errors];
+  const warnings = unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`];
+  return { ok: reasons.length === 0, inForce: core.refusal.length === 0, reasons, warnings };
+}
+
+function faultsOf({ zones, maps, refusal }: ControlCore): readonly Fault[] {
+  const badZones = [...zones.values()].filter((one) => one.phase !== "loaded");
+  return [...refusal, ...[...badZones, ...maps.values()].flatMap((one) => one.faults)];
 }

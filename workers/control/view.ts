@@ -91,6 +91,7 @@ import { type RefusedFiles, refusedFileWarnings } from "./refused-files.ts";
 import type { ResolverService } from "./resolvers.ts";
 import { rememberSelections } from "./selections.ts";
 import type { ControlTransfer } from "./transfer.ts";
+import { NO_REVISION, ONLY_SAVED, refusedText } from "./unserved-text.ts";
 import { xdpDocument, xdpWarnings } from "./xdp-status.ts";
 
 export interface ViewInput {
@@ -126,6 +127,7 @@ export interface ViewInput {
   readonly configRefused: () => boolean;
   /** False while the saved table serves without any good configuration. */
   readonly isConfigured: () => boolean;
+  readonly awaitsRevision: () => boolean;
   /** Why a listener could not be opened. */
   readonly missing: readonly string[];
   /** Why the state folder cannot be written; null if it can. */
@@ -282,6 +284,7 @@ function ready(input: ViewInput): Condition {
   const reasons: string[] = [];
   const wanted = input.loop.core.zones.size;
   if (currentRoot(memory.control) === 0) reasons.push("no table is in force");
+  else if (input.awaitsRevision() && servedZones(input) === 0) reasons.push(NO_REVISION);
   else if (wanted > 0 && zoneCounts(input.loop).served === 0) {
     reasons.push(`none of the ${wanted} zones could be loaded`);
   }
@@ -309,27 +312,19 @@ function warnings(input: ViewInput): readonly string[] {
   const unsaved = input.unsaved();
   const { failed, stale, saved } = zoneCounts(input.loop);
   return [
-    ...(input.configRefused() ? [refusedText(input)] : []),
+    ...(input.configRefused() ? [refusedText(input.isConfigured())] : []),
     ...(failed > 0 ? [`zones without data, which get SERVFAIL: ${failed}`] : []),
     ...(stale > 0 ? [`zones that are served in an older version: ${stale}`] : []),
     ...(saved > 0 ? [`zones of the saved table that are still being compiled: ${saved}`] : []),
     ...(input.loop.core.refusal.length > 0 ? ["the last table could not be published"] : []),
     ...(unsaved === null ? [] : [`the table could not be saved: ${unsaved}`]),
     ...refusedFileWarnings(input.refusedFiles()),
-    ...(input.isConfigured() || input.configRefused() ? [] : [NO_REVISION]),
+    ...(input.isConfigured() || input.configRefused() ? [] : [ONLY_SAVED]),
     ...placeWarnings(input.loop.core),
     ...[input.probeWatch, input.databases, input.strategies].flatMap((one) => one.warnings()),
     ...input.missing,
     ...xdpWarnings(input.xdp()),
   ];
-}
-
-const NO_REVISION = "the cluster has sent no revision yet: only the saved table is served";
-
-function refusedText({ isConfigured }: ViewInput): string {
-  return isConfigured()
-    ? "the configuration was refused, and the last good one is used"
-    : "the configuration was refused and there is no last good one: only the saved table is served, without probes and transfers";
 }
 
 /** Where the readers were when they last spoke, by number. */

@@ -7,6 +7,7 @@ import type { DesiredState, Zone } from "../../src/resource/types.ts";
 import type { Loop } from "./loop.ts";
 import { isSettled, ORDER_WAIT_MS } from "./settled.ts";
 import type { ControlTransfer } from "./transfer.ts";
+import { STILL_COMPILING } from "./unserved-text.ts";
 import { faultLine } from "./view.ts";
 
 export interface ZoneActions {
@@ -21,7 +22,11 @@ export interface ZoneActionsOptions {
   readonly loop: Loop;
   readonly transfer: Pick<ControlTransfer, "ask">;
   readonly now: () => number;
+  readonly hasCluster: boolean;
 }
+
+const NO_FLUSH =
+  "a flush is not possible in a cluster: the next revision would replace the zone file, and the updates would be lost. They are safe in their journal. To give them to all servers, add them to your zone file (`azimuth zone dump` prints them) and run `azimuth apply`";
 
 const refuse = (reason: string): Condition => ({ ok: false, reasons: [reason] });
 
@@ -44,7 +49,9 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
 
   const reload = async (apex: string): Promise<Condition> => {
     loop.feed({ kind: "files-changed", now: now(), zones: [apex], maps: [] });
-    await isSettled(loop.core);
+    const isDone = await isSettled(loop.core);
+    const { compiling, waiting } = loop.core.zones;
+    if (!isDone && (compiling.has(apex) || waiting.has(apex))) return refuse(STILL_COMPILING);
     const { phase = "failed", faults = [] } = loop.core.zones.get(apex) ?? {};
     const errors = [...faults, ...loop.core.refusal].filter((one) => severityOf(one) === "error");
     return { ok: phase === "loaded" && errors.length === 0, reasons: errors.map(faultLine) };
@@ -56,6 +63,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
       const zone = desired().zones.find((one) => one.apex === apex);
       if (zone === undefined) return null;
       if (action === "reload") return reload(apex);
+      if (action === "flush" && options.hasCluster) return refuse(NO_FLUSH);
       const refusal = whyNot(zone, action) ?? (action === "flush" ? whyShared(loop, zone) : null);
       if (refusal !== null) return refuse(refusal);
       const done = action === "flush" ? flush(apex) : Promise.resolve(null);

@@ -5,33 +5,56 @@ import { listenText } from "../../src/config/listen.ts";
 import { currentNumber, type FleetState, stagedRevision } from "../../src/fleet/changes.ts";
 import type { FleetDocument, FleetMember } from "../../src/fleet/documents.ts";
 import type { StageStatus } from "../../src/fleet/rollout-progress.ts";
+import { compareServers, type ServerReport, type Standing } from "../../src/fleet/served.ts";
 import type { VantageReport } from "../../src/health/agree.ts";
 import { membersOf, termAt } from "../../src/raft/log.ts";
 import { serverOf } from "../../src/raft/members.ts";
 import type { Raft } from "../../src/raft/state.ts";
 import type { NodeId } from "../../src/raft/types.ts";
-import type { RevisionLoaded } from "../../src/server/messages.ts";
+import type { ClusterNews } from "../../src/server/messages.ts";
 import type { History } from "./history.ts";
+import type { Subscribers } from "./publishing.ts";
 import type { ClusterServer } from "./servers.ts";
 
 /** What the control thread has made of revisions. */
 export interface Served {
-  /** In force; 0 for none. */
+  /** The last one that was served whole; 0 for none. */
   readonly revision: number;
   readonly sinceMs: number;
   /** What is wrong with the one that was loaded last. */
   readonly reasons: readonly string[];
   /** The number of that one; earlier versions do not give it. */
   readonly loaded?: number;
+  /** Not given by earlier versions. */
+  readonly report?: ServerReport;
 }
 
-/** After a revision was loaded, or refused. */
-export function servedAfter(
-  served: Served,
-  { revision, inForce, reasons }: Omit<RevisionLoaded, "kind">,
-): Served {
-  const isNew = inForce && revision !== served.revision;
-  return { ...(isNew ? { revision, sinceMs: Date.now() } : served), reasons, loaded: revision };
+export type ServedNews = Extract<ClusterNews, { readonly kind: "loaded" | "serving" }>;
+
+export function servedAfter(served: Served, news: ServedNews): Served {
+  if (news.kind === "serving") return { ...served, report: news.report };
+  const { revision, inForce, reasons } = news;
+  const next = { ...served, reasons, loaded: revision };
+  const isNew = inForce && reasons.length === 0 && revision !== served.revision;
+  return isNew ? { ...next, revision, sinceMs: Date.now() } : next;
+}
+
+/** For operators. `latest`: the number of the latest revision. */
+export function standingOf(served: Served, latest: number): Standing & Pick<Served, "reasons"> {
+  const { loaded = latest, report } = served;
+  // Those of an earlier revision would be taken for a refusal of the one that corrects it.
+  const reasons = loaded < latest ? [] : served.reasons;
+  const standing = { reasons, refused: reasons.length === 0 ? 0 : loaded };
+  return report === undefined ? standing : { ...standing, report };
+}
+
+/** Marks the servers that serve something else than the others. */
+export function withDifferences(fleet: FleetDocument): FleetDocument {
+  const { members, subscribers } = fleet;
+  const differencesOf = compareServers(members, subscribers ?? []);
+  const mark = <T extends Standing>(one: T): T => ({ ...one, differs: differencesOf(one) });
+  const marked = { ...fleet, members: members.map(mark) };
+  return subscribers === undefined ? marked : { ...marked, subscribers: subscribers.map(mark) };
 }
 
 export interface DatedVantage extends VantageReport {
@@ -51,6 +74,8 @@ export interface ServerStatus extends Served {
   readonly history?: History;
   /** The servers that operators have added and removed; not given by earlier versions. */
   readonly servers?: FleetState["servers"];
+  /** Only with an etcd, where servers cannot ask each other. */
+  readonly subscribers?: Subscribers | null;
 }
 
 export interface Known {
@@ -82,9 +107,17 @@ export function fleetDocument(known: Known): FleetDocument {
   // It takes changes when the first entry of its own is committed.
   const isReady = leader !== "" && termAt(raft.log, raft.commit) === raft.term;
   const trouble = isReady && !isOutsider(known) ? "" : troubleOf(known);
-  const revision = currentNumber(state);
+  const revision = latestNumber(state, known.statuses);
   const rollout = rolloutOf(state);
   return { name, leader, term: raft.term, revision, trouble, members, rollout };
+}
+
+/** Of the latest revision. A server that cannot take it knows of it from the others. */
+export function latestNumber(
+  state: Pick<FleetState, "revisions">,
+  statuses: ReadonlyMap<string, Served>,
+): number {
+  return Math.max(currentNumber(state), ...[...statuses.values()].map(({ revision }) => revision));
 }
 
 export function rolloutOf(state: Pick<FleetState, "revisions">): FleetDocument["rollout"] {
@@ -119,11 +152,9 @@ export function memberOf(
     const nothing = { revision: 0, revisionSince: null, reasons: [] };
     return { ...about, since, role: "unreachable", ...nothing };
   }
-  const { revision, loaded = latest } = status;
-  // Those of an earlier revision would be taken for a refusal of the one that corrects it.
-  const reasons = loaded < latest ? [] : status.reasons;
+  const { revision } = status;
   const revisionSince = revision === 0 ? null : iso(status.sinceMs);
-  return { ...about, since, role, revision, revisionSince, reasons };
+  return { ...about, since, role, revision, revisionSince, ...standingOf(status, latest) };
 }
 
 /** What happens while nothing can be changed. */

@@ -5,13 +5,13 @@ import type { FleetState } from "../../src/fleet/changes.ts";
 import { lastIndex } from "../../src/raft/log.ts";
 import type { Raft } from "../../src/raft/state.ts";
 import type { Message } from "../../src/raft/types.ts";
-import type { RevisionLoaded } from "../../src/server/messages.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import {
   historyTrouble,
   isOutsider,
   type Known,
   type Served,
+  type ServedNews,
   type ServerStatus,
   servedAfter,
 } from "./fleet-status.ts";
@@ -95,9 +95,8 @@ export function createKnowledge(options: KnowledgeOptions) {
       if (trouble !== "" && trouble !== logged) log.error(trouble);
       logged = trouble;
     },
-    /** What came of a revision. */
-    take(loaded: RevisionLoaded): void {
-      served = servedAfter(served, loaded);
+    take(news: ServedNews): void {
+      served = servedAfter(served, news);
     },
   };
 }

@@ -25,6 +25,8 @@ export type PeerQuestion =
   | { readonly kind: "table"; readonly table: StateTable }
   /** Those that follow that server. */
   | { readonly kind: "subscribers" }
+  /** Those that have followed it lately. */
+  | { readonly kind: "absent-subscribers" }
   | { readonly kind: "piece"; readonly digest: string; readonly at: number };
 
 export type AskPeer = (to: string, question: PeerQuestion) => Promise<unknown>;
@@ -36,7 +38,7 @@ export interface Answering {
   readonly vantages: VantageBoard;
   readonly known: () => Known;
   readonly own: () => Known["own"];
-  readonly publishing: Pick<Publishing, "take" | "subscribers">;
+  readonly publishing: Pick<Publishing, "take" | "subscribers" | "absent">;
 }
 
 /** How changes reach the leader, which may be this server. */
@@ -75,6 +77,8 @@ export async function answerPeer(
       return null;
     case "subscribers":
       return publishing.subscribers();
+    case "absent-subscribers":
+      return publishing.absent();
     case "vantage":
       vantages.take(from, question.report);
       return null;

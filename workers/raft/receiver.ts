@@ -29,7 +29,12 @@ export interface Receiver {
   begin(): void;
   /** Gives what tells whether a message has newer health than what is here now. It changes nothing. */
   newerThanNow(): (frame: Exclude<PublisherFrame, { kind: "answer" }>) => boolean;
-  readonly refused: () => { readonly count: number; readonly reason: string };
+  /** `revision`: the one that could not be written to the disk; 0 for none. */
+  readonly refused: () => {
+    readonly count: number;
+    readonly reason: string;
+    readonly revision: number;
+  };
 }
 
 export interface ReceiverOptions {
@@ -159,9 +164,11 @@ function createRevisionTaker(
       kept.save();
       kept.mark({ index });
       refusals.clear("configuration", "signature");
+      refusals.notWritten(0);
     } catch (error) {
       failure = error;
       refusals.add("configuration", reasonOf(error));
+      if (isOfSystem(error)) refusals.notWritten(currentNumber(message.published.saved));
     }
     // A newer one has come.
     if (installing !== index) return;
@@ -198,6 +205,7 @@ function createOrder(
 /** Counts what is refused, and has the reason of the last refusal while that goes on. */
 function createRefusals(onRefused: (reason: string) => void) {
   let count = 0;
+  let revision = 0;
   const reasons = new Map<Kind, string>();
   return {
     add(about: About, why: string, kind: Kind = about): void {
@@ -210,6 +218,9 @@ function createRefusals(onRefused: (reason: string) => void) {
     clear(...kinds: readonly Kind[]): void {
       for (const kind of kinds) reasons.delete(kind);
     },
-    state: () => ({ count, reason: [...reasons.values()].at(-1) ?? "" }),
+    notWritten(number: number): void {
+      revision = number;
+    },
+    state: () => ({ count, reason: [...reasons.values()].at(-1) ?? "", revision }),
   };
 }

@@ -9,21 +9,24 @@ import { currentNumber } from "../../src/fleet/changes.ts";
 import type { FleetDocument, FleetQuestion, ServerWish } from "../../src/fleet/documents.ts";
 import { CLUSTER_SOCKET_NAME } from "../../src/fleet/revision.ts";
 import { createEtcdClient } from "../../src/io/etcd.ts";
-import type {
-  RaftCommand,
-  RaftData,
-  RaftReport,
-  RevisionLoaded,
-} from "../../src/server/messages.ts";
+import type { RaftCommand, RaftData, RaftReport } from "../../src/server/messages.ts";
 import { createLog } from "../../src/telemetry/log.ts";
 import { type ChangeService, createChangeService } from "./changes.ts";
 import { type EtcdSession, openEtcdSession } from "./etcd-session.ts";
 import { createEtcdState, type EtcdState, isRemoved, removedText } from "./etcd-state.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
-import { memberOf, rolloutOf, type Served, servedAfter, staysText } from "./fleet-status.ts";
+import {
+  memberOf,
+  rolloutOf,
+  type Served,
+  type ServedNews,
+  servedAfter,
+  staysText,
+  withDifferences,
+} from "./fleet-status.ts";
 import { createNews, createTurns } from "./news.ts";
 import { listenToOperators } from "./operators.ts";
-import { publishByEtcd } from "./publishing.ts";
+import { publishByEtcd, type Subscribers, subscribersForEtcd } from "./publishing.ts";
 import { createRolloutService } from "./rollout.ts";
 import { openStore, type Store } from "./store.ts";
 import { createVantageBoard } from "./vantages.ts";
@@ -51,8 +54,8 @@ export async function runEtcd(
     async (question) => {
       const asked = question as FleetQuestion;
       if (asked.kind === "fleet") {
-        const fleet = fleetOf(known());
-        return publishing?.withSubscribers(fleet) ?? fleet;
+        const fleet = () => fleetOf(known());
+        return withDifferences((await publishing?.withSubscribers(fleet)) ?? fleet());
       }
       if (asked.kind === "rollout") return rollout.document(session.trouble());
       if (asked.kind === "move") return rollout.move(asked);
@@ -74,7 +77,7 @@ export async function runEtcd(
       if (command.kind === "stop") resolve();
       else if (command.kind === "vantage") vantages.change(command.report);
       else if (command.kind === "beliefs") publishing?.change(command.beliefs);
-      else if (command.kind === "loaded") parts.onLoaded(command);
+      else if (command.kind === "loaded" || command.kind === "serving") parts.onServed(command);
       else rollout.take(command);
     });
   });
@@ -94,7 +97,10 @@ async function assemble(
   const client = createEtcdClient(cluster.etcd);
   const isConnected = (): boolean => session.trouble() === "";
   const { publish } = cluster;
-  const publishing = publish && (await publishByEtcd({ name, log, store }, publish, isConnected));
+  const others = async (): Promise<readonly Subscribers[]> =>
+    [...session.statuses.values()].flatMap(({ subscribers }) => subscribers ?? []);
+  const publishing =
+    publish && (await publishByEtcd({ name, log, store, others }, publish, isConnected));
   const news = createNews(store, publishing?.announce(post) ?? post);
   const inTurn = createTurns();
   const state = createEtcdState({
@@ -131,7 +137,8 @@ async function assemble(
     ...{ name, client, prefix, state },
     status: () => {
       const measured = { vantage: vantages.own(), stage: rollout.own() };
-      return { ...served, id: name, isMember: true, ...measured };
+      const subscribers = publishing ? subscribersForEtcd(publishing) : null;
+      return { ...served, id: name, isMember: true, ...measured, subscribers };
     },
     onTrouble(text) {
       if (text === "") log.info("connected to etcd");
@@ -139,12 +146,12 @@ async function assemble(
     },
   });
   await inTurn(news.all);
-  const onLoaded = (loaded: RevisionLoaded): void => {
-    served = servedAfter(served, loaded);
-    void inTurn(() => news.loaded(loaded));
+  const onServed = (one: ServedNews): void => {
+    served = servedAfter(served, one);
+    if (one.kind === "loaded") void inTurn(() => news.loaded(one));
   };
   const made = { state, session, vantages, publishing, changes, rollout };
-  return { ...made, onLoaded, served: () => served };
+  return { ...made, onServed, served: () => served };
 }
 
 function isGone(state: EtcdState, name: string): boolean {

@@ -12,19 +12,25 @@ import { currentNumber } from "../../src/fleet/changes.ts";
 import type { FleetDocument, FleetQuestion } from "../../src/fleet/documents.ts";
 import { generationText } from "../../src/fleet/generation.ts";
 import { CLUSTER_SOCKET_NAME } from "../../src/fleet/revision.ts";
+import { NO_REPORT } from "../../src/fleet/served.ts";
 import type { SubscriberStatus } from "../../src/fleet/subscribers.ts";
 import type {
   BeliefsReport,
   RaftCommand,
   RaftData,
   RaftReport,
-  RevisionLoaded,
 } from "../../src/server/messages.ts";
 import { createLog, type Log } from "../../src/telemetry/log.ts";
 import type { Agreement } from "./agreement.ts";
 import { createChangeService } from "./changes.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
-import { type Served, servedAfter, staysText } from "./fleet-status.ts";
+import {
+  type Served,
+  type ServedNews,
+  servedAfter,
+  standingOf,
+  staysText,
+} from "./fleet-status.ts";
 import type { PieceQuestion } from "./follow-frames.ts";
 import { installSigned } from "./follow-install.ts";
 import { type KeptState, openKeptState } from "./follow-kept.ts";
@@ -39,6 +45,8 @@ import { createSubscriberBoard, type SubscriberBoard, subscriberDocument } from 
 
 /** How often this server reports itself: a server ends connections that are silent for 5 s. Milliseconds. */
 const REPORT_MS = 2000;
+/** A relay passes on news of its subscribers after this time: `azimuth apply` waits for them. */
+const GATHER_MS = 100;
 /** Health that has not changed is written so rarely: with the loads there is always something new. */
 const SAVE_MS = 60_000;
 
@@ -71,7 +79,7 @@ export async function runFollow(
     onCommand((command) => {
       if (command.kind === "stop") resolve();
       else if (command.kind === "beliefs") parts.onBeliefs(command);
-      else if (command.kind === "loaded") parts.onLoaded(command);
+      else if (command.kind === "loaded" || command.kind === "serving") parts.onServed(command);
     });
   });
   clearInterval(look);
@@ -104,7 +112,7 @@ interface Parts {
   readonly doubted: () => number;
   report(): void;
   onBeliefs(report: BeliefsReport): void;
-  onLoaded(loaded: RevisionLoaded): void;
+  onServed(news: ServedNews): void;
   close(): Promise<void>;
 }
 
@@ -118,7 +126,7 @@ async function assemble(
   const { follow, relays, files } = cluster;
   const news = createNews(store, post);
   const inTurn = createTurns();
-  const board = createSubscriberBoard(name, store);
+  const board = createSubscriberBoard(name, store, { onNews: gathered(() => report()) });
   let trouble = "";
   let doubted = 0;
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
@@ -154,7 +162,7 @@ async function assemble(
     },
   });
   const report = (): void => {
-    const own = statusOf(served, receiver.refused().reason, doubted, kept);
+    const own = statusOf(served, receiver.refused(), doubted, kept);
     sources.link()?.report([own, ...board.statuses()]);
   };
   return {
@@ -167,10 +175,10 @@ async function assemble(
       kept.keep({ own: { revision, digest: beliefs.digest, statuses: beliefs.statuses } });
       kept.save();
     },
-    onLoaded(loaded) {
-      served = servedAfter(served, loaded);
+    onServed(one) {
+      served = servedAfter(served, one);
       report();
-      void inTurn(() => news.loaded(loaded));
+      if (one.kind === "loaded") void inTurn(() => news.loaded(one));
     },
     async close() {
       sources.close();
@@ -179,10 +187,23 @@ async function assemble(
   };
 }
 
+/** Calls `act` once for all calls within GATHER_MS. */
+function gathered(act: () => void): () => void {
+  let isDue = false;
+  return () => {
+    if (isDue) return;
+    isDue = true;
+    setTimeout(() => {
+      isDue = false;
+      act();
+    }, GATHER_MS).unref();
+  };
+}
+
 /** What this server reports of itself. The server that gets it adds both names. */
 function statusOf(
   served: Served,
-  refusal: string,
+  { reason: refusal, revision: notTaken }: ReturnType<Receiver["refused"]>,
   doubted: number,
   kept: KeptState,
 ): SubscriberStatus {
@@ -194,7 +215,9 @@ function statusOf(
   ];
   const generation = generationText(kept.marks().generation);
   const { revision, sinceMs } = served;
-  return { revision, sinceMs, name: "", follows: "", generation, reasons };
+  const standing = standingOf(served, 0);
+  const refused = Math.max(standing.refused ?? 0, notTaken);
+  return { ...standing, refused, revision, sinceMs, name: "", follows: "", generation, reasons };
 }
 
 async function installBy(
@@ -245,23 +268,28 @@ function fleetOf(
   name: string,
   store: Store,
   kept: KeptState,
-  { receiver, sources, board, trouble, doubted }: Parts,
+  { receiver, sources, board, trouble, doubted, served }: Parts,
 ): FleetDocument {
   const { generation } = kept.marks();
   const { table, tableMs } = kept.kept;
   const { count: refused, reason: refusal } = receiver.refused();
   const refuses = refusal === "" ? "" : `${name} refuses ${refusal}`;
   // A server that sends what is refused is no silent one, whatever was wrong with the others.
+  const revision = Math.max(currentNumber(store.state), generation.revision);
+  const { reasons, report = NO_REPORT } = standingOf(served(), currentNumber(store.state));
   const reason = (sources.link() !== null && refuses) || trouble() || refuses;
   return {
     ...{ name, leader: "", term: generation.term, members: [] },
-    revision: currentNumber(store.state),
+    revision,
     trouble: reason === "" ? "" : `${reason}${staysText(store.state)}`,
     following: {
       server: sources.link()?.server ?? null,
       generation: table === null ? "" : generationText(generation),
       ageSecs: table === null ? null : Math.max(0, Math.round((Date.now() - tableMs) / 1000)),
       ...{ doubted: doubted(), refused, refusal },
+      inForce: served().revision,
+      reasons,
+      report,
     },
     subscribers: board.statuses().map(subscriberDocument),
   };
@@ -277,7 +305,7 @@ function figuresOf(
     hasLeader: trouble() === "" && sources.link() !== null ? 1 : 0,
     term: generation.term,
     applied: index,
-    revision: currentNumber(store.state),
+    revision: Math.max(currentNumber(store.state), generation.revision),
     inForce: served().revision,
     subscribers: board.count(),
     stateAge: kept.kept.table === null ? 0 : Math.max(0, (Date.now() - kept.kept.tableMs) / 1000),

@@ -12,7 +12,7 @@
 import { join } from "node:path";
 import { decode } from "@msgpack/msgpack";
 import type { RaftCluster } from "../../src/config/node-cluster.ts";
-import { type Command, currentNumber, finishedIndex } from "../../src/fleet/changes.ts";
+import { type Command, finishedIndex } from "../../src/fleet/changes.ts";
 import type { FleetQuestion } from "../../src/fleet/documents.ts";
 import { CLUSTER_SOCKET_NAME } from "../../src/fleet/revision.ts";
 import { lastIndex, membersOf, snapshotAt, termAt } from "../../src/raft/log.ts";
@@ -20,17 +20,20 @@ import { serverOf } from "../../src/raft/members.ts";
 import { createRaft, leads } from "../../src/raft/raft.ts";
 import type { Raft } from "../../src/raft/state.ts";
 import type { Entry, Message, Timing } from "../../src/raft/types.ts";
-import type {
-  RaftCommand,
-  RaftData,
-  RaftReport,
-  RevisionLoaded,
-} from "../../src/server/messages.ts";
+import type { RaftCommand, RaftData, RaftReport } from "../../src/server/messages.ts";
 import { createLog, type Log } from "../../src/telemetry/log.ts";
 import { createChangeService } from "./changes.ts";
 import { createDriver, type Driver } from "./driver.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
-import { fleetDocument, isOutsider, type Known, rolloutOf } from "./fleet-status.ts";
+import {
+  fleetDocument,
+  isOutsider,
+  type Known,
+  latestNumber,
+  rolloutOf,
+  type ServedNews,
+  withDifferences,
+} from "./fleet-status.ts";
 import { resumePoint } from "./history.ts";
 import { installFrom } from "./install.ts";
 import { createKnowledge } from "./knowledge.ts";
@@ -75,7 +78,9 @@ export async function runRaft(
     join(stateFolder, CLUSTER_SOCKET_NAME),
     async (question) => {
       const asked = question as FleetQuestion;
-      if (asked.kind === "fleet") return publishing.withSubscribers(fleetDocument(known()));
+      if (asked.kind === "fleet") {
+        return withDifferences(await publishing.withSubscribers(() => fleetDocument(known())));
+      }
       if (asked.kind === "rollout") return rollout.document(fleetDocument(known()).trouble);
       if (asked.kind === "move") return rollout.move(asked);
       return asked.kind === "server"
@@ -101,7 +106,7 @@ export async function runRaft(
       if (command.kind === "stop") resolve();
       else if (command.kind === "vantage") parts.vantages.change(command.report);
       else if (command.kind === "beliefs") publishing.change(command.beliefs);
-      else if (command.kind === "loaded") parts.onLoaded(command);
+      else if (command.kind === "loaded" || command.kind === "serving") parts.onServed(command);
       else rollout.take(command);
     });
   });
@@ -174,12 +179,12 @@ async function assemble(
   peers.follow(knowledge.connected());
   later.resolve(peers);
   await inTurn(news.all);
-  const onLoaded = (loaded: RevisionLoaded): void => {
-    knowledge.take(loaded);
-    void inTurn(() => news.loaded(loaded));
+  const onServed = (served: ServedNews): void => {
+    knowledge.take(served);
+    if (served.kind === "loaded") void inTurn(() => news.loaded(served));
   };
   const made = { driver, peers, changes, vantages, publishing, rollout };
-  return { ...knowledge, board, ...made, onLoaded };
+  return { ...knowledge, board, ...made, onServed };
 }
 
 /** The core, as the log on disk has left it. */
@@ -254,7 +259,7 @@ function figuresOf(
     leaderChanges: driver.leaderChanges(),
     servers: servers.length,
     reachable: 1 + statuses.size,
-    revision: currentNumber(state),
+    revision: latestNumber(state, statuses),
     inForce: own.revision,
     rolloutShare: (rolloutOf(state)?.percent ?? 0) / 100,
     withdrawn,

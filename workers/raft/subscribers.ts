@@ -10,6 +10,8 @@
  *   B2  The latest revision goes before a table, which may be about its endpoints.
  */
 import type { Duplex } from "node:stream";
+import { sameValue } from "../../src/base/same-value.ts";
+import type { ServerReport } from "../../src/fleet/served.ts";
 import type { SubscriberDocument, SubscriberStatus } from "../../src/fleet/subscribers.ts";
 import { encodeFrame, sendFrame } from "../../src/io/frames.ts";
 import type { FollowHello, PublisherFrame, Signed, SubscriberFrame } from "./follow-frames.ts";
@@ -23,7 +25,7 @@ const ANSWERS_MAX = 16 * PIECE_SIZE;
 /** Statuses of others that a relay may pass on. */
 const REPORTED_MAX = 1000;
 /** Of one of them, and letters of a text. */
-const REASONS_MAX = 10;
+const REASONS_MAX = 12;
 const TEXT_MAX = 1000;
 
 /** A revision as subscribers get it. */
@@ -52,9 +54,17 @@ interface Subscriber {
   table: Buffer | null;
 }
 
+export interface BoardListeners {
+  /** These are no longer connected to this server, or to a relay behind it. */
+  readonly onGone?: (statuses: readonly SubscriberStatus[]) => void;
+  /** A subscriber has come, or serves something else. */
+  readonly onNews?: () => void;
+}
+
 export function createSubscriberBoard(
   name: string,
   store: Pick<Store, "has" | "piece">,
+  { onGone = () => {}, onNews = () => {} }: BoardListeners = {},
 ): SubscriberBoard {
   const subscribers = new Set<Subscriber>();
   let table: Buffer | null = null;
@@ -77,6 +87,15 @@ export function createSubscriberBoard(
     else if (socket.writable) sendFrame(socket, said);
   };
 
+  const take = (one: Subscriber, statuses: readonly SubscriberStatus[]): void => {
+    const before = one.statuses;
+    one.statuses = statuses;
+    if (sameValue(before, statuses, "generation")) return;
+    const names = new Set(statuses.map((status) => status.name));
+    onGone(before.filter((status) => !names.has(status.name)));
+    onNews();
+  };
+
   return {
     add(socket, hello) {
       if (subscribers.size >= SUBSCRIBERS_MAX) return null;
@@ -84,7 +103,10 @@ export function createSubscriberBoard(
       const revision = isBehind ? [latest!.frame] : null;
       const one: Subscriber = { socket, statuses: [], revision, table };
       subscribers.add(one);
-      socket.on("close", () => subscribers.delete(one));
+      socket.on("close", () => {
+        subscribers.delete(one);
+        onGone(one.statuses);
+      });
       socket.on("drain", () => flush(one));
       flush(one);
       return (frame) => {
@@ -92,9 +114,8 @@ export function createSubscriberBoard(
         else if (frame.kind === "report") {
           // Whatever it says, it speaks for itself first.
           const [own, ...others] = readStatuses(frame.statuses);
-          if (own !== undefined) {
-            one.statuses = [{ ...own, name: hello.name, follows: name }, ...others];
-          }
+          if (own !== undefined)
+            take(one, [{ ...own, name: hello.name, follows: name }, ...others]);
         }
       };
     },
@@ -119,22 +140,45 @@ export function createSubscriberBoard(
   };
 }
 
+const text = (value: unknown): string => String(value ?? "").slice(0, TEXT_MAX);
+const number = (value: unknown): number => (Number.isSafeInteger(value) ? Number(value) : 0);
+const texts = (value: unknown): readonly string[] =>
+  Array.isArray(value) ? value.slice(0, REASONS_MAX).map(text) : [];
+const fieldsOf = (value: unknown): Record<string, unknown> => ({ ...(value as object) });
+
 /** Of a server that may be a stranger to this version, or have bad intentions. */
 function readStatuses(sent: unknown): readonly SubscriberStatus[] {
   if (!Array.isArray(sent)) return [];
-  const text = (value: unknown): string => String(value ?? "").slice(0, TEXT_MAX);
-  const number = (value: unknown): number => (Number.isSafeInteger(value) ? Number(value) : 0);
   return sent.slice(0, REPORTED_MAX).map((value) => {
-    const { name, follows, revision, sinceMs, generation, reasons }: Record<string, unknown> = {
-      ...value,
-    };
-    return {
+    const { name, follows, revision, sinceMs, generation, reasons, refused, report } =
+      fieldsOf(value);
+    const status = {
       ...{ name: text(name), follows: text(follows), revision: number(revision) },
       sinceMs: Math.min(Math.max(0, number(sinceMs)), Date.now()),
       generation: text(generation),
-      reasons: Array.isArray(reasons) ? reasons.slice(0, REASONS_MAX).map(text) : [],
+      reasons: texts(reasons),
     };
+    // Earlier versions give neither.
+    if (typeof refused !== "number") return status;
+    return { ...status, refused: number(refused), report: readReport(report) };
   });
+}
+
+function readReport(sent: unknown): ServerReport {
+  const { digest = null, warnings } = fieldsOf(sent);
+  return { digest: digest === null ? null : readDigest(digest), warnings: texts(warnings) };
+}
+
+function readDigest(sent: unknown): ServerReport["digest"] {
+  const { revision, version, zones, steering, maps, drains } = fieldsOf(sent);
+  return {
+    revision: number(revision),
+    version: text(version),
+    zones: text(zones),
+    steering: text(steering),
+    maps: text(maps),
+    drains: text(drains),
+  };
 }
 
 export function subscriberDocument({ sinceMs, ...status }: SubscriberStatus): SubscriberDocument {

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+/** How far a revision has come on the servers of a cluster and on those that follow it. */
+import type { FleetDocument, FleetMember } from "./documents.ts";
+import type { Standing } from "./served.ts";
+
+type Server = Standing &
+  Pick<FleetMember, "revision" | "reasons"> &
+  Partial<Pick<FleetMember, "role">>;
+
+/** `refuses`: the whole revision, or a part of it. */
+export type Progress = "serves" | "refuses" | "pending" | "unreachable";
+
+/**
+ * Release 0.2.0 reports a revision as in force even if it refuses a part, and lists the errors. A secondary
+ * zone that waits for its first transfer is among them, as an unreadable file.
+ */
+const EARLIER_REFUSAL = / error (?!FILE_UNREADABLE )[A-Z_]+/;
+
+export function progressOf(server: Server, revision: number): Progress {
+  const { role, reasons, report, refused = 0 } = server;
+  // With a reason it can be reached, but has the state of another cluster.
+  if (role === "unreachable") return reasons.length === 0 ? "unreachable" : "refuses";
+  if (server.revision < revision) return refused >= revision ? "refuses" : "pending";
+  const isPartial =
+    report === undefined
+      ? reasons.some((one) => EARLIER_REFUSAL.test(one))
+      : refused === server.revision && refused > 0;
+  return isPartial ? "refuses" : "serves";
+}
+
+/** `unsettled`: a server lags or differs, as it does for a moment after each change. */
+export function conditionOf(fleet: FleetDocument): "sound" | "unsettled" | "unsound" {
+  const { trouble, revision, members, subscribers = [], following } = fleet;
+  const servers: Server[] = [...members, ...subscribers];
+  if (following?.inForce !== undefined) {
+    const { inForce, reasons = [], report } = following;
+    servers.push({
+      revision: inForce,
+      reasons,
+      report,
+      refused: reasons.length > 0 ? revision : 0,
+    });
+  }
+  const states = new Set(servers.map((one) => progressOf(one, revision)));
+  const lacksOne = states.has("unreachable") && revision > 0;
+  if (trouble !== "" || lacksOne || states.has("refuses")) return "unsound";
+  const differs = servers.some(({ differs = [] }) => differs.length > 0);
+  return differs || states.has("pending") ? "unsettled" : "sound";
+}

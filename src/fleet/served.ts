@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What a server really serves, and the comparison of that among servers.
+ *
+ * The digest of the table (src/table/digest.ts) would differ between sound servers, because it covers
+ * secondary zones and serials. It also lacks what only decides plans, such as weights and TTLs.
+ *
+ * Invariants
+ *   W1  Only servers with the same revision and the same version are compared. Another version may
+ *       lay out the same data differently, or have another built-in database.
+ *   W2  A server without a digest is not compared: it is still compiling, or has an older version.
+ *   W3  Most servers of the cluster decide what is right. Servers that follow it decide only where no
+ *       server of the cluster can be compared with them.
+ */
+
+/** What decides an answer and is the same on all servers. Health and load are not among these. */
+export const servedParts = ["zones", "steering", "maps", "drains"] as const;
+export type ServedPart = (typeof servedParts)[number];
+
+/** A digest of each part. */
+export interface ServedDigest extends Readonly<Record<ServedPart, string>> {
+  /** That of the configuration which the digests are of. */
+  readonly revision: number;
+  /** Of the program. */
+  readonly version: string;
+}
+
+/** What each server reports of itself, whether it belongs to the cluster or follows it. */
+export interface ServerReport {
+  /** Null while it compiles, and without a revision. */
+  readonly digest: ServedDigest | null;
+  /** What needs attention on this machine, and is no fault of a revision. */
+  readonly warnings: readonly string[];
+}
+
+export const NO_REPORT: ServerReport = { digest: null, warnings: [] };
+
+/** How a server stands to the revisions and to the other servers. Earlier versions give none of it. */
+export interface Standing {
+  /** The revision that it does not serve, or serves only in part, for its `reasons`; 0 for none. */
+  readonly refused?: number | undefined;
+  readonly report?: ServerReport | undefined;
+  /** What it serves differently from most of the others. */
+  readonly differs?: readonly ServedPart[] | undefined;
+}
+
+/** Gives the function that tells in which parts a server differs. */
+export function compareServers(
+  members: readonly Standing[],
+  subscribers: readonly Standing[],
+): (server: Standing) => readonly ServedPart[] {
+  // W3: a later entry replaces an earlier one.
+  const usual = new Map([...usualDigests(subscribers), ...usualDigests(members)]);
+  return ({ report }) => {
+    const digest = report?.digest ?? null;
+    if (digest === null) return [];
+    return servedParts.filter((part) => digest[part] !== usual.get(keyOf(digest, part)));
+  };
+}
+
+/** W1. */
+function keyOf({ revision, version }: ServedDigest, part: ServedPart): string {
+  return `${revision} ${version} ${part}`;
+}
+
+/** The most frequent digest for each key; of equally frequent ones, that which got there first. */
+function usualDigests(servers: readonly Standing[]): ReadonlyMap<string, string> {
+  const counts = new Map<string, number>();
+  const usual = new Map<string, string>();
+  for (const digest of servers.flatMap(({ report }) => report?.digest ?? [])) {
+    for (const part of servedParts) {
+      const key = keyOf(digest, part);
+      const own = `${key} ${digest[part]}`;
+      const count = (counts.get(own) ?? 0) + 1;
+      if (count > (counts.get(`${key} ${usual.get(key)}`) ?? 0)) usual.set(key, digest[part]);
+      counts.set(own, count);
+    }
+  }
+  return usual;
+}

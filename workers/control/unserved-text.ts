@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Why a server does not serve what its files say, in the words of `/readyz` and of a reload. */
+
+export const NO_REVISION = "the cluster has sent no revision yet";
+export const ONLY_SAVED = `${NO_REVISION}: only the saved table is served`;
+export const STILL_COMPILING =
+  "the compilation is still running, and the previous version is served: see azimuth status";
+
+export function refusedText(hasLastGood: boolean): string {
+  return hasLastGood
+    ? "the configuration was refused, and the last good one is used"
+    : "the configuration was refused and there is no last good one: only the saved table is served, without probes and transfers";
+}
