@@ -4,7 +4,6 @@
 import type { MessagePort } from "node:worker_threads";
 import type { Prefix } from "../geo/prefix.ts";
 import type { ImageHeader } from "../table/image.ts";
-import type { LogLevel } from "../telemetry/log.ts";
 import type { SharedMemory } from "./memory.ts";
 import type { TableRead } from "./saved.ts";
 import type { DnstapSettings } from "./tap.ts";
@@ -93,7 +92,7 @@ export interface OtlpSettings {
   readonly intervalMs: number;
   /** One query in so many becomes a span; 0 for none. */
   readonly every: number;
-  readonly logLevel?: LogLevel;
+  readonly logLevel?: "trace" | "debug" | "info" | "warn" | "error" | "silent";
   /** Who speaks: the name of the node, and its version. */
   readonly source: { readonly instance: string; readonly version: string };
 }

@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { holdingOf } from "../../../src/announce/daemon.ts";
+
+test("a daemon holds all prefixes, some or none", () => {
+  const found = [
+    [true, true],
+    [false, true],
+    [false, false],
+  ];
+  assert.deepEqual(found.map(holdingOf), ["all", "some", "none"]);
+});
