@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The files that an operator writes for a world. Timers are short by configuration. */
+import { join } from "node:path";
+import { stringify } from "yaml";
+import { CALM, CALM_V6, VIDEO } from "./endpoints.ts";
+import { addressOf, CLIENTS, type Config, MACHINES, ROLE_ZONES } from "./model.ts";
+import { ANYCAST, ANYCAST_PREFIXES, ETCD, PEERS } from "./network.ts";
+import type { Server } from "./server.ts";
+import type { World } from "./world.ts";
+
+export const TSIG_SECRET = Buffer.from("the key for updates of the drill").toString("base64");
+export const ETCD_PASSWORD = "password-of-the-drill";
+export const API_TOKEN = "0123456789abcdef".repeat(4);
+
+/** Names of zones that only add to the size of a world. */
+export function fillerZones(world: World, kind: "parked" | "fetched"): string[] {
+  const length = world.shape.hasManyZones ? { parked: 80, fetched: 20 }[kind] : 0;
+  return Array.from({ length }, (_, i) => `${kind}${i}.example`);
+}
+
+/** By path from the folder of azimuth.yaml. */
+export function zoneFiles(config: Config): Record<string, string> {
+  const zone = (serial: number, record: string) =>
+    `$TTL 60\n@ SOA ns.invalid. admin.invalid. ${serial} 3600 600 86400 60\n@ NS ns.invalid.\n${record}\n`;
+  return {
+    "example.org.zone": zone(config.version, `version TXT "${config.version}"`),
+    "calm.zone": zone(config.calmVersion, `version TXT "${config.calmVersion}"`),
+    "dynamic.zone": zone(1, 'source TXT "file"'),
+    "parked.zone": zone(1, 'source TXT "file"'),
+    ...Object.fromEntries(ROLE_ZONES.map((name) => [`${name}.zone`, zone(1, 'source TXT "file"')])),
+  };
+}
+
+/** All sections but `node`. */
+export function sharedSections(world: World, config: Config): string {
+  const place = (latitude: number, longitude: number) => ({ latitude, longitude });
+  const network = (client: string, location: string) => ({ prefixes: [`${client}/16`], location });
+  const remotes = Object.entries(PEERS).map(([id, address]) => [id, { addresses: [address] }]);
+  const agent = { format: "json", port: 80, load: "load", capacity: "capacity", intervalMs: 1000 };
+  const sections = {
+    pops: {
+      fra: place(50.1, 8.7),
+      iad: place(39, -77.5),
+      ams: place(52.3, 4.8),
+      sjc: place(37.4, -121.9),
+      lhr: place(51.5, -0.5),
+      cdg: place(49, 2.5),
+    },
+    probes: { web: { kind: "http", intervalMs: 1000, timeoutMs: 1000, retries: 0, rise: 1 } },
+    loads: world.shape.load ? { agent } : undefined,
+    maps: {
+      world: {
+        networks: {
+          europe: network(CLIENTS.fra, "fra"),
+          america: network(CLIENTS.iad, "iad"),
+          viewers: network("10.3.0.0", "lhr"),
+        },
+        default: "EU",
+      },
+    },
+    pools: pools(world, config),
+    policies: policies(world, config),
+    keys: { update: { secret: TSIG_SECRET } },
+    remotes: Object.fromEntries(remotes),
+    zones: zones(world, config),
+  };
+  return stringify(sections, { aliasDuplicateObjects: false });
+}
+
+function pools({ shape }: World, config: Config): object {
+  const www = MACHINES.map((machine) => [
+    machine.id,
+    {
+      pop: machine.pop,
+      v4: addressOf(machine, "A", config.addressing),
+      v6: machine.hasV6 ? addressOf(machine, "AAAA", 0) : undefined,
+      weight: config.hasStandby && machine.id === "fra2" ? 0 : 100,
+    },
+  ]);
+  const calm = (pop: "ams" | "sjc") => ({ pop, v4: CALM[pop], v6: CALM_V6[pop] });
+  const lhr = { lhr1: { pop: "lhr", v4: VIDEO.lhr1 }, lhr2: { pop: "lhr", v4: VIDEO.lhr2 } };
+  const cdg = { cdg1: { pop: "cdg", v4: VIDEO.cdg1 } };
+  const loaded = (endpoints: object) => ({ probes: ["web"], load: "agent", endpoints });
+  return {
+    www: { probes: ["web"], endpoints: Object.fromEntries(www) },
+    calm: { probes: ["web"], endpoints: { ams1: calm("ams"), sjc1: calm("sjc") } },
+    own: shape.load ? loaded(shape.load.hasTwoPools ? lhr : { ...lhr, ...cdg }) : undefined,
+    rented: shape.load?.hasTwoPools ? loaded(cdg) : undefined,
+  };
+}
+
+function policies({ shape }: World, { ttl }: Config): object {
+  const timers = (ttlSecs: number) => ({ ttlSecs, ttlDegradedSecs: ttlSecs, slowStartSecs: 0 });
+  const video = shape.load && {
+    pools: shape.load.hasTwoPools ? ["own", "rented"] : ["own"],
+    preset: shape.load.preset,
+    ...timers(2),
+  };
+  const scored = (strategy: string) =>
+    shape.hasStrategies ? { pool: "calm", strategy, ...timers(2) } : undefined;
+  return {
+    www: { pool: "www", ...timers(ttl) },
+    calm: { pool: "calm", ...timers(2) },
+    video: video || undefined,
+    cheap: scored("cheap"),
+    fragile: scored("fragile"),
+  };
+}
+
+function zones(world: World, config: Config): object {
+  const { shape } = world;
+  const notify = ["secondary", "steady"];
+  // The servers of a cluster do not share updates.
+  const allowUpdate = shape.kind === "single" ? [{ key: "update" }] : undefined;
+  const primaries = ["first", "second"];
+  const steered = [
+    "www",
+    ...(shape.load ? ["video"] : []),
+    ...(shape.hasStrategies ? ["cheap", "fragile"] : []),
+  ];
+  const roleRows = ROLE_ZONES.map((zone) => {
+    const rows = {
+      absent: undefined,
+      file: { file: `${zone}.zone`, allowUpdate },
+      secondary: { primaries },
+      forward: { forward: [PEERS.resolver], allowForward: ["any"] },
+    };
+    return [zone, rows[config.roles[zone]!]];
+  });
+  return Object.fromEntries([
+    ["calm.example", { file: "calm.zone", notify: ["steady"], steer: { www: "calm" } }],
+    ["steady.example", { primaries: ["steady"] }],
+    [
+      "example.org",
+      { file: "example.org.zone", steer: Object.fromEntries(steered.map((id) => [id, id])) },
+    ],
+    ["dynamic.example", { file: "dynamic.zone", allowUpdate, notify }],
+    ["twin.example", { file: shape.sharesFile ? "dynamic.zone" : "parked.zone" }],
+    ["received.example", { primaries }],
+    ["catalog.example", { primaries: ["steady"], catalog: true }],
+    ...roleRows,
+    ...fillerZones(world, "parked").map((zone) => [zone, { file: "parked.zone", notify }]),
+    ...fillerZones(world, "fetched").map((zone) => [zone, { primaries }]),
+  ]);
+}
+
+export function nodeSection(world: World, server: Server): string {
+  const { shape, folder } = world;
+  const { name, host } = server;
+  const identity = { certificate: join(folder, `${name}.pem`), key: join(folder, `${name}.key`) };
+  const isAnnounced = shape.hasAnycast && server === world.servers[0];
+  const addresses = [host.v4, ...(isAnnounced ? [ANYCAST.v4, `[${ANYCAST.v6}]`] : [])];
+  const anycast = {
+    through: "command",
+    command: join(folder, "route.sh"),
+    prefixes: ANYCAST_PREFIXES,
+    ask: "calm.example",
+    downSecs: 1,
+    upSecs: 1,
+  };
+  const node = {
+    name,
+    listen: (shape.listensEverywhere ? ["*"] : addresses).map((address) => `${address}:53`),
+    [server.hasTypo ? "wrokers" : "workers"]: 1,
+    state: server.state,
+    api: `${host.v4}:8443`,
+    apiAccess: {
+      ...identity,
+      requestsPerSecond: 10_000,
+      tokens: { drill: { role: "admin", file: join(folder, "token") } },
+    },
+    limits: { tcpConnectionsPerClient: 1000, tcpConnectionsPerPrefix: 1000 },
+    strategies: shape.hasStrategies ? join(folder, "strategies") : undefined,
+    anycast: isAnnounced ? anycast : undefined,
+    cluster:
+      server.kind === "single"
+        ? undefined
+        : { ...identity, ca: join(folder, "servers.pem"), ...membership(world, server) },
+  };
+  return stringify({ node });
+}
+
+function membership({ shape, servers, folder }: World, server: Server): object {
+  const addressesOf = (kind: Server["kind"]) => {
+    const named = servers.filter((one) => one.kind === kind);
+    return Object.fromEntries(named.map(({ name, host }) => [name, `${host.v4}:5301`]));
+  };
+  const listen = `${server.host.v4}:5301`;
+  if (server.kind === "relay") return { follow: addressesOf("member"), listen };
+  if (server.kind === "follower") {
+    return { follow: addressesOf("member"), relays: addressesOf("relay") };
+  }
+  if (shape.kind === "raft") return { servers: addressesOf("member"), profile: "wan" };
+  const login = { user: "root", passwordFile: join(folder, "etcd-password") };
+  return { listen, etcd: { endpoints: [`http://${ETCD}:2379`], ...login } };
+}

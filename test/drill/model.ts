@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What must be true in a world, by the manual. It shares no code with the product.
+ *
+ * A command that fails may still take effect. So the model holds all states that are possible: an
+ * acknowledged change leaves one, a failed change adds one.
+ */
+
+export type Role = "absent" | "file" | "secondary" | "forward";
+export type Family = "A" | "AAAA";
+export type Forced = "none" | "draining" | "down";
+
+/** Zones that change their role. */
+export const ROLE_ZONES = ["one.example", "two.example"] as const;
+
+/** What the operator has written into the configuration and the zone files. */
+export interface Config {
+  /** Serial of example.org, and its record `version`. */
+  readonly version: number;
+  /** The same for the bystander calm.example. */
+  readonly calmVersion: number;
+  /** Selects the IPv4 addresses of the machines. */
+  readonly addressing: number;
+  /** The weight of fra2 is 0. */
+  readonly hasStandby: boolean;
+  readonly ttl: number;
+  readonly roles: Readonly<Record<string, Role>>;
+}
+
+export interface Machine {
+  readonly id: string;
+  readonly pop: "fra" | "iad";
+  readonly number: number;
+  readonly hasV6: boolean;
+}
+
+/** The endpoints of www.example.org. */
+export const MACHINES: readonly Machine[] = [
+  { id: "fra1", pop: "fra", number: 1, hasV6: true },
+  { id: "fra2", pop: "fra", number: 2, hasV6: false },
+  { id: "iad1", pop: "iad", number: 3, hasV6: true },
+];
+export const POPS = ["fra", "iad"] as const;
+export const FAMILIES = ["A", "AAAA"] as const;
+/** A client near each POP. */
+export const CLIENTS = { fra: "10.1.0.0", iad: "10.2.0.0" };
+export const ADDRESSINGS = 16;
+
+export interface Model {
+  /** Every configuration that was written or sent, in this order. */
+  readonly history: Config[];
+  /** Those that may be in force when the troubles have ended. */
+  possible: Config[];
+  readonly revisions: Map<number, Config>;
+  readonly forced: Record<string, Set<Forced>>;
+  /** Addresses whose probes fail, as "fra1 A". */
+  readonly dead: Set<string>;
+  /** Addresses and POPs whose state has changed since the last calm; "fra down" if it was forced down. */
+  readonly disturbed: Set<string>;
+  /** Possible texts of names that UPDATE, API and ACME change; "NXDOMAIN" for none. */
+  readonly records: Map<string, Set<string>>;
+  /** Zones that the catalog lists. */
+  readonly members: Set<string>;
+  /** Serial of the zones of the primary `second`. */
+  primarySerial: number;
+  /** The POP that the bystander's strategy prefers. */
+  cheapPop: "ams" | "sjc";
+}
+
+export function createModel(ttl: number): Model {
+  const roles = { "one.example": "file", "two.example": "secondary" } as const;
+  const config = { version: 1, calmVersion: 1, addressing: 0, hasStandby: false, ttl, roles };
+  return {
+    history: [config],
+    possible: [config],
+    revisions: new Map(),
+    forced: { fra: new Set(["none"]), iad: new Set(["none"]) },
+    dead: new Set(),
+    disturbed: new Set(),
+    records: new Map(),
+    members: new Set(),
+    primarySerial: 1000,
+    cheapPop: "ams",
+  };
+}
+
+export const latest = (model: Model): Config => model.possible.at(-1)!;
+
+export function addressOf(machine: Machine, family: Family, addressing: number): string {
+  if (family === "AAAA") return `2001:db8:e::${machine.number}`;
+  return `198.51.100.${machine.number * ADDRESSINGS + addressing}`;
+}
+
+/** The machine that has the address in any configuration, as "fra1 A"; null for other addresses. */
+export function ownerOf(address: string): string | null {
+  const family = address.includes(":") ? "AAAA" : "A";
+  const last = Number(address.split(/[.:]/).at(-1));
+  const number = family === "A" ? Math.floor(last / ADDRESSINGS) : last;
+  const machine = MACHINES.find((one) => one.number === number);
+  return machine === undefined ? null : `${machine.id} ${family}`;
+}
+
+export const machinesWith = (family: Family): Machine[] =>
+  MACHINES.filter(({ hasV6 }) => family === "A" || hasV6);
+
+/** What a client near `pop` may get for www.example.org, once all servers know everything. */
+export function allowedAnswers(
+  model: Model,
+  config: Config,
+  pop: string,
+  family: Family,
+): string[] {
+  const allowed = [...model.forced["fra"]!].flatMap((fra) =>
+    [...model.forced["iad"]!].flatMap((iad) => {
+      const usable = machinesWith(family).filter((one) => ({ fra, iad })[one.pop] !== "down");
+      if (usable.length === 0) return ["NODATA"];
+      const alive = usable.filter(({ id }) => !model.dead.has(`${id} ${family}`));
+      const serving = alive.filter((one) => ({ fra, iad })[one.pop] === "none");
+      const regular = serving.filter(({ id }) => !(config.hasStandby && id === "fra2"));
+      const near = regular.filter((one) => one.pop === pop);
+      const best = [near, serving, alive, usable].find((tier) => tier.length > 0)!;
+      return best.map((machine) => addressOf(machine, family, config.addressing));
+    }),
+  );
+  return [...new Set(allowed)];
+}
+
+/** The text of `source` in a zone that changes its role. */
+export function sourceOf(model: Model, config: Config, zone: string): string {
+  const role = config.roles[zone]!;
+  if (role === "absent") return model.members.has(zone) ? "member" : "REFUSED";
+  return role === "secondary" ? `primary ${model.primarySerial}` : role;
+}
+
+/** Whether an address of the family has been healthy and in service since the last calm. */
+export function hasGoodEndpoint({ dead, disturbed, forced }: Model, family: Family): boolean {
+  return machinesWith(family).some(({ id, pop }) => {
+    const isTouched = disturbed.has(`${id} ${family}`) || disturbed.has(pop);
+    return !isTouched && !dead.has(`${id} ${family}`) && [...forced[pop]!].join() === "none";
+  });
+}
+
+/** Whether a server may have both POPs forced down, each by another command. */
+export function mayHaveNoPop({ disturbed, forced }: Model): boolean {
+  return POPS.every((pop) => disturbed.has(`${pop} down`) || forced[pop]!.has("down"));
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What a seed draws: the shape of a world and its steps. A plan does not depend on what happens,
+ * and each step has a seed of its own, so a step can be left out without changing the others.
+ *
+ * A world has only a few of the rows (swarm testing). With all of them, the frequent faults would
+ * always come first, and rare pairs would never meet.
+ */
+import { configActions, TTLS } from "./actions-config.ts";
+import { DEMANDS, trafficActions } from "./actions-traffic.ts";
+import { zoneActions } from "./actions-zones.ts";
+import { createDice, type Dice } from "./dice.ts";
+import type { Row } from "./row.ts";
+import { machineTroubles } from "./troubles-machine.ts";
+import { otherTroubles } from "./troubles-others.ts";
+import { processTroubles } from "./troubles-process.ts";
+
+export const ACTIONS: readonly Row[] = [...configActions, ...zoneActions, ...trafficActions];
+export const TROUBLES: readonly Row[] = [...processTroubles, ...machineTroubles, ...otherTroubles];
+
+export interface Shape {
+  /** A cluster has three members, a relay and a follower. */
+  readonly kind: "single" | "raft" | "etcd";
+  readonly log: "file" | "pipe";
+  readonly listensEverywhere: boolean;
+  readonly hasAnycast: boolean;
+  readonly hasStrategies: boolean;
+  readonly hasManyZones: boolean;
+  /** The zone with updates has the same file as another one. */
+  readonly sharesFile: boolean;
+  /** Of www.example.org at first. */
+  readonly ttl: number;
+  /** Refresh, retry and expire of the bystander's secondary zone. */
+  readonly soaTimers: readonly [number, number, number];
+  readonly load: {
+    readonly preset: "nearest" | "fastest";
+    readonly hasTwoPools: boolean;
+    readonly demand: number;
+  } | null;
+}
+
+export interface Step {
+  /** Name of an action or a trouble. */
+  readonly row: string;
+  readonly seed: number;
+}
+
+export interface Plan {
+  readonly shape: Shape;
+  /** After each scene its troubles end, and all promises are tested. */
+  readonly scenes: readonly (readonly Step[])[];
+}
+
+const SCENES = 4;
+
+export function drawPlan(seed: number): Plan {
+  const dice = createDice(seed);
+  const shape = drawShape(dice);
+  const enable = (rows: readonly Row[], count: number) => {
+    const fitting = rows.filter(({ fits }) => fits?.(shape) ?? true);
+    return dice.some(fitting, count);
+  };
+  const [actions, troubles] = [
+    enable(ACTIONS, 4 + dice.below(4)),
+    enable(TROUBLES, 3 + dice.below(3)),
+  ];
+  const steps = (rows: readonly Row[], length: number) =>
+    Array.from({ length }, () => ({ row: dice.pick(rows).name, seed: dice.seed() }));
+  const scenes = Array.from({ length: SCENES }, () => {
+    const all = [...steps(actions, 3 + dice.below(3)), ...steps(troubles, 2 + dice.below(2))];
+    return dice.some(all, all.length);
+  });
+  return { shape, scenes };
+}
+
+function drawShape(dice: Dice): Shape {
+  const load = {
+    preset: dice.pick(["nearest", "fastest"] as const),
+    hasTwoPools: dice.chance(0.5),
+    demand: dice.pick(DEMANDS),
+  };
+  return {
+    kind: dice.pick(["single", "single", "single", "raft", "raft", "etcd"] as const),
+    log: dice.pick(["file", "pipe"] as const),
+    listensEverywhere: dice.chance(0.3),
+    hasAnycast: dice.chance(0.3),
+    hasStrategies: dice.chance(0.3),
+    hasManyZones: dice.chance(0.25),
+    sharesFile: dice.chance(0.2),
+    ttl: dice.pick(TTLS),
+    soaTimers: dice.chance(0.1) ? [60, 30, 5] : [2, 2, 8],
+    load: dice.chance(0.3) ? load : null,
+  };
+}
+
+/** Plans with one scene or one step less: first those that save the most. */
+export function* smallerPlans({ shape, scenes }: Plan): Generator<Plan> {
+  for (let i = 0; i < scenes.length; i++) yield { shape, scenes: scenes.toSpliced(i, 1) };
+  for (const [i, steps] of scenes.entries()) {
+    for (let k = 0; k < steps.length; k++) {
+      yield { shape, scenes: scenes.with(i, steps.toSpliced(k, 1)) };
+    }
+  }
+}

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Plays one plan. `isolate.ts` starts this in new namespaces, and reads its result. */
+import { appendFileSync, cpSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { apply } from "./change.ts";
+import { createDice } from "./dice.ts";
+import type { Job, Result } from "./isolate.ts";
+import { latest } from "./model.ts";
+import { Broken, eventually } from "./patience.ts";
+import { ACTIONS, type Step, TROUBLES } from "./plan.ts";
+import { afterTroubles, duringTroubles } from "./promises.ts";
+import { spawnVerb, start } from "./server.ts";
+import { watch } from "./watch.ts";
+import { createWorld, type World } from "./world.ts";
+
+const TROUBLE_MS = 1500;
+
+const folder = process.argv[2]!;
+const { plan, programs }: Job = JSON.parse(readFileSync(join(folder, "job.json"), "utf8"));
+const result: Result = { pairs: [], failures: [] };
+let scenes = 0;
+
+function note(line: string): void {
+  appendFileSync(join(folder, "steps.log"), `${new Date().toISOString()} ${line}\n`);
+}
+
+function report({ promise, claim, message: seen }: Broken): void {
+  if (result.failures.some((failure) => failure.claim === claim)) return;
+  result.failures.push({ promise, claim, seen, scenes });
+  note(`== ${promise}, ${claim}: ${seen}`);
+}
+
+async function setUp(world: World): Promise<void> {
+  const { servers, shape, model } = world;
+  await Promise.all(servers.map((server) => start(world, server)));
+  if (shape.hasAnycast) spawnVerb(world, servers[0]!, "announce");
+  if (shape.kind !== "single") {
+    // Followers that have not connected yet are unknown to the command.
+    world.broken.add("start");
+    await eventually("D1", "a new cluster takes its first revision", async () => {
+      const { code, text } = await apply(world, servers[0]!, latest(model));
+      return code === 0 ? null : text;
+    });
+  }
+  await calm(world);
+  await backUp(world);
+}
+
+/** The backups that troubles restore. */
+async function backUp({ servers, etcd }: World): Promise<void> {
+  for (const { state, folder: own } of servers) {
+    const filter = (path: string) => !/\.(sock|pid|tmp)$/.test(path);
+    // A file may be renamed while the folder is copied.
+    await eventually("D1", "a state folder can be copied", () => {
+      try {
+        cpSync(state, join(own, "backup"), { recursive: true, filter });
+        return null;
+      } catch (error) {
+        return String(error);
+      }
+    });
+  }
+  await etcd?.backUp();
+}
+
+async function playScene(world: World, steps: readonly Step[]): Promise<void> {
+  const met = { actions: new Set<string>(), troubles: new Set<string>() };
+  let until = 0;
+  for (const { row: name, seed } of steps) {
+    const row = [...ACTIONS, ...TROUBLES].find((one) => one.name === name)!;
+    note(`== ${name}`);
+    if (!(await row.run(world, createDice(seed)))) continue;
+    const isTrouble = TROUBLES.includes(row);
+    met[isTrouble ? "troubles" : "actions"].add(name);
+    if (isTrouble) until = Math.max(until, performance.now() + (row.lastsMs ?? TROUBLE_MS));
+  }
+  for (const action of met.actions) {
+    for (const trouble of met.troubles) result.pairs.push(`${action} × ${trouble}`);
+  }
+  await pause(Math.max(0, until - performance.now()));
+  note("== the promises during the troubles");
+  await duringTroubles(world);
+  await calm(world);
+}
+
+async function calm(world: World): Promise<void> {
+  note("== calm");
+  for (const end of world.endings.splice(0).reverse()) await end();
+  await afterTroubles(world);
+  world.broken.clear();
+  world.model.disturbed.clear();
+  world.endpoints.hasMoved = false;
+}
+
+async function play(world: World): Promise<void> {
+  await setUp(world);
+  for (const steps of plan.scenes) {
+    scenes += 1;
+    await playScene(world, steps);
+  }
+}
+
+const world = await createWorld({ shape: plan.shape, folder, programs, note });
+try {
+  await Promise.race([play(world), watch(world, report)]);
+} catch (error) {
+  if (!(error instanceof Broken)) throw error;
+  report(error);
+} finally {
+  // The file system of such a log ends with the namespace.
+  for (const { log, logReader, folder: own } of world.servers) {
+    if (logReader === null) cpSync(log, join(own, "log"));
+  }
+}
+writeFileSync(join(folder, "result.json"), JSON.stringify(result));
+// The end of this process ends all others of the namespace.
+process.exit();

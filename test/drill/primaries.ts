@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The zones of the mock peers. Each has a record `source` that tells where an answer came from. */
+import { fillerZones } from "./files.ts";
+import { ROLE_ZONES } from "./model.ts";
+import type { Peer, PeerZone } from "./peer.ts";
+import type { World } from "./world.ts";
+
+const TIMERS = [2, 2, 8] as const;
+/** So that a change of the other members is never a mass removal. */
+const LASTING_MEMBERS = ["member1.example", "member2.example", "member3.example"];
+
+function put(
+  peer: Peer,
+  apex: string,
+  serial: number,
+  text: string,
+  timers: PeerZone["timers"] = TIMERS,
+): void {
+  const records = [{ name: `source.${apex}`, type: "TXT", data: text }];
+  peer.zones.set(apex, { serial, timers, records });
+}
+
+const nextSerial = (peer: Peer, apex: string) => (peer.zones.get(apex)?.serial ?? 0) + 1;
+
+/** Zones that never change. */
+export function stockPeers(world: World): void {
+  const { steady, resolver, first, second } = world.peers;
+  for (const apex of [...ROLE_ZONES, ...LASTING_MEMBERS]) put(steady, apex, 1, "member");
+  for (const apex of ROLE_ZONES) put(resolver, apex, 1, "forward");
+  for (const apex of fillerZones(world, "fetched")) {
+    for (const peer of [first, second]) put(peer, apex, 1, "primary", [10, 10, 3600]);
+  }
+}
+
+/** A new version of the bystander steady.example. */
+export function publishSteady({ peers, shape }: World): void {
+  const serial = nextSerial(peers.steady, "steady.example");
+  put(peers.steady, "steady.example", serial, `steady ${serial}`, shape.soaTimers);
+}
+
+/** The text is made from the serial, so that equal serials mean equal zones. */
+export function publishPrimaries({ peers, model, broken }: World): void {
+  const serial = model.primarySerial;
+  for (const peer of broken.has("first is behind") ? [peers.second] : [peers.first, peers.second]) {
+    for (const apex of ["received.example", ...ROLE_ZONES]) {
+      put(peer, apex, serial, `primary ${serial}`);
+    }
+  }
+}
+
+export function publishCatalog({ peers, model }: World): void {
+  const members = [...LASTING_MEMBERS, ...model.members].map((zone) => {
+    return { name: `${zone.split(".")[0]}.zones.catalog.example`, type: "PTR", data: zone };
+  });
+  peers.steady.zones.set("catalog.example", {
+    serial: nextSerial(peers.steady, "catalog.example"),
+    timers: [2, 2, 3600],
+    records: [{ name: "version.catalog.example", type: "TXT", data: "2" }, ...members],
+  });
+}
