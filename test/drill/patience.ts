@@ -24,10 +24,12 @@ export type Objection = string | null;
 /** Several times the longest timer of the drill's configuration. */
 export const PATIENCE_MS = 30_000;
 const POLL_MS = 100;
+/** The load average counts threads, of which a world has hundreds that wake briefly. */
+const SLOWDOWN_MAX = 3;
 
 /** By how much other programs slow this machine down. */
 export function slowdown(): number {
-  return Math.max(1, loadavg()[0]! / availableParallelism());
+  return Math.min(SLOWDOWN_MAX, Math.max(1, loadavg()[0]! / availableParallelism()));
 }
 
 export async function eventually(

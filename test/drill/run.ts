@@ -23,6 +23,7 @@ const options = new Command("npm run drill --")
     join(import.meta.dirname, "../.."),
   )
   .option("--shrink <n>", "most repetitions to cut a failure down to its steps", number, 20)
+  .option("--kinds <kinds>", "kinds of worlds; seeds of others are passed over", "single,raft,etcd")
   .option("--replay <file>", "play this plan, and no drawn ones")
   .parse()
   .opts();
@@ -34,6 +35,12 @@ if (reason) {
 }
 const hasEtcd = isInstalled("etcd") && isInstalled("etcdctl");
 if (!hasEtcd) console.log("Without etcd and etcdctl, worlds with etcd are left out.");
+const known = ["single", "raft", ...(hasEtcd ? ["etcd"] : [])];
+const kinds = known.filter((kind) => options.kinds.split(",").includes(kind));
+if (kinds.length === 0) {
+  console.error(`--kinds needs one of ${known.join(", ")}`);
+  process.exit(2);
+}
 if (!isInstalled("nsupdate")) console.log("Without nsupdate, UPDATE is left out.");
 if (!canShiftClock) console.log("Without libfaketime, wrong clocks are left out.");
 
@@ -85,9 +92,9 @@ if (options.replay !== undefined) {
   let next = options.seed;
   const job = async () => {
     do {
+      while (!kinds.includes(drawPlan(next).shape.kind)) next++;
       const seed = next++;
-      const plan = drawPlan(seed);
-      if (plan.shape.kind !== "etcd" || hasEtcd) await playAndReport(`seed ${seed}`, plan);
+      await playAndReport(`seed ${seed}`, drawPlan(seed));
     } while (performance.now() < end);
   };
   await Promise.all(Array.from({ length: options.jobs }, job));
