@@ -85,6 +85,16 @@ export function readNote(file: string): DatabaseNote {
   }
 }
 
+/** Notes an update without a result, if the note can be written. */
+export function noteFailure(file: string, error: string): void {
+  const before = readNote(file);
+  try {
+    writeNote(file, { ...before, lookedAt: Date.now(), error, failures: before.failures + 1 });
+  } catch {
+    // The caller reports the failure itself.
+  }
+}
+
 /** Throws what the file system says; so do the others. */
 export function writeNote(file: string, note: DatabaseNote): void {
   // Whoever runs the command may be somebody else than the server.

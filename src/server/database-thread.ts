@@ -7,6 +7,7 @@ import { Worker } from "node:worker_threads";
 import { reasonOf } from "../base/reason.ts";
 import type { DatabaseConfig } from "../config/node-databases.ts";
 import type { DatabaseOutcome } from "../control/databases.ts";
+import { noteFailure } from "../io/database-files.ts";
 
 export interface DatabaseJob {
   readonly config: string;
@@ -28,22 +29,43 @@ export type DatabaseOrder =
     };
 
 export interface DatabaseThread {
-  /** Resolves when the thread has ended; null if it was stopped. */
+  /** Resolves when the thread has ended or its time is over; null if it was stopped. */
   readonly outcome: Promise<DatabaseOutcome | null>;
   stop(): Promise<unknown>;
 }
 
-export function startDatabaseThread(entry: URL, job: DatabaseJob): DatabaseThread {
+/** Half an hour for the download, and as much for unpacking and comparing. Milliseconds. */
+const DEADLINE_MS = 3_600_000;
+
+export function startDatabaseThread(
+  entry: URL,
+  job: DatabaseJob,
+  deadlineMs = DEADLINE_MS,
+): DatabaseThread {
   const worker = new Worker(entry, { name: "database", workerData: job });
+  const { promise, resolve } = Promise.withResolvers<DatabaseOutcome | null>();
   let outcome: DatabaseOutcome | null = null;
   worker.on("message", (said: DatabaseOutcome) => {
     outcome = said;
   });
   worker.on("error", (error) => {
-    outcome = { result: "failed", detail: reasonOf(error), report: null };
+    outcome ??= failure(job, reasonOf(error));
   });
-  return {
-    outcome: new Promise((done) => worker.on("exit", () => done(outcome))),
-    stop: () => worker.terminate(),
-  };
+  const deadline = setTimeout(() => {
+    outcome ??= failure(job, `it was not done after ${deadlineMs / 1000} s, and was stopped`);
+    // A thread that hangs in a system call does not end, so its end is not awaited.
+    resolve(outcome);
+    void worker.terminate();
+  }, deadlineMs);
+  worker.on("exit", () => {
+    clearTimeout(deadline);
+    resolve(outcome);
+  });
+  return { outcome: promise, stop: () => worker.terminate() };
+}
+
+/** The thread could not note its own failure. Without a note the update would be repeated at once. */
+function failure({ database, order }: DatabaseJob, detail: string): DatabaseOutcome {
+  if (order.kind === "update" && !order.dryRun) noteFailure(database.file, detail);
+  return { result: "failed", detail, report: null };
 }

@@ -28,6 +28,7 @@ import {
   databaseStamp,
   keepPrevious,
   NOTHING_NOTED,
+  noteFailure,
   readNote,
   restorePrevious,
   writeNote,
@@ -66,7 +67,7 @@ export async function updateDatabase(
   const before = readNote(database.file);
   const isAsked = force || dryRun || !existsSync(database.file);
   const found = await fetchNew(database, isAsked ? NOTHING_NOTED : before);
-  if (found.kind === "failed") return fail(database, before, found.reason, dryRun);
+  if (found.kind === "failed") return fail(database, found.reason, dryRun);
   if (found.kind === "unchanged") {
     if (!dryRun) note(database, { ...before, lookedAt: Date.now(), error: "", failures: 0 });
     const detail = before.state === "refused" ? before.detail : "there is no new version";
@@ -144,21 +145,21 @@ async function consider(
   const { file } = database;
   const before = readNote(file);
   const isSilent = dryRun || version === null;
-  const octets = databaseIn(offered);
-  if (typeof octets === "string") return fail(database, before, octets, isSilent);
+  const stamp = databaseStamp(file);
+  const octets = await databaseIn(offered);
+  if (typeof octets === "string") return fail(database, octets, isSilent);
   try {
     const writer = beginZoneFile(file, 0o644, candidateOf(file));
     try {
       writer.write(octets);
       const candidate = writer.finish();
-      const stamp = databaseStamp(file);
       const compared = await compare(database, config, candidate);
       if (databaseStamp(file) !== stamp) {
         const detail = "it was replaced by somebody else meanwhile";
         return { result: "failed", detail, report: null };
       }
       if ("error" in compared && !(force && compared.isReadable)) {
-        return fail(database, before, compared.error, isSilent);
+        return fail(database, compared.error, isSilent);
       }
       const { report = null, moves = "it was not compared", refusal = null } = compared;
       const isRefused = refusal !== null && !force;
@@ -178,7 +179,7 @@ async function consider(
       writer.discard();
     }
   } catch (error) {
-    return fail(database, before, reasonOf(error), isSilent);
+    return fail(database, reasonOf(error), isSilent);
   }
 }
 
@@ -226,14 +227,8 @@ async function compare(
   return { report, moves, refusal: reasons.length === 0 ? null : reasons.join("; ") };
 }
 
-function fail(
-  database: DatabaseConfig,
-  before: DatabaseNote,
-  error: string,
-  isSilent: boolean,
-): DatabaseOutcome {
-  const failures = before.failures + 1;
-  if (!isSilent) note(database, { ...before, lookedAt: Date.now(), error, failures });
+function fail({ file }: DatabaseConfig, error: string, isSilent: boolean): DatabaseOutcome {
+  if (!isSilent) noteFailure(file, error);
   return { result: "failed", detail: error, report: null };
 }
 
