@@ -52,6 +52,7 @@ import {
   type ZoneDefaultsFields,
   zoneDefaultsFields,
 } from "./schema-transfer.ts";
+import { shownKey, shownValue } from "./secrets.ts";
 import type { DesiredState } from "./types.ts";
 
 export interface DecodeOptions {
@@ -174,7 +175,7 @@ function readSection<T>(
   const written = raw[name];
   if (written === undefined || written === null) return { rows, broken };
   if (typeof written !== "object" || Array.isArray(written)) {
-    const detail = `${name} is ${describe(written)}, but must be a mapping`;
+    const detail = `${name} is ${describe(shownValue([name], written))}, but must be a mapping`;
     faults.push(fault("CONFIG_TYPE", placeOf([name]), detail));
     return { rows, broken };
   }
@@ -214,7 +215,7 @@ const ID_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 
 function idFaults(id: string, path: readonly string[], placeOf: PlaceOf): Fault[] {
   if (ID_PATTERN.test(id)) return [];
-  const detail = `${JSON.stringify(id)} is not an id: use letters, digits, dot, hyphen and underscore`;
+  const detail = `${JSON.stringify(shownKey(path, id))} is not an id: use letters, digits, dot, hyphen and underscore`;
   return [fault("CONFIG_VALUE", placeOf(path, "key"), detail)];
 }
 

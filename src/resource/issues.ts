@@ -10,6 +10,7 @@
 import type * as z from "zod";
 import { type Fault, type FaultKey, fault, faults } from "../base/faults.ts";
 import { type Path, type PlaceOf, pathText, valueAt } from "./place.ts";
+import { shownKey, shownPath, shownValue } from "./secrets.ts";
 import { meantBy } from "./slips.ts";
 import { hasMistyped, suggestionText } from "./suggest.ts";
 
@@ -111,18 +112,16 @@ function listsAt(issue: Issue, base: Path): Path[] {
 export function faultsOfIssue(issue: Issue, context: IssueContext): Fault[] {
   const path = issue.path.map((step) => (typeof step === "symbol" ? String(step) : step));
   const full = [...context.base, ...path];
-  // A secret in the wrong form is one all the same.
-  const isSecret = path.at(-1) === "secret" || path.at(-2) === "secrets";
-  const value = isSecret ? "(not shown)" : valueAt(context.raw, path);
+  const value = shownValue(full, valueAt(context.raw, path));
   const at = (key: FaultKey, detail: string) => [fault(key, context.placeOf(full), detail)];
-  const name = pathText(full);
+  const name = pathText(shownPath(full));
   if (value === undefined && isMistyped(path, context)) return [];
   switch (issue.code) {
     case "unrecognized_keys": {
       const known = keysAt(context.schema, path);
       return issue.keys.map((key) => {
         const place = context.placeOf([...full, key], "key");
-        const detail = `${pathText([...full, key])} is unknown${suggestionText(key, known)}`;
+        const detail = `${pathText([...full, shownKey(full, key)])} is unknown${suggestionText(key, known)}`;
         return fault("CONFIG_KEY_UNKNOWN", place, detail);
       });
     }
@@ -144,7 +143,7 @@ export function faultsOfIssue(issue: Issue, context: IssueContext): Fault[] {
     }
     case "invalid_key": {
       const place = context.placeOf(full, "key");
-      const key = String(path.at(-1));
+      const key = shownKey(full, String(path.at(-1)));
       const detail = `${JSON.stringify(key)} is not an id: use letters, digits, dot, hyphen and underscore`;
       return [fault("CONFIG_VALUE", place, detail)];
     }
