@@ -67,3 +67,13 @@ export const acmeVerbs = [
     examples: [{ line: "azimuth acme list", doc: "all records that are served now" }],
   },
 ] as const satisfies readonly VerbRow[];
+
+/**
+ * Moves the value of a challenge behind `--` if it begins with a hyphen, as one in 64 does: the
+ * parser would take it for an option. It is known by its form, 43 characters of base64url.
+ */
+export function valueLast(words: readonly string[]): readonly string[] {
+  if (words[0] !== "acme" || words.includes("--")) return words;
+  const at = words.findLastIndex((word) => /^-[\w-]{42}$/.test(word));
+  return at < 0 ? words : [...words.toSpliced(at, 1), "--", words[at]!];
+}

@@ -16,6 +16,7 @@ import { unreachable } from "../base/assert.ts";
 import type { ExplainQuery, ZoneAction } from "../control/documents.ts";
 import type { ForcedAction } from "../control/forced-order.ts";
 import { parseMoment } from "../resource/moment.ts";
+import { valueLast } from "./acme-verbs.ts";
 import type { Actions } from "./actions.ts";
 import { completionScript, type Shell } from "./completion.ts";
 import { chooseConfig } from "./config-path.ts";
@@ -204,7 +205,7 @@ export async function runProgram(
       terminal.finish(given);
     },
   };
-  await createProgram(actions, noting).parseAsync(helpWords(args), { from: "user" });
+  await createProgram(actions, noting).parseAsync(valueLast(helpWords(args)), { from: "user" });
   return code;
 }
 

@@ -129,6 +129,11 @@ test("challenges of a server, and of its next start", async (t) => {
     );
     assert.equal(again.code, 0, "a hook may run twice");
     assert.equal((await run("add", "other.example", C)).code, 1);
+    for (const value of ["-b", "-c", "--"].map((head) => head + C.slice(2))) {
+      assert.equal((await run("add", "example.org", value)).err, "");
+      assert.deepEqual(await txt("_acme-challenge.example.org"), quoted(value));
+      assert.equal((await run("remove", "example.org", value)).code, 0);
+    }
   });
 
   await t.test("a name is also taken as the list prints it", async () => {
