@@ -66,7 +66,11 @@ groups:
         labels: { severity: critical }
         annotations: { summary: "A policy of {{ $labels.instance }} has no healthy endpoint left" }
       - alert: AzimuthEndpointDown
-        expr: azimuth_endpoint_up == 0
+        # Not for planned work: a drain, or a state that an operator forces.
+        expr: >-
+          azimuth_endpoint_up == 0
+          unless ignoring (status) azimuth_endpoint_status{status="draining"} == 1
+          unless ignoring (state) azimuth_endpoint_forced == 1
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.endpoint }} at {{ $labels.pop }} is out of service" }

@@ -134,6 +134,7 @@ test("promtool takes the rules, and they fire as they should", { skip }, (t) => 
   const site = createSite(t, { zones: {} });
   const series = (name: string, values: string) => ({ series: name, values });
   const labels = 'endpoint="web/fra1",pool="web",pop="fra",instance="ns1",job="azimuth"';
+  const drained = labels.replace("fra1", "fra2");
   const firing = (alertname: string, minutes: number, wanted: readonly object[]) => ({
     ...{ alertname, eval_time: `${minutes}m`, exp_alerts: wanted },
   });
@@ -158,6 +159,9 @@ test("promtool takes the rules, and they fire as they should", { skip }, (t) => 
           interval: "1m",
           input_series: [
             series(`azimuth_endpoint_up{${labels}}`, "1 0x20"),
+            series(`azimuth_endpoint_status{${labels},status="draining"}`, "0x21"),
+            series(`azimuth_endpoint_up{${drained}}`, "1 0x20"),
+            series(`azimuth_endpoint_status{${drained},status="draining"}`, "0 1x20"),
             series('azimuth_table_bytes{state="free",instance="ns1"}', "20x20"),
             series('azimuth_table_bytes{state="used",instance="ns1"}', "80x20"),
           ],
