@@ -172,7 +172,17 @@ function reasonOf(
     absent,
   );
   if (passed.length > 0) return { why: "failover", detail: passed.join("; ") };
-  if (row.state === planStates.RECOVERING && pops.length > 1) {
+  // A drain and its end change no state of the plan, since they are no trouble.
+  const partial = row.entries.filter(({ group }) => {
+    const { weight, fullWeight } = planned.strengths[group]!;
+    return weight < fullWeight;
+  });
+  const leaving = partial.find(({ group }) => planned.strengths[group]!.leaving);
+  if (leaving !== undefined && pops.length > 1) {
+    const { pop, pool } = structure.groups[leaving.group]!;
+    return { why: "failover", detail: `${pop?.id ?? `pool ${pool}`} is being drained` };
+  }
+  if ((row.state === planStates.RECOVERING || partial.length > 0) && pops.length > 1) {
     return { why: "recovering", detail: "" };
   }
   const byWeight = policy.order === "weight" || regions[region]!.latitude === null;

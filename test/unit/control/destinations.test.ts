@@ -68,6 +68,15 @@ test("a POP that is drained or down is named as the reason", (t) => {
   ]);
 });
 
+test("the slow start after a drain is named as the reason", (t) => {
+  const core = created(t, CONFIG.replace("    probes: [web]\n", ""));
+  force(core, "drain", "fra");
+  force(core, "undrain", "fra");
+  assert.match(lines(core)[1]!, /^default → iad 0\.\d+ fra 0\.\d+: recovering$/);
+  step(core, { kind: "tick", now: 61_000 });
+  assert.equal(lines(core)[1], "default → fra 1: nearest");
+});
+
 test("clients that are shared by weight, and by address family", (t) => {
   const byWeight = CONFIG.replace("order: nearest", "order: weight").replace(
     "v4: 198.51.100.1 }",
