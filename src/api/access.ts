@@ -5,15 +5,15 @@
  * Invariants
  *   A1  On an address that other machines can reach, a role requires a token or a certificate.
  *       Health and metrics are an exception if the operator has opened them.
- *   A2  On a loopback address every client has the rights that the API gave before there were
- *       tokens, and a valid token or certificate adds its name and its role. Invalid ones are
- *       ignored there, since a proxy may forward its own password.
+ *   A2  A token or certificate never has more than its role. On a loopback address a client without
+ *       one has the role that the operator has chosen. So has a client with a password that is no
+ *       token, since a proxy may forward its own; a wrong `Bearer` token is refused if there are tokens.
  *   A3  No refusal, log line or metric contains a token or a part of one.
  *
  * RFC 6750 §2.1, §3; RFC 9110 §11.
  */
 import type { TLSSocket } from "node:tls";
-import { includesRole, type Role } from "../control/roles.ts";
+import type { Role } from "../control/roles.ts";
 
 export interface Caller {
   /** `token deploy`, `certificate ops.example.org`; "" for everybody on this machine. */
@@ -43,20 +43,37 @@ export interface Proof {
 
 /** Somebody without credentials, where a route is open to all. */
 export const PASSER_BY: Caller = { name: "anybody", role: "read" };
-/** What the API allowed everybody on this machine before it knew tokens. */
-const LOCAL: Caller = { name: "", role: "operate" };
 /** Whoever may open the control socket may send signals to the server, too. */
 export const SOCKET_OWNER: Caller = { name: "", role: "admin" };
 
+/** What the configuration says of access, beside who has which role. */
+export interface AccessRules {
+  /** Of requests without credentials to a loopback address; null if they are refused. */
+  readonly loopbackRole: Role | null;
+  readonly hasTokens: boolean;
+  /** Until somebody has the role `report`, the role `read` is enough for reports. */
+  readonly hasReporter: boolean;
+  /** Scheme, host and port under which a proxy offers the API; "" for none. */
+  readonly publicOrigin: string;
+}
+
+export const DEFAULT_RULES: AccessRules = {
+  loopbackRole: "operate",
+  hasTokens: false,
+  hasReporter: false,
+  publicOrigin: "",
+};
+
+/** `local`: the rules of a loopback address; null for any other one. */
 export function identify(
   proof: Proof,
   credentials: Credentials,
-  isLocal: boolean,
+  local: Pick<AccessRules, "loopbackRole" | "hasTokens"> | null,
 ): Caller | Stranger {
   const known = callerOf(proof, credentials);
-  if (!isLocal) return known;
-  if (!("role" in known)) return LOCAL;
-  return includesRole(known.role, LOCAL.role) ? known : { ...known, role: LOCAL.role };
+  if ("role" in known || local === null || local.loopbackRole === null) return known;
+  if (local.hasTokens && /^Bearer\b/i.test(proof.authorization ?? "")) return known;
+  return { name: "", role: local.loopbackRole };
 }
 
 function callerOf({ authorization, tls }: Proof, credentials: Credentials): Caller | Stranger {
@@ -81,7 +98,7 @@ function callerOf({ authorization, tls }: Proof, credentials: Credentials): Call
 }
 
 /** A browser can only ask for a name and a password: then the token is the password (RFC 7617). */
-function tokenOf(authorization: string): string | undefined {
+export function tokenOf(authorization: string): string | undefined {
   const basic = /^Basic +([\w+/]+=*)$/i.exec(authorization)?.[1];
   if (basic === undefined) return /^Bearer +([\w.~+/-]+=*)$/i.exec(authorization)?.[1];
   return /^[^:]*:(.+)$/.exec(Buffer.from(basic, "base64").toString("latin1"))?.[1];

@@ -21,7 +21,13 @@ import type { TLSSocket, TlsOptions } from "node:tls";
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 import { Breach } from "../base/assert.ts";
 import { USER_HEADER } from "../control/documents.ts";
-import { type Caller, type Credentials, SOCKET_OWNER } from "./access.ts";
+import {
+  type AccessRules,
+  type Caller,
+  type Credentials,
+  DEFAULT_RULES,
+  SOCKET_OWNER,
+} from "./access.ts";
 import { carryOut, type Recorder } from "./carry-out.ts";
 import { boundConnections } from "./connections.ts";
 import {
@@ -42,6 +48,7 @@ import { jsonReply, problemReply, type Reply, rawReply } from "./problem.ts";
 import type { OpenKind, RouteRow } from "./route.ts";
 import { routes } from "./routes.ts";
 import { acceptTls } from "./secure.ts";
+import { BUSY, queueWork } from "./work-queue.ts";
 
 /** What the API logs; a pino logger is one. */
 export interface ApiLog {
@@ -57,6 +64,7 @@ export interface Access extends Credentials {
   requestsPerSecond(): number;
   /** Whether routes of this kind need no credentials. */
   isOpen(what: OpenKind): boolean;
+  rules(): AccessRules;
 }
 
 export interface AppOptions extends Recorder {
@@ -116,10 +124,14 @@ export function createApp(options: AppOptions): FastifyInstance {
   const callers = new WeakMap<FastifyRequest, Caller>();
   const plain = routes.filter(({ body, upload }) => body === null && upload === undefined);
   if (address !== null) admitCallers(app, address, options, callers);
+  app.addHook("onRequest", beforeBody);
   for (const row of plain) addRoute(app, row, options, callers);
   // In a context of its own, so that the others go on knowing no type of content.
   app.register(async (inner) => {
-    inner.addContentTypeParser("application/json", { parseAs: "string" }, readJson);
+    // The text is parsed when the request has its turn.
+    inner.addContentTypeParser("application/json", { parseAs: "string" }, (_, text, done) =>
+      done(null, text),
+    );
     for (const row of routes) if (row.body !== null) addRoute(inner, row, options, callers);
   });
   app.register(async (inner) => {
@@ -130,9 +142,21 @@ export function createApp(options: AppOptions): FastifyInstance {
   for (const { path, reply: text } of pageRows) {
     app.get(path, { config: { role: "read" } }, (_, reply) => send(reply, text));
   }
-  app.setNotFoundHandler((request, reply) => answerUnknown(request, reply));
   handleErrors(app, options);
   return app;
+}
+
+/** What fastify would otherwise refuse for the type or the lack of a body. */
+function beforeBody(request: FastifyRequest, reply: FastifyReply, done: () => void): void {
+  if (request.is404) {
+    answerUnknown(request, reply);
+    return;
+  }
+  const { headers } = request.raw;
+  const { "content-length": size = 0, "transfer-encoding": coding } = headers;
+  // Many clients send their usual type with every request.
+  if (Number(size) === 0 && coding === undefined) delete headers["content-type"];
+  done();
 }
 
 let description: Reply | null = null;
@@ -197,6 +221,7 @@ function createAdmission(
     credentials: access ?? NOBODY,
     requestsPerSecond: access?.requestsPerSecond ?? (() => 1),
     isOpen: access?.isOpen ?? (() => false),
+    rules: access?.rules ?? (() => DEFAULT_RULES),
   });
   // Somebody who is refused all day long must not fill the disk.
   const lines = createPace({ rate: () => LINES.perSecond, size: () => LINES.atOnce });
@@ -233,7 +258,7 @@ function openGrpc({ onBreach = throwLater, ...recorder }: AppOptions, admit: Adm
     admit(headers, stream, row) {
       const tls = stream.session?.encrypted === true ? (stream.session.socket as TLSSocket) : null;
       const own = { ...headers, host: headers[":authority"] };
-      return admit({ headers: own, method: "POST", peer: peerOf(stream), tls }, row ?? READ);
+      return admit({ headers: own, method: "POST", peer: peerOf(stream), tls }, row);
     },
     sizeMax: JSON_MAX,
     connectionsMax: CONNECTIONS_MAX,
@@ -244,9 +269,6 @@ function openGrpc({ onBreach = throwLater, ...recorder }: AppOptions, admit: Adm
     },
   });
 }
-
-/** Health and reflection. */
-const READ = { role: "read" } as const;
 
 /** Without an address the connection has ended meanwhile, and nobody gets the reply. */
 const peerOf = ({ ip }: FastifyRequest): string => plainAddress((ip as string | undefined) ?? "");
@@ -276,6 +298,28 @@ function addRoute(
   callers: WeakMap<FastifyRequest, Caller>,
 ): void {
   const { role, otherwise, body, upload, openAs } = row;
+  const serve = (request: FastifyRequest, reply: FastifyReply): void => {
+    const { headers } = request;
+    const document = body === null ? {} : readJson(request.body);
+    if (typeof document === "string") {
+      send(reply, problemReply(400, document));
+      return;
+    }
+    const ask = {
+      query: request.query as Readonly<Record<string, unknown>>,
+      params: request.params as Readonly<Record<string, string>>,
+      accept: headers.accept ?? "",
+      peer: address === null ? null : peerOf(request),
+      caller: callers.get(request) ?? SOCKET_OWNER,
+      user: headers[USER_HEADER]?.toString(),
+      ifMatch: headers["if-match"],
+      ifNoneMatch: headers["if-none-match"],
+      ...document,
+      ...(upload === undefined ? {} : { upload: uploadOf(request, reply) }),
+    };
+    const failed = (error: unknown): void => void reply.send(error);
+    carryOut(row, recorder, ask, (said) => void send(reply, said), failed);
+  };
   app.route({
     method: row.method,
     url: row.path,
@@ -283,20 +327,11 @@ function addRoute(
     ...(body === null ? {} : { bodyLimit: JSON_MAX }),
     // Without a promise: most routes wait for nothing.
     handler: (request, reply) => {
-      const { headers } = request;
-      const ask = {
-        query: request.query as Readonly<Record<string, unknown>>,
-        params: request.params as Readonly<Record<string, string>>,
-        accept: headers.accept ?? "",
-        peer: address === null ? null : peerOf(request),
-        caller: callers.get(request) ?? SOCKET_OWNER,
-        user: headers[USER_HEADER]?.toString(),
-        ifMatch: headers["if-match"],
-        ...(body === null ? {} : { body: request.body }),
-        ...(upload === undefined ? {} : { upload: uploadOf(request, reply) }),
-      };
-      const failed = (error: unknown): void => void reply.send(error);
-      carryOut(row, recorder, ask, (said) => void send(reply, said), failed);
+      const isTaken = queueWork(row.id, () => {
+        // A change is made even if its client has not waited for the reply.
+        if (row.method !== "GET" || !request.raw.socket.destroyed) serve(request, reply);
+      });
+      if (!isTaken) send(reply, BUSY);
     },
   });
 }
@@ -311,17 +346,13 @@ function uploadOf({ raw, body }: FastifyRequest, reply: FastifyReply): Readable 
   return (body as Readable | undefined) ?? Readable.from([]);
 }
 
-/** What is no JSON is refused like a document that has the wrong shape. */
-function readJson(
-  _: FastifyRequest,
-  text: string | Buffer,
-  done: (error: Error | null, document?: unknown) => void,
-): void {
+/** The document of a body, or why it is not valid JSON. */
+function readJson(text: unknown): { readonly body?: unknown } | string {
+  if (typeof text !== "string") return {};
   try {
-    done(null, JSON.parse(String(text)));
+    return { body: JSON.parse(text) };
   } catch (error) {
-    const message = `The body is not valid JSON: ${(error as Error).message}.`;
-    done(Object.assign(new Error(message), { statusCode: 400 }));
+    return `The body is not valid JSON: ${(error as Error).message}.`;
   }
 }
 

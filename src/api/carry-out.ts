@@ -4,8 +4,9 @@ import type { AuditDocument } from "../control/documents.ts";
 import type { Caller } from "./access.ts";
 import type { ApiLog } from "./app.ts";
 import { auditEntry } from "./audit.ts";
+import { whyTooComplex } from "./body.ts";
 import { handleIf } from "./condition.ts";
-import type { Reply } from "./problem.ts";
+import { problemReply, type Reply } from "./problem.ts";
 import { REPORTS, type RouteRequest, type RouteRow } from "./route.ts";
 import type { ControlView } from "./view.ts";
 
@@ -35,6 +36,11 @@ export function carryOut(
   failed: (error: unknown) => void,
 ): void {
   try {
+    const tooComplex = ask.body === undefined ? null : whyTooComplex(ask.body);
+    if (tooComplex !== null) {
+      then(problemReply(413, tooComplex));
+      return;
+    }
     const reply = row.method === "GET" ? handle(row, recorder, ask) : change(row, recorder, ask);
     if (reply instanceof Promise) reply.then(then).catch(failed);
     else then(reply);

@@ -28,6 +28,12 @@ export function handleIf(
   request: RouteRequest,
 ): Reply | Promise<Reply> {
   const { tagOf, method } = row;
+  if (method !== "GET" && request.ifNoneMatch !== undefined) {
+    if (!row.canCreateOnly) return problemReply(412, "This path does not support If-None-Match.");
+    if (request.ifNoneMatch.trim() !== "*") {
+      return fieldReply("If-None-Match", "If-None-Match must be *.");
+    }
+  }
   const isPlain = tagOf === undefined && (method === "GET" || request.ifMatch === undefined);
   if (tagOf === "own" || isPlain) return row.handle(view, request);
   return handleTagged({ ...row, tagOf }, view, request);

@@ -6,11 +6,21 @@
  * that other machines can reach: a local program has easier ways to harm the server.
  *
  * Invariant
- *   T1  A network that has sent too many wrong tokens is refused before its next token is checked,
- *       so guessing a token takes longer than any token is in use.
+ *   T1  A network that has sent too many wrong tokens gets the same refusal for every short token,
+ *       right or wrong, so guessing one takes longer than any token is in use. A valid token that is
+ *       too long to be guessed still passes: other clients may share the address.
  */
 import { includesRole, type Role } from "../control/roles.ts";
-import { type Caller, type Credentials, identify, PASSER_BY, type Proof } from "./access.ts";
+import {
+  type AccessRules,
+  type Caller,
+  type Credentials,
+  DEFAULT_RULES,
+  identify,
+  PASSER_BY,
+  type Proof,
+  tokenOf,
+} from "./access.ts";
 import { type GuardedRequest, isLoopbackAddress, refuseMistaken, refuseStranger } from "./guard.ts";
 import { createPace } from "./pace.ts";
 import { problemReply, type Reply } from "./problem.ts";
@@ -29,6 +39,7 @@ export interface GateOptions {
   readonly requestsPerSecond: () => number;
   /** Whether routes of this kind need no credentials. */
   readonly isOpen?: (what: OpenKind) => boolean;
+  readonly rules?: () => AccessRules;
 }
 
 export interface Knock extends GuardedRequest, Proof {
@@ -54,6 +65,8 @@ export type Gate = (knock: Knock) => Caller | Refused;
 export const BODY_MAX = 1024;
 /** Wrong tokens at once, and one more in so many seconds: a misspelt one in a scraper passes. */
 const GUESSES = { atOnce: 10, secs: 6 } as const;
+/** Characters of a token that is too long to be guessed: 80 bits in hexadecimal. */
+const LONG_TOKEN = 20;
 
 export function createGate(options: GateOptions): Gate {
   const { address, socketPath, credentials, requestsPerSecond, isOpen = () => false } = options;
@@ -62,22 +75,24 @@ export function createGate(options: GateOptions): Gate {
   const guesses = createPace({ rate: () => 1 / GUESSES.secs, size: () => GUESSES.atOnce });
   return (knock) => {
     const { peer } = knock;
+    const rules = options.rules?.() ?? DEFAULT_RULES;
     if (!isLocal) {
       const wait = requests.wait(peer);
       if (wait > 0) return refuse("rate", tooMany("Too many requests.", wait));
       requests.take(peer);
     }
     const strange = isLocal
-      ? (refuseStranger(knock, address) ?? refuseMistaken(knock, socketPath))
-      : refuseOrigin(knock);
+      ? (refuseStranger(knock, address, rules.publicOrigin) ?? refuseMistaken(knock, socketPath))
+      : refuseOrigin(knock, rules.publicOrigin);
     if (strange !== null) return refuse("origin", strange);
     const tooLarge = refuseBody(knock);
     if (tooLarge !== null) return refuse("body", tooLarge);
+    const caller = identify(knock, credentials, isLocal ? rules : null);
     if (!isLocal && knock.authorization !== undefined) {
       const wait = guesses.wait(peer);
-      if (wait > 0) return refuse("token", tooMany("Too many wrong tokens.", wait));
+      const passes = "role" in caller && (tokenOf(knock.authorization) ?? "").length >= LONG_TOKEN;
+      if (wait > 0 && !passes) return refuse("token", tooMany("Too many wrong tokens.", wait));
     }
-    const caller = identify(knock, credentials, isLocal);
     if (!("role" in caller)) {
       const { authorization, openAs } = knock;
       if (authorization === undefined && openAs && isOpen(openAs)) return PASSER_BY;
@@ -86,7 +101,9 @@ export function createGate(options: GateOptions): Gate {
       const headers = { "www-authenticate": challenge(knock) };
       return refuse(caller.isGuess ? "token" : "credentials", { ...reply, headers });
     }
-    if (knock.role === null || includesRole(caller.role, knock.role)) return caller;
+    const needed =
+      knock.role === "report" && !rules.hasReporter && caller.name !== "" ? "read" : knock.role;
+    if (needed === null || includesRole(caller.role, needed)) return caller;
     const who = caller.name === "" ? "requests without a token have" : `${caller.name} has`;
     const detail = `This needs the role ${knock.role}, but ${who} the role ${caller.role}.`;
     return refuse("role", problemReply(403, `${detail} ${knock.otherwise ?? ""}`.trim()));
@@ -115,8 +132,9 @@ function tooMany(text: string, waitSecs: number): Reply {
 }
 
 /** A browser may have a client certificate, and would use it for any page. */
-function refuseOrigin({ headers }: GuardedRequest): Reply | null {
+function refuseOrigin({ headers }: GuardedRequest, publicOrigin: string): Reply | null {
   const { origin, host } = headers;
+  if (publicOrigin !== "" && origin === publicOrigin) return null;
   if (origin === undefined || origin === `https://${String(host)}`) return null;
   return problemReply(403, `Pages of ${JSON.stringify(origin)} may not use this API.`);
 }

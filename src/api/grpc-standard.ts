@@ -5,6 +5,10 @@
  *
  * https://github.com/grpc/grpc-proto: grpc/health/v1/health.proto, grpc/reflection/v1/reflection.proto
  */
+import type { ServerHttp2Stream } from "node:http2";
+import { framed } from "./grpc-frames.ts";
+import { begin, endWith, sendOne } from "./grpc-stream.ts";
+import { problemReply } from "./problem.ts";
 import { PROTO_PACKAGE, PROTO_SERVICE, type ProtoFile } from "./proto.ts";
 import { healthDescriptor, protoDescriptor, protoMessage } from "./proto-descriptor.ts";
 import { decodeMessage, encodeMessage } from "./protobuf.ts";
@@ -22,12 +26,66 @@ const healthRequest = protoMessage("HealthCheckRequest", { service: [1, "string"
 const healthResponse = protoMessage("HealthCheckResponse", { status: [1, "int32"] });
 const SERVING = 1;
 const NOT_SERVING = 2;
+const SERVICE_UNKNOWN = 3;
 
-/** The reply to a health check; null for a service that is not here. */
-export function checkHealth(octets: Buffer, isReady: () => boolean): Buffer | null {
-  const service = decodeMessage(healthRequest, octets)?.["service"] ?? "";
-  if (service !== "" && service !== SERVICE) return null;
-  return encodeMessage(healthResponse, { status: isReady() ? SERVING : NOT_SERVING });
+/** From one check of the readiness to the next, for each watch. Milliseconds. */
+const WATCH_STEP_MS = 1000;
+/** At a time, of all clients. */
+const WATCHES_MAX = 256;
+const NO_REQUEST = problemReply(400, "The message is no HealthCheckRequest.");
+
+/** The status of the service that a request names; null if it is no request. */
+function statusOf(octets: Buffer, isReady: () => boolean): (() => number) | null {
+  const request = decodeMessage(healthRequest, octets);
+  if (request === null) return null;
+  const { service = "" } = request;
+  if (service !== "" && service !== SERVICE) return () => SERVICE_UNKNOWN;
+  return () => (isReady() ? SERVING : NOT_SERVING);
+}
+
+export function checkHealth(
+  stream: ServerHttp2Stream,
+  octets: Buffer,
+  isReady: () => boolean,
+): void {
+  const status = statusOf(octets, isReady)?.();
+  if (status === undefined) endWith(stream, NO_REQUEST);
+  else if (status !== SERVICE_UNKNOWN) sendOne(stream, encodeMessage(healthResponse, { status }));
+  else endWith(stream, problemReply(404, "There is no such service."));
+}
+
+/** The method Watch: it sends the status at once, and again when it changes. */
+export function watchHealth(
+  isReady: () => boolean,
+): (stream: ServerHttp2Stream, octets: Buffer) => void {
+  let watches = 0;
+  let last = { at: Number.NEGATIVE_INFINITY, isReady: false };
+  // All watches share one check, which takes long with many zones.
+  const wasReady = (): boolean => {
+    const at = performance.now();
+    if (at - last.at >= WATCH_STEP_MS / 2) last = { at, isReady: isReady() };
+    return last.isReady;
+  };
+  return (stream, octets) => {
+    const current = statusOf(octets, wasReady);
+    if (current === null) return endWith(stream, NO_REQUEST);
+    if (watches >= WATCHES_MAX) return endWith(stream, problemReply(429, "Too many watches."));
+    if (!begin(stream)) return;
+    let sent: number | null = null;
+    const send = (): void => {
+      const status = current();
+      if (status === sent || !stream.writable) return;
+      sent = status;
+      stream.write(framed(encodeMessage(healthResponse, { status })));
+    };
+    watches += 1;
+    const timer = setInterval(send, WATCH_STEP_MS).unref();
+    stream.once("close", () => {
+      watches -= 1;
+      clearInterval(timer);
+    });
+    send();
+  };
 }
 
 const reflectionRequest = protoMessage("ServerReflectionRequest", {
@@ -71,7 +129,8 @@ export function createReflection(proto: ProtoFile): (octets: Buffer) => Buffer |
     if (request === null) return null;
     const said = { validHost: request["host"], originalRequest: request };
     if ("listServices" in request) {
-      const service = [SERVICE, HEALTH, ...REFLECTIONS].map((name) => ({ name }));
+      // Clients ask for the descriptor of each listed service, and reflection has none here.
+      const service = [SERVICE, HEALTH].map((name) => ({ name }));
       return encodeMessage(reflectionResponse, { ...said, services: { service } });
     }
     const { fileByFilename: file, fileContainingSymbol: symbol } = request;

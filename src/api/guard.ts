@@ -27,16 +27,26 @@ export interface GuardedRequest {
   readonly headers: Readonly<Record<string, string | readonly string[] | undefined>>;
 }
 
-/** Why a request that came in by TCP is refused, or null. `address` is the listener's own. */
-export function refuseStranger(request: GuardedRequest, address: string): Reply | null {
+/**
+ * Why a request that came in by TCP is refused, or null. `address` is the listener's own, and
+ * `publicOrigin` that of the operator's proxy, or "".
+ */
+export function refuseStranger(
+  request: GuardedRequest,
+  address: string,
+  publicOrigin = "",
+): Reply | null {
   const host = request.headers["host"];
-  if (typeof host === "string" && !isOurs(hostOf(host), address)) {
-    const detail = `The host ${JSON.stringify(host)} is not allowed. Use localhost or ${address}.`;
-    return problemReply(421, detail);
+  const ofProxy = publicOrigin === "" ? null : hostOf(new URL(publicOrigin).host);
+  const isProxy = typeof host === "string" && hostOf(host) === ofProxy;
+  if (typeof host === "string" && !isProxy && !isOurs(hostOf(host), address)) {
+    const advice = `Use localhost or ${address}, or set node.apiAccess.publicUrl.`;
+    return problemReply(421, `The host ${JSON.stringify(host)} is not allowed. ${advice}`);
   }
   if (request.method === "GET" || request.method === "HEAD") return null;
   const origin = request.headers["origin"];
-  const own = [`http://${String(host)}`, `https://${String(host)}`];
+  const own = isProxy ? [] : [`http://${String(host)}`, `https://${String(host)}`];
+  if (publicOrigin !== "") own.push(publicOrigin);
   if (origin !== undefined && !own.includes(String(origin))) {
     return problemReply(
       403,

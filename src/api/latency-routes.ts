@@ -61,8 +61,8 @@ export const latencyRoutes: readonly RouteRow[] = [
   route({
     id: "reportLatencies",
     method: "POST",
-    // Whoever sees the page can send anything, and it changes nothing by itself.
-    role: "read",
+    // The caller names the client, so one caller can speak for all networks of a region.
+    role: "report",
     path: PATH,
     doc: "Reports what a browser has measured. The web server that serves the page sends it on.",
     query: measuredQuery,
@@ -70,10 +70,14 @@ export const latencyRoutes: readonly RouteRow[] = [
     replies: [
       one("Condition", "It has arrived."),
       one("Problem", "There is none of the POPs.", 404),
+      one("Problem", "A latency is less than light needs. The report is ignored.", 422),
     ],
-    handle: (view, { client }, _, { latencies, name }) =>
-      view.measured(client, latencies, name)
-        ? jsonReply({ ok: true, reasons: [] })
-        : problemReply(404, "There is none of these POPs."),
+    handle(view, { client }, _, { latencies, name }) {
+      const outcome = view.measured(client, latencies, name);
+      if (outcome === "taken") return jsonReply({ ok: true, reasons: [] });
+      return outcome === "unknown"
+        ? problemReply(404, "There is none of these POPs.")
+        : problemReply(422, "A latency is less than light needs from this client to the POP.");
+    },
   }),
 ];

@@ -48,7 +48,8 @@ export function openApiDocument(): Json {
 
 function operation(row: RouteRow): Json {
   const condition = row.replies.some(({ status }) => status === 412) ? [IF_MATCH] : [];
-  const parameters = [...pathParameters(row), ...queryParameters(row), ...condition];
+  const creation = row.canCreateOnly ? [IF_NONE_MATCH] : [];
+  const parameters = [...pathParameters(row), ...queryParameters(row), ...condition, ...creation];
   const problems: readonly ReplyRow[] = [
     { status: 400, doc: "The request is not valid.", body: { one: "Problem" } },
     {
@@ -85,6 +86,14 @@ const IF_MATCH: Json = {
   required: false,
   schema: { type: "string" },
   description: "ETag of a GET: the change is made only if nothing has changed since.",
+};
+
+const IF_NONE_MATCH: Json = {
+  name: "If-None-Match",
+  in: "header",
+  required: false,
+  schema: { type: "string" },
+  description: "`*`: the change is made only if none of its sets exists yet.",
 };
 
 function requestBody(body: z.ZodObject): Json {

@@ -161,13 +161,12 @@ export function healthDescriptor(): Buffer {
     service: [
       {
         name: "Health",
-        method: [
-          {
-            name: "Check",
-            inputType: whole("HealthCheckRequest"),
-            outputType: whole("HealthCheckResponse"),
-          },
-        ],
+        method: ["Check", "Watch"].map((name) => ({
+          name,
+          inputType: whole("HealthCheckRequest"),
+          outputType: whole("HealthCheckResponse"),
+          serverStreaming: name === "Watch",
+        })),
       },
     ],
   });

@@ -24,6 +24,8 @@ export interface ProtoField {
   readonly type: ProtoScalar | ProtoMessage;
   /** optional: zero is told from not set. map: its keys are strings. */
   readonly label: "plain" | "optional" | "repeated" | "map";
+  /** Its document must have it. */
+  readonly isRequired?: boolean;
   readonly doc: string;
 }
 
@@ -48,6 +50,7 @@ interface Schema {
   readonly type?: string | readonly string[];
   readonly description?: string;
   readonly properties?: Readonly<Record<string, Schema>>;
+  readonly required?: readonly string[];
   readonly items?: Schema;
   readonly anyOf?: readonly Schema[];
   readonly additionalProperties?: Schema | boolean;
@@ -78,13 +81,14 @@ export function protoFile(
       name,
       properties.map(([key]) => key),
     );
-    const fields = properties.map(([key, each]) => {
+    const fields = properties.map(([key, each]): ProtoField => {
       const { label, of } = labelOf(each);
       const type = scalarOf(of) ?? messageOf(name + capital(key), of);
       const isOptional = isInput && label === "plain" && typeof type === "string";
       const number = order.indexOf(key) + 1;
       const doc = each.description ?? "";
-      return { name: key, number, type, label: isOptional ? "optional" : label, doc } as const;
+      const isRequired = schema.required?.includes(key) ?? false;
+      return { name: key, number, type, label: isOptional ? "optional" : label, isRequired, doc };
     });
     const message = { name, fields: fields.toSorted((a, b) => a.number - b.number) };
     messages.set(name, message);
@@ -139,8 +143,11 @@ function inputOf({ params, query, body }: RouteRow): Schema {
   const ofPath = Object.entries(params).map(([name, description]) => {
     return [name, { type: "string", description }] as const;
   });
-  const others = [query, ...(body === null ? [] : [body])].map((one) => schemaOf(one).properties);
-  return { properties: Object.assign(Object.fromEntries(ofPath), ...others) };
+  const others = [query, ...(body === null ? [] : [body])].map(schemaOf);
+  return {
+    properties: Object.assign(Object.fromEntries(ofPath), ...others.map((one) => one.properties)),
+    required: others.flatMap((one) => one.required ?? []),
+  };
 }
 
 function schemaOf(shape: z.ZodType): Schema {

@@ -8,14 +8,31 @@
  */
 import * as z from "zod";
 import type { RecordSet } from "../control/documents.ts";
-import { typeNumber } from "../dns/iana.ts";
-import { isSubdomain, lowerName, nameFromText, nameToText, ROOT_NAME } from "../dns/names.ts";
-import { rdataFromText } from "../dns/rdata-text.ts";
-import { type RRset, TTL_MAX } from "../zone/records.ts";
+import { Type, typeNumber, typeText } from "../dns/iana.ts";
+import { isSubdomain, lowerName, nameFromText, nameToText } from "../dns/names.ts";
+import { type RRset, rrsetKey, TTL_MAX } from "../zone/records.ts";
 import { pageQuery, partReply } from "./paging.ts";
-import { type FieldError, fieldReply, jsonReply, problemReply, type Reply } from "./problem.ts";
-import { list, noQuery, one, type RouteRequest, type RouteRow, route } from "./route.ts";
+import {
+  type FieldError,
+  fieldReply,
+  jsonReply,
+  problemReply,
+  type Reply,
+  textReply,
+} from "./problem.ts";
+import { isAscii, notAscii, readRecordData } from "./record-data.ts";
+import {
+  errorsReply,
+  list,
+  noQuery,
+  one,
+  type RouteRequest,
+  type RouteRow,
+  route,
+} from "./route.ts";
+import { createTurns } from "./turns.ts";
 import type { ControlView } from "./view.ts";
+import { inSlices } from "./work-queue.ts";
 
 /** Sets of one part, unless the query has another limit. */
 const LIMIT_DEFAULT = 1000;
@@ -34,7 +51,7 @@ const dataBody = z.strictObject({
   data: z
     .array(z.string())
     .describe(
-      "Data of each record, as in a zone file. Names are absolute, with or without final dot.",
+      "Data of each record, as in a zone file but without comments. Names are absolute, with or without final dot. TXT that does not begin with a quote is one text, and is served as it is.",
     ),
 });
 
@@ -61,7 +78,11 @@ const setParams = {
 const replies = [
   one("ZoneVersion", "The change is served. `serial` and the header ETag have the new serial."),
   one("Problem", "There is no such zone.", 404),
-  one("Problem", "The zone has changed: `If-Match` is not its serial.", 412),
+  one(
+    "Problem",
+    "`If-Match` is not the serial of the zone, or a set exists and `If-None-Match` is `*`.",
+    412,
+  ),
   one("Problem", "The zone cannot be changed so, see `detail`. Nothing has changed.", 422),
   one("Problem", "The zone cannot be changed at the moment. Try again.", 503),
 ];
@@ -101,6 +122,7 @@ export const recordRoutes: readonly RouteRow[] = [
     doc: "Replaces and deletes RRsets: all of them or none. The reply is sent when the change is served.",
     params: zoneParam,
     tagOf: "own",
+    canCreateOnly: true,
     query: noQuery,
     body: changesBody,
     replies,
@@ -115,6 +137,7 @@ export const recordRoutes: readonly RouteRow[] = [
     doc: "Replaces the records of a name and type, or adds them.",
     params: setParams,
     tagOf: "own",
+    canCreateOnly: true,
     query: noQuery,
     body: dataBody,
     replies,
@@ -128,6 +151,7 @@ export const recordRoutes: readonly RouteRow[] = [
     doc: "Deletes the records of a name and type.",
     params: setParams,
     tagOf: "own",
+    canCreateOnly: true,
     query: noQuery,
     replies,
     handle: (view, _, request) => changeOne(view, request, { ttl: 0, data: [] }),
@@ -151,7 +175,7 @@ function changeOne(
 /** `fieldOf` names a part of a change as the request has it. */
 async function change(
   view: ControlView,
-  { params, caller, ifMatch }: RouteRequest,
+  { params, caller, ifMatch, ifNoneMatch }: RouteRequest,
   changes: readonly RecordSet[],
   fieldOf: (index: number, field: string) => string,
 ): Promise<Reply> {
@@ -163,17 +187,19 @@ async function change(
     return fieldReply("If-Match", 'If-Match must be the ETag of the records, such as "7", or *.');
   }
   const errors: FieldError[] = [];
-  const sets = changes.map((one, index) => {
-    return rrsetOf(one, lowerName(apex), (field, detail) => {
-      errors.push({ field: fieldOf(index, field), detail });
-    });
+  const sets = new Map<string, RRset>();
+  const reading = readSets(changes, lowerName(apex), sets, (index, field, detail) => {
+    errors.push({ field: fieldOf(index, field), detail });
   });
-  if (errors.length > 0) {
-    const reasons = errors.map(({ field, detail }) => `${field}: ${detail}`);
-    return problemReply(400, "A record is not valid.", reasons, errors);
-  }
-  const by = caller;
-  const done = await view.changeRecords(nameToText(lowerName(apex)), { serial, sets, by });
+  await inSlices(reading, () => {});
+  if (errors.length > 0) return errorsReply("A record is not valid.", errors);
+  const wanted = {
+    serial,
+    sets: [...sets.values()],
+    onlyNew: ifNoneMatch !== undefined,
+    by: caller,
+  };
+  const done = await view.changeRecords(nameToText(lowerName(apex)), wanted);
   if (done === null) return problemReply(404, `There is no zone ${zone}.`);
   if (done.outcome !== "done") return problemReply(STATUSES[done.outcome], `${done.reason}.`);
   const reply = jsonReply({ zone: nameToText(lowerName(apex)), serial: done.serial });
@@ -189,19 +215,57 @@ function serialOf(ifMatch: string | undefined): number | null | undefined {
   return digits === undefined ? undefined : Number(digits);
 }
 
-function rrsetOf(
-  { name, type, ttl, data }: RecordSet,
+/** Fills `sets`, by name and type. It yields after each record, so that other work goes on. */
+function* readSets(
+  changes: readonly RecordSet[],
   apex: Uint8Array,
-  report: (field: string, detail: string) => void,
-): RRset {
-  const owner = lowerName(nameFromText(name)!);
-  if (!isSubdomain(owner, apex)) report("name", `is not in the zone ${nameToText(apex)}`);
-  const number = typeNumber(type);
-  const rdatas = data.flatMap((text, i) => {
-    const read = rdataFromText(number, text, ROOT_NAME);
-    if ("rdata" in read) return [read.rdata];
-    report(`data.${i}`, read.error);
-    return [];
+  sets: Map<string, RRset>,
+  report: (index: number, field: string, detail: string) => void,
+): Generator<void> {
+  for (const [index, { name, type: typeWord, ttl, data }] of changes.entries()) {
+    const owner = lowerName(nameFromText(name)!);
+    const type = typeNumber(typeWord);
+    const key = rrsetKey({ owner, type });
+    if (!isSubdomain(owner, apex)) report(index, "name", `is not in the zone ${nameToText(apex)}`);
+    // What is there under such a name can still be deleted.
+    else if (data.length > 0 && !isAscii(name)) report(index, "name", notAscii(name));
+    // A deletion may be followed by the new set.
+    else if ((sets.get(key)?.rdatas.length ?? 0) > 0) {
+      report(index, "name", `has a second change of ${typeText(type)}: put all data into one`);
+    }
+    if (data.length > 1 && SINGLE_TYPES.has(type)) {
+      report(index, "data", `must have one entry: a name has only one ${typeText(type)}`);
+    }
+    const rdatas: Uint8Array[] = [];
+    for (const [i, text] of data.entries()) {
+      const read = readRecordData(type, text);
+      if ("rdata" in read) rdatas.push(read.rdata);
+      else report(index, `data.${i}`, read.error);
+      yield;
+    }
+    const size = rdatas.reduce((sum, { length }) => sum + RECORD_HEAD_SIZE + length, 0);
+    if (size > MESSAGE_SIZE_MAX) report(index, "data", "does not fit into a DNS message");
+    sets.set(key, { owner, type, ttl, rdatas });
+    yield;
+  }
+}
+
+const SINGLE_TYPES: ReadonlySet<number> = new Set([Type.CNAME, Type.DNAME, Type.SOA]);
+/** Octets before the data of a record whose name is compressed (RFC 1035 §4.1.3). */
+const RECORD_HEAD_SIZE = 12;
+const MESSAGE_SIZE_MAX = 65_535;
+
+const inTurn = createTurns();
+
+/** A zone as a master file. One at a time, because each needs a copy of its zone. */
+export function zoneFileReply(view: ControlView, zone: string): Promise<Reply> {
+  return inTurn("zone file", async () => {
+    const name = nameFromText(zone);
+    const file = name === null ? null : view.zoneFile(nameToText(lowerName(name)));
+    if (file === null) return problemReply(404, `There is no zone ${zone}.`);
+    // As octets: a million short strings would keep the garbage collector busy.
+    const pieces: Buffer[] = [];
+    await inSlices(file, (piece) => void pieces.push(Buffer.from(piece)));
+    return textReply(Buffer.concat(pieces).toString(), 200, "text/plain");
   });
-  return { owner, type: number, ttl, rdatas };
 }

@@ -21,6 +21,8 @@ export interface RouteRequest {
   readonly role: Role;
   /** The header If-Match, or metadata of that name. */
   readonly ifMatch?: string | undefined;
+  /** The header If-None-Match, or metadata of that name. */
+  readonly ifNoneMatch?: string | undefined;
   /** What the JSON in it says; left out without a body. */
   readonly body?: unknown;
   /** The body of a route that takes a file. */
@@ -61,6 +63,8 @@ export interface RouteRow {
    * where the change is made. Without it, If-Match holds for nothing.
    */
   readonly tagOf?: ((view: ControlView, request: RouteRequest) => string | null) | "own";
+  /** It makes its change with `If-None-Match: *` only if the thing does not exist yet. */
+  readonly canCreateOnly?: true;
   /** Replies of its own; 400 and 500 come with every route. */
   readonly replies: readonly ReplyRow[];
   readonly handle: (view: ControlView, request: RouteRequest) => Reply | Promise<Reply>;
@@ -110,10 +114,20 @@ export function route<Q extends z.ZodObject, B extends z.ZodObject = z.ZodObject
   };
 }
 
+/** Errors that one refusal names. */
+const ERRORS_MAX = 100;
+
 function refuse(detail: string, { issues }: z.ZodError, sent: unknown): Reply {
-  const errors = issues.flatMap((issue) => errorsOf(issue, sent));
+  const errors = issues.slice(0, ERRORS_MAX + 1).flatMap((issue) => errorsOf(issue, sent));
+  return errorsReply(detail, errors);
+}
+
+/** The refusal of a request with these errors. */
+export function errorsReply(detail: string, all: readonly FieldError[]): Reply {
+  const errors = all.slice(0, ERRORS_MAX);
   const reasons = errors.map((each) => `${each.field}: ${each.detail}`);
-  return problemReply(400, detail, reasons, errors);
+  const more = all.length > ERRORS_MAX ? ` Only the first ${ERRORS_MAX} errors are listed.` : "";
+  return problemReply(400, detail + more, reasons, errors);
 }
 
 /** Keys that are unknown are one issue for zod, and no field of it. */

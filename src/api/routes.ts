@@ -21,7 +21,7 @@ import {
   REASON_MAX,
 } from "../control/forced-order.ts";
 import { typeNumber } from "../dns/iana.ts";
-import { equalName, isNameText, lowerName, nameFromText, nameToText } from "../dns/names.ts";
+import { isNameText, lowerName, nameFromText, nameToText } from "../dns/names.ts";
 import { parseAddress, parsePrefix } from "../geo/prefix.ts";
 import { PASSER_BY } from "./access.ts";
 import { acmeRoutes } from "./acme-routes.ts";
@@ -33,7 +33,7 @@ import { latencyRoutes } from "./latency-routes.ts";
 import { overviewRoutes } from "./overview-routes.ts";
 import { pageQuery, pageReply } from "./paging.ts";
 import { fieldReply, jsonReply, problemReply, type Reply, textReply } from "./problem.ts";
-import { recordRoutes } from "./record-routes.ts";
+import { recordRoutes, zoneFileReply } from "./record-routes.ts";
 import { redirectRoutes } from "./redirect-routes.ts";
 import { CHANGED, list, noQuery, one, type RouteRequest, type RouteRow, route } from "./route.ts";
 import { upgradeRoutes } from "./upgrade-routes.ts";
@@ -261,14 +261,7 @@ export const routes: readonly RouteRow[] = [
       { status: 200, doc: "The master file.", body: PLAIN_MEDIA },
       one("Problem", "There is no such zone, or it has no data.", 404),
     ],
-    handle: (view, _, request) => {
-      const text = request.params["zone"] ?? "";
-      const name = nameFromText(text);
-      const file = name === null ? null : view.zoneFile(nameToText(lowerName(name)));
-      return file === null
-        ? problemReply(404, `There is no zone ${text}.`)
-        : textReply(file, 200, PLAIN_MEDIA);
-    },
+    handle: (view, _, request) => zoneFileReply(view, request.params["zone"] ?? ""),
   }),
   ...zoneActions.map(zoneActionRoute),
   ...recordRoutes,
@@ -543,11 +536,8 @@ function zoneTag(view: ControlView, { params }: RouteRequest): string | null {
 function zoneReply(view: ControlView, text: string): Reply {
   const name = nameFromText(text);
   if (name === null) return fieldReply("zone", `${JSON.stringify(text)} is not a domain name.`);
-  const asked = lowerName(name);
-  const found = view.zones().find((row) => {
-    const apex = nameFromText(row.zone);
-    return apex !== null && equalName(lowerName(apex), asked);
-  });
+  const asked = nameToText(lowerName(name));
+  const found = view.zones().find((row) => row.zone === asked);
   if (found === undefined) return problemReply(404, `There is no zone ${text}.`);
   return { ...jsonReply(found), headers: { etag: `"${found.serial}"` } };
 }

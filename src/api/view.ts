@@ -44,6 +44,7 @@ import type {
   ZoneAction,
   ZoneStatus,
 } from "../control/documents.ts";
+import type { ReportOutcome } from "../control/latencies.ts";
 import type { FleetQuestion, FleetReply } from "../fleet/documents.ts";
 import type { LoadFigures } from "../health/types.ts";
 import type { RRset } from "../zone/records.ts";
@@ -67,6 +68,8 @@ export interface RecordsChange {
   /** The serial that the zone must have; null for any. */
   readonly serial: number | null;
   readonly sets: readonly RRset[];
+  /** None of the sets may exist yet. */
+  readonly onlyNew: boolean;
   readonly by: string;
 }
 
@@ -97,14 +100,14 @@ export interface ControlView {
   /** Between regions and POPs, as browsers have measured them. */
   latencies(): readonly LatencyDocument[];
   /**
-   * Takes in what the browser with this address has measured; false if it knows none of the POPs. `name` is
-   * that of which it has asked its resolver.
+   * Takes in what the browser with this address has measured. `name` is that of which it has asked
+   * its resolver.
    */
   measured(
     client: string,
     list: readonly { readonly pop: string; readonly ms: number }[],
     name?: string,
-  ): boolean;
+  ): ReportOutcome;
   /** Takes in what `azimuth announce` does; null if the server has no anycast prefixes. */
   reportAnycast(report: AnycastReport): AnycastOrder | null;
   /** Where a client goes now; null if no plan decides it. */
@@ -146,6 +149,6 @@ export interface ControlView {
   changeDatabase(wish: DatabaseWish): Promise<DatabaseReply>;
   /** What the thread of the cluster says; "unreachable" without a cluster. */
   fleet(question: FleetQuestion): Promise<FleetReply>;
-  /** The zone in force as a master file; null if it has no data. */
-  zoneFile(zone: string): string | null;
+  /** The zone in force as a master file, in pieces that are made as they are read; null without data. */
+  zoneFile(zone: string): Iterable<string> | null;
 }

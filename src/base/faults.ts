@@ -107,6 +107,11 @@ export const faults = {
     text: "an API that other machines can reach refuses every request until it has tokens or clients",
     see: "docs/api.md",
   },
+  CONFIG_API_READ_REPORTS: {
+    severity: "warning",
+    text: "the role read may report latencies until a token or a client has the role report",
+    see: "docs/api-access.md",
+  },
   TLS_CERTIFICATE: {
     severity: "error",
     text: "a certificate and its key must be usable; until they are, the previous ones stay in use",

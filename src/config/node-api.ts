@@ -5,7 +5,7 @@ import type { Role } from "../control/roles.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { isLoopback, type ListenAddress, parseListen } from "./listen.ts";
 import type { NodeFields } from "./schema.ts";
-import type { OpenToAll } from "./schema-api.ts";
+import type { LoopbackRole, OpenToAll } from "./schema-api.ts";
 
 /** Plain data: passes between threads. */
 export interface ApiAccess {
@@ -18,6 +18,10 @@ export interface ApiAccess {
   readonly requestsPerSecond: number;
   /** Missing in what a version without it has kept: nothing. */
   readonly withoutToken?: OpenToAll;
+  /** Missing likewise: operate. */
+  readonly loopbackRole?: LoopbackRole;
+  /** Scheme, host and port of `publicUrl`; missing or "" for none. */
+  readonly publicOrigin?: string;
 }
 
 export interface ApiToken {
@@ -73,9 +77,17 @@ export function decodeApiAccess(
   });
   const listen = decodeApi(api);
   const isClosed = clients.length + tokens.length === 0 && fields.withoutToken === "nothing";
-  if (listen !== null && !isLoopback(listen) && isClosed) {
+  if (listen !== null && (!isLoopback(listen) || fields.loopbackRole === "none") && isClosed) {
     const detail = "add tokens or clients to node.apiAccess";
     faults.push(fault("CONFIG_API_CLOSED", placeOf(["node", "api"]), detail));
+  }
+  const reader = [
+    ...tokens.map(({ id, role }) => ({ role, path: ["tokens", id] })),
+    ...clients.map(({ name, role }) => ({ role, path: ["clients", name] })),
+  ].find(({ role }) => role === "read");
+  if (listen !== null && reader !== undefined && !hasReporter({ tokens, clients })) {
+    const detail = `${reader.path[1]} has the role read and may report latencies, which move clients: add a token with the role report`;
+    faults.push(fault("CONFIG_API_READ_REPORTS", at(...reader.path), detail));
   }
   return {
     files:
@@ -87,5 +99,12 @@ export function decodeApiAccess(
     tokens,
     requestsPerSecond: fields.requestsPerSecond,
     withoutToken: fields.withoutToken,
+    loopbackRole: fields.loopbackRole,
+    publicOrigin: URL.parse(fields.publicUrl ?? "")?.origin ?? "",
   };
+}
+
+/** Whether a token or a client has the role `report`. */
+export function hasReporter({ tokens, clients }: Pick<ApiAccess, "tokens" | "clients">): boolean {
+  return [...tokens, ...clients].some(({ role }) => role === "report");
 }

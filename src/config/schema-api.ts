@@ -14,9 +14,24 @@ import { idField, integer, oneOf, pathField, push } from "../resource/fields.ts"
 const openToAll = ["nothing", "health", "metrics"] as const;
 export type OpenToAll = (typeof openToAll)[number];
 
+const loopbackRoles = ["operate", "read", "none"] as const;
+export type LoopbackRole = (typeof loopbackRoles)[number];
+
+const publicUrlField = z
+  .string()
+  .check((context) => {
+    if (!/^https?:$/.test(URL.parse(context.value)?.protocol ?? ""))
+      push(context, "CONFIG_VALUE", "not a URL that begins with http:// or https://");
+  })
+  .meta({
+    description:
+      "Address of the live page behind a reverse proxy, such as `https://ops.example.org/dns/`. The API accepts its host in `Host`, and changes from its pages.",
+    "x-type": "URL",
+  });
+
 const roleField = oneOf(
   roles,
-  "`read` sees everything except the audit log, `operate` also drains, reloads and changes records, `admin` also stops the server and changes a cluster.",
+  "`read` sees everything except the audit log, `report` also sends the measurements of browsers, `operate` also drains, reloads and changes records, `admin` also stops the server and changes a cluster.",
 );
 
 const hashField = z
@@ -52,6 +67,11 @@ export const apiAccessFields = z
         "Roles of clients with a certificate, by its common name or one of its DNS names: `{ ops.example.org: operate }`.",
       "x-type": "mapping of names to roles",
     }),
+    loopbackRole: oneOf(
+      loopbackRoles,
+      "Role of requests without a token if `api` is a loopback address. With `none` they need a token or a certificate.",
+    ).default("operate"),
+    publicUrl: publicUrlField.optional(),
     requestsPerSecond: integer({
       min: 1,
       max: 1_000_000,
@@ -65,4 +85,4 @@ export const apiAccessFields = z
       description: "Tokens (`Authorization: Bearer …`), by the name that the audit log shows.",
     }),
   })
-  .meta({ description: "Access to the HTTP API from other machines." });
+  .meta({ description: "Access to the HTTP API." });

@@ -20,6 +20,8 @@
  *       that part of it.
  *   Y4  The figure of agents is no less than light needs. An agent speaks for a whole POP, so a wrong one
  *       attracts only clients that are not far away.
+ *   Y5  A report of a browser is refused whole if one of its figures is far less than light needs: it is
+ *       false, or its user is not where the map says.
  */
 import { distanceKm } from "../geo/distance.ts";
 import type { Region } from "../geo/types.ts";
@@ -45,6 +47,12 @@ const JUMP = 3;
 /** λ: the part of the old figure of a region that is left after SMOOTHING_MS. */
 const SMOOTHING = 0.85;
 const SMOOTHING_MS = 60_000;
+
+/** Y5. Users may be this much further from the centre of their region than leastMs allows: Russia. */
+const WIDE_REGION_KM = 3000;
+
+/** What became of the report of a browser. `unknown`: none of its POPs exists. */
+export type ReportOutcome = "taken" | "unknown" | "impossible";
 
 export interface LatencyPair {
   readonly map: string;
@@ -110,6 +118,24 @@ function pairOf({ pairs }: LatencyTable, { map, region, pop, source }: LatencyPa
   pairs.delete(key);
   pairs.set(key, pair);
   return pair;
+}
+
+/** Y5 */
+export function isImpossible(
+  { maps, desired }: Pick<ControlCore, "maps" | "desired">,
+  { map, region }: Pick<LatencyPair, "map" | "region">,
+  report: readonly { readonly pop: string; readonly ms: number }[],
+): boolean {
+  const place = maps.get(map)?.regions.find(({ name }) => name === region);
+  const { latitude = null, longitude = null } = place ?? {};
+  if (latitude === null || longitude === null) return false;
+  return report.some(({ pop, ms }) => {
+    const at = desired.pops.find(({ id }) => id === pop);
+    if (at === undefined) return false;
+    return (
+      ms < leastMs(distanceKm(latitude, longitude, at.latitude, at.longitude) - WIDE_REGION_KM)
+    );
+  });
 }
 
 /** Takes in one measurement. `network` is a checksum, and not 0. */

@@ -6,8 +6,11 @@
  * They are in this folder because `config` and `api` both need them and may not import each other.
  */
 
-/** read: see everything. operate: drains, forced states, zones, reload. admin: stop the server. */
-export const roles = ["read", "operate", "admin"] as const;
+/**
+ * read: see everything. report: send what browsers have measured. operate: drains, forced states,
+ * zones, reload. admin: stop the server.
+ */
+export const roles = ["read", "report", "operate", "admin"] as const;
 export type Role = (typeof roles)[number];
 
 /** Whether `role` is enough where `needed` is asked for. */

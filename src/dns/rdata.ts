@@ -368,6 +368,7 @@ export function canonicalRdata(type: number, rdata: Uint8Array): Uint8Array {
 
 /** Whether two RDATA are copies of each other: the same octets in canonical form (RFC 4034 §6.3). */
 export function equalRdata(type: number, a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length || !lowersNames(type)) return sameOctets(a, b);
   return sameOctets(canonicalRdata(type, a), canonicalRdata(type, b));
 }
 

@@ -66,6 +66,8 @@ export interface ZoneChange {
   readonly serial: number | null;
   /** RRsets as they are to be; one without records goes. */
   readonly sets: readonly RRset[];
+  /** None of the sets may exist yet. */
+  readonly onlyNew?: boolean;
   /** Single records, as in the update section of an UPDATE (RFC 2136 §2.5). */
   readonly records: readonly ResourceRecord[];
   /** Who asks, for the log. */

@@ -14,10 +14,10 @@ import { existsSync } from "node:fs";
 import { hostname, networkInterfaces } from "node:os";
 import { join } from "node:path";
 import type { TlsOptions } from "node:tls";
-import type { Caller } from "../api/access.ts";
+import { type AccessRules, type Caller, DEFAULT_RULES } from "../api/access.ts";
 import type { Access } from "../api/app.ts";
 import { reasonOf } from "../base/reason.ts";
-import { type ApiAccess, NO_ACCESS } from "../config/node-api.ts";
+import { type ApiAccess, hasReporter, NO_ACCESS } from "../config/node-api.ts";
 import type { ApiCertificate } from "../control/documents.ts";
 import { readRegular } from "../io/file.ts";
 import { makeSelfSigned } from "../io/self-signed.ts";
@@ -54,6 +54,7 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
   const { log } = options;
   const tokenOf = createTokens();
   let access = NO_ACCESS;
+  let rules = DEFAULT_RULES;
   let own: Own | null = null;
   let authorities: Uint8Array | null = null;
   let tls: TlsOptions | null = null;
@@ -81,6 +82,7 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
       const before = own;
       const trusted = authorities;
       access = next;
+      rules = rulesOf(next);
       readCertificate();
       readAuthorities();
       if (tls === null || own !== before || !isSame(trusted, authorities)) {
@@ -94,6 +96,7 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
       });
     },
     tls: () => tls!,
+    rules: () => rules,
     requestsPerSecond: () => access.requestsPerSecond,
     isOpen: (what) => access.withoutToken === "metrics" || access.withoutToken === what,
     ofToken(token) {
@@ -111,6 +114,16 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
       const { fingerprint, expiresAt } = own!.loaded;
       return { fingerprint, selfSigned: own!.selfSigned, expiresAt: expiresAt.toISOString() };
     },
+  };
+}
+
+function rulesOf(access: ApiAccess): AccessRules {
+  const { loopbackRole = "operate", publicOrigin = "" } = access;
+  return {
+    loopbackRole: loopbackRole === "none" ? null : loopbackRole,
+    hasTokens: access.tokens.length > 0,
+    hasReporter: hasReporter(access),
+    publicOrigin,
   };
 }
 

@@ -9,9 +9,10 @@
 
 import { mixHash, nameHash } from "../base/hash.ts";
 import { Type } from "../dns/iana.ts";
+import { SEGMENT_LENGTH } from "../layout/gen/table.ts";
 import type { RRset } from "../zone/records.ts";
 import { findZoneHeader } from "./find-zone.ts";
-import type { TableViews } from "./reader.ts";
+import { type TableViews, viewsOf } from "./reader.ts";
 import { readDenial, readShard, readShardNode, type ShardNode } from "./shard-nodes.ts";
 import { shardOf } from "./slots.ts";
 import { readZoneHeader, type ZoneHeader } from "./table-image.ts";
@@ -24,13 +25,31 @@ export type ZonePlace = Pick<ZoneHeader, "apex" | "shardRefs" | "shardBits" | "d
  * RRSIGs of an owner there is an RRset for each type that they cover, since each has its own TTL.
  */
 export function* zoneRRsets(views: TableViews, zone: ZonePlace): Generator<RRset> {
-  for (const ref of zone.shardRefs) {
-    for (const node of readShard(views, ref, zone.apex).values()) {
-      yield* node.rrsets.values();
-      yield* node.signatures;
-    }
-  }
+  for (const ref of zone.shardRefs) yield* shardRRsets(views, ref, zone.apex);
   for (const ref of zone.denialRefs) yield* readDenial(views, ref, zone.apex);
+}
+
+/**
+ * The same for a reader that takes its time. The segments are copied at once, which is far quicker
+ * than unpacking them, so the table may change meanwhile.
+ */
+export function copiedRRsets(views: TableViews, zone: ZonePlace): Iterable<RRset> {
+  const copyOf = (ref: number): TableViews =>
+    viewsOf(views.u8.slice(ref, ref + views.u32[(ref + SEGMENT_LENGTH) >> 2]!));
+  const apex = zone.apex.slice();
+  const shards = Array.from(zone.shardRefs, copyOf);
+  const denials = Array.from(zone.denialRefs, copyOf);
+  return (function* () {
+    for (const copy of shards) yield* shardRRsets(copy, 0, apex);
+    for (const copy of denials) yield* readDenial(copy, 0, apex);
+  })();
+}
+
+function* shardRRsets(views: TableViews, ref: number, apex: Uint8Array): Generator<RRset> {
+  for (const node of readShard(views, ref, apex).values()) {
+    yield* node.rrsets.values();
+    yield* node.signatures;
+  }
 }
 
 /** One owner, lower case, of a zone; null if it is no node. */

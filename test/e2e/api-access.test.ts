@@ -64,6 +64,7 @@ test("on a loopback address TLS and plain HTTP work without a password", { skip 
 test("elsewhere each role may do its part, with a token", { skip }, async (t) => {
   const tokens = {
     grafana: { role: "read", sha256: hash("read-secret") },
+    site: { role: "report", sha256: hash("report-secret") },
     deploy: { role: "operate", file: "deploy.token" },
   };
   const files = { "deploy.token": "operate-secret\n" };
@@ -98,6 +99,19 @@ test("elsewhere each role may do its part, with a token", { skip }, async (t) =>
     { who: "token deploy", from: "127.0.0.1", operation: "reload", status: 200 },
   );
   assert.equal(audit.length, 1, "what was not allowed is no change");
+
+  const json = ["--header", "Content-Type: application/json"];
+  const report = (token: string) =>
+    get(
+      "/api/v1/latencies?client=192.0.2.1",
+      ...bearer(token),
+      ...json,
+      "--data",
+      '{"latencies": [], "name": "u-12345678"}',
+    );
+  assert.equal((await report("read-secret")).status, 403);
+  assert.equal((await report("report-secret")).status, 200);
+  assert.equal((await post("/api/v1/reload", "report-secret")).status, 403);
 
   site.write("deploy.token", "another-secret\n");
   await until("the new token is in force", async () => {

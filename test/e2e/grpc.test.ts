@@ -3,11 +3,20 @@
 import assert from "node:assert/strict";
 import { execFile, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { credentials, loadPackageDefinition, Metadata, type ServiceError } from "@grpc/grpc-js";
+import { promisify } from "node:util";
+import {
+  credentials,
+  loadPackageDefinition,
+  Metadata,
+  makeClientConstructor,
+  type ServiceError,
+} from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
+import { service as health } from "grpc-health-check";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 
 const PROTO = join(import.meta.dirname, "../../docs/reference/gen/azimuth.proto");
@@ -85,6 +94,19 @@ test("on a loopback address without a password, on the port of REST", async (t) 
   assert.deepEqual(audit.message.items[0].operation, "presentChallenge");
   assert.equal(audit.message.items[0].parameters.value, "short");
 
+  // Clients of proto3 leave out zeros and empty lists.
+  const change = (...changes: readonly object[]) =>
+    ask("changeRecords", { zone: "example.org", changes });
+  const alias = { name: "a.example.org", type: "CNAME", data: ["ns1.example.org"] };
+  assert.equal((await change({ name: "a.example.org", type: "A" }, alias)).details, "");
+  const { body: sets } = await server.api("/api/v1/zones/example.org/records?name=a.example.org");
+  assert.deepEqual(sets, [
+    { name: "a.example.org.", type: "CNAME", ttl: 0, data: ["ns1.example.org."] },
+  ]);
+  assert.equal((await change({ name: "a.example.org", type: "CNAME" })).details, "");
+  assert.equal((await change(...Array(40_000).fill({}))).code, 8);
+  assert.match((await ask("getRevision")).details, /revision: is missing/);
+
   // Changes of state as a stream: from now on, and those that were missed.
   const watch = (request: object): readonly { readonly to: string }[] => {
     const seen: { readonly to: string }[] = [];
@@ -105,7 +127,10 @@ test("on a loopback address without a password, on the port of REST", async (t) 
 
 test("elsewhere over TLS, with a token", async (t) => {
   const tokens = { grafana: { role: "read", sha256: hash("secret") } };
-  const { site, address } = await start(t, { api: "*:0", apiAccess: { tokens } });
+  const { site, address } = await start(t, {
+    api: "*:0",
+    apiAccess: { tokens, withoutToken: "metrics" },
+  });
   const ask = clientOf(t, address, site.path("state/api.crt"));
   assert.equal((await ask("getStatus")).code, 16);
   assert.equal((await ask("getStatus", {}, "wrong")).code, 16);
@@ -117,6 +142,21 @@ test("elsewhere over TLS, with a token", async (t) => {
   assert.match(refused.details, /needs the role operate/);
   const large = { fqdn: "a".repeat(2_000_000), value: "" };
   assert.equal((await ask("presentChallenge", large, "secret")).code, 7, "refused unread");
+
+  const Health = makeClientConstructor(health, "Health");
+  const trust = credentials.createSsl(readFileSync(site.path("state/api.crt")));
+  const balancer = new Health(address, trust);
+  t.after(() => balancer.close());
+  const checked = await promisify(balancer["Check"]!.bind(balancer))({ service: "" });
+  assert.deepEqual(checked, { status: "SERVING" });
+  for (const [service, status] of [
+    ["", "SERVING"],
+    ["other", "SERVICE_UNKNOWN"],
+  ]) {
+    const stream = balancer["Watch"]!({ service });
+    assert.deepEqual(await once(stream, "data"), [{ status }]);
+    stream.on("error", () => {}).cancel();
+  }
 });
 
 test("grpcurl learns from the server what it speaks", { skip: skipGrpcurl }, async (t) => {
@@ -128,7 +168,8 @@ test("grpcurl learns from the server what it speaks", { skip: skipGrpcurl }, asy
         else reject(error);
       });
     });
-  assert.match(await run(address, "list"), /^azimuth\.v1\.Azimuth\ngrpc\.health\.v1\.Health\n/);
+  assert.match(await run(address, "list"), /^azimuth\.v1\.Azimuth\ngrpc\.health\.v1\.Health\n$/);
+  assert.match(await run(address, "describe"), /rpc Watch \( \.grpc\.health/);
   assert.match(
     await run(address, "describe", "azimuth.v1.AuditEntry"),
     /map<string, string> param/,

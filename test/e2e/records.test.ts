@@ -16,11 +16,16 @@ test("records over the API", async (t) => {
   const site = createSite(t, {
     pops: { fra: { latitude: 50.11, longitude: 8.68, country: "DE" } },
     pools: { web: { endpoints: { one: { pop: "fra", v4: "192.0.2.80" } } } },
-    zones: { "example.org": { file: "org" }, "large.example": { file: "large" } },
+    zones: {
+      "example.org": { file: "org" },
+      "large.example": { file: "large" },
+      "own.example.org": { file: "own" },
+    },
   });
   const more = ["www A 192.0.2.1", "alias CNAME www", "sub NS ns.sub", "ns.sub A 192.0.2.7"];
   site.write("org", zoneText(7, ...more));
   site.write("large", zoneText(1, "$GENERATE 1-3000 h$ A 192.0.2.9"));
+  site.write("own", zoneText(1));
   const server = await startTestDaemon(site);
   const records = "/api/v1/zones/example.org/records";
   const put = (name: string, type: string, data: readonly string[], ifMatch?: string) =>
@@ -44,7 +49,9 @@ test("records over the API", async (t) => {
     assert.equal(zones.body.length, 1);
     const [, next] = /^<(.*)>/.exec(zones.headers.link!.toString())!;
     const last = await server.api(next!);
-    assert.deepEqual([last.body[0].zone, last.headers.link], ["large.example.", undefined]);
+    assert.deepEqual(last.body[0].zone, "large.example.");
+    const file = await server.api("/api/v1/zones/large.example/file");
+    assert.equal(new Set(file.text.trimEnd().split("\n")).size, 3003);
   });
 
   await t.test("a change is served when the reply comes, and is in the audit log", async () => {
@@ -124,6 +131,15 @@ test("records over the API", async (t) => {
       [row("b", "NOTHING", "x"), 400, /"changes\.1\.type"/],
       [row("alias", "A", "192.0.2.1"), 422, /beside a CNAME/],
       [{ ...row("b", "NS"), name: "example.org" }, 422, /the zone needs it/],
+      [row("good", "A", "192.0.2.2"), 400, /second change of A/],
+      [row("good", "A"), 400, /second change of A/],
+      [row("b", "CNAME", "a.example.net", "b.example.net"), 400, /only one CNAME/],
+      [row("b", "CNAME", "@"), 400, /relative name @/],
+      [row("bücher", "A", "192.0.2.1"), 400, /xn--bcher-kva\.example\.org/],
+      [row("b", "TXT", "a".repeat(40_000), "b".repeat(40_000)), 400, /does not fit/],
+      [row("app.own", "A", "192.0.2.1"), 422, /belongs into the zone own\.example\.org\./],
+      [row("own", "TXT", "a"), 422, /belongs into the zone own\.example\.org\./],
+      [row("a.sub", "TXT", "a"), 422, /sub\.example\.org\. is delegated/],
     ];
     for (const [change, status, reason] of cases) {
       const got = await post(row("good", "A", "192.0.2.1"), change);
@@ -138,5 +154,28 @@ test("records over the API", async (t) => {
         .map((one) => one.name)
         .sort();
     assert.deepEqual(sorted((await server.api(records)).body), sorted(before));
+
+    const servers = row("own", "NS", "ns1.own.example.org");
+    const delegated = await post(servers, row("ns1.own", "A", "192.0.2.53"));
+    assert.equal(delegated.status, 200, delegated.text);
+    for (const text of ["v=DMARC1; p=none", "v=DMARC1; p=reject", "v=DMARC1; p=reject"]) {
+      assert.equal((await post(row("_dmarc", "TXT"), row("_dmarc", "TXT", text))).status, 200);
+      assert.deepEqual(await ask(server.v4, "_dmarc.example.org", "TXT"), [`"${text}"`]);
+    }
+  });
+
+  await t.test("with If-None-Match a set is created, but not replaced", async () => {
+    const create = async (address: string): Promise<number> => {
+      const url = server.daemon.api.find((one) => one.startsWith("http://"));
+      const reply = await fetch(`${url}${records}/once.example.org/A`, {
+        method: "PUT",
+        headers: { "content-type": "application/json", "if-none-match": "*" },
+        body: JSON.stringify({ ttl: 60, data: [address] }),
+      });
+      await reply.text();
+      return reply.status;
+    };
+    assert.deepEqual([await create("192.0.2.1"), await create("192.0.2.2")], [200, 412]);
+    assert.deepEqual(await ask(server.v4, "once.example.org"), ["192.0.2.1"]);
   });
 });

@@ -9,10 +9,12 @@ import { serverPlace } from "../../src/config/site.ts";
 import type { LatencyDocument } from "../../src/control/documents.ts";
 import {
   createLatencies,
+  isImpossible,
   knownLatencies,
   latencyMatrices,
   measuredPairs,
   measureLatency,
+  type ReportOutcome,
   settleLatencies,
 } from "../../src/control/latencies.ts";
 import { probeDocuments, probeLatencies } from "../../src/control/probe-latencies.ts";
@@ -23,7 +25,7 @@ import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "../../src/io
 import type { DesiredState } from "../../src/resource/types.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Loop } from "./loop.ts";
-import { createUserLocator } from "./users.ts";
+import { createUserLocator, type User } from "./users.ts";
 
 /** From one look at new measurements to the next. Milliseconds. */
 const SETTLE_MS = 5000;
@@ -31,6 +33,8 @@ const SETTLE_MS = 5000;
 const WRITE_MS = 60_000;
 /** From one look at the probes to the next. Milliseconds. */
 const PROBES_MS = 60_000;
+/** Of one list. An agent sends no more, and a longer one over the API would hold up this thread. */
+const NETWORKS_MAX = 256;
 /** An agent measures once a minute, and its clock may be wrong by some minutes. */
 const REPORT_AGE_MAX_MS = 600_000;
 
@@ -41,8 +45,8 @@ export interface Measurement {
 }
 
 export interface LatencyService {
-  /** False if none of the POPs exists. `client` is a valid address. */
-  measured(client: string, list: readonly Measurement[]): boolean;
+  /** `client` is a valid address. */
+  measured(client: string, list: readonly Measurement[]): ReportOutcome;
   /** Agents have sent their load, and what they know of clients. */
   reported(readings: readonly LoadReading[]): void;
   latencies(): readonly LatencyDocument[];
@@ -104,11 +108,10 @@ export function createLatencyService({
   if (kept.latencies.length > 0) publish();
 
   const note = (
-    address: string,
+    { network, regions }: User,
     list: readonly Measurement[],
     source: "browsers" | "agents",
   ): void => {
-    const { network, regions } = userAt(address);
     for (const place of regions) {
       for (const { pop, ms } of list)
         measureLatency(table, { ...place, pop, source }, network || 1, ms, now());
@@ -118,10 +121,13 @@ export function createLatencyService({
     measured(address, list) {
       const pops = new Set(loop.core.desired.pops.map(({ id }) => id));
       const known = list.filter(({ pop }) => pops.has(pop));
-      note(address, known, "browsers");
-      return known.length > 0;
+      if (known.length === 0) return "unknown";
+      const user = userAt(address);
+      if (user.regions.some((place) => isImpossible(loop.core, place, known))) return "impossible";
+      note(user, known, "browsers");
+      return "taken";
     },
-    reported: takeReports(loop, (address, one) => note(address, [one], "agents")),
+    reported: takeReports(loop, (address, one) => note(userAt(address), [one], "agents")),
     configured: probes.configured,
     latencies: () => [...measuredPairs(table, now()), ...probeDocuments(loop.core)],
     tick() {
@@ -178,7 +184,7 @@ function takeReports(
       const pop = popOf(key);
       if (pop === null) continue;
       seen.set(key, at);
-      for (const [text, ms] of networks) {
+      for (const [text, ms] of networks.slice(0, NETWORKS_MAX)) {
         const prefix = parsePrefix(text);
         if (typeof prefix !== "string") note(printAddress(prefix.octets), { pop, ms });
       }

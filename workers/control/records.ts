@@ -12,9 +12,11 @@ import { typeText } from "../../src/dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
 import { rdataToText } from "../../src/dns/rdata.ts";
 import type { Memory } from "../../src/io/memory.ts";
+import type { SteeredName } from "../../src/resource/types.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 import { readShard } from "../../src/table/shard-nodes.ts";
-import { servedZone, zoneNode } from "../../src/table/zone-records.ts";
+import { copiedRRsets, servedZone, zoneNode, zoneSoa } from "../../src/table/zone-records.ts";
+import { masterFile } from "../../src/zone/master.ts";
 import type { RRset } from "../../src/zone/records.ts";
 
 /** Null if the zone has no data. */
@@ -47,6 +49,23 @@ export function readRecords(
     }
   }
   return { serial, sets, next: null };
+}
+
+/** The zone as it is now, as pieces of a master file that can be read later; null without data. */
+export function zoneFile(
+  { table, control }: Pick<Memory, "table" | "control">,
+  zone: string,
+  steered: readonly SteeredName[] = [],
+): Iterable<string> | null {
+  const header = servedZone(table, currentRoot(control), nameFromText(zone)!);
+  if (header === null) return null;
+  const records = masterFile(zoneSoa(table, header), copiedRRsets(table, header));
+  return (function* () {
+    yield* records;
+    for (const { owner, types, policy } of steered) {
+      yield `; ${owner} ${types.join(" ")}: answered by policy ${policy}\n`;
+    }
+  })();
 }
 
 function setOf({ owner, type, ttl, rdatas }: RRset): RecordSet {

@@ -33,8 +33,7 @@ import { downForOf, placeWarnings } from "../../src/control/places.ts";
 import type { PopShare } from "../../src/control/shares.ts";
 import { type ControlCore, served, type ZoneRecord } from "../../src/control/state.ts";
 import type { UpstreamStatus } from "../../src/control/upstreams.ts";
-import { Type } from "../../src/dns/iana.ts";
-import { nameFromText, nameToText } from "../../src/dns/names.ts";
+import { nameToText } from "../../src/dns/names.ts";
 import type { FleetQuestion, FleetReply } from "../../src/fleet/documents.ts";
 import { delayOf } from "../../src/health/delay.ts";
 import { addressWithPort } from "../../src/health/targets.ts";
@@ -59,16 +58,12 @@ import {
 } from "../../src/layout/gen/counters.ts";
 import { READER_STATE_SERVING } from "../../src/layout/gen/enums.ts";
 import { EPOCH_MAX } from "../../src/layout/limits.ts";
-import type { SteeredName, Zone } from "../../src/resource/types.ts";
+import type { Zone } from "../../src/resource/types.ts";
 import type { Explainer } from "../../src/server/explainer.ts";
 import { digestText } from "../../src/table/digest.ts";
-import { findZoneHeader } from "../../src/table/find-zone.ts";
 import { currentEpoch, currentRoot, observedBy } from "../../src/table/publish.ts";
-import { readZoneHeader } from "../../src/table/table-image.ts";
-import { zoneNode, zoneRRsets } from "../../src/table/zone-records.ts";
 import { exposition, type Family } from "../../src/telemetry/metrics.ts";
 import type { TransitionRing } from "../../src/telemetry/transitions.ts";
-import { masterFile } from "../../src/zone/master.ts";
 import type { AnycastService } from "./anycast.ts";
 import type { ApiService } from "./api.ts";
 import type { CatalogStatus, Catalogs } from "./catalogs.ts";
@@ -86,7 +81,7 @@ import {
 } from "./metrics.ts";
 import { createOverview } from "./overview.ts";
 import type { ProbeWatch } from "./probe-watch.ts";
-import { readRecords } from "./records.ts";
+import { readRecords, zoneFile } from "./records.ts";
 import { type RefusedFiles, refusedFileWarnings } from "./refused-files.ts";
 import type { ResolverService } from "./resolvers.ts";
 import { rememberSelections } from "./selections.ts";
@@ -163,9 +158,9 @@ export function faultLine({ key, place, detail }: Fault): string {
 
 /** What a browser reports goes to those who learn from it. */
 function measuredBy({ latencies, resolvers }: Pick<ViewInput, "latencies" | "resolvers">) {
-  return (client: string, list: readonly Measurement[], name?: string): boolean => {
+  return (client: string, list: readonly Measurement[], name?: string) => {
     if (name !== undefined) resolvers.reported(name, client);
-    return (name !== undefined && list.length === 0) || latencies.measured(client, list);
+    return name !== undefined && list.length === 0 ? "taken" : latencies.measured(client, list);
   };
 }
 
@@ -235,7 +230,7 @@ export function createView(input: ViewInput) {
     challenges: input.acme.list,
     addChallenge: input.acme.add,
     removeChallenge: input.acme.remove,
-    zoneFile: (zone: string): string | null => zoneFile(input, zone),
+    zoneFile: (zone: string) => zoneFile(memory, zone, loop.core.zones.get(zone)?.zone.steered),
     fleet: input.fleet,
     core: loop.core,
   };
@@ -489,23 +484,6 @@ function zones(input: ViewInput): readonly ZoneStatus[] {
     answers: answers.get(record.zone.apex) ?? null,
     steered: record.zone.steered.map(({ owner, types, policy }) => ({ owner, types, policy })),
   }));
-}
-
-function zoneFile({ memory, loop }: ViewInput, zone: string): string | null {
-  const { table, control } = memory;
-  const apex = nameFromText(zone);
-  const ref = apex === null ? 0 : findZoneHeader(table, currentRoot(control), apex);
-  if (apex === null || ref === 0) return null;
-  const header = readZoneHeader(table, ref);
-  const soa = zoneNode(table, header, apex)?.rrsets.get(Type.SOA);
-  if (soa === undefined) return null;
-  const steered = loop.core.zones.get(zone)?.zone.steered ?? [];
-  return [...masterFile(soa, zoneRRsets(table, header)), ...steered.map(steeredComment)].join("");
-}
-
-/** A line of the master file for what it has no records of. */
-function steeredComment({ owner, types, policy }: SteeredName): string {
-  return `; ${owner} ${types.join(" ")}: answered by policy ${policy}\n`;
 }
 
 function sourceOf({ transfer, forward }: Zone): ZoneStatus["source"] {

@@ -15,9 +15,17 @@ import { steeredOwner } from "../../src/compile/zone.ts";
 import type { ChangeResult } from "../../src/control/documents.ts";
 import { Class, Rcode, rcodeText, Type, typeText } from "../../src/dns/iana.ts";
 import type { ResourceRecord } from "../../src/dns/message.ts";
-import { isSubdomain, lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
+import {
+  equalName,
+  isSubdomain,
+  lowerName,
+  nameFromText,
+  nameToText,
+  parentName,
+} from "../../src/dns/names.ts";
 import { equalRdata } from "../../src/dns/rdata.ts";
 import type { WantedZone, ZoneChange } from "../../src/io/transfer-link.ts";
+import { findZoneHeader } from "../../src/table/find-zone.ts";
 import { readNames } from "../../src/table/shard-nodes.ts";
 import type { ZoneHeader } from "../../src/table/table-image.ts";
 import { servedZone, zoneNode, zoneRRsets } from "../../src/table/zone-records.ts";
@@ -34,7 +42,7 @@ import type { ServedUpdates } from "./update-served.ts";
 import type { UpdateStore } from "./update-store.ts";
 
 /** What is asked of a zone: `sets` and `records` as a ZoneChange has them. */
-export interface Wish extends Pick<ZoneChange, "serial" | "sets" | "records"> {
+export interface Wish extends Pick<ZoneChange, "serial" | "sets" | "onlyNew" | "records"> {
   /** What must be so (RFC 2136 §2.4). */
   readonly prerequisites: readonly ResourceRecord[];
   /** What an UPDATE passes over in silence, such as an address beside a CNAME, refuses the change. */
@@ -93,11 +101,15 @@ export function applyChange(
       return refuse(Rcode.NXRRSET, `the serial is ${serial}, not ${wish.serial}`, "conflict");
     }
     const view = viewOf(context, header, [waits]);
+    const taken = wish.onlyNew && wish.sets.find(({ owner, type }) => view.rrset(owner, type));
+    if (taken) return refuse(Rcode.YXRRSET, `${setText(taken)} exists already`, "conflict");
     const records = [...recordsOfSets(view, wish.sets), ...wish.records];
     const { rcode, diff } = evaluateUpdate(view, wish.prerequisites, records);
     if (rcode !== Rcode.NOERROR) return refuse(rcode, REASONS[rcode] ?? rcodeText(rcode));
+    const after = viewOf(context, header, [waits, diff]);
+    const isZone = (name: Uint8Array): boolean => findZoneHeader(table, root, name) !== 0;
     const undone = wish.isStrict
-      ? findUndone(viewOf(context, header, [waits, diff]), records)
+      ? (findUndone(after, records) ?? findHidden(after, wish.sets, isZone))
       : null;
     if (undone !== null) return refuse(Rcode.REFUSED, undone);
     // What it asks for may be there, and wait to be served.
@@ -172,7 +184,7 @@ function recordsOfSets(view: UpdateView, sets: readonly RRset[]): readonly Resou
 function findUndone(after: UpdateView, records: readonly ResourceRecord[]): string | null {
   for (const { owner, type, class: cls, rdata } of records) {
     const now = after.rrset(lowerName(owner), type)?.rdatas ?? [];
-    const text = `${nameToText(owner)} ${typeText(type)}`;
+    const text = setText({ owner, type });
     const has = now.some((one) => equalRdata(type, one, rdata));
     if (cls === Class.IN && !has) {
       return type === Type.SOA
@@ -184,6 +196,37 @@ function findUndone(after: UpdateView, records: readonly ResourceRecord[]): stri
   }
   return null;
 }
+
+/**
+ * A set that no query would get, in words; null if there is none. At and below a zone cut a zone
+ * serves only the delegation and the addresses of name servers (RFC 1034 §4.2.1).
+ */
+function findHidden(
+  after: UpdateView,
+  sets: readonly RRset[],
+  isZone: (name: Uint8Array) => boolean,
+): string | null {
+  for (const set of sets.filter(({ rdatas }) => rdatas.length > 0)) {
+    const { owner, type } = set;
+    const isAddress = type === Type.A || type === Type.AAAA;
+    for (let cut = owner; cut.length > after.apex.length; cut = parentName(cut)!) {
+      if (cut === owner && (type === Type.NS || type === Type.DS)) continue;
+      const servers = after.rrset(cut, Type.NS)?.rdatas ?? [];
+      if (isZone(cut)) {
+        if (isAddress && servers.some((one) => equalName(lowerName(one), owner))) continue;
+        return `${setText(set)} belongs into the zone ${nameToText(cut)} of this server`;
+      }
+      // Any address may be glue, for another delegation too.
+      if (servers.length > 0 && !isAddress) {
+        return `${setText(set)} would not be served: ${nameToText(cut)} is delegated`;
+      }
+    }
+  }
+  return null;
+}
+
+const setText = ({ owner, type }: Pick<RRset, "owner" | "type">): string =>
+  `${nameToText(owner)} ${typeText(type)}`;
 
 /** The serial that a difference leads to; null if it is empty. */
 function serialIn({ added }: ZoneDiff): number | null {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Every route of the API with a form to try it, made from the OpenAPI description of this server. */
+import { urlOf } from "./ask.ts";
 import { byId, type Child, make, show } from "./dom.ts";
 
 interface Schema {
@@ -43,7 +44,7 @@ interface Row {
 const JSON_MEDIA = "application/json";
 
 async function start(): Promise<void> {
-  const reply = await fetch("/api/v1/openapi.json");
+  const reply = await fetch(urlOf("/api/v1/openapi.json"));
   if (!reply.ok) throw new Error(`the server answers with status ${reply.status}`);
   const { paths } = (await reply.json()) as Description;
   const rows = Object.entries(paths).flatMap(([path, methods]) =>
@@ -170,7 +171,7 @@ async function send(
   const body = form.has("body") ? { body: given("body") } : {};
   show(place, make("p", {}, "Waiting for the reply"));
   try {
-    const reply = await fetch(url, { method, headers, ...body });
+    const reply = await fetch(urlOf(url), { method, headers, ...body });
     const text = await reply.text();
     const told = ["etag", "link"].flatMap((name) => {
       const value = reply.headers.get(name);

@@ -14,6 +14,14 @@ export class Refusal extends Error {
   }
 }
 
+/**
+ * The URL of a path of the API. Behind a proxy the page may be in a folder, and the API is in the
+ * same one. It has no name and password, since `fetch` refuses those.
+ */
+export function urlOf(path: string): string {
+  return location.origin + location.pathname.replace(/\/[^/]*$/, "") + path;
+}
+
 export async function ask<T>(path: string): Promise<T> {
   return (await send<T>(path, "GET")).document;
 }
@@ -30,9 +38,10 @@ interface Tagged<T> {
 }
 
 async function send<T>(path: string, method: string, headers: object = {}): Promise<Tagged<T>> {
-  // With a name and a password in the address of the page, a path alone is refused.
-  const url = location.origin + path;
-  const reply = await fetch(url, { method, headers: { accept: "application/json", ...headers } });
+  const reply = await fetch(urlOf(path), {
+    method,
+    headers: { accept: "application/json", ...headers },
+  });
   const isJson = reply.headers.get("content-type")?.includes("json") === true;
   if (reply.ok && isJson) {
     return { document: (await reply.json()) as T, tag: reply.headers.get("etag") ?? "*" };

@@ -3,7 +3,7 @@
 import type { ExplainDocument } from "../../control/documents.ts";
 import { ask, type Refusal } from "./ask.ts";
 import { byId, make, show, table } from "./dom.ts";
-import { numberText, regionText } from "./words.ts";
+import { numberText, regionText, siteHealthText, siteNoteText } from "./words.ts";
 
 export function openExplain(): void {
   const form = byId<HTMLFormElement>("question");
@@ -37,11 +37,11 @@ async function explain(form: HTMLFormElement): Promise<void> {
         site.pop ?? "all",
         site.policy === undefined ? site.pool : `${site.pool} (policy ${site.policy})`,
         site.distanceKm === null ? "–" : `${numberText(site.distanceKm)} km`,
-        `${site.living} of ${site.endpoints}`,
-        site.serves ? make("span", { class: "good" }, "serves") : "",
+        siteHealthText(site),
+        site.serves ? make("span", { class: "good" }, "serves") : siteNoteText(site),
       ],
     }));
-    const headings = ["POP", "Pool", "Distance", "Healthy", ""].map((text) => ({ text }));
+    const headings = ["POP", "Pool", "Distance", "Endpoints", ""].map((text) => ({ text }));
     // In the first moments of a server the order is not known yet.
     const order = rows.length === 0 ? "." : ". POPs in the order of failover:";
     const words = `Policy ${policy}, region ${regionText(region)} (${region})${order}`;

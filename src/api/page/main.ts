@@ -81,7 +81,7 @@ async function look(): Promise<Seen> {
 
 function draw(now: Seen): void {
   const { status, pops, policies, destinations, endpoints, changes } = now;
-  const mayChange = now.caller.role !== "read";
+  const mayChange = ["operate", "admin"].includes(now.caller.role);
   if (!pops.some(({ pop }) => pop === chosen)) chosen = null;
   showStatus(status, now.rates);
   // A server that steers nothing has zones and rates alone.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Formats numbers, names of regions and states for the page. */
-import type { Destination, EndpointCounts } from "../../control/documents.ts";
+import type { Destination, EndpointCounts, ExplainDocument } from "../../control/documents.ts";
 
 const plain = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
 const short = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
@@ -67,6 +67,28 @@ export function healthOf({ total, up, draining, down, unknown }: EndpointCounts)
   if (draining > 0) return { tone: "warn", mark: "–", text: words };
   if (unknown > 0) return { tone: "warn", mark: "?", text: `${unknown} not confirmed` };
   return { tone: "bad", mark: "×", text: words };
+}
+
+type Site = NonNullable<ExplainDocument["steering"]>["sites"][number];
+
+/** Such as `3 of 3 draining`. */
+export function siteHealthText({
+  living,
+  endpoints,
+  status,
+}: Pick<Site, "living" | "endpoints" | "status">): string {
+  return `${living} of ${endpoints} ${status === "unknown" ? "not confirmed" : (status ?? "up")}`;
+}
+
+/** Why a POP may not serve although it has endpoints that are up. */
+export function siteNoteText(site: Partial<Site>): string {
+  const notes = [
+    site.leftOut ? "left out by skip" : "",
+    site.downHere ? "down for this region" : "",
+    site.standby ? "standby" : "",
+    site.otherRow ? "last resort" : "",
+  ];
+  return notes.filter((one) => one !== "").join(", ");
 }
 
 const CONTINENTS: Readonly<Record<string, string>> = {

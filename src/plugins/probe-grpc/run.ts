@@ -12,12 +12,18 @@ import type {
   IncomingHttpStatusHeader,
 } from "node:http2";
 import { TLSSocket } from "node:tls";
+import { reasonOf } from "../../base/reason.ts";
 import { addressWithPort } from "../../health/targets.ts";
 import type { ProbeTarget } from "../../health/types.ts";
 import { authorityOf, type Connection } from "../connect.ts";
 import { type KeptConnection, type KeptProtocol, startKeptProbes } from "../kept.ts";
-import { NOT_THIS_PROTOCOL, type ProbeRunner, type ProbeTools, type Settle } from "../probe.ts";
-import { decodeResponse, encodeRequest } from "./message.ts";
+import {
+  attempt,
+  NOT_THIS_PROTOCOL,
+  type ProbeRunner,
+  type ProbeTools,
+  type Settle,
+} from "../probe.ts";
 
 /** Octets of an answer; the message has two, and five before it. */
 const ANSWER_SIZE_MAX = 1024;
@@ -26,10 +32,28 @@ interface GrpcLine extends KeptConnection {
   readonly session: ClientHttp2Session;
 }
 
+/** Loaded with the first probe, together with protobufjs. */
+let messages: typeof import("./message.ts") | undefined;
+
 const grpc: KeptProtocol<GrpcLine> = { alpn: "h2", begin, ask };
 
 export function startGrpcProbes(tools: ProbeTools): ProbeRunner {
-  return startKeptProbes(grpc, tools);
+  const runner = startKeptProbes(grpc, tools);
+  return {
+    async run(target) {
+      try {
+        // Before the attempt, so that loading does not count towards its timeout.
+        messages ??= await import("./message.ts");
+      } catch (error) {
+        return attempt(target.probe.timeoutMs, (settle) => {
+          settle.abstained(`the gRPC probe cannot be loaded: ${reasonOf(error)}`);
+          return () => {};
+        });
+      }
+      return runner.run(target);
+    },
+    retain: runner.retain,
+  };
 }
 
 function begin(target: ProbeTarget, { socket }: Connection): GrpcLine | string {
@@ -100,7 +124,7 @@ function ask(
     if (head === null) closed(Object.assign(new Error("closed"), { code: "ECONNRESET" }));
     else judge({ ...head, ...trailers }, body, settle);
   });
-  asking.end(encodeRequest(service));
+  asking.end(messages!.encodeRequest(service));
 }
 
 /** Without a message the status stands in the headers, which are trailers at the same time. */
@@ -113,7 +137,7 @@ function judge(headers: Headers, body: Buffer, settle: Settle): void {
   } else if (status !== "0") {
     settle.failed(`gRPC status ${status}${meaningOf(String(status))}`);
   } else {
-    const serving = decodeResponse(body);
+    const serving = messages!.decodeResponse(body);
     if (serving === "SERVING") settle.passed(serving);
     else settle.failed(serving ?? "the answer is not a health check response");
   }

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TLSSocket } from "node:tls";
-import { type Caller, type Credentials, identify } from "../../../src/api/access.ts";
+import { type Caller, type Credentials, DEFAULT_RULES, identify } from "../../../src/api/access.ts";
 
 const reader: Caller = { name: "token grafana", role: "read" };
 const admin: Caller = { name: "certificate ops.example.org", role: "admin" };
@@ -12,7 +12,11 @@ const credentials: Credentials = {
   ofCertificate: (names) => (names.includes("ops.example.org") ? admin : null),
 };
 const by = (authorization: string | undefined, isLocal = false, tls: object | null = null) =>
-  identify({ authorization, tls: tls as TLSSocket | null }, credentials, isLocal);
+  identify(
+    { authorization, tls: tls as TLSSocket | null },
+    credentials,
+    isLocal ? DEFAULT_RULES : null,
+  );
 
 const certificate = (changes: object = {}) => ({
   authorized: true,
@@ -55,9 +59,9 @@ test("a certificate counts by any of its names, once its authority is sure", () 
   );
 });
 
-test("on this machine everybody may operate, and a name adds to that", () => {
+test("on this machine everybody may operate, but a token has only its role", () => {
   assert.deepEqual(by(undefined, true), { name: "", role: "operate" });
   assert.deepEqual(by("Basic YTpi", true), { name: "", role: "operate" });
-  assert.deepEqual(by("Bearer abc", true), { name: "token grafana", role: "operate" });
+  assert.deepEqual(by("Bearer abc", true), reader);
   assert.equal(by(undefined, true, certificate()), admin);
 });

@@ -188,3 +188,32 @@ test("the description is served as it is checked in", async () => {
   const got = await ask(base, OPENAPI_PATH);
   assert.deepEqual(got.json(), JSON.parse(JSON.stringify(openApiDocument())));
 });
+
+test("a type of content without a body is ignored", async () => {
+  const headers = { "content-type": "application/json" };
+  assert.equal((await ask(base, "/api/v1/reload", { method: "POST", headers })).status, 200);
+  const path = "/api/v1/zones/example.org/records/a.example.org/A";
+  assert.equal((await ask(base, path, { method: "DELETE", headers })).status, 200);
+});
+
+test("every wrong method gives 405, also one that should have a body", async () => {
+  const got = await ask(base, "/api/v1/status", { method: "QUERY" });
+  assert.deepEqual([got.status, got.headers["allow"]], [405, "GET, HEAD"]);
+});
+
+test("a body with many errors gets a short refusal", async () => {
+  const post = (count: number) =>
+    ask(base, "/api/v1/zones/example.org/records", {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ changes: Array(count).fill({}) }),
+    });
+  const some = await post(200);
+  assert.deepEqual([some.status, (some.json()["errors"] as unknown[]).length], [400, 100]);
+  assert.equal((await post(40_000)).status, 413);
+});
+
+test("a condition that a path cannot keep refuses the change", async () => {
+  const headers = { "if-none-match": "*" };
+  assert.equal((await ask(base, "/api/v1/reload", { method: "POST", headers })).status, 412);
+});

@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { type AccessRules, DEFAULT_RULES } from "../../../src/api/access.ts";
 import { createGate, type Knock } from "../../../src/api/gate.ts";
 
+const LONG = "r".repeat(32);
 const credentials = {
-  ofToken: (token: string) => (token === "r" ? { name: "token r", role: "read" as const } : null),
+  ofToken: (token: string) =>
+    token === "r" || token === LONG ? { name: "token r", role: "read" as const } : null,
   ofCertificate: () => null,
 };
-const gateAt = (address: string, requestsPerSecond = 1000) =>
+const gateAt = (address: string, requestsPerSecond = 1000, rules: Partial<AccessRules> = {}) =>
   createGate({
     address,
     socketPath: null,
     credentials,
     requestsPerSecond: () => requestsPerSecond,
+    rules: () => ({ ...DEFAULT_RULES, ...rules }),
   });
 const knock = (changes: Partial<Knock> = {}): Knock => ({
   ...{ method: "GET", peer: "192.0.2.7", authorization: "Bearer r", tls: null, role: "read" },
@@ -58,7 +62,7 @@ test("a refusal for want of credentials says how to give them", () => {
   });
 });
 
-test("after ten wrong tokens even the right one has to wait, but only from there", () => {
+test("after ten wrong tokens short ones have to wait, but only from there", () => {
   const gate = gateAt("::");
   const wrong = knock({ authorization: "Bearer x" });
   for (let i = 0; i < 10; i += 1) assert.equal(outcome(gate(wrong)), "token 401");
@@ -66,6 +70,8 @@ test("after ten wrong tokens even the right one has to wait, but only from there
   assert.equal(outcome(refused), "token 429");
   const wait = Number("reply" in refused && refused.reply.headers?.["retry-after"]);
   assert.ok(wait >= 1 && wait <= 6);
+  assert.equal(outcome(gate(knock({ authorization: `Bearer ${LONG}` }))), "read");
+  assert.equal(outcome(gate(knock({ authorization: `Bearer ${LONG}x` }))), "token 429");
   assert.equal(outcome(gate(knock({ peer: "192.0.2.8" }))), "read");
 });
 
@@ -94,4 +100,46 @@ test("on this machine there is no limit and no password, but a look at the host"
   }
   assert.equal(outcome(gate(knock({ ...local, role: "admin" }))), "role 403");
   assert.equal(outcome(gate(knock({ ...local, headers: { host: "evil.example" } }))), "origin 421");
+});
+
+const local = (changes: Partial<Knock>): Knock =>
+  knock({ peer: "127.0.0.1", headers: { host: "localhost:8443" }, ...changes });
+
+test("on a loopback address a token has only its role, and tokens can be required", () => {
+  const gate = gateAt("127.0.0.1", 1, { hasTokens: true });
+  assert.equal(outcome(gate(local({ role: "operate" }))), "role 403");
+  assert.equal(outcome(gate(local({ authorization: "Bearer x" }))), "token 401");
+  const ofProxy = local({ authorization: "Basic YTpi" });
+  assert.equal(outcome(gate(ofProxy)), "operate");
+  const anybody = local({ authorization: undefined });
+  const closed = gateAt("127.0.0.1", 1, { loopbackRole: null });
+  assert.deepEqual(
+    [anybody, ofProxy, local({})].map((one) => outcome(closed(one))),
+    ["credentials 401", "token 401", "read"],
+  );
+  const reading = gateAt("127.0.0.1", 1, { loopbackRole: "read" });
+  assert.equal(outcome(reading(anybody)), "read");
+  assert.equal(outcome(reading({ ...anybody, role: "report" })), "role 403");
+});
+
+test("the role read may report only until somebody has the role report", () => {
+  const report = knock({ role: "report" });
+  assert.equal(outcome(gateAt("0.0.0.0")(report)), "read");
+  assert.equal(outcome(gateAt("0.0.0.0", 1000, { hasReporter: true })(report)), "role 403");
+});
+
+test("the page behind the operator's proxy may change things, with or without its Host", () => {
+  const publicOrigin = "https://ops.example.org";
+  const post = (address: string, host: string, origin: string) =>
+    outcome(
+      gateAt(address, 1000, { publicOrigin })(knock({ method: "POST", headers: { host, origin } })),
+    );
+  for (const address of ["127.0.0.1", "0.0.0.0"]) {
+    for (const host of ["ops.example.org", "127.0.0.1:8443"]) {
+      assert.equal(post(address, host, publicOrigin), "read");
+      assert.equal(post(address, host, "https://other.example"), "origin 403");
+      assert.equal(post(address, host, "http://ops.example.org"), "origin 403");
+    }
+  }
+  assert.equal(post("127.0.0.1", "other.example", publicOrigin), "origin 421");
 });

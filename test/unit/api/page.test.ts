@@ -9,7 +9,8 @@ import { logOf, view } from "./sample.ts";
 test("every file that the page names is served, with its type and policy", async (t) => {
   const app = createApp({ view: view(), log: logOf(), address: null });
   t.after(() => app.close());
-  const links = [...`${html}${apiHtml}`.matchAll(/(?:src|href)="(\/[^"]*)"/g)];
+  // Relative, so that the page works in a folder of a proxy.
+  const links = [...`${html}${apiHtml}`.matchAll(/(?:src|href)="\.(\/[^"]*)"/g)];
   const named = [...new Set(links.map(([, path]) => path!))].filter(
     (path) => path !== OPENAPI_PATH,
   );

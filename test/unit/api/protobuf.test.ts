@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { protoFile } from "../../../src/api/proto.ts";
 import { protoMessage } from "../../../src/api/proto-descriptor.ts";
 import { decodeMessage, encodeMessage } from "../../../src/api/protobuf.ts";
 
@@ -48,4 +49,28 @@ test("E2: what a newer client sends beside is passed over", () => {
   const newer = protoMessage("Outer", { flag: [2, "bool"], more: [9, "string"] });
   const octets = encodeMessage(newer, { flag: true, more: "x" });
   assert.deepEqual(decodeMessage(message, octets), { flag: true });
+});
+
+const inputOf = (method: string) => protoFile().methods.find(({ name }) => name === method)!.input;
+
+test("E3: required fields get the zero that proto3 leaves out, and optional ones stay unset", () => {
+  const sent = (method: string, document: Record<string, unknown>) =>
+    decodeMessage(inputOf(method), encodeMessage(inputOf(method), document));
+  assert.deepEqual(sent("ChangeRecords", { changes: [{ name: "a.example", type: "A" }] }), {
+    changes: [{ name: "a.example", type: "A", ttl: 0, data: [] }],
+  });
+  assert.deepEqual(sent("CreateRevision", { staged: {} })?.["staged"], {});
+  assert.deepEqual(sent("ReportLoad", { latencies: { at: 1, ms: { "192.0.2.0/24": 5 } } }), {
+    latencies: { at: 1, ms: { "192.0.2.0/24": 5 } },
+  });
+});
+
+test("packed numbers are read, as clients of proto3 send them", () => {
+  const stages = Buffer.from([0x22, 5, 0x0a, 3, 5, 30, 100]);
+  const read = decodeMessage(inputOf("CreateRevision"), stages);
+  assert.deepEqual(read?.["staged"], { stages: [5, 30, 100] });
+});
+
+test("text that is not UTF-8 is refused, not replaced", () => {
+  assert.equal(decodeMessage(inner, Buffer.from([0x0a, 1, 0xff])), null);
 });

@@ -292,7 +292,7 @@ export function view(changes: Partial<ControlView> = {}): ControlView {
       forced: null,
       ask: "example.org.",
     }),
-    measured: (_, list) => list.some(({ pop }) => pop === "fra"),
+    measured: (_, list) => (list.some(({ pop }) => pop === "fra") ? "taken" : "unknown"),
     select: (name, client) =>
       name.startsWith("plain")
         ? null

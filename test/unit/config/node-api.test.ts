@@ -28,15 +28,29 @@ node: { apiAccess: { tokens: { a: { role: read, sha256: ${hash} }, b: { role: ad
 test("what is missing or too much is said at its place", () => {
   const access = (text: string) => expectMarked(`node: { apiAccess: ${text} }`);
   access("<CONFIG_KEY_MISSING>{ certificate: a.pem }");
-  access("{ clients: <CONFIG_KEY_MISSING>{ a: read } }");
-  access("{ tokens: { a: <CONFIG_KEY_MISSING>{ role: read } } }");
-  access(`{ tokens: { a: { role: read, sha256: ${hash}, file: <CONFIG_KEYS_EXCLUSIVE>a } } }`);
+  access("{ clients: <CONFIG_KEY_MISSING>{ a: admin } }");
+  access("{ tokens: { a: <CONFIG_KEY_MISSING>{ role: admin } } }");
+  access(`{ tokens: { a: { role: admin, sha256: ${hash}, file: <CONFIG_KEYS_EXCLUSIVE>a } } }`);
 });
 
 test("an API that nobody may use is worth a warning", () => {
   expectMarked("node: { api: <CONFIG_API_CLOSED>0.0.0.0:8443 }");
   expectMarked("node: { api: 127.0.0.1:8443 }");
   expectMarked(
-    `node: { api: "*:8443", apiAccess: { tokens: { a: { role: read, sha256: ${hash} } } } }`,
+    `node: { api: "*:8443", apiAccess: { tokens: { a: { role: operate, sha256: ${hash} } } } }`,
   );
+});
+
+test("a token that may read and report is warned of until another one has the role report", () => {
+  const reader = `{ role: read, sha256: ${hash} }`;
+  expectMarked(`node: { apiAccess: { tokens: { a: <CONFIG_API_READ_REPORTS>${reader} } } }`);
+  expectMarked(`node: { apiAccess: { tokens: { a: ${reader}, b: { role: report, file: b } } } }`);
+});
+
+test("a proxy is known by its origin", () => {
+  const { value } = loadText(
+    'zones: {}\nnode: { apiAccess: { publicUrl: "https://Ops.example:443/dns/" } }',
+  );
+  assert.equal(value?.node.apiAccess?.publicOrigin, "https://ops.example");
+  expectMarked("node: { apiAccess: { publicUrl: <CONFIG_VALUE>ops.example } }");
 });

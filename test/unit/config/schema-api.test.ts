@@ -6,7 +6,7 @@ const hash = "a".repeat(64);
 
 test("each value of the access to the API is checked at its place", () => {
   const access = (text: string) => expectMarked(`node: { apiAccess: { ${text} } }`);
-  access(`tokens: { a: { role: read, sha256: ${hash} }, b: { role: admin, file: b.token } }`);
+  access(`tokens: { a: { role: read, sha256: ${hash} }, b: { role: report, file: b.token } }`);
   access(`tokens: { a: { role: <CONFIG_VALUE>root, sha256: ${hash} } }`);
   access("tokens: { a: { role: read, sha256: <CONFIG_VALUE>secret } }");
   access(`tokens: { a: <CONFIG_KEY_MISSING>{ sha256: ${hash} } }`);

@@ -6,8 +6,9 @@ import { includesRole, roles } from "../../../src/control/roles.ts";
 test("a role includes those before it", () => {
   const table = roles.map((role) => roles.map((needed) => includesRole(role, needed)));
   assert.deepEqual(table, [
-    [true, false, false],
-    [true, true, false],
-    [true, true, true],
+    [true, false, false, false],
+    [true, true, false, false],
+    [true, true, true, false],
+    [true, true, true, true],
   ]);
 });

@@ -7,6 +7,8 @@ import {
   rateText,
   regionText,
   shorten,
+  siteHealthText,
+  siteNoteText,
   whyText,
 } from "../../../../src/api/page/words.ts";
 
@@ -46,4 +48,10 @@ test("rates, reasons and long names", () => {
   assert.equal(whyText({ why: "wish", detail: "strategy cheap" }), "shared by strategy cheap");
   assert.equal(shorten("🚀🚀🚀🚀", 3), "🚀🚀…");
   assert.equal(shorten("fra", 3), "fra");
+});
+
+test("an explanation says why a POP does not serve", () => {
+  assert.equal(siteHealthText({ living: 3, endpoints: 3, status: "draining" }), "3 of 3 draining");
+  assert.equal(siteHealthText({ living: 0, endpoints: 3, status: null }), "0 of 3 up");
+  assert.equal(siteNoteText({ downHere: true, standby: false }), "down for this region");
 });

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { compileAll } from "../../../../src/server/compiled.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createLatencyService } from "../../../../workers/control/latencies.ts";
+import { countryMmdb, createSite, zoneText } from "../../../support/daemon.ts";
 import { trialFolder } from "../../../support/trial.ts";
 
 test("measurements count for the region of their network, and are there after a restart", (t) => {
@@ -15,9 +16,9 @@ test("measurements count for the region of their network, and are there after a 
   const log = createLog({ thread: "test", level: "silent" });
   const open = () => createLatencyService({ loop, stateFolder: folder, log, now: () => now });
   const service = open();
-  assert.equal(service.measured("192.0.2.1", [{ pop: "nowhere", ms: 5 }]), false);
+  assert.equal(service.measured("192.0.2.1", [{ pop: "nowhere", ms: 5 }]), "unknown");
   for (let n = 0; n < 250; n += 1) {
-    assert.ok(service.measured(`203.0.${n}.1`, [{ pop, ms: 40 }]));
+    assert.equal(service.measured(`203.0.${n}.1`, [{ pop, ms: 40 }]), "taken");
     // The same network again.
     service.measured(`203.0.${n}.2`, [{ pop, ms: 40 }]);
   }
@@ -29,6 +30,29 @@ test("measurements count for the region of their network, and are there after a 
   assert.equal(loop.core.measured.browsers.get(map!)?.get(`${row!.region} ${pop}`), 40);
   service.close();
   assert.deepEqual(open().latencies(), [{ ...row, networks: 0 }]);
+});
+
+test("a report with a latency that light cannot reach is refused whole", (t) => {
+  const site = createSite(t, {
+    pops: { fra: { latitude: 50, longitude: 8 }, syd: { latitude: -34, longitude: 151 } },
+    pools: { web: { endpoints: { fra1: { pop: "fra", v4: "192.0.2.1" } } } },
+    maps: { world: { country: "country.mmdb", default: "EU" } },
+    policies: { www: { pool: "web", preset: "fastest" } },
+    zones: { "example.org": { file: "org", steer: { www: "www" } } },
+  });
+  site.write("org", zoneText(1));
+  site.write("country.mmdb", countryMmdb({ "85.0.0.0/8": "DE" }));
+  const loop = compileAll(site.configFile).compiled!;
+  const log = createLog({ thread: "test", level: "silent" });
+  const service = createLatencyService({ loop, stateFolder: site.folder, log, now: () => 1 });
+  const report = (fra: number, syd: number) =>
+    service.measured("85.214.0.1", [
+      { pop: "fra", ms: fra },
+      { pop: "syd", ms: syd },
+    ]);
+  assert.equal(report(900, 1), "impossible");
+  assert.deepEqual(service.latencies(), []);
+  assert.equal(report(1, 280), "taken");
 });
 
 test("what an agent knows of clients counts for its own POP, once, and not if it is old", (t) => {

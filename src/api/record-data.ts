@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads the data of a record as a client of the API writes it.
+ *
+ * The syntax is that of a zone file, but its comments and relative names would change a value
+ * without a word to the client.
+ *
+ * Invariant
+ *   D1  A value is served as its sender meant it, or refused.
+ */
+import { domainToASCII } from "node:url";
+import { Type } from "../dns/iana.ts";
+import { labelCount, nameFromText, nameToText, ROOT_NAME } from "../dns/names.ts";
+import { rdataNames } from "../dns/rdata.ts";
+import { rdataFromText, tokensFromText } from "../dns/rdata-text.ts";
+import { RDATA_SIZE_MAX } from "../dns/sink.ts";
+
+type Read = { readonly rdata: Uint8Array } | { readonly error: string };
+
+/** RFC 1035 §3.3. */
+const STRING_SIZE_MAX = 255;
+/** Begins with a quote, or is in the form of RFC 3597; either may be in parentheses. */
+const ZONE_FILE_TEXT = /^[\s(]*(?:"|\\#\s)/;
+/** Any other origin than the root shows which names are relative. */
+const OTHER_ORIGIN = nameFromText("x.")!;
+
+export function readRecordData(type: number, text: string): Read {
+  if (!text.isWellFormed()) return { error: "is not valid Unicode" };
+  if ((type === Type.TXT || type === Type.SPF) && !ZONE_FILE_TEXT.test(text)) return oneText(text);
+  if (hasComment(text)) return { error: "has a ; outside of quotes: put the text in quotes" };
+  const read = rdataFromText(type, text, ROOT_NAME);
+  if ("error" in read) return read;
+  for (const [i, name] of namesIn(type, read.rdata).entries()) {
+    if (!isAscii(text) && name.some((octet) => octet > 127)) return { error: notAscii(text) };
+    if (labelCount(name) > 1 || !isRelative(type, text, i)) continue;
+    const written = name.length === 1 ? "@" : nameToText(name).slice(0, -1);
+    return { error: `has the relative name ${written}: write the whole name` };
+  }
+  return read;
+}
+
+export const isAscii = (text: string): boolean => !/\P{ASCII}/u.test(text);
+
+/** The refusal of a text that has an international name. */
+export function notAscii(text: string): string {
+  const ascii = domainToASCII(text.split(/\s+/).find((word) => !isAscii(word)) ?? "");
+  return `has a name that is not ASCII: write it in Punycode${ascii === "" ? "" : `, ${ascii}`}`;
+}
+
+/** Strings of 255 octets, which readers of SPF, DKIM and DMARC join again (RFC 7208 §3.3). */
+function oneText(text: string): Read {
+  const octets = new TextEncoder().encode(text);
+  const count = Math.max(1, Math.ceil(octets.length / STRING_SIZE_MAX));
+  if (octets.length + count > RDATA_SIZE_MAX) return { error: "is too long for a record" };
+  const rdata = new Uint8Array(octets.length + count);
+  for (let i = 0; i < count; i += 1) {
+    const part = octets.subarray(i * STRING_SIZE_MAX, (i + 1) * STRING_SIZE_MAX);
+    rdata[i * (STRING_SIZE_MAX + 1)] = part.length;
+    rdata.set(part, i * (STRING_SIZE_MAX + 1) + 1);
+  }
+  return { rdata };
+}
+
+/** Whether a semicolon stands outside of all tokens. */
+function hasComment(text: string): boolean {
+  const tokens = text.includes(";") ? tokensFromText(text) : null;
+  if (tokens === null) return false;
+  const { octets, start, end, count } = tokens;
+  const outside = octets.slice();
+  for (let i = 0; i < count; i += 1) outside.fill(0, start[i], end[i]);
+  return outside.includes(0x3b);
+}
+
+function namesIn(type: number, rdata: Uint8Array): readonly Uint8Array[] {
+  return rdataNames(type, rdata).map(({ at, size }) => rdata.subarray(at, at + size));
+}
+
+/** Whether the name with this index was written without its final dot. */
+function isRelative(type: number, text: string, index: number): boolean {
+  const [one, other] = [ROOT_NAME, OTHER_ORIGIN].map((origin) => {
+    const read = rdataFromText(type, text, origin);
+    return "rdata" in read ? namesIn(type, read.rdata)[index]?.length : undefined;
+  });
+  return other !== undefined && one !== other;
+}

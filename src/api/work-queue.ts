@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Shares the control thread between requests and its main work, failover.
+ *
+ * Node.js handles all requests that have arrived before it looks at timers and messages again, so a
+ * burst of them would delay probe results by the sum of their costs. The state is that of the
+ * module, because all listeners share one thread.
+ *
+ * Invariants
+ *   Q1  No further work starts in a turn of the event loop in which requests have used SLICE_MS.
+ *   Q2  Kinds of work take turns, so a flood of one route does not hold up a health check or a drain.
+ */
+import { problemReply, type Reply } from "./problem.ts";
+
+/** Small beside the quarter of a second between two computations of the plans. */
+const SLICE_MS = 10;
+/** Of one kind. */
+const WAITING_MAX = 1024;
+
+export const BUSY: Reply = {
+  ...problemReply(503, "Too many requests of this kind are waiting. Try again."),
+  headers: { "retry-after": "1" },
+};
+
+/** By kind; the first kind is next. */
+const waiting = new Map<string, (() => void)[]>();
+let spentMs = 0;
+let isScheduled = false;
+
+/** Runs `work` now if there is time, or else in a later turn. False if too much is waiting. */
+export function queueWork(kind: string, work: () => void): boolean {
+  if ((waiting.get(kind)?.length ?? 0) >= WAITING_MAX) return false;
+  if (waiting.size === 0 && spentMs < SLICE_MS) run(work);
+  else enqueue(kind, work);
+  return true;
+}
+
+/** Calls `each` for all items, over as many turns as that takes. */
+export function inSlices<T>(items: Iterable<T>, each: (item: T) => void): Promise<void> {
+  const iterator = items[Symbol.iterator]();
+  return new Promise((resolve, reject) => {
+    const slice = (): void => {
+      const end = performance.now() + SLICE_MS;
+      try {
+        for (let step = iterator.next(); !step.done; step = iterator.next()) {
+          each(step.value);
+          if (performance.now() < end) continue;
+          enqueue("slices", slice);
+          return;
+        }
+        resolve();
+      } catch (error) {
+        reject(error);
+      }
+    };
+    enqueue("slices", slice);
+  });
+}
+
+function enqueue(kind: string, work: () => void): void {
+  const queue = waiting.get(kind) ?? [];
+  queue.push(work);
+  waiting.set(kind, queue);
+  schedule();
+}
+
+function run(work: () => void): void {
+  schedule();
+  const began = performance.now();
+  work();
+  spentMs += performance.now() - began;
+}
+
+function schedule(): void {
+  if (!isScheduled) setImmediate(nextTurn);
+  isScheduled = true;
+}
+
+function nextTurn(): void {
+  isScheduled = false;
+  spentMs = 0;
+  // A kind that is set again comes last in this same loop.
+  for (const [kind, queue] of waiting) {
+    if (spentMs >= SLICE_MS) return;
+    const work = queue.shift()!;
+    waiting.delete(kind);
+    if (queue.length > 0) waiting.set(kind, queue);
+    run(work);
+  }
+}
