@@ -112,6 +112,10 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} reaches no majority of its cluster, or no server that it follows: run azimuth fleet" }
+      - alert: AzimuthClusterCertificateExpires
+        expr: azimuth_cluster_certificate_expiry_timestamp_seconds - time() < 86400 * 7
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.file }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}" }
       - alert: AzimuthClusterRevisionOld
         expr: azimuth_cluster_revision_in_force < azimuth_cluster_revision
         for: 5m

@@ -24,7 +24,7 @@ export function progressOf(server: Server, revision: number): Progress {
   const isPartial =
     report === undefined
       ? reasons.some((one) => EARLIER_REFUSAL.test(one))
-      : refused === server.revision && refused > 0;
+      : refused > 0 && refused >= revision && refused <= server.revision;
   return isPartial ? "refuses" : "serves";
 }
 

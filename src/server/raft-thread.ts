@@ -10,7 +10,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { NodeConfig } from "../config/node.ts";
-import { CLUSTER_FAILURE_NAME } from "../fleet/revision.ts";
+import { CLUSTER_FAILURE_NAME, JOINED_FILE } from "../fleet/revision.ts";
 import type { ClusterNews, ControlCommand, RaftCommand, RaftData, RaftReport } from "./messages.ts";
 import type { SupervisedThread, SupervisedThreads } from "./supervised-threads.ts";
 
@@ -57,7 +57,7 @@ export function createRaftThread(
   };
   return {
     start() {
-      if (cluster === null) return;
+      if (cluster === null) return forgetCluster(stateFolder);
       post = supervised.add("raft", create);
       supervised.run(post);
     },
@@ -69,6 +69,15 @@ export function createRaftThread(
       post?.worker?.postMessage(one satisfies RaftCommand);
     },
   };
+}
+
+/** A server that joins a cluster later serves its own file until then. */
+function forgetCluster(stateFolder: string): void {
+  try {
+    rmSync(join(stateFolder, JOINED_FILE), { force: true });
+  } catch {
+    // A read-only folder must not stop the start.
+  }
 }
 
 /** For commands, which find nobody at the socket of the cluster meanwhile. */

@@ -200,6 +200,7 @@ test("reports of a cluster are true", { skip: skipTls }, async (t) => {
     cluster.start("ns3");
     await until("it has the latest", async () => (await answer("ns3")) === "192.0.2.11");
     assert.equal(await answer("ns3", "api"), "198.51.100.11");
+    await cluster.until("ns3", isWhole);
     const { text } = await get("ns3", "/api/v1/transitions");
     const since = JSON.parse((await get("ns3", "/api/v1/status")).text).startedAt as string;
     const turns = JSON.parse(text) as { at: string; subject: string; to: string }[];

@@ -10,7 +10,7 @@ import { mkdtempSync, rmSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { EndpointStatus } from "../../src/control/documents.ts";
+import type { EndpointStatus, Status } from "../../src/control/documents.ts";
 import { skipTls } from "../support/certificates.ts";
 import { type Cluster, type ClusterOptions, createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, until, zoneText } from "../support/daemon.ts";
@@ -130,13 +130,32 @@ test("a server with a full disk answers, and takes part again when there is room
   // First of all, and also while it is in use: else nothing could be removed.
   t.after(() => spawnSync("umount", ["--lazy", disk]));
   const state = (name: string) => (name === "ns3" ? join(disk, "state") : undefined);
-  const { cluster, apply, serves } = await start(t, { state });
+  const sections = { pops: { fra: { latitude: 50, longitude: 8 } } };
+  const { cluster, apply, serves, verb } = await start(t, { state }, [], sections);
+  const statusOf = async (name: string) =>
+    JSON.parse((await verb(name, "status", "--json")).out) as Status;
   t.after(() => rmSync(disk, { recursive: true }));
   const fill = join(disk, "filling");
   spawnSync("dd", ["if=/dev/zero", `of=${fill}`, "bs=4k"]);
   assert.equal(statfsSync(disk).bavail, 0);
-  assert.equal((await apply("ns1", 2)).code, 0);
+  const applied = await apply("ns1", 2);
+  assert.equal(applied.code, 1);
+  assert.match(applied.err, /ns3: its state folder cannot be written/);
   for (const name of ["ns1", "ns2"]) await serves(name, 2);
+  await serves("ns3", 1);
+  const { revision } = await cluster.until("ns3", ({ trouble }) =>
+    /cannot be written/.test(trouble),
+  );
+  assert.equal(revision, 2);
+  assert.equal((await verb("ns1", "drain", "fra")).code, 0);
+  await until("it has the drain", async () => (await statusOf("ns3")).forced.length === 1);
+  assert.equal((await statusOf("ns3")).threads.find(({ name }) => name === "raft")?.restarts, 0);
+
+  // It also starts on the full disk.
+  await cluster.end("ns3");
+  spawnSync("dd", ["if=/dev/zero", `of=${fill}`, "bs=4k", "oflag=append", "conv=notrunc"]);
+  cluster.start("ns3");
+  await cluster.until("ns3", ({ trouble }) => /cannot be written/.test(trouble));
   await serves("ns3", 1);
   rmSync(fill);
   await serves("ns3", 2);

@@ -18,6 +18,7 @@ import type { ControlCore } from "../../src/control/state.ts";
 import type { ServerReport } from "../../src/fleet/served.ts";
 import type { ClusterNews, RevisionLoaded } from "../../src/server/messages.ts";
 import { version } from "../../src/server/version.ts";
+import type { ClusterCertificates } from "./cluster-certificates.ts";
 import type { ConfigurationState } from "./configuration.ts";
 import type { Loop } from "./loop.ts";
 import { createServedDigester } from "./served-digest.ts";
@@ -38,6 +39,7 @@ export interface Revisions {
 export interface RevisionsParts {
   readonly configuration: { readonly state: ConfigurationState };
   readonly loop: Pick<Loop, "core" | "publisher" | "last">;
+  readonly certificates: Pick<ClusterCertificates, "warnings">;
   readonly post: (news: ClusterNews) => void;
 }
 
@@ -56,7 +58,9 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
 
   const look = (): void => {
     const { loaded, faults, credentialFaults } = state;
-    const counts = [wanted, last.publications, last.compilations];
+    if (!loaded.node.cluster) return;
+    const expiring = parts.certificates.warnings();
+    const counts = [wanted, expiring, last.publications, last.compilations];
     const present = [
       ...counts,
       loaded,
@@ -66,17 +70,18 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
       core.refusal,
       core.forced,
     ];
-    if (!loaded.node.cluster || present.every((one, i) => one === seen[i])) return;
+    if (present.every((one, i) => one === seen[i])) return;
     const { revision = 0 } = loaded;
     // E1. A later revision was read by chance, and its own command follows.
-    if (loading > 0 || isBusy(core) || (wanted > 0 && revision > wanted)) return;
+    const isAhead = wanted > 0 && revision > wanted && !state.isRefused;
+    if (loading > 0 || isBusy(core) || isAhead) return;
     const startedAt = performance.now();
     if (wanted > 0) post({ kind: "loaded", ...loadedOf(wanted, state, core) });
     const isCompared = revision > 0 && state.isConfigured;
     const digests = isCompared ? digester(loaded.state) : null;
     const report: ServerReport = {
       digest: digests && { revision, version, ...digests },
-      warnings: linesOf(machineFaults(state, wanted)),
+      warnings: [...expiring, ...linesOf(machineFaults(state, wanted))],
     };
     post({ kind: "serving", report });
     if (!isCompared || digests !== null) seen = present;

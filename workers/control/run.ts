@@ -48,6 +48,7 @@ import { createCatalogs } from "./catalogs.ts";
 import { createChallengeService } from "./challenges.ts";
 import { createChangedFiles } from "./changed-files.ts";
 import { type ClusterService, createClusterService } from "./cluster.ts";
+import { watchClusterCertificates } from "./cluster-certificates.ts";
 import type { ConfigurationOptions } from "./configuration.ts";
 import { createDatabases } from "./databases.ts";
 import { createForcedService, type ForcedServiceOptions } from "./forced-states.ts";
@@ -249,8 +250,16 @@ function note(
 }
 
 /** Parts with metrics of their own. */
-function countingOf({ anycast, cluster, databases, otlp, strategies, webhooks }: Parts) {
-  return [webhooks, otlp, cluster, databases, anycast, strategies];
+function countingOf({
+  anycast,
+  certificates,
+  cluster,
+  databases,
+  otlp,
+  strategies,
+  webhooks,
+}: Parts) {
+  return [webhooks, otlp, cluster, certificates, databases, anycast, strategies];
 }
 
 function familiesOf(
@@ -365,7 +374,8 @@ function assemble(data: ControlData, entries: ThreadEntries, post: Post) {
   const core = { api, post, log, memory, transitions, publisher, saver, catalogs, loop, ...kept };
   const others = { ...helpers, transfer, settings, actions, acme, reported, points };
   const parts = { ...core, ...others, webhooks, otlp, configuration, files, saved, cluster };
-  return { ...parts, lookAtCatalogs, servesSaved, firstTable };
+  const certificates = watchClusterCertificates(node, configuration.state, log);
+  return { ...parts, certificates, lookAtCatalogs, servesSaved, firstTable };
 }
 
 /** Writes what the kernels are told of a configuration; gives what is to be said of it, or null. */
@@ -455,7 +465,7 @@ function wantedBy({ state, desired }: Parts["configuration"], log: Parts["log"])
     state.isConfigured ? wants(desired(), keyring.read(state.loaded.state.keys)) : null;
 }
 
-type EarlyParts = Omit<Parts, "lookAtCatalogs" | "servesSaved" | "firstTable">;
+type EarlyParts = Omit<Parts, "certificates" | "lookAtCatalogs" | "servesSaved" | "firstTable">;
 
 /** Brings a configuration into force. */
 function apply(parts: EarlyParts, post: Post, loaded: LastGood, keep: () => Packed | null): void {
@@ -528,6 +538,7 @@ function viewOf(
     refusedFiles: () => refusedFiles(state, loop.core),
     databases: parts.databases,
     strategies: parts.strategies,
+    certificates: parts.certificates,
     configRefused: () => state.isRefused,
     isConfigured: () => state.isConfigured,
     awaitsRevision: () => state.loaded.awaitsRevision === true,

@@ -123,6 +123,7 @@ export interface ViewInput {
   /** False while the saved table serves without any good configuration. */
   readonly isConfigured: () => boolean;
   readonly awaitsRevision: () => boolean;
+  readonly certificates: { warnings(): readonly string[] };
   /** Why a listener could not be opened. */
   readonly missing: readonly string[];
   /** Why the state folder cannot be written; null if it can. */
@@ -317,6 +318,7 @@ function warnings(input: ViewInput): readonly string[] {
     ...(input.isConfigured() || input.configRefused() ? [] : [ONLY_SAVED]),
     ...placeWarnings(input.loop.core),
     ...[input.probeWatch, input.databases, input.strategies].flatMap((one) => one.warnings()),
+    ...input.certificates.warnings(),
     ...input.missing,
     ...xdpWarnings(input.xdp()),
   ];

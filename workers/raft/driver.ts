@@ -24,7 +24,7 @@ import {
   transfer,
   wakeAt,
 } from "../../src/raft/raft.ts";
-import type { Raft } from "../../src/raft/state.ts";
+import { follow, type Raft } from "../../src/raft/state.ts";
 import type {
   Entry,
   HardState,
@@ -58,8 +58,8 @@ export interface Driver {
   readIndex(): Promise<number | null>;
   /** Resolves when entries up to `index` are applied. */
   appliedUpTo(index: number): Promise<void>;
-  /** Gives leadership away, if it has it, and stops. */
-  stop(to: string | null): Promise<void>;
+  /** Gives leadership away, if it has it, and stops. `onStopped` has to end writes that wait. */
+  stop(to: string | null, onStopped?: () => void): Promise<void>;
 }
 
 export interface DriverOptions {
@@ -72,6 +72,8 @@ export interface DriverOptions {
   readonly finished: (applied: number) => number;
   /** The timer has ended so much later than it should have. Milliseconds. */
   readonly onLate: (ms: number) => void;
+  /** The disk takes nothing: this server behaves as if it was cut off from the others. */
+  readonly isPaused?: () => boolean;
   /** Something could not be written or applied: the thread has to end (D3 of log-file.ts). */
   readonly fail: (error: unknown) => void;
 }
@@ -84,7 +86,9 @@ const KEPT_ENTRIES = 256;
 const HAND_OVER_MS = 100;
 
 export function createDriver(options: DriverOptions): Driver {
-  const { raft, log, now, send, fail } = options;
+  const { raft, log, now, send, isPaused = () => false } = options;
+  // A write that waited for the disk fails when the thread stops.
+  const fail = (error: unknown): void => void (isStopped || options.fail(error));
   const reads = new Map<number, (index: number | null) => void>();
   const applier = createApplier(raft.applied, options.apply, () => renewIfLarge(), fail);
   const countLeaders = createLeaderCount(raft);
@@ -148,7 +152,8 @@ export function createDriver(options: DriverOptions): Driver {
   const act = (): void => {
     timer = null;
     if (isStopped) return;
-    tick(raft, now());
+    if (isPaused()) follow(raft, raft.term, "", now());
+    else tick(raft, now());
     drain();
   };
   const renewIfLarge = (): void => {
@@ -170,7 +175,7 @@ export function createDriver(options: DriverOptions): Driver {
   return {
     ...{ raft, applied: applier.applied, leaderChanges: countLeaders },
     step(message) {
-      if (isStopped) return;
+      if (isStopped || isPaused()) return;
       step(raft, message, now());
       drain();
     },
@@ -196,7 +201,7 @@ export function createDriver(options: DriverOptions): Driver {
         drain();
       }),
     appliedUpTo: applier.upTo,
-    async stop(to) {
+    async stop(to, onStopped = () => {}) {
       if (to !== null && raft.role === "leader" && membersOf(raft.log).voters.includes(to)) {
         transfer(raft, to, now());
         drain();
@@ -204,6 +209,7 @@ export function createDriver(options: DriverOptions): Driver {
       }
       isStopped = true;
       if (timer !== null) clearTimeout(timer);
+      onStopped();
       await applier.idle();
       await log.close();
     },

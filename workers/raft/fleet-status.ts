@@ -27,6 +27,8 @@ export interface Served {
   readonly loaded?: number;
   /** Not given by earlier versions. */
   readonly report?: ServerReport;
+  /** Why it cannot save changes; "" or not given if it can. */
+  readonly diskTrouble?: string;
 }
 
 export type ServedNews = Extract<ClusterNews, { readonly kind: "loaded" | "serving" }>;
@@ -41,10 +43,13 @@ export function servedAfter(served: Served, news: ServedNews): Served {
 
 /** For operators. `latest`: the number of the latest revision. */
 export function standingOf(served: Served, latest: number): Standing & Pick<Served, "reasons"> {
-  const { loaded = latest, report } = served;
+  const { loaded = latest, report, diskTrouble = "" } = served;
   // Those of an earlier revision would be taken for a refusal of the one that corrects it.
   const reasons = loaded < latest ? [] : served.reasons;
-  const standing = { reasons, refused: reasons.length === 0 ? 0 : loaded };
+  const standing =
+    diskTrouble === ""
+      ? { reasons, refused: reasons.length === 0 ? 0 : loaded }
+      : { reasons: [diskTrouble, ...reasons], refused: latest };
   return report === undefined ? standing : { ...standing, report };
 }
 
@@ -52,7 +57,12 @@ export function standingOf(served: Served, latest: number): Standing & Pick<Serv
 export function withDifferences(fleet: FleetDocument): FleetDocument {
   const { members, subscribers } = fleet;
   const differencesOf = compareServers(members, subscribers ?? []);
-  const mark = <T extends Standing>(one: T): T => ({ ...one, differs: differencesOf(one) });
+  const mark = <T extends Standing & Pick<Served, "revision" | "reasons">>(one: T): T => {
+    // It keeps a revision of an earlier cluster.
+    const isAhead = one.revision > fleet.revision && one.reasons.length > 0;
+    const marked = { ...one, differs: differencesOf(one) };
+    return isAhead ? { ...marked, refused: one.revision } : marked;
+  };
   const marked = { ...fleet, members: members.map(mark) };
   return subscribers === undefined ? marked : { ...marked, subscribers: subscribers.map(mark) };
 }
@@ -89,6 +99,8 @@ export interface Known {
   readonly statuses: ReadonlyMap<string, ServerStatus>;
   /** Those with the history of another cluster; they are not among `statuses`. */
   readonly foreign: readonly string[];
+  /** Why this server cannot save changes; "" if it can. */
+  readonly diskTrouble?: string;
   /** The own log may lack what this server has confirmed. */
   readonly isSuspect: boolean;
   /** Since when each other one can be reached, or cannot. */
@@ -106,7 +118,7 @@ export function fleetDocument(known: Known): FleetDocument {
   const leader = raft.leader === "" ? "" : serverOf(raft.leader);
   // It takes changes when the first entry of its own is committed.
   const isReady = leader !== "" && termAt(raft.log, raft.commit) === raft.term;
-  const trouble = isReady && !isOutsider(known) ? "" : troubleOf(known);
+  const trouble = isReady && !isOutsider(known) && !known.diskTrouble ? "" : troubleOf(known);
   const revision = latestNumber(state, known.statuses);
   const rollout = rolloutOf(state);
   return { name, leader, term: raft.term, revision, trouble, members, rollout };
@@ -192,6 +204,8 @@ export function troubleOf(known: Known): string {
   if (ofHistory !== "") return ofHistory;
   const { name, servers, raft, refusedBy, statuses, state, troubles } = known;
   const stays = staysText(state);
+  if (known.diskTrouble)
+    return `${name} takes no changes, because ${known.diskTrouble}. Make them on another server`;
   if (refusedBy.size > 0 || !servers.some((one) => one.name === name)) {
     return `${name} does not belong to the cluster, or does so no more${stays}. \`azimuth fleet add ${name}\` on one of the others takes it in`;
   }

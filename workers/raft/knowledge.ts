@@ -6,6 +6,7 @@ import { lastIndex } from "../../src/raft/log.ts";
 import type { Raft } from "../../src/raft/state.ts";
 import type { Message } from "../../src/raft/types.ts";
 import type { Log } from "../../src/telemetry/log.ts";
+import type { Disk } from "./disk.ts";
 import {
   historyTrouble,
   isOutsider,
@@ -27,6 +28,7 @@ export interface KnowledgeOptions {
   readonly raft: Raft;
   readonly origin: LogOrigin;
   readonly log: Log;
+  readonly disk: Pick<Disk, "trouble">;
   /** What changes from time to time. */
   readonly present: () => { readonly peers: Peers | null } & Pick<
     ServerStatus,
@@ -49,7 +51,14 @@ export function createKnowledge(options: KnowledgeOptions) {
     const { peers: _, ...measured } = options.present();
     const isMember = lastIndex(raft.log) > 0;
     const ofState = { history: historyOf(raft, state), servers: state.servers };
-    return { ...served, id: raft.id, isMember, ...ofState, ...measured };
+    return {
+      ...served,
+      id: raft.id,
+      isMember,
+      diskTrouble: options.disk.trouble(),
+      ...ofState,
+      ...measured,
+    };
   };
   const known = (): Known => {
     const { peers } = options.present();
@@ -63,6 +72,7 @@ export function createKnowledge(options: KnowledgeOptions) {
     return {
       ...{ name, raft, state, startedAtMs, statuses, foreign },
       own: status,
+      diskTrouble: status.diskTrouble,
       isSuspect: origin.isSuspect(),
       servers: currentServers(cluster.servers, state.servers),
       since: peers?.since ?? new Map(),

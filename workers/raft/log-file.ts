@@ -11,8 +11,9 @@
  *       disk is busy are combined into one record, so only the last record can be incomplete.
  *   D2  An incomplete last record is dropped: a crash leaves one. It may also have been acknowledged
  *       and damaged later (H3 of history.ts). A log with damage anywhere else is refused.
- *   D3  A disk error ends the thread. The system may have dropped data that it could not write, and
- *       report success the next time. So the whole log is written again when it is opened.
+ *   D3  After a disk error the system may have dropped data that it could not write, and report success
+ *       the next time. So the whole record is written again, until that succeeds (disk.ts), and the whole
+ *       log when it is opened. After any other error nothing more is written.
  */
 import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, rmSync } from "node:fs";
@@ -24,6 +25,7 @@ import { makeFolder } from "../../src/io/folder.ts";
 import { writePieces } from "../../src/io/zone-file.ts";
 import { NO_SNAPSHOT } from "../../src/raft/raft.ts";
 import type { Entry, HardState, Ready, SnapshotMeta } from "../../src/raft/types.ts";
+import { isDiskError, type Persist } from "./disk.ts";
 
 /** All that a log has to keep. */
 export interface LogContent {
@@ -41,7 +43,7 @@ export interface LogFile {
   readonly content: LogContent;
   /** Octets of the present file. */
   readonly size: () => number;
-  /** D1. Rejects if the disk has an error (D3). Null: there is nothing to wait for. */
+  /** D1. Rejects after an error that is not repeated (D3). Null: there is nothing to wait for. */
   write(what: LogWrite): Promise<void> | null;
   /** Begins a new file with this content, which is what was written so far, or a part of it. */
   renew(content: Omit<LogContent, "incarnation">): Promise<void>;
@@ -64,12 +66,17 @@ export async function openLogFile(
   folder: string,
   onSync: (ms: number) => void = () => {},
   onTorn: () => void = () => {},
+  persist: Persist = (write) => write(),
 ): Promise<LogFile> {
   makeFolder(folder, 0o700);
   const numbers = numbersIn(folder);
   const number = numbers.at(-1) ?? 0;
   const content = number === 0 ? emptyContent() : readLog(join(folder, nameOf(number)), onTorn);
-  let current = await begin(folder, number + 1, content);
+  // On a full disk the thread starts all the same, and later writes wait for this one.
+  let current = await begin(folder, number + 1, content).catch((error) => {
+    if (isDiskError(error)) return null;
+    throw error;
+  });
   const waiting: Job[] = [];
   let failed: { readonly error: unknown } | null = null;
   let busy: Promise<void> | null = null;
@@ -81,13 +88,9 @@ export async function openLogFile(
       const batch = waiting.splice(0, count);
       try {
         const { renew } = batch[0]!;
-        if (renew === null)
-          await append(
-            current,
-            batch.flatMap(({ write }) => write),
-            onSync,
-          );
-        else current = await replace(folder, current, renew);
+        const writes = batch.flatMap(({ write }) => write);
+        if (renew === null) await persist(() => append(current!, writes, onSync));
+        else current = await persist(() => replace(folder, current ?? { number }, renew));
       } catch (error) {
         // D3.
         failed = { error };
@@ -108,9 +111,12 @@ export async function openLogFile(
       busy ??= work();
     });
 
+  // Its failure is that of the next write.
+  if (current === null) enqueue([], content).catch(() => {});
+
   return {
     content,
-    size: () => current.size,
+    size: () => current?.size ?? 0,
     write(what) {
       const isEmpty = !hasContent(what);
       if (isEmpty && busy === null && failed === null) return null;
@@ -119,7 +125,7 @@ export async function openLogFile(
     renew: (next) => enqueue([], { ...next, incarnation: content.incarnation }),
     async close() {
       await busy;
-      await current.handle.close();
+      await current?.handle.close();
     },
   };
 }
@@ -173,9 +179,13 @@ function recordOf(value: unknown, before: number): { octets: Uint8Array; sum: nu
   return { octets, sum };
 }
 
-async function replace(folder: string, before: OpenFile, content: LogContent): Promise<OpenFile> {
+async function replace(
+  folder: string,
+  before: Pick<OpenFile, "number"> & Partial<OpenFile>,
+  content: LogContent,
+): Promise<OpenFile> {
   const next = await begin(folder, before.number + 1, content);
-  await before.handle.close();
+  await before.handle?.close();
   return next;
 }
 

@@ -9,6 +9,7 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { makeFolder } from "../../src/io/folder.ts";
 import { writePieces } from "../../src/io/zone-file.ts";
+import { isDiskError } from "./disk.ts";
 
 export interface LogOrigin {
   /** Until `accept`, also after restarts, or until an operator removes the file. */
@@ -24,19 +25,31 @@ export function openLogOrigin(folder: string): LogOrigin {
   const { ino, birthtimeNs } = statSync(folder, { bigint: true });
   const own = `${ino} ${birthtimeNs}\n`;
   let isSuspect = existsSync(file) && readFileSync(file, "utf8") !== own;
+  /** The content that a full disk has refused. */
+  let unsaved: string | null = null;
+  const save = (text: string): void => {
+    try {
+      writePieces(file, [Buffer.from(text)]);
+      unsaved = null;
+    } catch (error) {
+      if (!isDiskError(error)) throw error;
+      unsaved = text;
+    }
+  };
   const accept = (): void => {
-    writePieces(file, [Buffer.from(own)]);
+    save(own);
     isSuspect = false;
   };
   if (!existsSync(file)) accept();
   return {
     accept,
     suspect() {
-      writePieces(file, []);
+      save("");
       isSuspect = true;
     },
     isSuspect() {
-      if (isSuspect && !existsSync(file)) accept();
+      if (unsaved !== null) save(unsaved);
+      else if (isSuspect && !existsSync(file)) accept();
       return isSuspect;
     },
   };

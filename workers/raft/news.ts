@@ -2,6 +2,7 @@
 /** Announces to the main thread what servers have agreed on. */
 import { currentNumber, type Outcome } from "../../src/fleet/changes.ts";
 import type { RaftReport, RevisionLoaded, StagedRevision } from "../../src/server/messages.ts";
+import { isDiskError } from "./disk.ts";
 import type { Store } from "./store.ts";
 
 /** What the main thread hears of the state. */
@@ -14,15 +15,22 @@ export interface News {
   after(outcome: Outcome | null, isLast: boolean): Promise<void>;
   /** The state is there as a whole; a server that has lost it has nothing to tell. */
   all(): Promise<void>;
+  /** `all` for a start, unless the state may be an old one of a catch-up `isByEntries`, or the disk is full. */
+  begin(isByEntries?: boolean): Promise<void>;
+  /** Nothing was announced since the start. */
+  isHeld(): boolean;
   /** What came of a revision. */
   loaded(loaded: RevisionLoaded): Promise<void>;
 }
 
-export function createNews(store: Store, post: (report: RaftReport) => void): News {
+type Post = (report: RaftReport) => void;
+
+/** `postHere`: for what subscribers are not to hear. */
+export function createNews(store: Store, post: Post, postHere: Post = post): News {
   const revision = (): void => post({ kind: "revision", revision: currentNumber(store.state) });
   const forced = (): void => post({ kind: "forced", list: store.state.forced });
-  let isForcedNew = false;
-  let isStagedNew = false;
+  /** What has changed in the state, and is not announced yet. */
+  const pending = new Set<"revision" | "forced" | "all">();
   let told: StagedRevision | null = null;
   let loadedLast = 0;
   const tellStaged = (staged: StagedRevision | null): void => {
@@ -36,34 +44,61 @@ export function createNews(store: Store, post: (report: RaftReport) => void): Ne
     if (next === null && isAwaited) return;
     if (next?.revision !== told?.revision || next?.share !== told?.share) tellStaged(next);
   };
+  const all = async (): Promise<void> => {
+    if ((await store.show()) || currentNumber(store.state) > 0) revision();
+    // Also to a control thread that has heard of a rollout from an earlier thread than this.
+    tellStaged(await store.showStaged());
+    if (store.state.index > 0) forced();
+    pending.clear();
+  };
+  /** The state is not served yet; what is on disk is. */
+  const hold = (): void => {
+    pending.add("all");
+    const shown = store.shown();
+    // A higher number is that of an earlier cluster.
+    if (shown > 0 && shown <= currentNumber(store.state))
+      postHere({ kind: "revision", revision: shown });
+  };
   return {
     revision,
     forced,
     staged,
+    all,
+    isHeld: () => pending.has("all"),
     async after(outcome: Outcome | null, isLast: boolean): Promise<void> {
-      const isMoved = outcome?.kind === "moved";
-      if ((outcome?.kind === "accepted" || isMoved) && (await store.show())) revision();
-      isStagedNew ||= outcome?.kind === "accepted" || isMoved;
-      isForcedNew ||= outcome?.kind === "done";
-      // A server that has to catch up does not do again what was forced in the past.
+      if (outcome?.kind === "accepted" || outcome?.kind === "moved") pending.add("revision");
+      if (outcome?.kind === "done") pending.add("forced");
+      // A server that catches up goes straight to the latest state.
       if (!isLast) return;
-      if (isStagedNew) await staged();
-      if (isForcedNew) forced();
-      isStagedNew = false;
-      isForcedNew = false;
+      if (pending.has("all")) return all();
+      if (pending.has("revision")) {
+        if (await store.show()) revision();
+        await staged();
+      }
+      if (pending.has("forced")) forced();
+      pending.clear();
     },
-    async all(): Promise<void> {
-      if ((await store.show()) || currentNumber(store.state) > 0) revision();
-      // Also to a control thread that has heard of a rollout from an earlier thread than this.
-      tellStaged(await store.showStaged());
-      if (store.state.index > 0) forced();
+    async begin(isByEntries = false): Promise<void> {
+      const current = currentNumber(store.state);
+      const wasCatchingUp = current > 0 && store.shown() !== current;
+      if (isByEntries && wasCatchingUp) return hold();
+      await all().catch((error) => {
+        if (!isDiskError(error)) throw error;
+        hold();
+      });
     },
     async loaded({ revision: number, inForce }: RevisionLoaded): Promise<void> {
       loadedLast = number;
-      if (told !== null) await staged();
-      // Nothing in force needs the files that only older revisions had.
-      const isLatest = inForce && number === currentNumber(store.state);
-      if (isLatest && store.tidy()) revision();
+      if (pending.has("all") || pending.has("revision")) return;
+      try {
+        if (told !== null) await staged();
+        // Nothing in force needs the files that only older revisions had.
+        const isLatest = inForce && number === currentNumber(store.state);
+        if (isLatest && store.tidy()) revision();
+      } catch (error) {
+        // Files that stay are not served, and go with the next revision.
+        if (!isDiskError(error)) throw error;
+      }
     },
   };
 }

@@ -5,12 +5,16 @@
  *
  * Requests are answered in the order in which they arrive.
  */
+import { once } from "node:events";
 import { chmodSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { CHANGE_SIZE_MAX } from "../../src/fleet/changes.ts";
 import { receiveFrames, sendFrame } from "../../src/io/frames.ts";
+import { isDiskError } from "./disk.ts";
 
-/** Rejects if the socket cannot be had. Gives the function that closes it. */
+const RETRY_MS = 5000;
+
+/** Rejects if the socket cannot be had, unless the disk is the reason. Gives the function that closes it. */
 export async function listenToOperators(
   path: string,
   answer: (question: unknown) => Promise<unknown>,
@@ -31,15 +35,24 @@ export async function listenToOperators(
       });
     });
   });
-  // What a killed server has left; the state folder is ours.
-  rmSync(path, { force: true });
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(path, () => resolve());
-  });
-  chmodSync(path, 0o600);
+  let retry: NodeJS.Timeout | undefined;
+  const listen = async (): Promise<void> => {
+    try {
+      // What a killed server has left; the state folder is ours.
+      rmSync(path, { force: true });
+      await once(server.listen(path), "listening");
+      chmodSync(path, 0o600);
+    } catch (error) {
+      if (!isDiskError(error)) throw error;
+      server.close();
+      // Health and drains need no socket. The log has the reason, from those who save the state.
+      retry = setTimeout(() => void listen().catch(() => {}), RETRY_MS);
+    }
+  };
+  await listen();
   return () =>
     new Promise((resolve) => {
+      clearTimeout(retry);
       server.close(() => resolve());
       for (const socket of sockets) socket.destroy();
     });

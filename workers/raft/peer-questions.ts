@@ -50,7 +50,9 @@ export function leadershipOf(
 ): Leadership {
   return {
     leader: () =>
-      driver.raft.leader === "" || isOutsider(known()) ? "" : serverOf(driver.raft.leader),
+      driver.raft.leader === "" || isOutsider(known()) || known().diskTrouble
+        ? ""
+        : serverOf(driver.raft.leader),
     trouble: () => troubleOf(known()),
     propose: async (leader, data) =>
       leader === name

@@ -10,6 +10,8 @@
  *       pools are known (src/control/following.ts).
  *   R4  News is saved before it is marked as accepted: by R2, a server that was killed in between
  *       would not take it again.
+ *   R5  A server that passes on health but not the revision, as one with a full disk does, counts as
+ *       silent. So the subscriber turns to another one.
  */
 import { decode } from "@msgpack/msgpack";
 import { reasonOf } from "../../src/base/reason.ts";
@@ -22,6 +24,8 @@ import type { KeptState } from "./follow-kept.ts";
 
 /** Before a revision is taken over again for which the disk had no room. Milliseconds. */
 const AGAIN_MS = 10_000;
+/** A relay may need this time to fetch a revision. Milliseconds. */
+const LACK_MS = 5000;
 
 export interface Receiver {
   take(frame: Exclude<PublisherFrame, { kind: "answer" }>): void;
@@ -46,6 +50,8 @@ export interface ReceiverOptions {
   /** For the subscribers of this server. */
   readonly forward: (table: Signed) => void;
   readonly alive: () => void;
+  /** The number of the revision that is here. */
+  readonly revision?: () => number;
   readonly onRefused: (reason: string) => void;
   /** Everything is to be sent again: what was refused is accepted now. */
   readonly onReset: () => void;
@@ -65,6 +71,8 @@ export function createReceiver(options: ReceiverOptions): Receiver {
   let last: StateTable["beliefs"] | null = null;
   /** The revision that was sent last: if the cluster is further, its sender was only behind. */
   let offered = 0;
+  /** Since when tables are of a revision that nobody has sent. */
+  let lacksSince: number | null = null;
 
   const takeTable = (signed: Signed, { generation, beliefs }: StateTable): void => {
     const mark = kept.marks().generation;
@@ -77,7 +85,10 @@ export function createReceiver(options: ReceiverOptions): Receiver {
     if (!sameValue(beliefs, last, "loads")) kept.save();
     last = beliefs;
     kept.mark({ generation });
-    options.alive();
+    // R5.
+    const has = Math.max(offered, options.revision?.() ?? generation.revision);
+    lacksSince = generation.revision > has ? (lacksSince ?? performance.now()) : null;
+    if (lacksSince === null || performance.now() - lacksSince < LACK_MS) options.alive();
     options.forward(signed);
     const { revision } = generation;
     announce({ kind: "followed", revision, beliefs, unixMs, own: kept.kept.own });

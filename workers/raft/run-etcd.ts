@@ -101,7 +101,7 @@ async function assemble(
     [...session.statuses.values()].flatMap(({ subscribers }) => subscribers ?? []);
   const publishing =
     publish && (await publishByEtcd({ name, log, store, others }, publish, isConnected));
-  const news = createNews(store, publishing?.announce(post) ?? post);
+  const news = createNews(store, publishing?.announce(post) ?? post, post);
   const inTurn = createTurns();
   const state = createEtcdState({
     name,
@@ -145,7 +145,7 @@ async function assemble(
       else log.error(`${text}${staysText(store.state)}`);
     },
   });
-  await inTurn(news.all);
+  await inTurn(news.begin);
   const onServed = (one: ServedNews): void => {
     served = servedAfter(served, one);
     if (one.kind === "loaded") void inTurn(() => news.loaded(one));

@@ -141,11 +141,12 @@ async function assemble(
     ...{ kept, install, announce: post, forward: board.table },
     verify: createVerifier({ authors: follow.map((one) => one.name), ca: files.ca }),
     alive: () => sources.alive(),
+    revision: () => currentNumber(store.state),
     onRefused: (reason) => log.error(`refused: ${reason}`),
     onReset: () => sources.link()?.close(),
   });
   const context = createIdentity(files);
-  await inTurn(news.all);
+  await inTurn(news.begin);
   const { revision } = kept.kept;
   if (revision !== null) board.revision({ index: kept.marks().index, signed: revision, files: [] });
   receiver.begin();

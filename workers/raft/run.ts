@@ -22,7 +22,9 @@ import type { Raft } from "../../src/raft/state.ts";
 import type { Entry, Message, Timing } from "../../src/raft/types.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../src/server/messages.ts";
 import { createLog, type Log } from "../../src/telemetry/log.ts";
+import { type CatchUp, createCatchUp, createDrainFetcher, isBehind } from "./catch-up.ts";
 import { createChangeService } from "./changes.ts";
+import { createDisk, type Disk } from "./disk.ts";
 import { createDriver, type Driver } from "./driver.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
 import {
@@ -98,6 +100,7 @@ export async function runRaft(
     board.write({ ...figures, subscribers: publishing.count() });
     parts.vantages.look();
     rollout.look();
+    if (present.diskTrouble) parts.fetchDrains(present).catch(() => {});
   };
   const stopLooking = everySecond(look);
   post({ kind: "ready", figures: board.shared });
@@ -114,7 +117,8 @@ export async function runRaft(
   publishing.close();
   await closeOperators();
   const others = [...known().statuses.values()].map(({ id }) => id);
-  await driver.stop(membersOf(driver.raft.log).voters.find((id) => others.includes(id)) ?? null);
+  const next = membersOf(driver.raft.log).voters.find((id) => others.includes(id)) ?? null;
+  await driver.stop(next, parts.disk.close);
   await peers.close();
 }
 
@@ -128,22 +132,27 @@ async function assemble(
   const { name, cluster } = data;
   const { state } = store;
   const board = createFigureBoard();
-  const { file, origin, raft } = await openRaft(data, state.index, board.synced);
+  const disk = createDisk(log);
+  const { file, origin, raft } = await openRaft(data, state.index, board.synced, disk);
+  const catchUp = createCatchUp(raft);
   let peers: Peers | null = null;
   const present = () => ({ peers, vantage: vantages.own(), stage: rollout.own() });
-  const knowledge = createKnowledge({ name, cluster, state, raft, origin, log, present });
+  const knowledge = createKnowledge({ name, cluster, state, raft, origin, log, disk, present });
   const { known, own, passes } = knowledge;
   const { files } = cluster;
   const publishing = publishAsLed({ name, files, store, raft, log, peers: () => peers });
-  const news = createNews(store, publishing.announce(post));
+  const news = createNews(store, publishing.announce(post), post);
   const inTurn = createTurns();
+  await news.begin(true);
   const later = Promise.withResolvers<Peers>();
   const driver = createDriver({
     ...{ raft, log: file, now, fail },
     onLate: board.late,
+    isPaused: () => disk.trouble() !== "",
     send: (message) => passes(message) && peers?.send(serverOf(message.to), message),
     finished: (applied) => finishedIndex(state, applied),
-    apply: (entry) => inTurn(() => applyEntry(entry, { store, raft, news, submitter })),
+    apply: (entry) =>
+      inTurn(() => applyEntry(entry, { store, raft, news, submitter, disk, catchUp })),
   });
   const ask: AskPeer = async (to, question) => (await later.promise).ask(to, question);
   const askAll = (question: PeerQuestion): void => peers?.askAll(question);
@@ -157,7 +166,7 @@ async function assemble(
   });
   const install = async (message: Message): Promise<void> => {
     const from = (question: unknown) => ask(serverOf(message.from), question as PeerQuestion);
-    await inTurn(() => installFrom(from, store).then(news.all));
+    await inTurn(() => disk.persist(() => installFrom(from, store).then(news.all)));
     driver.step(message);
   };
   // A cluster of one elects itself without a message.
@@ -169,22 +178,33 @@ async function assemble(
     onMessage: (message) => {
       // Others are for an earlier life of this server.
       if (message.to !== raft.id || !passes(message)) return;
+      catchUp.hear(message);
       if (message.kind !== "snapshot") driver.step(message);
-      else install(message).catch((error) => log.warn(`no state from ${message.from}: ${error}`));
+      else if (disk.trouble() === "")
+        install(message).catch((error) => log.warn(`no state from ${message.from}: ${error}`));
     },
     onQuestion: (from, question) => answerPeer(from, question as PeerQuestion, answering),
-    onSubscriber: (socket, hello) => (knowledge.belongs() ? publishing.add(socket, hello) : null),
+    onSubscriber: (socket, hello) => {
+      const isCurrent = knowledge.belongs() && !news.isHeld() && !isBehind(known());
+      return isCurrent ? publishing.add(socket, hello) : null;
+    },
     onTrouble: (to, text) => log.error(`no connection to ${to}: ${text}`),
   });
   peers.follow(knowledge.connected());
   later.resolve(peers);
-  await inTurn(news.all);
   const onServed = (served: ServedNews): void => {
     knowledge.take(served);
     if (served.kind === "loaded") void inTurn(() => news.loaded(served));
   };
   const made = { driver, peers, changes, vantages, publishing, rollout };
-  return { ...knowledge, board, ...made, onServed };
+  return {
+    ...knowledge,
+    board,
+    disk,
+    fetchDrains: createDrainFetcher(ask, post),
+    ...made,
+    onServed,
+  };
 }
 
 /** The core, as the log on disk has left it. */
@@ -192,10 +212,11 @@ async function openRaft(
   { name, cluster, stateFolder }: Parameters<typeof runRaft>[0],
   applied: number,
   onSync: (ms: number) => void,
+  disk: Disk,
 ) {
   const folder = join(stateFolder, "cluster/log");
   const origin = openLogOrigin(folder);
-  const file = await openLogFile(folder, onSync, origin.suspect);
+  const file = await openLogFile(folder, onSync, origin.suspect, disk.persist);
   const { incarnation, ...kept } = file.content;
   const id = `${name}/${incarnation}`;
   const timing = TIMINGS[cluster.profile];
@@ -228,13 +249,15 @@ function openVantages(
 }
 
 /** Carries out an entry of the log that is agreed on. */
-async function applyEntry(entry: Entry, { store, raft, news, submitter }: Applying): Promise<void> {
+async function applyEntry(entry: Entry, applying: Applying): Promise<void> {
+  const { store, raft, news, submitter, disk, catchUp } = applying;
   const command = entry.kind === "data" ? (decode(entry.data) as Command) : null;
   // A snapshot may have replaced the log meanwhile; then the state is beyond this entry.
   const isInLog = termAt(raft.log, entry.index) === entry.term;
   const snapshot = isInLog ? snapshotAt(raft.log, entry.index) : null;
-  const outcome = command === null ? null : await store.apply(entry.index, command, snapshot);
-  await news.after(outcome, entry.index >= raft.applied);
+  const outcome =
+    command === null ? null : await store.apply(entry.index, command, snapshot, disk.persist);
+  await disk.persist(() => news.after(outcome, catchUp.isLast(entry)));
   if (outcome !== null) submitter.settle(outcome);
 }
 
@@ -243,6 +266,8 @@ interface Applying {
   readonly raft: Raft;
   readonly news: News;
   readonly submitter: Submitter;
+  readonly disk: Disk;
+  readonly catchUp: CatchUp;
 }
 
 function figuresOf(

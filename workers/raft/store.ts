@@ -6,20 +6,32 @@
  *   revisions        the list, and up to which entry of the log it goes
  *   config/          the latest revision, as an operator would have it
  *   loaded           its number and its list of files, when config/ is complete
+ *   next/            files on their way into config/
+ *   incomplete       is there while config/ has files of two revisions
  *   staged/          the revision that is rolled out in stages, in the same way
  *   staged-loaded    its number and its list of files, when staged/ is complete
  *
  * Invariants
  *   K1  A revision is added to the list only when all its files are on disk.
- *   K2  In config/ only changed files are replaced, each as a whole, and azimuth.yaml last.
+ *   K2  In config/ only changed files are replaced, each as a whole, and azimuth.yaml last. All are
+ *       written before the first is replaced, so a full disk leaves the previous revision whole.
  *       Meanwhile each zone is served from the old or the new revision, as during manual edits.
  *   K3  Files of the previous revision are removed only when the latest one is in force. Until
  *       then, which may be long if the latest is refused, the previous revision has all its files.
  *       Only those go earlier whose paths the latest one needs as folders, or the other way round.
- *       The removal changes zone folders, so the configuration is loaded once more.
+ *       The removal may change what a path means, so the configuration is loaded once more.
  */
-import { readdirSync, readFileSync, rmSync, statSync } from "node:fs";
-import { join, relative } from "node:path";
+import {
+  existsSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join, relative } from "node:path";
+import { setImmediate as turn } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
 import {
   applyCommand,
@@ -36,6 +48,7 @@ import {
 import {
   FILES_FOLDER,
   type FileDigest,
+  JOINED_FILE,
   loadedText,
   loadedTree,
   parseTree,
@@ -48,8 +61,10 @@ import {
   type Tree,
   treeText,
 } from "../../src/fleet/revision.ts";
-import { writePieces } from "../../src/io/zone-file.ts";
+import { makeFolder } from "../../src/io/folder.ts";
+import { syncFolder, writePieces } from "../../src/io/zone-file.ts";
 import type { StagedRevision } from "../../src/server/messages.ts";
+import { isDiskError, type Persist } from "./disk.ts";
 import { type Files, openFiles, writeDurable } from "./files.ts";
 
 export interface Store extends Omit<Files, "retain"> {
@@ -59,9 +74,12 @@ export interface Store extends Omit<Files, "retain"> {
     index: number,
     command: Command,
     snapshot?: SavedFleet["snapshot"],
+    persist?: Persist,
   ): Promise<Outcome | null>;
   /** Makes config/ the revision in force; false if it was. Files that are no part of it stay. */
   show(): Promise<boolean>;
+  /** The number of the revision in config/; 0 for none. */
+  shown(): number;
   /** Makes staged/ the revision that is rolled out; null without one. Its files stay for a while. */
   showStaged(): Promise<StagedRevision | null>;
   /** Removes those, when nothing in force needs them any more (K3); false if there are none. */
@@ -73,6 +91,10 @@ export interface Store extends Omit<Files, "retain"> {
 
 /** Files that are written at a time: the system waits for each one's disk. */
 const AT_ONCE = 8;
+const RENAMES_AT_ONCE = 100;
+/** Below the state folder. */
+const NEXT_FOLDER = "cluster/next";
+const INCOMPLETE_FILE = "cluster/incomplete";
 
 /** The disk has damaged the list of revisions, or a file that it needs. */
 export class StoreDamaged extends Error {}
@@ -110,8 +132,8 @@ async function readStore(stateFolder: string): Promise<Store> {
     if (found === null) throw new Error(`${tree} is not a list of files`);
     return found;
   };
-  const save = (): void => {
-    writePieces(list, [encode(savedOf(state))]);
+  const save = (what = state): void => {
+    writePieces(list, [encode(savedOf(what))]);
   };
   const sweep = createSweeper(state, treeOf, retain);
 
@@ -127,36 +149,46 @@ async function readStore(stateFolder: string): Promise<Store> {
   const before = readList(list);
   if (before !== null) {
     Object.assign(state, before, await treesOf(before));
-    if (stagedRevision(before) === null) removeStaged(stateFolder);
-    // Files that were sent for a change that nobody made.
-    await sweep();
+    try {
+      if (stagedRevision(before) === null) removeStaged(stateFolder);
+      // Files that were sent for a change that nobody made.
+      await sweep();
+    } catch (error) {
+      // On a read-only disk they stay.
+      if (!isDiskError(error)) throw error;
+    }
   }
 
   return {
     state,
     ...files,
     treeOf,
-    async apply(index, command, snapshot = null) {
+    async apply(index, command, snapshot = null, persist = (write) => write()) {
       const { revisions } = state;
       const outcome = applyCommand(state, index, command);
       if (state.index === index) state.snapshot = snapshot;
-      if (outcome?.kind === "done" || outcome?.kind === "moved") save();
+      if (outcome?.kind === "done" || outcome?.kind === "moved") await persist(async () => save());
       if (outcome?.kind !== "accepted") return outcome;
-      await inTurn([...outcome.files], ([digest, octets]) => keep(digest, octets));
-      // K1.
-      save();
-      if (isLess(revisions, state.revisions)) await sweep();
+      await persist(async () => {
+        await inTurn([...outcome.files], ([digest, octets]) => keep(digest, octets));
+        // K1.
+        save();
+        if (isLess(revisions, state.revisions)) await sweep();
+      });
       return outcome;
     },
     async install(saved) {
       const { revisions } = state;
       const trees = await treesOf(saved);
-      Object.assign(state, NOTHING_SAVED, saved, trees, { incoming: new Map() });
-      save();
+      const next = { ...state, ...NOTHING_SAVED, ...saved, ...trees, incoming: new Map() };
+      // First to the disk: a state that is only in memory would not be fetched again.
+      save(next);
+      Object.assign(state, next);
       if (isLess(revisions, saved.revisions)) await sweep();
     },
     tidy: () => removeOthers(stateFolder, state.tree),
     show: () => showInForce(stateFolder, state, read),
+    shown: () => Number.parseInt(textIn(join(stateFolder, SHARED_LOADED)), 10) || 0,
     showStaged: () => showStaged(stateFolder, state, read),
   };
 }
@@ -196,10 +228,33 @@ async function showInForce(
   const wanted = loadedText(latest.number, treeText(tree));
   const at = join(stateFolder, SHARED_LOADED);
   const present = textIn(at);
-  if (wanted === present) return false;
-  await materialize(join(stateFolder, SHARED_FOLDER), loadedTree(present), tree, read);
-  writePieces(at, [Buffer.from(wanted)]);
-  return true;
+  const marker = join(stateFolder, INCOMPLETE_FILE);
+  // After a crash the list does not say which revision a file is of.
+  const isMixed = existsSync(marker);
+  const isOther = wanted !== present || isMixed;
+  if (isOther) {
+    const before = isMixed ? new Map() : loadedTree(present);
+    const writes = changesOf(join(stateFolder, SHARED_FOLDER), before, tree, read);
+    await replaceAll(
+      stateFolder,
+      [
+        ...writes,
+        { folder: stateFolder, path: SHARED_LOADED, read: async () => Buffer.from(wanted) },
+      ],
+      marker,
+    );
+  }
+  noteJoined(stateFolder);
+  return isOther;
+}
+
+function noteJoined(stateFolder: string): void {
+  const file = join(stateFolder, JOINED_FILE);
+  try {
+    if (!existsSync(file)) writeFileSync(file, "");
+  } catch {
+    // It is needed only if the revisions are lost, and is written with the next one.
+  }
 }
 
 async function showStaged(
@@ -216,7 +271,7 @@ async function showStaged(
   if (wanted !== textIn(at)) {
     // A zone folder must not contain files of another revision.
     removeStaged(stateFolder);
-    await materialize(folder, new Map(), state.staged, read);
+    await replaceAll(stateFolder, changesOf(folder, new Map(), state.staged, read), null);
     writePieces(at, [Buffer.from(wanted)]);
   }
   return { revision: number, folder, share: rollout.percent / 100 };
@@ -241,22 +296,49 @@ function isLess(before: readonly Revision[], after: readonly Revision[]): boolea
   return before.some(({ tree }) => !trees.has(tree));
 }
 
-/** K2. */
-async function materialize(
+interface Replacement {
+  readonly folder: string;
+  readonly path: string;
+  readonly read: () => Promise<Uint8Array>;
+}
+
+/** The files that differ, azimuth.yaml last. */
+function changesOf(
   folder: string,
   before: Tree,
   after: Tree,
   read: Store["read"],
+): readonly Replacement[] {
+  return [...after]
+    .filter(([path, digest]) => before.get(path) !== digest)
+    .sort(([a], [b]) => Number(a === SHARED_CONFIG_NAME) - Number(b === SHARED_CONFIG_NAME))
+    .map(([path, digest]) => ({ folder, path, read: () => read(digest) }));
+}
+
+/** K2. `marker`: a file that is there while only some are replaced. */
+async function replaceAll(
+  stateFolder: string,
+  files: readonly Replacement[],
+  marker: string | null,
 ): Promise<void> {
-  const changed = [...after].filter(([path, digest]) => before.get(path) !== digest);
-  const zones = changed.filter(([path]) => path !== SHARED_CONFIG_NAME);
-  const write = async ([path, digest]: readonly [string, FileDigest]): Promise<void> => {
-    const octets = await read(digest);
-    makeWay(folder, path);
-    await writeDurable(join(folder, path), octets);
-  };
-  await inTurn(zones, write);
-  for (const one of changed) if (!zones.includes(one)) await write(one);
+  const next = join(stateFolder, NEXT_FOLDER);
+  const moves = files.map((file, i) => ({ ...file, from: join(next, String(i)) }));
+  try {
+    await inTurn(moves, async ({ from, read }) => writeDurable(from, await read()));
+    if (marker !== null) writePieces(marker, []);
+    for (const [i, { from, folder, path }] of moves.entries()) {
+      // Thousands of files would delay heartbeats.
+      if (i % RENAMES_AT_ONCE === RENAMES_AT_ONCE - 1) await turn();
+      makeWay(folder, path);
+      makeFolder(dirname(join(folder, path)), 0o700);
+      renameSync(from, join(folder, path));
+    }
+    if (marker === null) return;
+    syncFolder(dirname(marker));
+    rmSync(marker);
+  } finally {
+    rmSync(next, { recursive: true, force: true });
+  }
 }
 
 /** Removes a file of an earlier revision where `path` needs a folder, and a folder where it is a file. */
@@ -282,7 +364,9 @@ export async function inTurn<T>(
   atOnce = AT_ONCE,
 ): Promise<void> {
   for (let at = 0; at < list.length; at += atOnce) {
-    await Promise.all(list.slice(at, at + atOnce).map(act));
+    // None goes on after a failure: the caller may try the same again.
+    const results = await Promise.allSettled(list.slice(at, at + atOnce).map(act));
+    for (const one of results) if (one.status === "rejected") throw one.reason;
   }
 }
 

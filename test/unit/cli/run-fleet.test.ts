@@ -6,6 +6,7 @@ import type { Access } from "../../../src/api/app.ts";
 import { startApi } from "../../../src/api/server.ts";
 import type { Actions } from "../../../src/cli/actions.ts";
 import type { FleetQuestion, FleetReply } from "../../../src/fleet/documents.ts";
+import { NO_REPORT } from "../../../src/fleet/served.ts";
 import { makeSelfSigned } from "../../../src/io/self-signed.ts";
 import { logOf, view } from "../api/sample.ts";
 import { run } from "./fake.ts";
@@ -150,4 +151,37 @@ test("the same verbs ask a server on another machine over its API", async (t) =>
     body: JSON.stringify({ files: [{ path: "azimuth.yaml", digest: hash("sha256", "b\n") }] }),
   });
   assert.equal(late.status, 412);
+});
+
+test("apply waits for followers, and fails if one refuses a part, also when it is repeated", async () => {
+  const cluster = clusterOf(["a"], "b");
+  const edge = {
+    name: "edge1",
+    follows: "relay",
+    since: "2026-12-20T10:00:00.000Z",
+    generation: "",
+    revision: 1,
+    report: NO_REPORT,
+  };
+  let looks = 0;
+  const askFleet: Actions["askFleet"] = async (_, question) => {
+    const value = cluster.answer(question);
+    if (question.kind !== "fleet") return { kind: "answer", value };
+    looks += 1;
+    const state =
+      looks === 1 ? { refused: 0, reasons: [] } : { refused: 2, reasons: ["no secret"] };
+    const absentSubscribers = [{ ...edge, name: "edge2", seenAt: edge.since }];
+    return {
+      kind: "answer",
+      value: { ...(value as object), subscribers: [{ ...edge, ...state }], absentSubscribers },
+    };
+  };
+  const actions = { ...cluster.actions, askFleet };
+  for (const _ of ["first", "again"]) {
+    const { code, out, err } = await run("apply --yes --socket s", actions);
+    assert.equal(code, 1);
+    assert.match(out, /It is in force on 0 of 1 connected servers that follow/);
+    assert.match(err, /^azimuth: edge1: no secret\nazimuth: edge2: cannot be reached/);
+  }
+  assert.equal((await run("fleet --socket s", actions)).code, 1);
 });

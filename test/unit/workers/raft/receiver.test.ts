@@ -7,7 +7,11 @@ import { NOTHING_SAVED } from "../../../../src/fleet/changes.ts";
 import type { FollowedReport } from "../../../../src/server/messages.ts";
 import type { Published, Signed } from "../../../../workers/raft/follow-frames.ts";
 import { openKeptState } from "../../../../workers/raft/follow-kept.ts";
-import { createReceiver, type RevisionMessage } from "../../../../workers/raft/receiver.ts";
+import {
+  createReceiver,
+  type ReceiverOptions,
+  type RevisionMessage,
+} from "../../../../workers/raft/receiver.ts";
 import { openStore } from "../../../../workers/raft/store.ts";
 import { createFolder } from "../../../support/control.ts";
 
@@ -27,7 +31,7 @@ const change = (index: number, number = 9): Signed =>
   sign({ kind: "revision", saved: { ...NOTHING_SAVED, index, revisions: [{ number }] as never } });
 
 /** A start with this state folder. */
-function start(folder: string, index = 7) {
+function start(folder: string, index = 7, more: Partial<ReceiverOptions> = {}) {
   const announced: FollowedReport[] = [];
   const forwarded: Signed[] = [];
   const installed: number[] = [];
@@ -46,6 +50,7 @@ function start(folder: string, index = 7) {
     alive: () => {},
     onRefused: (reason) => told.push(reason),
     onReset: () => told.push("reset"),
+    ...more,
   });
   const last = (): string => announced.at(-1)?.beliefs.statuses ?? "";
   const fail = (next: boolean): void => {
@@ -235,4 +240,20 @@ test("a revision that another server has sent meanwhile is taken when the first 
   receiver.take(change(3));
   await turn();
   assert.deepEqual([installed, receiver.refused().reason], [[3], ""]);
+});
+
+test("R5: a server that sends health but not the revision counts as silent", (t) => {
+  let [now, signs] = [0, 0];
+  t.mock.method(performance, "now", () => now);
+  const alive = (): void => {
+    signs += 1;
+  };
+  const { receiver } = start(createFolder(t).folder, 7, { alive, revision: () => 8 });
+  const signsBy = (revision: number): number => {
+    now += 60_000;
+    signs = 0;
+    receiver.take(table(revision, 1, now));
+    return signs;
+  };
+  assert.deepEqual([8, 8, 9, 9].map(signsBy), [1, 1, 1, 0]);
 });

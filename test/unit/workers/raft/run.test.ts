@@ -175,3 +175,28 @@ test("a server catches up under a leader that was added while it was away", {
   threads.start("ns3");
   await untilOn(threads, "ns3", "one");
 });
+
+test("a server that catches up announces only the latest revision", {
+  skip: skipTls,
+}, async (t) => {
+  const threads = await createRaftThreads(t, 3);
+  for (const name of threads.names) threads.start(name);
+  await threads.agree(threads.names);
+  await change(threads, "ns1", 0, "text 1");
+  await untilOn(threads, "ns3", "text 1");
+  await threads.stop("ns3");
+  await threads.agree(["ns1", "ns2"]);
+  // So large that they take several messages.
+  for (let i = 2; i <= 8; i += 1) await change(threads, "ns1", i - 1, `text ${i}`);
+  const announced = async (): Promise<readonly number[]> => {
+    const numbers = () =>
+      threads.reports.get("ns3")!.flatMap((one) => (one.kind === "revision" ? one.revision : []));
+    threads.start("ns3");
+    await until("it has the latest", () => numbers().includes(8));
+    await threads.stop("ns3");
+    return numbers();
+  };
+  assert.deepEqual(await announced(), [1, 8]);
+  rmSync(join(threads.folder("ns3"), "cluster"), { recursive: true });
+  assert.deepEqual(await announced(), [8]);
+});

@@ -7,6 +7,7 @@ import { type Command, REVISIONS_MAX, savedOf } from "../../../../src/fleet/chan
 import { treeText } from "../../../../src/fleet/revision.ts";
 import { digestOf } from "../../../../workers/raft/files.ts";
 import { installFrom } from "../../../../workers/raft/install.ts";
+import { createNews } from "../../../../workers/raft/news.ts";
 import { openStore, type Store, StoreDamaged } from "../../../../workers/raft/store.ts";
 import { createFolder } from "../../../support/control.ts";
 
@@ -125,4 +126,38 @@ test("a path can be a file in one revision and a folder in the next, and a file 
     store.tidy();
     assert.equal(readFileSync(join(folder, "cluster/config", path), "utf8"), "a zone");
   }
+});
+
+test("K2: a revision that cannot be written leaves the previous one whole", async (t) => {
+  const { folder } = createFolder(t);
+  const store = await openStore(folder);
+  const zone = () => readFileSync(join(folder, "cluster/config/a"), "utf8");
+  await change(store, { "azimuth.yaml": "1", a: "first" });
+  await store.show();
+  await change(store, { "azimuth.yaml": "2", a: "second" });
+  rmSync(join(folder, "cluster/files", digestOf(Buffer.from("2"))));
+  await assert.rejects(store.show());
+  assert.deepEqual([store.shown(), zone()], [1, "first"]);
+
+  // A crash between two renames, and then a revision with the file as the list has it.
+  writeFileSync(join(folder, "cluster/config/a"), "second");
+  writeFileSync(join(folder, "cluster/incomplete"), "");
+  await change(store, { "azimuth.yaml": "3", a: "first" });
+  await store.show();
+  assert.deepEqual([store.shown(), zone()], [3, "first"]);
+});
+
+test("a start in the middle of a catch-up announces the revision that is served", async (t) => {
+  const { folder } = createFolder(t);
+  const store = await openStore(folder);
+  await change(store, { "azimuth.yaml": "1" });
+  await store.show();
+  await change(store, { "azimuth.yaml": "2" });
+  const numbers: number[] = [];
+  const news = createNews(store, (one) => one.kind === "revision" && numbers.push(one.revision));
+  await news.begin(true);
+  await news.after(null, false);
+  await change(store, { "azimuth.yaml": "3" });
+  await news.after(null, true);
+  assert.deepEqual(numbers, [1, 3]);
 });

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { progressOf } from "../../../src/fleet/progress.ts";
+import { NO_REPORT } from "../../../src/fleet/served.ts";
+
+test("reasons count only for the revision that they are about", () => {
+  const of = (revision: number, refused: number) =>
+    progressOf({ revision, refused, reasons: ["some"], report: NO_REPORT }, 5);
+  assert.deepEqual(
+    [of(4, 5), of(5, 5), of(3, 4), of(5, 0), of(5, 6)],
+    ["refuses", "refuses", "pending", "serves", "serves"],
+  );
+});
+
+test("a server of release 0.2.0 refuses a part if it lists an error beside the revision", () => {
+  const of = (reason: string) => progressOf({ revision: 5, reasons: [reason] }, 5);
+  assert.equal(of("/zone error ZONE_UPDATES_EDITED the file has serial 1"), "refuses");
+  assert.equal(of("/zones/example.net error FILE_UNREADABLE no such file"), "serves");
+  assert.equal(of("it doubts 2 failures, and probes these endpoints itself"), "serves");
+});

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Tells when a server has applied all that the cluster has agreed on. Until then nothing is served of it:
+ * resolvers would keep the answers of old revisions, also of those that were rolled back.
+ */
+import type { SavedFleet } from "../../src/fleet/changes.ts";
+import type { Raft } from "../../src/raft/state.ts";
+import type { Entry, Message } from "../../src/raft/types.ts";
+import type { RaftReport } from "../../src/server/messages.ts";
+import type { Known } from "./fleet-status.ts";
+import type { AskPeer } from "./peer-questions.ts";
+
+export interface CatchUp {
+  /** To be called with each message, also while it cannot be taken in. */
+  hear(message: Message): void;
+  /** No later entry is known to be committed. */
+  isLast(entry: Pick<Entry, "index" | "term">): boolean;
+}
+
+export function createCatchUp(raft: Pick<Raft, "term" | "commit">): CatchUp {
+  /** The own `commit` ends with the entries that have arrived. */
+  let leaderCommit = 0;
+  let wasCurrent = false;
+  return {
+    hear(message) {
+      if (message.kind === "append" && message.term >= raft.term) leaderCommit = message.commit;
+    },
+    isLast({ index, term }) {
+      if (index < Math.max(raft.commit, leaderCommit)) return false;
+      // A new leader knows how much is committed only when an entry of its own is.
+      wasCurrent ||= term === raft.term;
+      return wasCurrent;
+    },
+  };
+}
+
+/** Another server has a later revision, so subscribers are better served there. */
+export function isBehind({ state, statuses }: Pick<Known, "state" | "statuses">): boolean {
+  const own = state.revisions.at(-1)?.number ?? 0;
+  return [...statuses.values()].some(({ revision }) => revision > own);
+}
+
+/**
+ * For a server whose disk takes no entries: gives what fetches the common drains from the server that is
+ * furthest ahead. They need no disk, and a drain may be urgent.
+ */
+export function createDrainFetcher(ask: AskPeer, post: (report: RaftReport) => void) {
+  let fetched = 0;
+  return async ({ state, statuses }: Pick<Known, "state" | "statuses">): Promise<void> => {
+    const ahead = [...statuses].map(([name, { history }]) => ({
+      name,
+      index: history?.committed.index ?? 0,
+    }));
+    const [best] = ahead.sort((a, b) => b.index - a.index);
+    if (best === undefined || best.index <= fetched) return;
+    const { index, forced } = (await ask(best.name, { kind: "state" })) as SavedFleet;
+    // The own state may have an entry that is not saved, and not announced.
+    if (index < state.index || index <= fetched) return;
+    fetched = index;
+    post({ kind: "forced", list: forced });
+  };
+}
