@@ -10,6 +10,7 @@ import { checkConfig } from "./offline.ts";
 
 /** The name of the printed configuration in places of faults. */
 const OUTPUT = "(output)";
+const NO_ZONES = { file: OUTPUT, line: 0, text: "the configuration has no zones" };
 
 /** The report with the errors of its configuration. All paths in that are absolute. */
 export async function withErrors(report: ImportReport): Promise<ImportReport> {
@@ -20,10 +21,13 @@ export async function withErrors(report: ImportReport): Promise<ImportReport> {
     folder = mkdtempSync(join(tmpdir(), "azimuth-import-"));
     const file = join(folder, "azimuth.yaml");
     writeFileSync(file, report.yaml);
-    const { faults } = await checkConfig(file);
+    const { faults, summary } = await checkConfig(file);
     const renamed = (one: Fault): Fault =>
       one.place.file === file ? { ...one, place: { ...one.place, file: OUTPUT } } : one;
-    return { ...report, errors: faults.filter((one) => severityOf(one) === "error").map(renamed) };
+    const errors = faults.filter((one) => severityOf(one) === "error").map(renamed);
+    // An empty or wrong file converts without any other note.
+    const notes = summary["zones"] === 0 ? [...report.notes, NO_ZONES] : report.notes;
+    return { ...report, notes, errors };
   } catch (error) {
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
     const detail = `it cannot be checked: ${reasonOf(error)}`;

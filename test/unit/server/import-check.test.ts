@@ -23,3 +23,10 @@ test("an import fails if check refuses its result, which is printed all the same
   assert.match(badKey.err, /^\(output\):\d+:\d+ error /m);
   assert.doesNotMatch(badKey.err, /not\+base64/);
 });
+
+test("an empty file is no import that --strict accepts", async (t) => {
+  const site = createSite(t, {});
+  site.write("named.conf", "");
+  const { code, err } = await runVerb(site, "import", "bind", "named.conf", "--strict");
+  assert.deepEqual([code, err], [1, "(output): the configuration has no zones\n"]);
+});
