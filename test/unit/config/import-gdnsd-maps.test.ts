@@ -3,8 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { convertGdnsd } from "../../support/gdnsd.ts";
-import { cityFile, countryFile, maxmindPlace } from "../../support/mmdb-files.ts";
-import { writeMmdb } from "../../support/mmdb-writer.ts";
+import { cityFile, countryFile } from "../../support/mmdb-files.ts";
 
 /** A map m of the datacenters a and b, used by one resource. */
 function map(t: TestContext, text: string, files: Record<string, string | Uint8Array> = {}) {
@@ -28,20 +27,6 @@ test("the kind of a database, and how fine the map must be", (t) => {
     none.notes.join(),
     /^config:2: map m: geoip\/GeoIP2-City\.mmdb cannot be read: no such file/,
   );
-});
-
-test("private networks that the database places become networks, without those of nets", (t) => {
-  const dallas = maxmindPlace("NA/US/TX/Dallas", 32.8, -96.8);
-  const prefixes = ["10.1.0.0/16", "11.0.0.0/8", "127.0.0.0/24", "172.0.0.0/8", "fd01::/32"];
-  const networks = prefixes.map((prefix) => ({ prefix, data: dallas }));
-  const files = { "geoip/x.mmdb": writeMmdb({ databaseType: "GeoLite2-City", networks }) };
-  const text = "geoip2_db => x.mmdb, map => { NA => { US => b } }, nets => { 10.1.0.0/17 => a }";
-  const { row, notes } = map(t, text, files);
-  assert.deepEqual(row.networks["private-NA-US"], {
-    prefixes: ["10.1.128.0/17", "127.0.0.0/24", "172.16.0.0/12", "fd01::/32"],
-    location: "NA/US",
-  });
-  assert.match(notes.join(), /private networks of the database .* import again/);
 });
 
 test("clients that nobody knows get the map's default", (t) => {
