@@ -6,6 +6,7 @@
  * The schemas are loose: a reader keeps unknown keys, since a newer server may send more. Within
  * `/api/v1` no key is removed or changes its meaning.
  */
+
 import * as z from "zod";
 import type {
   AnycastOrder,
@@ -34,6 +35,7 @@ import type {
 } from "../control/documents.ts";
 import { latencySources } from "../control/documents.ts";
 import { roles } from "../control/roles.ts";
+import { completeEndpoints, completeStatus } from "./older-reply.ts";
 import type { Problem } from "./problem.ts";
 import { databaseChangeShape, databaseShape } from "./schema-databases.ts";
 import { filePartShape, fleetShape, revisionShape, rolloutShape } from "./schema-fleet.ts";
@@ -562,9 +564,9 @@ function reader<T>(shape: z.ZodType<T>): (value: unknown) => T | null {
 
 /** Readers of what the server sends, for a client: the document, or null if it has not the shape. */
 export const readers = {
-  status: reader(statusShape),
+  status: (value: unknown) => reader(statusShape)(completeStatus(value)),
   zones: reader(z.array(zoneShape)),
-  endpoints: reader(z.array(endpointShape)),
+  endpoints: (value: unknown) => reader(z.array(endpointShape))(completeEndpoints(value)),
   pops: reader(z.array(popShape)),
   history: reader(z.array(historyShape)),
   transitions: reader(z.array(transitionShape)),

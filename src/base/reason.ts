@@ -36,3 +36,13 @@ export function reasonOf(error: unknown): string {
   const { code = "", message } = (error ?? {}) as { code?: unknown; message?: string };
   return REASONS[String(code)] ?? message ?? String(error);
 }
+
+/** From a transient failure to the next attempt. */
+export const TRANSIENT_RETRY_MS = 2000;
+/** Libraries report the code, and this program the words. */
+const TRANSIENT = ["EMFILE", "ENFILE", "ENOMEM", REASONS["EMFILE"]!, REASONS["EIO"]!];
+
+/** Whether a reason names a failure that can pass without any change of the file. */
+export function isTransient(reason: string): boolean {
+  return TRANSIENT.some((words) => reason.includes(words));
+}

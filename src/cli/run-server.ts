@@ -170,7 +170,8 @@ export async function ask<T>(context: ServerContext, question: Question<T>): Pro
   const document = question.read(await context.actions.readers())(said.document);
   if (context.json) {
     terminal.out(jsonText(said.document));
-    if (document !== null) return question.code?.(document) ?? exitCodes.GOOD;
+    if (question.code === undefined) return exitCodes.GOOD;
+    if (document !== null) return question.code(document);
   }
   if (document === null) return tellForeign(context);
   terminal.out(question.print(document, isColoured(terminal, "out", context.color)));

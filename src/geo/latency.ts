@@ -27,6 +27,8 @@ export interface Latencies {
   /** Lines that are no measurements, and the first of them. Titles and empty lines do not count. */
   readonly skipped: number;
   readonly firstSkipped: number;
+  /** What that line lacks. */
+  readonly why?: string;
 }
 
 export function readLatencies(
@@ -35,13 +37,17 @@ export function readLatencies(
   map: Pick<FoldedMap, "v4Starts" | "v4Leaves" | "v6High" | "v6Low" | "v6Leaves">,
 ): Latencies {
   const cells = new Map<string, { region: number; pop: string; all: number[] }>();
-  const seen = { skipped: 0, firstSkipped: 0 };
+  const seen: { skipped: number; firstSkipped: number; why?: string } = {
+    skipped: 0,
+    firstSkipped: 0,
+  };
   text.split(/\r\n|\r|\n/).forEach((line, i) => {
     const found = readLine(line, pops);
-    if (found === null) {
+    if (typeof found === "string") {
       // The first line may be a title.
       if (line.trim() === "" || i === 0) return;
       if (seen.skipped === 0) seen.firstSkipped = i + 1;
+      seen.why ??= found;
       seen.skipped += 1;
       return;
     }
@@ -59,7 +65,7 @@ export function readLatencies(
   return { rows, ...seen };
 }
 
-/** Fields in any order, since each has a form of its own; a semicolon allows decimal commas. */
+/** Fields in any order, since each has a form of its own; a semicolon allows decimal commas. A text says what is missing. */
 function readLine(line: string, pops: ReadonlySet<string>) {
   const isDecimalComma = line.includes(";");
   const words = line.split(isDecimalComma ? /[;\t"]+/ : /[\s,"]+/).map((word) => word.trim());
@@ -73,7 +79,10 @@ function readLine(line: string, pops: ReadonlySet<string>) {
     else if (Number.isFinite(number)) ms = number;
     else address ??= octetsOf(word);
   }
-  return address === null || pop === "" || !(ms > 0 && ms <= MS_MAX) ? null : { address, pop, ms };
+  if (address === null) return "it has no address or network of clients";
+  if (pop === "") return "it has no id of a POP";
+  if (!(ms > 0 && ms <= MS_MAX)) return `it has no milliseconds above 0 and up to ${MS_MAX}`;
+  return { address, pop, ms };
 }
 
 function octetsOf(word: string): Uint8Array | null {

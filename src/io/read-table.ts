@@ -9,6 +9,7 @@ import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { join } from "node:path";
 import type { Fault } from "../base/faults.ts";
+import { reasonOf } from "../base/reason.ts";
 import {
   checkImage,
   IMAGE_HEADER_SIZE,
@@ -51,8 +52,10 @@ export function readTableFile(
   let fd: number;
   try {
     fd = openSync(file, "r");
-  } catch {
-    return { header: null, faults: [] };
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return { header: null, faults: [] };
+    const detail = `${file} cannot be read: ${reasonOf(error)}`;
+    return { header: null, faults: [imageFault("TABLE_IMAGE", detail)] };
   }
   try {
     const { size } = fstatSync(fd);

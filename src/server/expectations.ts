@@ -79,7 +79,11 @@ function readFile(file: string): z.infer<typeof fileShape> | Refusal {
   const { value, faults, placeOf } = parseYaml(file, octets);
   if (hasError(faults)) return { error: `${file} has errors`, faults };
   const checked = check(fileShape, value ?? {}, [], placeOf);
-  return checked.value ?? { error: `${file} has errors`, faults: checked.faults };
+  if (checked.value === null) return { error: `${file} has errors`, faults: checked.faults };
+  const { expect, survive } = checked.value;
+  // A file that was cut off must not pass.
+  if (expect.length > 0 || survive !== undefined) return checked.value;
+  return { error: `${file} has no tests: it needs expect or survive` };
 }
 
 async function judge(trial: Trial, one: Expectation): Promise<TestResult> {

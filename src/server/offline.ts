@@ -3,8 +3,8 @@
  * The commands that need only files and no server: check, compile and explain. Their results are
  * those of a server that has just started and has not probed anything yet.
  */
-import { statSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { lchownSync, statSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { type Fault, hasError } from "../base/faults.ts";
 import type { CheckReport, CompileReport, Refusal } from "../cli/actions.ts";
 import { byPlace, loadConfig } from "../config/load.ts";
@@ -67,11 +67,18 @@ export async function compileConfig(config: string, wanted: string | null): Prom
   const { publisher, loaded } = compiled;
   const out = wanted === null ? ownTable(loaded.node.stateFolder) : fileAt(resolve(wanted));
   const octets = (await saveTable(out, publisher, Math.floor(Date.now() / 1000)))?.octets ?? 0;
+  if (octets > 0 && dirname(out) === loaded.node.stateFolder) giveToOwner(out);
   const digest = publisher.image.directory?.digest;
   return {
     faults,
     written: { file: out, octets, digest: digest === undefined ? "" : digestText(digest) },
   };
+}
+
+/** A file that root writes into the state folder must be readable for the user of the server. */
+function giveToOwner(file: string): void {
+  const { uid, gid } = statSync(dirname(file));
+  if (process.geteuid?.() === 0 && uid !== 0) lchownSync(file, uid, gid);
 }
 
 /** The saved table of a server that does not run. */

@@ -34,6 +34,7 @@ import type { Log } from "../telemetry/log.ts";
 import { claimFolder, Unwritable } from "./claim.ts";
 import { type ControlThread, createControlThread } from "./control-thread.ts";
 import { chooseDataPlane } from "./data-plane.ts";
+import { connectionsWithin, descriptorLimit } from "./descriptor-limit.ts";
 import type { Early } from "./early.ts";
 import type { Entries } from "./entries.ts";
 import type { Predecessor } from "./handover.ts";
@@ -139,6 +140,19 @@ function withApiPort(node: NodeConfig, predecessor: Predecessor | null = null): 
   return { ...node, api: { ...node.api, port: predecessor.offer.apiPort } };
 }
 
+/** Lowers the number of TCP connections to what the limit of open files allows. */
+function withinDescriptors(options: DaemonOptions, listeners: Listeners): DaemonOptions {
+  const { node, log } = options;
+  const limit = descriptorLimit();
+  const addresses = Object.values(listeners.addresses()).flat().length;
+  const tcpConnections = connectionsWithin(limit, node, addresses);
+  if (tcpConnections === node.limits.tcpConnections) return options;
+  log.warn(
+    `the limit of ${limit} open files allows only ${tcpConnections} TCP connections, and not ${node.limits.tcpConnections} (node.limits.tcpConnections); raise it with ulimit -n or LimitNOFILE`,
+  );
+  return { ...options, node: { ...node, limits: { ...node.limits, tcpConnections } } };
+}
+
 /** The state folder, as long as it is this server's. */
 export interface Claim {
   isTaken(): boolean;
@@ -187,7 +201,8 @@ async function startThreads(
   if (said !== null) log.error(said);
   const watch = createListenerWatch(listeners, log);
   const tellAddresses = (): void => control.send({ kind: "listening", ...watch.report() });
-  const threads = createThreads(options, memory, native, ground, inheritance, {
+  const limited = withinDescriptors(options, listeners);
+  const threads = createThreads(limited, memory, native, ground, inheritance, {
     upgrader: () => upgrader,
     tellAddresses,
   });

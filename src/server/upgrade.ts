@@ -8,8 +8,11 @@
  *       and save everything, before the new program begins. So an UPDATE is accepted by one of the
  *       two. The transfer thread may go on with forwarded queries, which write nothing.
  *   U3  If anything fails before the new program answers, it is ended, and the old one goes on.
+ *   U4  With a full or read-only state folder no thread is ended: it would forget what it cannot save.
  */
 import { randomUUID } from "node:crypto";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { reasonOf } from "../base/reason.ts";
 import { noUpgrade, UPGRADE_WAIT_SECS, type UpgradeStatus } from "../control/documents.ts";
 import { addCounters, readCounters } from "../io/counter-values.ts";
@@ -31,6 +34,9 @@ const WRITERS = ["transfer", "raft", "control", "prober", "xdp"] as const;
 const DRAIN_MS_MAX = 10_000;
 /** A program that was killed has ended by then, on a busy machine too. Milliseconds. */
 const END_MS_MAX = 10_000;
+
+/** What the small files of the state folder need together. */
+const ROOM_OCTETS = 64 * 1024;
 
 const FIRST_PROCESS =
   "this server is process 1 of a container, which would end with it; replace the container";
@@ -140,12 +146,25 @@ async function handOver(
   const prepared = await hear("prepared");
   onVersion(prepared.version);
   if (!claim.isTaken()) throw new Error("the state folder cannot be written");
+  requireRoom(offer.stateFolder);
   await supervised.hold(WRITERS);
   const unsaved = control.unsaved();
   if (unsaved !== null) throw new Error(`the table cannot be handed over: ${unsaved}`);
   claim.giveBack();
   await link.send({ kind: "yours", counts: counts() });
   await hear("serving");
+}
+
+/** U4. Throws if nothing can be saved. */
+function requireRoom(folder: string): void {
+  const file = join(folder, "upgrade.tmp");
+  try {
+    writeFileSync(file, new Uint8Array(ROOM_OCTETS), { mode: 0o600 });
+  } catch (error) {
+    throw new Error(`the state folder cannot be written: ${reasonOf(error)}`);
+  } finally {
+    if (existsSync(file)) rmSync(file);
+  }
 }
 
 /** Takes the state folder back, and starts what was ended for the new program. */

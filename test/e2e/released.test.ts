@@ -1,21 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 /** State folders that released versions left behind: everything in them is served on. */
 import assert from "node:assert/strict";
-import { cpSync, readFileSync } from "node:fs";
+import { cpSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { parse as parseYaml } from "yaml";
 import { composeMessage } from "../../src/dns/compose.ts";
 import { Class, Type } from "../../src/dns/iana.ts";
-import { nameFromText } from "../../src/dns/names.ts";
+import { nameFromText, nameToText } from "../../src/dns/names.ts";
 import { rdataFromText } from "../../src/dns/rdata-text.ts";
 import { createMemory } from "../../src/io/memory.ts";
 import { readTable } from "../../src/io/read-table.ts";
+import { makeSelfSigned } from "../../src/io/self-signed.ts";
 import { verifyImage } from "../../src/table/open-image.ts";
-import { createSite, type Sections, startTestDaemon, until } from "../support/daemon.ts";
+import {
+  createSite,
+  type Sections,
+  type Site,
+  startTestDaemon,
+  type TestDaemon,
+  until,
+} from "../support/daemon.ts";
 import { ask, askUdp, framed, openStream, rdataOf } from "../support/daemon-client.ts";
+import { updatedZone } from "../support/dynamic-zone.ts";
+import { freePort } from "../support/ports.ts";
+import { runVerb } from "../support/verbs.ts";
 
-const RELEASE = join(import.meta.dirname, "../released/e44e299");
 const APEX = nameFromText("example.org.")!;
 
 /** A question for the changes since a serial (RFC 1995 §3). */
@@ -41,23 +51,33 @@ function ixfrSince(serial: number): Uint8Array {
   });
 }
 
+/** A copy of a sample on free ports, whose saved table is sound. */
+function copySample(t: TestContext, name: string, node: Sections["node"] = {}): Site {
+  const from = join(import.meta.dirname, "../released", name);
+  const sections = parseYaml(readFileSync(join(from, "azimuth.yaml"), "utf8")) as Sections;
+  const site = createSite(t, { ...sections, node });
+  if ("zones" in sections) cpSync(join(from, "zones"), site.path("zones"), { recursive: true });
+  cpSync(join(from, "stored"), site.path("state"), { recursive: true });
+  const memory = createMemory(64);
+  const { header } = readTable(memory, site.path("state"));
+  assert.ok(header !== null, "the saved table is read");
+  assert.deepEqual(verifyImage(header, memory.table, memory.plans), []);
+  return site;
+}
+
+function untilLive({ api }: TestDaemon): Promise<true> {
+  return until("the configuration is in force", async () => {
+    return (await api("/api/v1/status")).body.source === "live";
+  });
+}
+
 test("the state of release 0.1.0 opens whole, without any primary running", async (t) => {
-  const { node: _, ...sections } = parseYaml(
-    readFileSync(join(RELEASE, "azimuth.yaml"), "utf8"),
-  ) as Sections;
-  const site = createSite(t, sections);
-  cpSync(join(RELEASE, "zones"), site.path("zones"), { recursive: true });
-  cpSync(join(RELEASE, "stored"), site.path("state"), { recursive: true });
+  const site = copySample(t, "e44e299");
   // The fetched zone was confirmed a moment ago: how long it lasts is not what is tried here.
   const times = JSON.parse(readFileSync(site.path("state/zones/fetched.example.json"), "utf8"));
   const now = Date.now();
   const fresh = { ...times, confirmedAt: now, expiresAt: now + times.times.expireSecs * 1000 };
   site.write("state/zones/fetched.example.json", JSON.stringify(fresh));
-
-  const memory = createMemory(64);
-  const { header } = readTable(memory, site.path("state"));
-  assert.ok(header !== null, "the saved table is read");
-  assert.deepEqual(verifyImage(header, memory.table, memory.plans), []);
 
   const server = await startTestDaemon(site);
   const look = async (): Promise<readonly string[]> =>
@@ -71,9 +91,7 @@ test("the state of release 0.1.0 opens whole, without any primary running", asyn
     ).flat();
   const expected = ["203.0.113.1", '"kept across releases"', '"fetched twice"', "192.0.2.1"];
   assert.deepEqual(await look(), expected, "from the saved table, before anything is compiled");
-  await until("the configuration is in force", async () => {
-    return (await server.api("/api/v1/status")).body.source === "live";
-  });
+  await untilLive(server);
   assert.deepEqual(await look(), expected);
   const gone = await askUdp(server.v4, { name: "gone.example.org.", type: "A" });
   assert.equal(gone.message.rcode, 3);
@@ -86,4 +104,105 @@ test("the state of release 0.1.0 opens whole, without any primary running", asyn
   const serials = reply!.answers.filter(({ type }) => type === Type.SOA);
   assert.ok(serials.length > 2, "differences, and not the whole zone");
   assert.match(rdataOf(serials.slice(1, 2))[0]!, / 10 /);
+});
+
+/** Questions to a single server of 0.2.0, with their answers. */
+const SINGLE: readonly (readonly [name: string, type: string, answer: string, client?: string])[] =
+  [
+    ["new1.example.org.", "A", "203.0.113.1"],
+    ["new2.example.org.", "TXT", '"kept across releases"'],
+    ["api.example.org.", "A", "203.0.113.3"],
+    ["kept.fetched.example.", "TXT", '"fetched twice"'],
+    ["note.edited.example.", "TXT", '"appended to the table"'],
+    ["www.steered.example.", "A", "198.51.100.1"],
+    ["www.steered.example.", "A", "198.51.100.1", "85.0.0.0/24"],
+    ["www.steered.example.", "A", "198.51.100.1", "8.8.8.0/24"],
+    ["www.steered.example.", "A", "203.0.113.101", "10.3.1.0/24"],
+  ];
+
+test("the state of a single server of release 0.2.0 opens whole", async (t) => {
+  const site = copySample(t, "9f1ebea6/single");
+  const edited = readFileSync(site.path("zones/edited.example.zone"));
+  // Then only the changes that were appended to the table have this zone.
+  rmSync(site.path("zones/edited.example.zone"));
+  const server = await startTestDaemon(site);
+  const key = {
+    name: nameFromText("edit.")!,
+    algorithm: "hmac-sha256",
+    secret: new TextEncoder().encode("stored-state-test-key-0001"),
+  } as const;
+  const zone = updatedZone(server.v4, "example.org.", key);
+  const servesAll = async (): Promise<void> => {
+    for (const [name, type, answer, client] of SINGLE) {
+      assert.deepEqual(await ask(server.v4, name, type, client), [answer], name);
+    }
+    for (const name of ["gone.example.org.", "old.example.org."]) {
+      assert.equal((await askUdp(server.v4, { name, type: "A" })).message.rcode, 3, name);
+    }
+    assert.equal(await zone.serial(), 14);
+  };
+  await servesAll();
+  await untilLive(server);
+  await servesAll();
+  site.replace("zones/edited.example.zone", edited);
+  await until("the zone file is read", async () => {
+    return (await server.api("/api/v1/zones/edited.example")).body.state === "loaded";
+  });
+  await servesAll();
+
+  const stream = await openStream(server.v4);
+  stream.socket.write(framed(ixfrSince(10)));
+  const [reply] = await stream.got(1);
+  stream.socket.destroy();
+  // After the first SOA, each one switches between removed and added records (RFC 1995 §4).
+  let soas = 0;
+  const removed = reply!.answers.filter(({ type }) => {
+    if (type === Type.SOA) soas += 1;
+    return type !== Type.SOA && soas % 2 === 0;
+  });
+  const owners = removed.map(({ owner }) => nameToText(owner));
+  assert.deepEqual(owners.sort(), ["gone.example.org.", "old.example.org."]);
+
+  const forced = (await server.api("/api/v1/forced")).body as { reason: string }[];
+  assert.deepEqual(
+    forced.map(({ reason }) => reason),
+    ["stored drain", "stored force"],
+  );
+  const audit = await runVerb(site, "audit", "--json", "--socket", site.socket);
+  assert.equal(JSON.parse(audit.out).length, 5);
+  assert.equal(await zone.update("later 300 A 203.0.113.9"), 0);
+  await zone.serves("later", ["203.0.113.9"]);
+  assert.equal(await zone.serial(), 15);
+});
+
+test("the state of a cluster of release 0.2.0 opens whole", async (t) => {
+  const servers = { ns1: `127.0.0.1:${await freePort()}` };
+  const cluster = { servers, certificate: "ns1.pem", key: "ns1.key", ca: "ns1.pem" };
+  const site = copySample(t, "9f1ebea6/cluster", { name: "ns1", cluster });
+  const { certificate, key } = makeSelfSigned(["ns1"]);
+  site.write("ns1.pem", certificate);
+  site.write("ns1.key", key);
+  const server = await startTestDaemon(site);
+  const look = async () => [
+    ...(await ask(server.v4, "rev.shared.example.", "TXT")),
+    ...(await ask(server.v4, "www.shared.example.")),
+  ];
+  const run = async (...args: readonly string[]): Promise<string> => {
+    const { code, out, err } = await runVerb(site, ...args, "--socket", site.socket);
+    assert.equal(code, 0, out + err);
+    return out;
+  };
+  assert.deepEqual(await look(), ['"revision 3"', "198.51.100.3"]);
+  await untilLive(server);
+  assert.deepEqual(await look(), ['"revision 3"', "198.51.100.3"]);
+  await until("the cluster has a leader", async () => run("fleet"));
+  const reasons = (await run("history")).match(/stored revision \d/g)!;
+  assert.deepEqual(
+    reasons.sort(),
+    [1, 2, 3].map((n) => `stored revision ${n}`),
+  );
+  assert.match(await run("rollback", "1", "--yes"), /revision 4/i);
+  assert.deepEqual(await look(), ['"revision 1"', "198.51.100.1"]);
+  assert.match(await run("undrain", "fra"), /all servers/);
+  assert.deepEqual((await server.api("/api/v1/forced")).body, []);
 });

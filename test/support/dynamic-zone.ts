@@ -15,7 +15,7 @@ import { recordOf } from "./transfers.ts";
 const secret = Buffer.alloc(32, 7);
 /** Of the key `k1`, in base64. */
 export const UPDATE_SECRET = secret.toString("base64");
-const key: TsigKey = {
+const K1: TsigKey = {
   ...{ name: nameFromText("k1.")!, algorithm: "hmac-sha256", secret: new Uint8Array(secret) },
 };
 
@@ -42,7 +42,11 @@ export interface Dynamic {
 }
 
 export function dynamicZone(server: BoundAddress, name: string): Dynamic {
-  const apex = `${name}.example.`;
+  return updatedZone(server, `${name}.example.`, K1);
+}
+
+/** The same of any zone, with any key. */
+export function updatedZone(server: BoundAddress, apex: string, key: TsigKey): Dynamic {
   const full = (owner: string): string => (owner === "@" ? apex : `${owner}.${apex}`);
   const zone: Dynamic = {
     update(...lines) {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decides which files are watched, and handles changes of them. */
 import { resolve } from "node:path";
+import type { Fault } from "../../src/base/faults.ts";
+import { isTransient, TRANSIENT_RETRY_MS } from "../../src/base/reason.ts";
 import type { FileStamp } from "../../src/compile/zone.ts";
 import { credentialFiles } from "../../src/config/load.ts";
 import { zoneChanges } from "../../src/resource/changes.ts";
@@ -58,6 +60,10 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     else watcher.addFiles(fresh);
     fresh = [];
   };
+  const retry = setInterval(
+    () => retryTransient(options.configuration()),
+    TRANSIENT_RETRY_MS,
+  ).unref();
   return {
     look() {
       if (timer !== null) {
@@ -82,9 +88,18 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     },
     close() {
       if (timer !== null) clearTimeout(timer);
+      clearInterval(retry);
       watcher.close();
     },
   };
+}
+
+/** A file that could not be read for a lack of descriptors does not change, so no event comes. */
+function retryTransient({ state, reload, refresh }: Configuration): void {
+  const hasTransient = (faults: readonly Fault[]) =>
+    faults.some(({ detail }) => isTransient(detail));
+  if (state.isRefused && hasTransient(state.faults)) reload(false);
+  else if (hasTransient(state.credentialFaults)) refresh();
 }
 
 function onChange(options: ChangedFilesOptions, files: readonly string[], members: Members): void {

@@ -10,6 +10,7 @@
  */
 import type { MessagePort } from "node:worker_threads";
 import { faults as catalogue, errorsFirst, type Fault } from "../../src/base/faults.ts";
+import { isTransient, TRANSIENT_RETRY_MS } from "../../src/base/reason.ts";
 import { HELPER_SIZE_MIN } from "../../src/compile/batches.ts";
 import { type Compilers, createCompilers } from "../../src/compile/compilers.ts";
 import type { MapResult } from "../../src/compile/map.ts";
@@ -115,6 +116,8 @@ interface LoopState {
   closed: boolean;
   /** The update whose zone is asked for right now. */
   offered: ZoneUpdate | null;
+  /** Apexes and ids that are to be read again soon. */
+  retries: { readonly zones: Set<string>; readonly maps: Set<string> };
 }
 
 export function createLoop(options: LoopOptions): Loop {
@@ -147,6 +150,7 @@ export function createLoop(options: LoopOptions): Loop {
     targets: [],
     closed: false,
     offered: null,
+    retries: { zones: new Set(), maps: new Set() },
   };
   return {
     core,
@@ -216,6 +220,25 @@ function zoneCompiled(s: LoopState, result: ZoneResult): void {
   options.tracer?.compiled(`zone ${apex}`, built === null ? (faults[0]?.detail ?? "refused") : "");
   feed(s, { kind: "zone-compiled", now: options.now(), apex, built, faults, updated });
   if (built === null) options.onRefused?.(apex);
+  if (built === null) retryTransient(s, faults, "zones", apex);
+}
+
+/** The watcher does not report a file again that met, say, a lack of descriptors. */
+function retryTransient(
+  s: LoopState,
+  faults: readonly Fault[],
+  kind: "zones" | "maps",
+  id: string,
+): void {
+  if (!faults.some(({ detail }) => isTransient(detail))) return;
+  if (s.retries.zones.size + s.retries.maps.size === 0) {
+    setTimeout(() => {
+      const [zones, maps] = [[...s.retries.zones], [...s.retries.maps]];
+      s.retries = { zones: new Set(), maps: new Set() };
+      feed(s, { kind: "files-changed", now: s.options.now(), zones, maps });
+    }, TRANSIENT_RETRY_MS).unref();
+  }
+  s.retries[kind].add(id);
 }
 
 function mapCompiled(
@@ -231,6 +254,7 @@ function mapCompiled(
   logFaults(options.log, `map ${id}`, faults);
   options.tracer?.compiled(`map ${id}`, built === null ? (faults[0]?.detail ?? "refused") : "");
   feed(s, { kind: "map-compiled", now: options.now(), id, built, regions, latencies, faults });
+  retryTransient(s, faults, "maps", id);
 }
 
 function carryOut(s: LoopState, effect: ControlEffect): void {

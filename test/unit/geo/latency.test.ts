@@ -47,5 +47,13 @@ test("what is no measurement is left out and counted", () => {
     rows: [{ region: 1, pop: "fra", ms: 3 }],
     skipped: 5,
     firstSkipped: SAMPLES_MIN + 1,
+    why: "it has no id of a POP",
   });
+});
+
+test("a list without a column says which one is missing", () => {
+  const why = (line: string) => read(["title", line]).why;
+  assert.match(why("192.0.2.1,fra")!, /no milliseconds/);
+  assert.match(why("192.0.2.1,12")!, /no id of a POP/);
+  assert.match(why("fra,12")!, /no address/);
 });

@@ -121,3 +121,7 @@ test("all clients of a region are looked at, each address family counts, and nam
   const second = TRIAL_CONFIG.replace("pool: web }", "pool: web, skip: 2 }");
   assert.deepEqual(await run(second, "survive: pop\n"), [null, null, null]);
 });
+
+test("a file without any test is an error", async (t) => {
+  for (const text of ["", "expect: []\n"]) assert.match(String(await run(t, text)), /has no tests/);
+});
