@@ -25,7 +25,7 @@ import { hasSavedTable } from "../io/saved-name.ts";
 import { trimRegularly } from "../io/spare-memory.ts";
 import { guardThread } from "../telemetry/guard.ts";
 import { createLog } from "../telemetry/log.ts";
-import { writeStderr } from "../telemetry/stderr.ts";
+import { logLine, writeStderr } from "../telemetry/stderr.ts";
 import { untilReleased } from "./claim.ts";
 import { type Early } from "./early.ts";
 import { threadEntries } from "./entries.ts";
@@ -178,7 +178,11 @@ async function serve(configFile: string, early: Early | null): Promise<number> {
   // What it was asked for may have come after the file was read.
   if (reloadAsked) daemon.reload();
   manager = await serviceManager();
-  const handedOver = announce(daemon, manager, predecessor !== null);
+  // Without its upgrader, say for a lack of descriptors, the server still answers and can be stopped.
+  const handedOver = announce(daemon, manager, predecessor !== null).catch((error) => {
+    writeStderr(logLine("error", { reason: reasonOf(error) }, "this server cannot be upgraded"));
+    return new Promise<never>(() => {});
+  });
   if ((await Promise.race([stopAsked, handedOver])) === "stop") await manager?.stopping();
   await daemon.stop();
   return 0;
