@@ -105,9 +105,9 @@ export function createReader(): LineReader {
 }
 
 /** `192.0.2.7 12.5`, also with a comma, a semicolon or a prefix length. */
-const PLAIN = /^"?([\da-f.:]*[.:][\da-f.:]+)(?:\/\d+)?"?[\s,;]+([\d.]+)\s*$/i;
+const PLAIN = /^"?([\da-f]*[.:][\da-f.:]+)(?:\/\d+)?"?[\s,;]+([\d.]+)\s*$/i;
 /** Own address and port, then those of the client: `[::1]:443 [2001:db8::7]:50312`. */
-const PAIR = /\S:\d+\s+(?:\[([\da-f.:]+)\S*\]|([\d.]+)):\d+(?:\s|$)/i;
+const PAIR = /\S:\d+\s+(?:\[([\da-f.:]+)(?:%[^\s\]]*)?\]|([\d.]+)):\d+(?:\s|$)/i;
 
 /** The /24 or /48 of an address; null if it is none, or of a special kind. */
 export function networkOf(address: string): string | null {

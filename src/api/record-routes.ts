@@ -22,6 +22,7 @@ import {
 } from "./problem.ts";
 import { isAscii, notAscii, readRecordData } from "./record-data.ts";
 import {
+  ERRORS_MAX,
   errorsReply,
   list,
   noQuery,
@@ -38,6 +39,9 @@ import { inSlices } from "./work-queue.ts";
 const LIMIT_DEFAULT = 1000;
 /** Changes of one request: they are published together. */
 const CHANGES_MAX = 10_000;
+/** Octets before the data of a record whose name is compressed (RFC 1035 §4.1.3). */
+const RECORD_HEAD_SIZE = 12;
+const MESSAGE_SIZE_MAX = 65_535;
 
 const domainName = z.string().refine((text) => nameFromText(text) !== null, "is not a domain name");
 const typeName = z.string().refine((text) => typeNumber(text) > 0, "is not an RR type");
@@ -50,6 +54,7 @@ const dataBody = z.strictObject({
   ttl: z.int().min(0).max(TTL_MAX).describe("Seconds."),
   data: z
     .array(z.string())
+    .max(Math.floor(MESSAGE_SIZE_MAX / RECORD_HEAD_SIZE))
     .describe(
       "Data of each record, as in a zone file but without comments. Names are absolute, with or without final dot. TXT that does not begin with a quote is one text, and is served as it is.",
     ),
@@ -191,7 +196,9 @@ async function change(
   const reading = readSets(changes, lowerName(apex), sets, (index, field, detail) => {
     errors.push({ field: fieldOf(index, field), detail });
   });
-  await inSlices(reading, () => {});
+  await inSlices(reading, () => {
+    if (errors.length > ERRORS_MAX) reading.return(undefined);
+  });
   if (errors.length > 0) return errorsReply("A record is not valid.", errors);
   const wanted = {
     serial,
@@ -251,9 +258,6 @@ function* readSets(
 }
 
 const SINGLE_TYPES: ReadonlySet<number> = new Set([Type.CNAME, Type.DNAME, Type.SOA]);
-/** Octets before the data of a record whose name is compressed (RFC 1035 §4.1.3). */
-const RECORD_HEAD_SIZE = 12;
-const MESSAGE_SIZE_MAX = 65_535;
 
 const inTurn = createTurns();
 

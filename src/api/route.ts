@@ -115,7 +115,7 @@ export function route<Q extends z.ZodObject, B extends z.ZodObject = z.ZodObject
 }
 
 /** Errors that one refusal names. */
-const ERRORS_MAX = 100;
+export const ERRORS_MAX = 100;
 
 function refuse(detail: string, { issues }: z.ZodError, sent: unknown): Reply {
   const errors = issues.slice(0, ERRORS_MAX + 1).flatMap((issue) => errorsOf(issue, sent));

@@ -8,9 +8,9 @@
  */
 import { type Prefix, parsePrefix } from "../geo/prefix.ts";
 import { subtractPrefixes } from "../geo/subtract.ts";
-import { type BindLists, type Blackhole, rowsOf } from "./import-bind-lists.ts";
+import { type BindLists, type Blackhole, mayEnter, rowsOf } from "./import-bind-lists.ts";
 import { blockOf, type Part, type Statement, wordOf } from "./import-bind-text.ts";
-import { createDraft, type Draft, INCLUDE_DEPTH_MAX, networkOf, note } from "./import-draft.ts";
+import { createDraft, type Draft, networkOf, note } from "./import-draft.ts";
 
 const prefixOf = (text: string): Prefix => parsePrefix(text) as Prefix;
 const ALL_V4 = prefixOf("0.0.0.0/0");
@@ -24,7 +24,7 @@ export function blackholeOf(
 ): Blackhole | undefined {
   if (statement === null) return undefined;
   const unknown: string[] = [];
-  const networks = matchedBy(blockOf(statement), lists, unknown, 0);
+  const networks = matchedBy(blockOf(statement), lists, unknown, []);
   if (networks.length === 0 && unknown.length === 0) return undefined;
   const answered = subtractPrefixes(ALL_V4, networks);
   const isPrivate = answered.reduce((part, { length }) => part + 2 ** -length, 0) < 0.5;
@@ -44,7 +44,7 @@ function matchedBy(
   list: readonly Statement[],
   lists: BindLists,
   unknown: string[],
-  depth: number,
+  around: readonly Statement[],
 ): readonly Prefix[] {
   const matched: Prefix[] = [];
   const excepted: Prefix[] = [];
@@ -54,8 +54,8 @@ function matchedBy(
     const [first = ""] = element;
     const acl = lists.acls.get(wordOf(first).toLowerCase());
     const inner = typeof first === "string" ? acl && blockOf(acl) : first;
-    if (!isNegated && inner !== undefined && depth < INCLUDE_DEPTH_MAX) {
-      const own = matchedBy(inner, lists, unknown, depth + 1);
+    if (!isNegated && inner !== undefined && (acl === undefined || mayEnter(acl, around))) {
+      const own = matchedBy(inner, lists, unknown, acl === undefined ? around : [...around, acl]);
       for (const one of own) matched.push(...subtractPrefixes(one, excepted));
       continue;
     }

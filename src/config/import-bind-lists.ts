@@ -111,11 +111,16 @@ export function isOpen(lists: BindLists, statement: Statement): boolean {
   return open.includes(null) || (open.includes("0.0.0.0/0") && open.includes("::/0"));
 }
 
-/** Null if there is an exception in it. */
+/** Whether to follow a name to its list. One that names itself would multiply at every level. */
+export function mayEnter(list: Statement, around: readonly Statement[]): boolean {
+  return around.length < INCLUDE_DEPTH_MAX && !around.includes(list);
+}
+
+/** Null if there is an exception in it. `around`: the named lists that it is in. */
 export function rowsOf(
   context: ListContext,
   list: readonly Statement[],
-  depth = 0,
+  around: readonly Statement[] = [],
 ): readonly Row[] | null {
   const out: Row[] = [];
   for (const { parts } of list) {
@@ -124,7 +129,7 @@ export function rowsOf(
     // It means "not any": what follows it lets in nobody.
     if (wordOf(first).toLowerCase() === "none") return out;
     const rows =
-      typeof first === "string" ? wordRows(context, parts, depth) : rowsOf(context, first, depth);
+      typeof first === "string" ? wordRows(context, parts, around) : rowsOf(context, first, around);
     if (rows === null) return null;
     out.push(...rows);
   }
@@ -134,7 +139,7 @@ export function rowsOf(
 function wordRows(
   context: ListContext,
   parts: readonly Part[],
-  depth: number,
+  around: readonly Statement[],
 ): readonly Row[] | null {
   const { draft, lists, at, what } = context;
   const word = wordOf(parts[0]).toLowerCase();
@@ -146,8 +151,8 @@ function wordRows(
     return ["127.0.0.1", "::1"].map((prefix) => ({ prefix, key: null }));
   }
   const acl = lists.acls.get(word);
-  if (acl !== undefined && depth < INCLUDE_DEPTH_MAX)
-    return rowsOf(context, blockOf(acl), depth + 1);
+  if (acl !== undefined && mayEnter(acl, around))
+    return rowsOf(context, blockOf(acl), [...around, acl]);
   if (/^[\d.]+(?:\/\d+)?$|:/.test(word)) return [{ prefix: wholePrefix(word), key: null }];
   note(draft, at, `${what}: ${word} is left out`);
   return [];

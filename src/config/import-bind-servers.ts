@@ -7,8 +7,9 @@
  */
 import { contains, covers, parseAddress, parsePrefix } from "../geo/prefix.ts";
 import type { ListContext } from "./import-bind-lists.ts";
+import { mayEnter } from "./import-bind-lists.ts";
 import { after, blockOf, find, keyword, type Statement, wordOf } from "./import-bind-text.ts";
-import { type Draft, INCLUDE_DEPTH_MAX, note, remoteId, sourceFor } from "./import-draft.ts";
+import { type Draft, note, remoteId, sourceFor } from "./import-draft.ts";
 
 /** Options with the local address of transfers and of NOTIFY. */
 export const SOURCE_KEYS: readonly string[] = ["transfer-source", "notify-source"].flatMap(
@@ -23,14 +24,14 @@ export interface ServersContext extends ListContext {
 /** `also-notify port 53 { 192.0.2.1 key "k"; };`: ids of the servers. */
 export function serversOf(context: ServersContext, statement: Statement): readonly string[] {
   const option = keyword(statement) === "also-notify" ? "notify-source" : "transfer-source";
-  return serversAt({ ...context, option }, statement, null, 0);
+  return serversAt({ ...context, option }, statement, null, []);
 }
 
 function serversAt(
   context: ServersContext & { readonly option: string },
   statement: Statement,
   outerKey: string | null,
-  depth: number,
+  around: readonly Statement[],
 ): readonly string[] {
   const { draft, lists, at, what } = context;
   const port = after(statement.parts, "port") ?? lists.port;
@@ -44,7 +45,7 @@ function serversAt(
     }
     const list = lists.primaries.get(host.toLowerCase());
     if (list !== undefined) {
-      return depth < INCLUDE_DEPTH_MAX ? serversAt(context, list, key, depth + 1) : [];
+      return mayEnter(list, around) ? serversAt(context, list, key, [...around, list]) : [];
     }
     const address = parseAddress(host);
     if (address && lists.blackhole?.networks.some((one) => contains(one, address.octets))) {

@@ -100,6 +100,9 @@ function includedBy(pattern: string, { folder, directory }: Bases): readonly str
     : includedFiles(pattern, folder);
 }
 
+/** Of blocks in blocks, which are read by recursion. */
+const LEVELS_MAX = 64;
+
 function statementsOf(
   file: string,
   read: ReadText,
@@ -117,7 +120,9 @@ function statementsOf(
       statementsOf(one, read, depth + 1, statement.at, bases),
     );
   };
-  const block = (opened: Place | null): readonly Statement[] => {
+  const block = (opened: Place | null, level: number): readonly Statement[] => {
+    if (level > LEVELS_MAX)
+      throw new ImportError(opened!, `more than ${LEVELS_MAX} blocks in each other`);
     const out: Statement[] = [];
     let parts: Part[] = [];
     let line = 0;
@@ -128,7 +133,7 @@ function statementsOf(
       if (token.word) parts.push(token.text);
       else if (token.text === "{") {
         next += 1;
-        parts.push(block({ file, line: token.line }));
+        parts.push(block({ file, line: token.line }, level + 1));
       } else if (token.text === ";") {
         if (parts.length > 0) out.push(...include({ at, parts }));
         parts = [];
@@ -140,5 +145,5 @@ function statementsOf(
     if (parts.length > 0) throw new ImportError({ file, line }, "; is missing at the end");
     return out;
   };
-  return block(null);
+  return block(null, 0);
 }

@@ -92,17 +92,22 @@ export function readResolvers(text: string): ResolverList {
   return { rows, uses, ...seen, order };
 }
 
+/** Characters of a line that are read: far more than its columns need. */
+const LINE_SIZE_MAX = 4096;
+
 /** Names of cities have spaces, and in quotes commas. A comment may follow. */
 function fieldsOf(line: string): readonly string[] {
   const fields: string[] = [];
-  for (const [, quoted, plain = "", end] of line.matchAll(
-    /\s*(?:"([^"]*)"|([^,;\t"#]*))\s*([,;\t#]|$)/g,
-  )) {
+  // With a stray quote, the pattern below would try every way to divide long runs of blanks.
+  const short = line.replace(/\s{2,}/g, (run) => (run.includes("\t") ? "\t" : " "));
+  for (const [, quoted, plain = "", end] of short
+    .slice(0, LINE_SIZE_MAX)
+    .matchAll(/\s*(?:"([^"]*)"|([^,;\t"#]*))\s*([,;\t#]|$)/g)) {
     fields.push((quoted ?? plain).trim());
     if (end !== "," && end !== ";" && end !== "\t") break;
   }
   // Columns may be separated by spaces alone.
-  const [, address, rest] = /^([\da-f.:/]*[.:]\S*)\s+(.+)$/i.exec(fields[0] ?? "") ?? [];
+  const [, address, rest] = /^([\da-f/]*[.:]\S*)\s+(.+)$/i.exec(fields[0] ?? "") ?? [];
   return address === undefined ? fields : [address, rest!, ...fields.slice(1)];
 }
 

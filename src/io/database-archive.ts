@@ -38,6 +38,8 @@ async function memberOf(archive: Uint8Array): Promise<Uint8Array | string> {
   members.end(archive);
   try {
     for await (const member of members) {
+      // A folder may claim a size, and the library then never ends its content.
+      if (member.header.type === "directory") continue;
       const parts: Uint8Array[] = [];
       for await (const part of member) parts.push(part as Uint8Array);
       // One part is a view of the archive; a copy would double the memory.

@@ -93,7 +93,7 @@ function controlFrame(type: number, contentType: string): Buffer {
 }
 
 /** The type of a whole control frame, null while octets are missing, 0 if it is none. */
-function controlOf(octets: Buffer): number | null {
+export function controlOf(octets: Buffer): number | null {
   if (octets.length < 12) return null;
   const size = octets.readUInt32BE(4);
   if (octets.readUInt32BE(0) !== 0 || size < 4 || size > CONTROL_SIZE_MAX) return 0;

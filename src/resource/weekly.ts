@@ -22,7 +22,7 @@ const DAY_MS = DAY_MINUTES * MINUTE_MS;
 
 /** The spans of a text, or what is wrong with it. */
 export function parseWeekly(text: string): readonly Span[] | string {
-  const found = /^\s*([a-z][a-z\s,\u2013-]*?)?\s*(\d.*?)?\s*$/i.exec(text);
+  const found = /^([a-z][a-z ,\u2013-]*?)? ?(\d.*)?$/i.exec(text.trim().replace(/\s+/g, " "));
   if (found === null || text.trim() === "") return `${text} is not like "Mon-Fri 18:00-23:00"`;
   const days = parseDays(found[1] ?? "daily");
   if (typeof days === "string") return days;

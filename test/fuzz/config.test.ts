@@ -13,6 +13,7 @@ import fc from "fast-check";
 import { hasError } from "../../src/base/faults.ts";
 import { textOf } from "../../src/base/text.ts";
 import { loadConfigText } from "../../src/config/load.ts";
+import { assertBounded } from "../support/fuzz.ts";
 import { configWith, FILE, OPTIONS } from "../support/marked-config.ts";
 import "../support/seeded.ts";
 
@@ -35,7 +36,7 @@ for (const name of readdirSync(corpus)) {
 }
 
 test("any octets", () => {
-  fc.assert(
+  assertBounded(
     fc.property(fc.uint8Array({ maxLength: 200 }), (octets) => property(octets)),
     { numRuns: 500 },
   );
@@ -69,7 +70,7 @@ const words = fc.constantFrom(
 );
 
 test("text from the parts of a configuration", () => {
-  fc.assert(
+  assertBounded(
     fc.property(fc.array(words, { maxLength: 60 }), (parts) => {
       property(new TextEncoder().encode(parts.join("")));
     }),
@@ -80,7 +81,7 @@ test("text from the parts of a configuration", () => {
 test("a sound configuration with some octets changed", () => {
   const sound = new TextEncoder().encode(configWith({}));
   const change = fc.tuple(fc.nat(sound.length - 1), fc.integer({ min: 0, max: 127 }));
-  fc.assert(
+  assertBounded(
     fc.property(fc.array(change, { minLength: 1, maxLength: 4 }), (changes) => {
       const octets = sound.slice();
       for (const [at, octet] of changes) octets[at] = octet;

@@ -21,6 +21,7 @@ import type { FoldedMap, Region } from "../../src/geo/types.ts";
 import { readMmdb } from "../../src/io/mmdb.ts";
 import type { Policy, Pop } from "../../src/resource/types.ts";
 import { importConfig } from "../../src/server/importing.ts";
+import { assertBounded } from "../support/fuzz.ts";
 import {
   GDNSD_CENTERS,
   GDNSD_INCLUDED,
@@ -153,7 +154,7 @@ test("a random map serves each client as gdnsd does", {
     "@ SOA a b 1 2 3 4 5\n@ NS a\na 60 A 192.0.2.1\nw 60 DYNA geoip!www\n",
   );
   const dcmap = CENTERS.map((one, i) => `${one} => 192.0.2.${i + 1}`).join(", ");
-  fc.assert(
+  assertBounded(
     fc.property(worlds, ({ map, nets, auto }) => {
       const text = `plugins => { geoip => { maps => { m => {
   geoip2_db => city.mmdb, datacenters => [ ${CENTERS.join(", ")} ]
@@ -277,7 +278,7 @@ plugins => { ${GDNSD_SETS} ${GDNSD_CENTERS} }\n`;
   const property = fc.property(edits, (list) => {
     if (look(spoiled(config, list))) good += 1;
   });
-  fc.assert(property, { numRuns: 1000 });
+  assertBounded(property, { numRuns: 1000 });
 
   assert.ok(good > 10, `only ${good} were good`);
 });

@@ -12,6 +12,7 @@ import { importBind } from "../../src/config/import-bind.ts";
 import type { Imported, ReadText } from "../../src/config/import-draft.ts";
 import { importKnot } from "../../src/config/import-knot.ts";
 import { importNsd } from "../../src/config/import-nsd.ts";
+import { assertBounded } from "../support/fuzz.ts";
 import "../support/seeded.ts";
 
 const SECRET = "c2VjcmV0c2VjcmV0c2VjcmV0";
@@ -111,7 +112,7 @@ for (const [name, importer, sample] of SAMPLES) {
   test(`${name}: a sample, spoiled`, () => {
     const whole = importer("/k.conf", () => ({ text: sample }));
     assert.equal(Object.keys(parse(whole.yaml!).zones).length, 2);
-    fc.assert(
+    assertBounded(
       fc.property(edits, (list) => {
         let text = sample;
         for (const { at, cut, put } of list) {

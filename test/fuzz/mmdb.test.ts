@@ -14,6 +14,7 @@ import { severityOf } from "../../src/base/faults.ts";
 import { foldMap } from "../../src/geo/build.ts";
 import type { WalkedDatabase } from "../../src/geo/types.ts";
 import { walkMmdb } from "../../src/io/mmdb.ts";
+import { assertBounded } from "../support/fuzz.ts";
 import { checkPartition, mapRules, networksOf } from "../support/geo.ts";
 import { asnSpec, citySpec, countrySpec } from "../support/mmdb-files.ts";
 import { writeMmdb } from "../support/mmdb-writer.ts";
@@ -108,7 +109,7 @@ function positionOf([where, n]: readonly [string, number], size: number): number
 test("octets changed at random", () => {
   const octet = fc.oneof(fc.constantFrom(0, 1, 0x20, 0x3f, 0x5f, 0xe0, 0xff), fc.nat(255));
   const changes = fc.array(fc.tuple(spot, octet), { minLength: 1, maxLength: 12 });
-  fc.assert(
+  assertBounded(
     fc.property(fc.constantFrom(...seeds), changes, (file, list) => {
       const octets = Uint8Array.from(file);
       for (const [at, value] of list) octets[positionOf(at, octets.length)] = value;
@@ -120,7 +121,7 @@ test("octets changed at random", () => {
 });
 
 test("pieces moved about", () => {
-  fc.assert(
+  assertBounded(
     fc.property(fc.constantFrom(...seeds), spot, spot, fc.nat(400), (file, from, to, size) => {
       const octets = Uint8Array.from(file);
       const at = positionOf(from, octets.length);
@@ -134,7 +135,7 @@ test("pieces moved about", () => {
 
 test("octets that never were a database", () => {
   const marker = [0xab, 0xcd, 0xef, ...new TextEncoder().encode("MaxMind.com")];
-  fc.assert(
+  assertBounded(
     fc.property(
       fc.uint8Array({ maxLength: 200 }),
       fc.uint8Array({ maxLength: 80 }),

@@ -22,6 +22,7 @@ import { createPlans, PLAN_ROW_SIZE, setPlan } from "../../src/table/plans.ts";
 import { tableViews, viewsOf } from "../../src/table/reader.ts";
 import { liveExtents } from "../../src/table/table-image.ts";
 import { soundTable } from "../support/broken.ts";
+import { assertBounded } from "../support/fuzz.ts";
 import { member, placeGroup } from "../support/group-rows.ts";
 import "../support/seeded.ts";
 
@@ -135,7 +136,7 @@ test("the sound table answers", () => {
 test("O2: an accepted table gives answers that walk to the end", () => {
   let accepted = 0;
   const mutation = fc.tuple(fc.constantFrom(...targets), fc.nat(0xffff), fc.nat(255));
-  fc.assert(
+  assertBounded(
     fc.property(fc.array(mutation, { minLength: 1, maxLength: 2 }), (list) => {
       for (const [part, at, value] of list) views.u8[part.ref + (at % part.size)] = value;
       try {

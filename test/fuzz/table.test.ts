@@ -15,6 +15,7 @@ import { type TableViews, viewsOf } from "../../src/table/reader.ts";
 import { liveExtents, restoreImage } from "../../src/table/table-image.ts";
 import { soundTable } from "../support/broken.ts";
 import { dumpTable } from "../support/dump.ts";
+import { assertBounded } from "../support/fuzz.ts";
 import { digest } from "../support/tables.ts";
 import "../support/seeded.ts";
 
@@ -61,7 +62,7 @@ function mutated(list: readonly Mutation[]): TableViews {
 let accepted = 0;
 
 test("any mutation is refused, or the table is sound in every read", () => {
-  fc.assert(
+  assertBounded(
     fc.property(fc.array(mutation, { minLength: 1, maxLength: 4 }), (list) => {
       const views = mutated(list);
       if (openTable(views, root).length > 0) return;
@@ -84,7 +85,7 @@ test("with digests any mutation is refused, but for what each process numbers it
       .flatMap(({ zones }) => [...zones.values()])
       .map(({ header }) => ({ at: header.ref + SEGMENT_SIZE + ZONE_TALLY, size: 2 })),
   ];
-  fc.assert(
+  assertBounded(
     fc.property(mutation, (one) => {
       const views = mutated([one]);
       for (const { at, size } of own) views.u8.set(sound.subarray(at, at + size), at);
@@ -99,7 +100,7 @@ test("with digests any mutation is refused, but for what each process numbers it
 });
 
 test("any octets at all: no throw, no hang", () => {
-  fc.assert(
+  assertBounded(
     fc.property(fc.uint8Array({ minLength: 16, maxLength: 400 }), fc.nat(500), (octets, ref) => {
       const views = viewsOf(octets);
       openTable(views, ref, { digest, planRowCount: 1 });
@@ -111,7 +112,7 @@ test("any octets at all: no throw, no hang", () => {
 
 test("any segment that claims a kind: no throw, no hang", () => {
   const body = fc.uint8Array({ minLength: 64, maxLength: 1024 });
-  fc.assert(
+  assertBounded(
     fc.property(body, fc.nat(5), (octets, kind) => {
       const views = viewsOf(octets);
       views.u32.set([0x415a0001 + kind, views.u8.length - 16], 4);
@@ -125,7 +126,7 @@ test("a mutated map or steering segment is refused, or sound", () => {
   const steered = soundTable("steered");
   const parts = [...steered.maps, steered.steering!];
   const place = fc.tuple(fc.constantFrom(...parts), fc.nat(0xffffffff), fc.nat(0xffffffff));
-  fc.assert(
+  assertBounded(
     fc.property(place, ([one, at, value]) => {
       const word = (one.ref >> 2) + (at % (one.size >> 2));
       const before = steered.views.u32[word]!;

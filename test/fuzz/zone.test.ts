@@ -18,6 +18,7 @@ import { awaitsHints, rdataToText, validRdata } from "../../src/dns/rdata.ts";
 import { checkZone } from "../../src/zone/check.ts";
 import { recordOwner, recordRdata, recordTtl, recordType } from "../../src/zone/records.ts";
 import { createScanner, type ScanOptions, type ScanResult, scanZone } from "../../src/zone/scan.ts";
+import { assertBounded } from "../support/fuzz.ts";
 import "../support/seeded.ts";
 
 const APEX = nameFromText("example.org.")!;
@@ -86,7 +87,7 @@ test("the corpus", () => {
 });
 
 test("any octets", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), sizes, holds), { numRuns: 1000 });
+  assertBounded(fc.property(fc.uint8Array({ maxLength: 200 }), sizes, holds), { numRuns: 1000 });
 });
 
 test("texts made of the scanner's own words", () => {
@@ -104,7 +105,7 @@ test("texts made of the scanner's own words", () => {
   const text = fc
     .array(fc.tuple(word, fc.constantFrom(" ", " ", "")), { maxLength: 60 })
     .map((words) => new TextEncoder().encode(`$TTL 9\n${words.flat().join("")}`));
-  fc.assert(fc.property(text, sizes, holds), { numRuns: 1000 });
+  assertBounded(fc.property(text, sizes, holds), { numRuns: 1000 });
 });
 
 test("mutations of the corpus", () => {
@@ -125,7 +126,7 @@ test("mutations of the corpus", () => {
       }
       return new Uint8Array(text);
     });
-  fc.assert(fc.property(mutated, sizes, holds), { numRuns: 600 });
+  assertBounded(fc.property(mutated, sizes, holds), { numRuns: 600 });
 });
 
 test("canary: a scanner that forgets what a piece leaves over would be caught", () => {

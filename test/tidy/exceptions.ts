@@ -107,7 +107,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/api/acme-routes.ts": "test/unit/api/routes.test.ts calls each row",
   "src/api/record-routes.ts": "test/e2e/records.test.ts asks for each of them",
   "workers/control/records.ts": "test/e2e/records.test.ts reads a zone in parts",
-  "src/api/grpc-frames.ts": "test/fuzz/network.test.ts cuts and changes streams of frames",
+  "src/api/grpc-frames.ts": "test/fuzz/parsers.test.ts cuts and changes streams of frames",
   "src/api/grpc-methods.ts": "test/e2e/grpc.test.ts calls each kind of method",
   "src/api/grpc-standard.ts": "test/e2e/grpc.test.ts: grpcurl asks for both services",
   "src/api/proto-descriptor.ts": "test/e2e/grpc.test.ts: grpcurl reads it",

@@ -71,7 +71,8 @@ export async function openLogFile(
   makeFolder(folder, 0o700);
   const numbers = numbersIn(folder);
   const number = numbers.at(-1) ?? 0;
-  const content = number === 0 ? emptyContent() : readLog(join(folder, nameOf(number)), onTorn);
+  const path = join(folder, nameOf(number));
+  const content = number === 0 ? emptyContent() : parseLog(readFileSync(path), path, onTorn);
   // On a full disk the thread starts all the same, and later writes wait for this one.
   let current = await begin(folder, number + 1, content).catch((error) => {
     if (isDiskError(error)) return null;
@@ -213,8 +214,7 @@ function emptyContent(): LogContent {
 }
 
 /** Reads a whole log. Throws LogDamaged. */
-function readLog(path: string, onTorn: () => void): LogContent {
-  const octets = readFileSync(path);
+export function parseLog(octets: Buffer, path: string, onTorn: () => void): LogContent {
   let content: (LogContent & { readonly format: number }) | null = null;
   let sum = 0;
   for (let at = 0; at < octets.length; ) {

@@ -36,3 +36,11 @@ test("a member with a negative size is refused", async () => {
   const offered = tarArchive({ name: "City.mmdb", size: "-0000001000" });
   assert.match(await refusal(offered), /^the archive is damaged or incomplete/);
 });
+
+test("a folder that claims a size is passed over", async () => {
+  const offered = tarArchive(
+    { name: "a/", type: "5", size: "1000" },
+    { name: "a/b", content: DATABASE },
+  );
+  assert.equal(await refusal(offered), "accepted");
+});
