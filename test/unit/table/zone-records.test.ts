@@ -4,7 +4,13 @@ import { test } from "node:test";
 import { Type } from "../../../src/dns/iana.ts";
 import { nameToText } from "../../../src/dns/names.ts";
 import { findZone, readZoneHeader } from "../../../src/table/table-image.ts";
-import { servedZone, zoneNode, zoneRRsets, zoneSoa } from "../../../src/table/zone-records.ts";
+import {
+  copiedRRsets,
+  servedZone,
+  zoneNode,
+  zoneRRsets,
+  zoneSoa,
+} from "../../../src/table/zone-records.ts";
 import { diffZones } from "../../../src/zone/diff.ts";
 import { zoneOfRRsets } from "../../../src/zone/records.ts";
 import {
@@ -89,4 +95,12 @@ test("one owner by name", () => {
   assert.ok([...types].includes(Type.SOA));
   assert.equal(zoneNode(views, header, name("deep.example.org."))?.rrsets.size, 0);
   assert.equal(zoneNode(views, header, name("none.example.org.")), null);
+});
+
+test("a copy has the records of its moment, whatever becomes of the table", () => {
+  const { views, header } = served();
+  const before = [...zoneRRsets(views, header)];
+  const copy = copiedRRsets(views, header);
+  views.u8.fill(0);
+  assert.deepEqual([...copy], before);
 });
