@@ -37,6 +37,7 @@ import { type KeptState, openKeptState } from "./follow-kept.ts";
 import { createNews, createTurns } from "./news.ts";
 import { listenToOperators } from "./operators.ts";
 import { createReceiver, isOfSystem, type Receiver, type RevisionMessage } from "./receiver.ts";
+import { createRelayOffer } from "./relay-offer.ts";
 import { createVerifier, identityTrouble } from "./signatures.ts";
 import { openSources, type Sources } from "./sources.ts";
 import { forgetRevisions, openStore, type Store, StoreDamaged } from "./store.ts";
@@ -127,6 +128,7 @@ async function assemble(
   const news = createNews(store, post);
   const inTurn = createTurns();
   const board = createSubscriberBoard(name, store, { onNews: gathered(() => report()) });
+  const offer = createRelayOffer(board, kept, () => currentNumber(store.state));
   let trouble = "";
   let doubted = 0;
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
@@ -135,10 +137,10 @@ async function assemble(
       await installBy(sources, store, message);
       await news.all();
       const { published, signed, files: given } = message;
-      board.revision({ index: published.saved.index, signed, files: given });
+      offer.revision({ index: published.saved.index, signed, files: given });
     });
   const receiver = createReceiver({
-    ...{ kept, install, announce: post, forward: board.table },
+    ...{ kept, install, announce: post, forward: offer.table },
     verify: createVerifier({ authors: follow.map((one) => one.name), ca: files.ca }),
     alive: () => sources.alive(),
     revision: () => currentNumber(store.state),
@@ -147,9 +149,8 @@ async function assemble(
   });
   const context = createIdentity(files);
   await inTurn(news.begin);
-  const { revision } = kept.kept;
-  if (revision !== null) board.revision({ index: kept.marks().index, signed: revision, files: [] });
   receiver.begin();
+  offer.begin();
   const closeRelay = await listenToSubscribers(name, cluster.listen, context, board.add);
   const sources = openSources({
     ...{ name, relays, follow, context, onFrame: receiver.take },
@@ -158,6 +159,7 @@ async function assemble(
     ownTrouble: () => identityTrouble(name, files),
     onTrouble(text) {
       trouble = text;
+      if (text !== "") offer.release();
       if (text === "") log.info("the cluster publishes again");
       else log.warn(`${text}${staysText(store.state)}`);
     },
