@@ -81,7 +81,10 @@ test("rollback ends a rollout first", async () => {
   assert.equal(dry.out, "Revision 9, which 5 % of the clients have, is withdrawn.\n");
   assert.equal(cluster.asked.filter(({ kind }) => kind === "move").length, 0);
   const same = await run("rollback 2 --yes --socket s", actions);
-  assert.match(same.out, /is withdrawn\.\nRevision 2 is in force for all clients\.\n$/);
+  assert.match(
+    same.out,
+    /is withdrawn\.\nRevision 2 is in force for all clients\.\nIt is in force on/,
+  );
   const move = cluster.asked.findLast(({ kind }) => kind === "move");
   assert.ok(move?.kind === "move" && move.percent === 0);
   assert.equal(move.reason, "return to revision 2");

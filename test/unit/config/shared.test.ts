@@ -1,84 +1,64 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { mkdirSync, rmSync } from "node:fs";
-import { join } from "node:path";
-import { type TestContext, test } from "node:test";
-import type { LoadOptions } from "../../../src/config/load.ts";
-import { octetsDigest } from "../../../src/config/text-digest.ts";
-import { JOINED_FILE, loadedText, treeText } from "../../../src/fleet/revision.ts";
-import { createConfigReader } from "../../../workers/control/config-reader.ts";
+import { test } from "node:test";
+import { loadConfig } from "../../../src/config/load.ts";
+import { withoutNode } from "../../../src/config/shared.ts";
+import { loadedText } from "../../../src/fleet/revision.ts";
 import { createFolder } from "../../support/control.ts";
 
 const NODE = `node:
   name: ns1
-  state: .
-  cluster: { servers: { ns1: "127.0.0.1:5301" }, certificate: c, key: k, ca: c }
+  state: st
+  cluster:
+    servers: { ns1: "192.0.2.1:53" }
+    certificate: a.pem
+    key: b.pem
+    ca: c.pem
 `;
-const textOf = (apex: string): string =>
-  `maps: { world: { country: default, default: EU } }\nzones: { ${apex}: { file: zone } }\n`;
+const options = { defaultCountryFile: "", served: true };
+const SECRET = "keys: { k: { algorithm: hmac-sha256, secretFile: k.secret } }\n";
+const SHARED = `zones: { a.example: { file: zones/a } }\nzoneFolders: [more]\n${SECRET}`;
 
-function openServer(t: TestContext, own = NODE, onRead = (): void => {}) {
+test("the latest revision is in force, with files of its own and of the machine", (t) => {
   const { folder, write } = createFolder(t);
-  for (const one of ["config/zones", "files"])
-    mkdirSync(join(folder, "cluster", one), { recursive: true });
-  write("azimuth.yaml", own);
-  const options: LoadOptions = {
-    served: true,
-    // It is asked for after the shared text was read.
-    get defaultCountryFile() {
-      onRead();
-      return "/country.mmdb";
-    },
-  };
-  const reader = createConfigReader(join(folder, "azimuth.yaml"), options, null);
-  return {
-    folder,
-    write,
-    reader,
-    read() {
-      const { revision, state } = reader().value!;
-      return [revision, ...state.zones.map(({ apex }) => apex)].join(" ");
-    },
-    show(number: number, files: Readonly<Record<string, string>>): void {
-      const tree = new Map<string, string>();
-      for (const [path, text] of Object.entries(files)) {
-        tree.set(path, octetsDigest(Buffer.from(text)));
-        write(`cluster/files/${tree.get(path)}`, text);
-        write(`cluster/config/${path}`, text);
-      }
-      write("cluster/loaded", loadedText(number, treeText(tree)));
-    },
-  };
-}
+  const file = write("azimuth.yaml", `${NODE}zones: { own.example: { file: own } }\n`);
+  const zones = () => loadConfig(file, options).value?.state.zones.map((zone) => zone.file);
+  assert.deepEqual(zones(), [`${folder}/own`], "its own sections, as long as there is no revision");
 
-test("a revision that is written while the previous one is read is read next", (t) => {
-  const server = openServer(t, NODE, () => server.show(2, { "azimuth.yaml": textOf("two.test") }));
-  server.show(1, { "azimuth.yaml": textOf("one.test") });
-  assert.deepEqual([server.read(), server.read()], ["1 one.test.", "2 two.test."]);
-});
-
-test("text and zone files are those of the revision that is complete", (t) => {
-  const server = openServer(t);
-  server.write("cluster/config/zones/removed.test", "");
-  server.show(1, { "azimuth.yaml": "zoneFolders: [zones]\n", "zones/one.test": "" });
-  server.write("cluster/config/azimuth.yaml", textOf("two.test"));
-  assert.equal(server.read(), "1 one.test.");
-});
-
-test("a stamp that cannot be read is an error, and not the lack of a revision", (t) => {
-  const { folder, reader } = openServer(t);
-  mkdirSync(join(folder, "cluster/loaded"));
+  const shared = `${folder}/st/cluster/config`;
+  write("st/cluster/config/azimuth.yaml", SHARED);
+  write("st/cluster/config/zones/a", "");
+  write("st/cluster/config/more/b.example.zone", "");
+  write("st/cluster/loaded", loadedText(1, "files"));
+  const { value, faults } = loadConfig(file, options);
+  assert.deepEqual(zones(), [`${shared}/zones/a`, `${shared}/more/b.example.zone`]);
+  assert.equal(value?.state.keys[0]?.secretFile, `${folder}/k.secret`);
+  assert.equal(value.node.name, "ns1");
   assert.deepEqual(
-    reader().faults.map(({ key }) => key),
-    ["FILE_UNREADABLE"],
+    faults.map(({ key }) => key),
+    ["CONFIG_SHARED"],
   );
+  assert.equal(value.placeOf(["zones"]).file, `${shared}/azimuth.yaml`);
+  assert.equal(value.placeOf(["node", "name"]).file, file);
+
+  const before = value.digest;
+  write("st/cluster/loaded", loadedText(2, "other files"));
+  write("azimuth.yaml", NODE);
+  const next = loadConfig(file, options);
+  assert.notEqual(next.value?.digest, before);
+  assert.deepEqual(next.faults, []);
 });
 
-test("the own zones of a server count only until it has served a revision", (t) => {
-  const own = `${NODE}zones: { own.test: { file: zone } }\n`;
-  assert.equal(openServer(t, own).reader().value?.awaitsRevision, undefined);
-  const { folder, write, reader } = openServer(t, own);
-  write(JOINED_FILE, "");
-  rmSync(join(folder, "cluster"), { recursive: true });
-  assert.equal(reader().value?.awaitsRevision, true);
+test("a new server of a cluster serves nothing until there is a revision", (t) => {
+  const { write } = createFolder(t);
+  const { value, faults } = loadConfig(write("azimuth.yaml", NODE), options);
+  assert.deepEqual([value?.state.zones, faults], [[], []]);
+});
+
+test("section node is cut out, whatever stands around it", () => {
+  const pops = "# places\npops: {}\n";
+  assert.equal(withoutNode(`${NODE}\n${pops}`), pops);
+  assert.equal(withoutNode(`${pops}${NODE}`), pops);
+  assert.equal(withoutNode(`${pops}node: { name: a }\nzones: {}\n`), `${pops}zones: {}\n`);
+  assert.equal(withoutNode(pops), pops);
 });

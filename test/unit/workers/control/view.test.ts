@@ -80,6 +80,7 @@ test("after a start zones of the saved table are warnings until their files are 
     isConfigured: () => true,
     probeWatch: { warnings: () => [] },
     strategies: { warnings: () => [] },
+    certificates: { warnings: () => [] },
     ...{ databases: { warnings: () => [] }, missing: [], xdp: () => null, acme: {} },
   };
   const { warnings } = createView(input as unknown as ViewInput).ready();
