@@ -22,6 +22,7 @@
  *       begin. What turns out to take long is given to the pool.
  */
 import { MessageChannel } from "node:worker_threads";
+import { Breach } from "../base/assert.ts";
 import { type Fault, fault } from "../base/faults.ts";
 import { sha256 } from "../io/digest.ts";
 import { collectLater } from "../io/garbage.ts";
@@ -319,7 +320,16 @@ export function createCompilers(
     if (ready.length > 0) updatesOf = reports.updates?.() ?? updatesOf;
     const all = [...batches(ready)];
     if (isMuch(all, ready.length)) growPool(pool.get());
-    for (const batch of all) void runBatch(batch, update, all.length === 1);
+    for (const batch of all) {
+      runBatch(batch, update, all.length === 1).catch((error) => failBatch(batch, error));
+    }
+  };
+
+  /** No thread could be started, for example. Without a result a zone would count as running for ever. */
+  const failBatch = ({ zones }: Batch, error: Error): void => {
+    if (error instanceof Breach) throw error;
+    const waiting = zones.filter(({ apex }) => !closed && running.get(apex) === null);
+    for (const zone of waiting) finishOne(zone, failedZone(zone, error));
   };
 
   return {

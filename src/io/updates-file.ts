@@ -23,7 +23,7 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { reasonOf } from "../base/reason.ts";
+import { isTransient, reasonOf } from "../base/reason.ts";
 import { hasOwnFile } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
 import { condense } from "../transfer/difference.ts";
@@ -46,12 +46,13 @@ export function updatesPath(stateFolder: string, apex: string): string {
 }
 
 /** The journals that there are, as paths: also of zones that may be updated no more. */
-function updatesFound(stateFolder: string): ReadonlySet<string> {
+function updatesFound(stateFolder: string): ReadonlySet<string> | "unknown" {
   const folder = join(stateFolder, UPDATES_FOLDER);
   try {
     return new Set(readdirSync(folder).map((name) => join(folder, name)));
-  } catch {
-    return new Set();
+  } catch (error) {
+    // Without a free descriptor a zone must not lose its updates.
+    return isTransient(reasonOf(error)) ? "unknown" : new Set();
   }
 }
 
@@ -65,10 +66,10 @@ export type UpdatesFinder = (zone: Pick<Zone, "apex" | "transfer" | "forward">) 
 export function updatesFinder(stateFolder: string | undefined): UpdatesFinder {
   if (stateFolder === undefined) return () => null;
   const found = updatesFound(stateFolder);
-  if (found.size === 0) return () => null;
+  if (found !== "unknown" && found.size === 0) return () => null;
   return (zone) => {
     const path = updatesPath(stateFolder, zone.apex);
-    return hasOwnFile(zone) && found.has(path) ? path : null;
+    return hasOwnFile(zone) && (found === "unknown" || found.has(path)) ? path : null;
   };
 }
 

@@ -104,6 +104,7 @@ export function createControlThread(
   ): SupervisedThread => {
     let { node } = given;
     let lastGood: ControlData["lastGood"] = before;
+    let forced: ControlData["forced"];
     let isConfigured = false;
     const post = supervised.add("control", () => {
       let port = forControl;
@@ -113,7 +114,7 @@ export function createControlThread(
         port = channel.port1;
         forProber = channel.port2;
       }
-      const data: ControlData = { ...given, node, lastGood, prober: port };
+      const data: ControlData = { ...given, node, lastGood, forced, prober: port };
       const worker = startWorker(entries.control, data, spare);
       unsaved = "the control thread did not end in order";
       heardAt = performance.now();
@@ -136,7 +137,8 @@ export function createControlThread(
         } else if (report.kind === "probes" && prober === null && !closed) {
           prober = supervised.add("prober", () => startProber(node.controls));
           supervised.run(prober);
-        } else if (report.kind === "stopped") unsaved = report.unsaved;
+        } else if (report.kind === "forced") forced = report.states;
+        else if (report.kind === "stopped") unsaved = report.unsaved;
         else passOn(report, handlers);
       });
       // Its end of an old channel is gone: the prober ends by itself, and finds the new one.

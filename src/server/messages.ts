@@ -18,6 +18,7 @@ import type { StageFigures } from "../fleet/rollout-guard.ts";
 import type { ServerReport } from "../fleet/served.ts";
 import type { VantageReport, Vantages } from "../health/agree.ts";
 import type { Beliefs } from "../health/beliefs.ts";
+import type { ForcedState } from "../health/verdict.ts";
 import type { SharedMemory } from "../io/memory.ts";
 import type { DataPlane, ReaderInfo, ThreadReport, XdpStatus } from "../io/threads.ts";
 
@@ -61,6 +62,8 @@ export interface ControlData extends ListeningReport {
    * if this thread has read it by a ConfigurationOrder.
    */
   readonly lastGood: LastGood | Packed | null;
+  /** Forced states as the control thread before this one has reported them last. */
+  readonly forced?: readonly ForcedState[] | undefined;
   readonly startedAtMs: number;
   /** False if the state folder could not be written at the start. */
   readonly isClaimed: boolean;
@@ -108,6 +111,8 @@ export type ControlReport =
   /** A configuration came into force; its octets (last-good.ts), or null if it is the one before. */
   | { readonly kind: "configured"; readonly lastGood: Packed | null }
   | ClusterNews
+  /** Forced states have changed; the next control thread gets them. */
+  | { readonly kind: "forced"; readonly states: readonly ForcedState[] }
   /** There is something to probe; sent whenever that is so anew. */
   | { readonly kind: "probes" }
   /** There is something for the transfer thread to do, and no such thread. */

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Threads that die under load: the others go on, and the dead one is started again. */
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
 import { test } from "node:test";
 import {
   countryMmdb,
@@ -12,6 +13,7 @@ import {
 } from "../support/daemon.ts";
 import { ask, askUdp, frame, openStream, rdataOf, startLoad } from "../support/daemon-client.ts";
 import { startWeb } from "../support/daemon-web.ts";
+import { runVerb } from "../support/verbs.ts";
 
 const sections = (port: number) => ({
   // One of two readers dies.
@@ -137,6 +139,17 @@ test("every thread may die", async (t) => {
     assert.deepEqual(down, []);
     await web.become("gone");
     await until("it probes", async () => !(await isUp()));
+  });
+
+  await t.test("control dies with a drain that could not be saved: the drain stays", async () => {
+    // No file can take the place of a folder.
+    site.write("state/forced.json/obstacle", "");
+    await runVerb(site, "drain", "fra", "--force", "--socket", site.socket);
+    rmSync(site.path("state/forced.json"), { recursive: true });
+    const before = await restartsOf(server, "control");
+    await threads.get("control")!.terminate();
+    await until("it is back", async () => (await restartsOf(server, "control")) > before);
+    assert.equal((await server.api("/api/v1/forced")).body[0]?.subject, "pop:fra");
   });
 
   await t.test("a stop while a thread is being restarted ends at once", async () => {

@@ -51,8 +51,9 @@ import { type ClusterService, createClusterService } from "./cluster.ts";
 import { watchClusterCertificates } from "./cluster-certificates.ts";
 import type { ConfigurationOptions } from "./configuration.ts";
 import { createDatabases } from "./databases.ts";
-import { createForcedService, type ForcedServiceOptions } from "./forced-states.ts";
+import type { ForcedServiceOptions } from "./forced-states.ts";
 import { createKeptDelays } from "./kept-delays.ts";
+import { openForced } from "./kept-forced.ts";
 import { createKeptHealth } from "./kept-health.ts";
 import {
   createKeptHistory,
@@ -189,7 +190,7 @@ export async function runControl(
     });
   });
   ticks.stop();
-  for (const one of [parts.delays, parts.latencies]) one.close();
+  for (const one of [parts.delays, parts.forced, parts.latencies]) one.close();
   // First of all: a job that is cut off from here on must not be taken for a fault of its zone.
   const compilersEnd = loop.close();
   // The prober ends with its port, and this thread could not end while it listens.
@@ -364,7 +365,7 @@ function assemble(data: ControlData, entries: ThreadEntries, post: Post) {
     onFiles: files.read,
   });
   const helpers = openHelpers(data, entries, { loop, ...shared });
-  const kept = openKept(node, { loop, stateFolder, ...shared });
+  const kept = openKept(data, post, { loop, stateFolder, ...shared });
   const cluster = createClusterService({ ...data, ...shared, ...kept, loop, post, onStaged });
   const acme = createChallengeService({ memory, transfer, stateFolder, log });
   const settings = openSettings(memory.settings, data);
@@ -431,15 +432,16 @@ function openTransitions(
 
 /** What is kept in the state folder beside the table, and what goes by it. */
 function openKept(
-  { anycast }: ControlData["node"],
+  { node, forced }: ControlData,
+  post: Post,
   others: Omit<ForcedServiceOptions & LatencyServiceOptions, "hasAnycast">,
 ) {
-  const options = { ...others, hasAnycast: Boolean(anycast) };
+  const options = { ...others, hasAnycast: Boolean(node.anycast) };
   return {
     anycast: createAnycastService(options),
     delays: createKeptDelays(options),
     health: createKeptHealth(options),
-    forced: createForcedService(options),
+    forced: openForced(options, forced, post),
     latencies: createLatencyService(options),
     resolvers: createResolverService(options),
   };

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Keeps forced states over a restart of this thread, also if the disk refuses them: the main thread
+ * gets each new list, and gives the last one to the next control thread.
+ */
+import { sameValue } from "../../src/base/same-value.ts";
+import type { ControlData, ControlReport } from "../../src/server/messages.ts";
+import {
+  createForcedService,
+  type ForcedService,
+  type ForcedServiceOptions,
+} from "./forced-states.ts";
+
+export interface KeptForced extends ForcedService {
+  /** Tries once more to save, for the next process. */
+  close(): void;
+}
+
+/** `earlier`: the list of the thread before this one, if it has changed any. */
+export function openForced(
+  options: ForcedServiceOptions,
+  earlier: ControlData["forced"],
+  post: (report: ControlReport) => void,
+): KeptForced {
+  const { core, feed } = options.loop;
+  let isOpen = false;
+  let hasChanged = false;
+  const report: typeof feed = (event) => {
+    if (isOpen && event.kind === "forced") {
+      hasChanged = true;
+      post({ kind: "forced", states: event.states });
+    }
+    feed(event);
+  };
+  const service = createForcedService({ ...options, loop: { core, feed: report } });
+  isOpen = true;
+  if (earlier !== undefined && !sameValue(earlier, core.forced)) {
+    service.replace(earlier, "it had ended, but that could not be saved");
+  }
+  return {
+    ...service,
+    close() {
+      if (hasChanged) service.replace(core.forced, "");
+    },
+  };
+}
