@@ -32,6 +32,10 @@ const report = z
       .nullable()
       .describe("Of what it serves. Null while it compiles, and without a revision."),
     warnings: texts.describe("What needs attention on this machine."),
+    localForced: z
+      .array(z.looseObject({ subject: text, state: z.enum(["draining", "down", "up"]) }))
+      .optional()
+      .describe("Forced states that count on this server alone; 20 at most."),
   })
   .optional()
   .describe("Not given by earlier versions.");

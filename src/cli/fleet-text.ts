@@ -3,7 +3,7 @@
 import type { FleetDocument, FleetMember, HistoryRow } from "../fleet/documents.ts";
 import type { DiffLine } from "../fleet/text-diff.ts";
 import { followingText, subscribersText } from "./follow-text.ts";
-import { differenceLines, warningLines } from "./served-text.ts";
+import { differenceLines, localForcedLines, warningLines } from "./served-text.ts";
 import { type Cell, cell, paint, type Style, tableText } from "./table.ts";
 
 const ROLES: Readonly<Record<FleetMember["role"], Style>> = {
@@ -40,6 +40,7 @@ export function fleetText(fleet: FleetDocument, colour: boolean): string {
     ...members.flatMap(({ name, reasons }) => reasons.map((reason) => `${name}: ${reason}`)),
     ...(fleet.following?.reasons ?? []),
     ...differenceLines(fleet),
+    ...localForcedLines(fleet),
   ];
   const lines = [
     ...notes.map((note) => `${paint(note, "bad", colour)}\n`),

@@ -26,6 +26,23 @@ export function differenceLines({ members, subscribers = [] }: FleetDocument): r
   });
 }
 
+/** Forced states that count on single servers. */
+export function localForcedLines({
+  name,
+  members,
+  subscribers = [],
+  following,
+}: FleetDocument): readonly string[] {
+  const servers = [...members, { name, report: following?.report }, ...subscribers];
+  const lines = servers.flatMap((one) => {
+    const states = (one.report?.localForced ?? []).map(
+      ({ subject, state }) => `${subject} ${state}`,
+    );
+    return states.length === 0 ? [] : `${one.name} alone has ${firstOf(states).join(", ")}`;
+  });
+  return firstOf(lines);
+}
+
 /** What needs attention without being wrong yet. */
 export function warningLines(fleet: FleetDocument): readonly string[] {
   const { name, members, subscribers = [], following } = fleet;

@@ -29,6 +29,7 @@
 
 import { isStagedId, plainId } from "../base/staged-id.ts";
 import { timeText } from "../dns/fields-dnssec.ts";
+import type { LocalForced } from "../fleet/changes.ts";
 import type { EndpointVerdict, ForcedState, Leaving } from "../health/verdict.ts";
 import type { DesiredState } from "../resource/types.ts";
 import type { EndpointIndex, IndexedEndpoint } from "../steer/endpoints.ts";
@@ -222,6 +223,18 @@ function leftLongAgo({ leaving }: ForcedState): Leaving | undefined {
 /** Who has not left yet need not come back: so much of the return is over when it begins. */
 function stayedMs(leaving: Leaving | undefined, now: number): number {
   return leaving === undefined ? 0 : Math.max(0, leaving.ms - Math.max(0, now - leaving.from));
+}
+
+/** Servers send them to each other every second. */
+export const LOCAL_FORCED_MAX = 20;
+
+/** States by which this server answers differently from the rest of its cluster; the widest first. */
+export function localForcedOf(states: readonly ForcedState[]): readonly LocalForced[] {
+  const own = states.filter(({ shared, scope }) => shared !== true && scope !== "server");
+  return own
+    .toSorted((a, b) => Number(a.scope === "endpoint") - Number(b.scope === "endpoint"))
+    .slice(0, LOCAL_FORCED_MAX)
+    .map((one) => ({ subject: subjectText(one), state: one.state }));
 }
 
 /** The states that have not ended at `unixMs`; the same list if all go on. */

@@ -3,7 +3,7 @@
  * The documents about the cluster that a server sends to operators, and the requests that it
  * accepts.
  */
-import type { SharedForced } from "./changes.ts";
+import type { LocalForced, SharedForced } from "./changes.ts";
 import type { FileDigest, Revision } from "./revision.ts";
 import type { GuardResult } from "./rollout-guard.ts";
 import type { Standing } from "./served.ts";
@@ -146,16 +146,26 @@ export type FleetQuestion =
   | { readonly kind: "content"; readonly digests: readonly FileDigest[] }
   | ({ readonly kind: "change" } & ChangeWish)
   | ({ readonly kind: "server" } & ServerWish)
+  /** The common forced states, confirmed by a majority. */
+  | { readonly kind: "forced-list" }
   /** Forces something on all servers, or ends that (`state` null); `subject` null: everything. */
   | {
       readonly kind: "forced";
       readonly subject: string | null;
       readonly state: SharedForced["state"] | null;
+      /** Index of the list that it was checked against: after another change it is a conflict. */
+      readonly base?: number;
     }
   /** A part of a file that is here, of PART_MAX octets at most (changes.ts). */
   | { readonly kind: "piece"; readonly digest: FileDigest; readonly offset: number }
   /** Takes a part of a file for a change to come. */
   | ({ readonly kind: "keep"; readonly digest: FileDigest } & FilePart);
+
+export interface AgreedForced {
+  /** Of the state of the cluster that has this list. */
+  readonly index: number;
+  readonly list: readonly SharedForced[];
+}
 
 export interface FilePart {
   /** Octets of the whole file. */
@@ -200,7 +210,11 @@ export interface FleetAnswers {
   readonly content: readonly Uint8Array[];
   readonly change: ChangeResult;
   readonly server: { readonly kind: "done" };
-  readonly forced: { readonly kind: "done" };
+  readonly "forced-list": AgreedForced & {
+    /** Of the other servers that can be reached and have states of their own. */
+    readonly others: readonly { readonly name: string; readonly states: readonly LocalForced[] }[];
+  };
+  readonly forced: ({ readonly kind: "done" } & AgreedForced) | { readonly kind: "conflict" };
   readonly piece: FilePart;
   readonly keep: { readonly kind: "done" };
 }

@@ -45,5 +45,14 @@ export function conditionOf(fleet: FleetDocument): "sound" | "unsettled" | "unso
   const lacksOne = states.has("unreachable") && revision > 0;
   if (trouble !== "" || lacksOne || states.has("refuses")) return "unsound";
   const differs = servers.some(({ differs = [] }) => differs.length > 0);
-  return differs || states.has("pending") ? "unsettled" : "sound";
+  // A server that follows the cluster knows none of its servers, and takes them to have no such states.
+  const reports = servers.flatMap(({ report }) => report ?? []);
+  const local = reports.map(({ localForced = [] }) =>
+    localForced
+      .map(({ subject, state }) => `${subject} ${state}`)
+      .sort()
+      .join(),
+  );
+  const drainsDiffer = new Set(following === undefined ? local : [...local, ""]).size > 1;
+  return differs || drainsDiffer || states.has("pending") ? "unsettled" : "sound";
 }

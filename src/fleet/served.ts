@@ -12,6 +12,7 @@
  *   W3  Most servers of the cluster decide what is right. Servers that follow it decide only where no
  *       server of the cluster can be compared with them.
  */
+import type { LocalForced } from "./changes.ts";
 
 /** What decides an answer and is the same on all servers. Health and load are not among these. */
 export const servedParts = ["zones", "steering", "maps", "drains"] as const;
@@ -31,6 +32,8 @@ export interface ServerReport {
   readonly digest: ServedDigest | null;
   /** What needs attention on this machine, and is no fault of a revision. */
   readonly warnings: readonly string[];
+  /** Forced states that count on this server alone; not given without any. */
+  readonly localForced?: readonly LocalForced[] | undefined;
 }
 
 export const NO_REPORT: ServerReport = { digest: null, warnings: [] };

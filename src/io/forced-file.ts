@@ -61,6 +61,12 @@ export function readForced(stateFolder: string): {
   }
 }
 
+/** For other threads than the one that keeps the file: a damaged one is left to that. */
+export function peekForced(stateFolder: string): readonly ForcedState[] {
+  const octets = readRegular(join(stateFolder, FORCED_FILE_NAME), SIZE_MAX);
+  return typeof octets === "string" ? [] : parseForced(octets).states;
+}
+
 function parseForced(octets: Uint8Array): ReturnType<typeof readForced> {
   let rows: unknown;
   try {

@@ -13,7 +13,7 @@ import type { NodeConfig } from "../config/node.ts";
 import type { ClusterConfig } from "../config/node-cluster.ts";
 import type { UpgradeStatus, UpgradeWish } from "../control/documents.ts";
 import type { Followed } from "../control/following.ts";
-import type { SharedForced } from "../fleet/changes.ts";
+import type { AgreedForced } from "../fleet/documents.ts";
 import type { StageFigures } from "../fleet/rollout-guard.ts";
 import type { ServerReport } from "../fleet/served.ts";
 import type { VantageReport, Vantages } from "../health/agree.ts";
@@ -92,7 +92,8 @@ export type ControlCommand =
   /** How the last upgrade fares. */
   | { readonly kind: "upgrade"; readonly status: UpgradeStatus }
   /** What is forced on all servers of the cluster. */
-  | { readonly kind: "shared-forced"; readonly list: readonly SharedForced[] }
+  | ({ readonly kind: "shared-forced" } & AgreedForced)
+  | ClusterClockReport
   /** What the other servers believe of endpoints; null while nobody can tell. */
   | { readonly kind: "vantages"; readonly vantages: Vantages | null }
   /** A revision for a part of the clients; null: there is none any more. */
@@ -199,6 +200,12 @@ export interface FollowedReport extends Omit<Followed, "at"> {
   readonly unixMs: number;
 }
 
+/** The clock of the cluster is so much ahead of that of this server; sent when that changes. */
+interface ClusterClockReport {
+  readonly kind: "cluster-clock";
+  readonly offsetMs: number;
+}
+
 export interface BeliefsReport {
   readonly beliefs: Beliefs;
   /** Of a server that follows: the revision of the table that it has taken over; 0 for none. */
@@ -215,7 +222,8 @@ export type RaftReport =
   /** The files of this revision are in place. Also sent at the start. */
   | { readonly kind: "revision"; readonly revision: number }
   /** What is forced on all servers. Also sent at the start. */
-  | { readonly kind: "forced"; readonly list: readonly SharedForced[] }
+  | ({ readonly kind: "forced" } & AgreedForced)
+  | ClusterClockReport
   /** What the other servers believe of endpoints; sent when that changes. */
   | { readonly kind: "vantages"; readonly vantages: Vantages }
   /** A part of the clients gets this revision; null: there is none. Also sent at the start. */

@@ -42,7 +42,8 @@ export function createRaftThread(
     worker.on("message", (report: RaftReport) => {
       if (report.kind === "rollout-moved") tellControl(report);
       else if (isKept(report)) tell(report);
-      else if (report.kind === "forced") tell({ kind: "shared-forced", list: report.list });
+      else if (report.kind === "forced") tell({ ...report, kind: "shared-forced" });
+      else if (report.kind === "cluster-clock") tell(report);
       else {
         supervised.running(post!);
         noteFailure(stateFolder, null);

@@ -66,6 +66,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "workers/raft/changes.ts": "test/unit/workers/raft/agreement.test.ts asks for all of them",
   "workers/raft/driver.ts": "test/unit/workers/raft/run.test.ts runs whole clusters",
   "workers/raft/etcd-session.ts": "test/unit/workers/raft/agreement.test.ts runs whole clusters",
+  "workers/raft/forced.ts": "test/unit/workers/raft/agreement.test.ts runs whole clusters",
   "workers/raft/etcd-state.ts": "test/unit/workers/raft/agreement.test.ts runs whole clusters",
   "workers/raft/news.ts": "test/unit/workers/raft/agreement.test.ts hears it",
   "workers/raft/submit.ts": "test/unit/workers/raft/run.test.ts runs whole clusters",

@@ -50,6 +50,8 @@ export interface ClusterService {
   /** Says what this server believes of endpoints if that has changed, and measures a rollout. */
   tick(): void;
   families(): readonly Family[];
+  /** The clock of the cluster is so much ahead of that of this server. */
+  clockOffsetMs(): number;
 }
 
 export interface ClusterServiceOptions {
@@ -94,9 +96,11 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
   return {
     ask,
     force: shared.order,
+    clockOffsetMs: shared.clockOffsetMs,
     take(command) {
       if (command.kind === "cluster-figures") figures = command.figures;
-      else if (command.kind === "shared-forced") shared.agreed(command.list);
+      else if (command.kind === "shared-forced") shared.agreed(command);
+      else if (command.kind === "cluster-clock") shared.setClock(command.offsetMs);
       else if (command.kind === "vantages") {
         const vantages = command.vantages && { ...command.vantages, name, ...speaking };
         if (sharesVerdicts && !follows) loop.feed({ kind: "vantages", now: now(), vantages });

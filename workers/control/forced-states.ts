@@ -50,8 +50,24 @@ export interface ForcedService {
   /** Ends what is over, follows a clock that was set, saves what could not be saved. */
   tick(): void;
   order(wish: ForcedWish): ForcedReply;
+  /** What `order` would do; nothing changes. `complete` adds states that apply afterwards too. */
+  plan(wish: ForcedWish, complete?: (states: States) => States): ForcedPlan | Refused;
+  /** D2 for a server with other states than this one; null if the change is allowed there. */
+  guard(subject: string, before: States, after: States, server: string): Refused | null;
   /** Puts this list in force and on the disk; `why` is said of states that end. */
   replace(states: readonly ForcedState[], why: string): void;
+}
+
+type States = readonly ForcedState[];
+type Refused = Extract<ForcedReply, { readonly refusal: string }>;
+
+export interface ForcedPlan {
+  /** As in a result; `all` for all states. */
+  readonly subject: string;
+  /** The whole list afterwards; the same one if nothing changes. */
+  readonly states: States;
+  /** To be called when they are in force. */
+  reply(): ForcedReply;
 }
 
 export interface ForcedServiceOptions {
@@ -125,27 +141,57 @@ export function createForcedService(options: ForcedServiceOptions): ForcedServic
     else if (unsaved && now() >= savedAt + RETRY_MS) save(left);
   };
 
-  const order = (wish: ForcedWish): ForcedReply => {
+  const plan: ForcedService["plan"] = (wish, complete) => {
     tick();
-    const decided = decide(options, wish, unixNow());
-    if ("refusal" in decided) return { ...decided, reasons: [] };
-    const { states, subject } = decided;
-    if (wish.action === "resume") return resume(options, subject!, wish);
-    const name = subject === null ? "all" : subjectText(subject);
-    const preview = previewForced(core, states, now());
-    if (preview.lastLiving.length > 0 && !wish.force && !wish.dryRun) {
-      return nobodyLeft(subject, preview);
-    }
-    const others = othersFor(core, states, subject, wish.dryRun);
-    const warnings = warningsOn(core, states, subject, others, wish);
-    if (!wish.dryRun && states !== core.forced) replace(states, `ended by ${wish.author}`);
-    const forced = forcedStatuses(core, states).find((one) => one.subject === name) ?? null;
-    const byProbes = forced === null && others.length === 0;
-    const result = { subject: name, done: !wish.dryRun, forced, byProbes, saved: !unsaved };
-    return { result: { ...result, warnings, ...preview } };
+    return planOrder(options, wish, () => !unsaved, complete);
   };
 
-  return { tick, order, replace };
+  const order = (wish: ForcedWish): ForcedReply => {
+    if (wish.action === "resume") {
+      tick();
+      const decided = decide(options, wish, unixNow());
+      return "refusal" in decided
+        ? { ...decided, reasons: [] }
+        : resume(options, decided.subject!, wish);
+    }
+    const planned = plan(wish);
+    if ("refusal" in planned) return planned;
+    const { states } = planned;
+    if (!wish.dryRun && states !== core.forced) replace(states, `ended by ${wish.author}`);
+    return planned.reply();
+  };
+
+  const guard: ForcedService["guard"] = (subject, before, after, server) => {
+    const preview = previewForced({ ...core, forced: before }, after, now());
+    return preview.lastLiving.length === 0 ? null : nobodyLeft(subject, preview, ` on ${server}`);
+  };
+
+  return { tick, order, plan, guard, replace };
+}
+
+function planOrder(
+  options: ForcedServiceOptions,
+  wish: ForcedWish,
+  isSaved: () => boolean,
+  complete = (states: States): States => states,
+): ForcedPlan | Refused {
+  const { loop, now, unixNow = Date.now } = options;
+  const { core } = loop;
+  const decided = decide(options, wish, unixNow());
+  if ("refusal" in decided) return { ...decided, reasons: [] };
+  const { subject } = decided;
+  const states = decided.states === core.forced ? core.forced : complete(decided.states);
+  const name = subject === null ? "all" : subjectText(subject);
+  const preview = previewForced(core, states, now());
+  if (preview.lastLiving.length > 0 && !wish.force && !wish.dryRun)
+    return nobodyLeft(name, preview);
+  const others = othersFor(core, states, subject, wish.dryRun);
+  const warnings = warningsOn(core, states, subject, others, wish);
+  const forced = forcedStatuses(core, states).find((one) => one.subject === name) ?? null;
+  const byProbes = forced === null && others.length === 0;
+  const result = { subject: name, done: !wish.dryRun, forced, byProbes };
+  const reply = () => ({ result: { ...result, saved: isSaved(), warnings, ...preview } });
+  return { subject: name, states, reply };
 }
 
 /** States of all servers keep their end, which is a time that the others know. */
@@ -227,9 +273,8 @@ function waitingText(
 const MOVES_MAX = 5;
 
 /** D2. */
-function nobodyLeft(subject: ForcedSubject | null, { lastLiving, moves }: Preview): ForcedReply {
-  const name = subject === null ? "" : subjectText(subject);
-  const stays = subject === null ? "no forced state was ended" : `${name} was not changed`;
+function nobodyLeft(subject: string, { lastLiving, moves }: Preview, where = ""): Refused {
+  const stays = subject === "all" ? "no forced state was ended" : `${subject} was not changed`;
   const reasons = lastLiving.map(({ policy, why }) => `policy ${policy}: ${why}`);
   const losers = new Set(lastLiving.map(({ policy }) => policy));
   const lost = moves.filter(({ policy }) => losers.has(policy));
@@ -237,7 +282,7 @@ function nobodyLeft(subject: ForcedSubject | null, { lastLiving, moves }: Previe
   const more = lost.length - MOVES_MAX;
   if (more > 0) reasons.push(`and ${more} more moves, which a dry run shows`);
   const why = lastLiving.every(({ isRule }) => isRule === true) ? RULE_BROKEN : NOBODY_LEFT;
-  return { refusal: `${stays}: ${why}. ${WAY_OUT}`, reasons, unknown: false };
+  return { refusal: `${stays}: ${why}${where}. ${WAY_OUT}`, reasons, unknown: false };
 }
 
 function moveText({ policy, regions, ...move }: Preview["moves"][number]): string {

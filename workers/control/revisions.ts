@@ -14,10 +14,12 @@ import { type Fault, severityOf } from "../../src/base/faults.ts";
 import { sameValue } from "../../src/base/same-value.ts";
 import { isStagedId } from "../../src/base/staged-id.ts";
 import { sharedCredentialFiles } from "../../src/config/load.ts";
+import { localForcedOf } from "../../src/control/forced.ts";
 import type { ControlCore } from "../../src/control/state.ts";
 import type { ServerReport } from "../../src/fleet/served.ts";
 import type { ClusterNews, RevisionLoaded } from "../../src/server/messages.ts";
 import { version } from "../../src/server/version.ts";
+import type { ClusterService } from "./cluster.ts";
 import type { ClusterCertificates } from "./cluster-certificates.ts";
 import type { ConfigurationState } from "./configuration.ts";
 import type { Loop } from "./loop.ts";
@@ -39,6 +41,7 @@ export interface Revisions {
 export interface RevisionsParts {
   readonly configuration: { readonly state: ConfigurationState };
   readonly loop: Pick<Loop, "core" | "publisher" | "last">;
+  readonly cluster: Pick<ClusterService, "clockOffsetMs">;
   readonly certificates: Pick<ClusterCertificates, "warnings">;
   readonly post: (news: ClusterNews) => void;
 }
@@ -60,7 +63,8 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const { loaded, faults, credentialFaults } = state;
     if (!loaded.node.cluster) return;
     const expiring = parts.certificates.warnings();
-    const counts = [wanted, expiring, last.publications, last.compilations];
+    const offsetMs = parts.cluster.clockOffsetMs();
+    const counts = [offsetMs, wanted, expiring, last.publications, last.compilations];
     const present = [
       ...counts,
       loaded,
@@ -79,9 +83,11 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     if (wanted > 0) post({ kind: "loaded", ...loadedOf(wanted, state, core) });
     const isCompared = revision > 0 && state.isConfigured;
     const digests = isCompared ? digester(loaded.state) : null;
+    const localForced = localForcedOf(core.forced);
     const report: ServerReport = {
       digest: digests && { revision, version, ...digests },
-      warnings: [...expiring, ...linesOf(machineFaults(state, wanted))],
+      warnings: [...expiring, ...linesOf(machineFaults(state, wanted)), ...clockLines(offsetMs)],
+      ...(localForced.length > 0 && { localForced }),
     };
     post({ kind: "serving", report });
     if (!isCompared || digests !== null) seen = present;
@@ -103,6 +109,12 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
       if (performance.now() >= nextLookAt) look();
     },
   };
+}
+
+function clockLines(offsetMs: number): readonly string[] {
+  if (offsetMs === 0) return [];
+  const secs = Math.round(Math.abs(offsetMs) / 1000);
+  return [`its clock is ${secs} s ${offsetMs > 0 ? "behind" : "ahead of"} that of the cluster`];
 }
 
 function loadedOf(revision: number, state: ConfigurationState, core: ControlCore): RevisionLoaded {

@@ -57,6 +57,6 @@ export function createDrainFetcher(ask: AskPeer, post: (report: RaftReport) => v
     // The own state may have an entry that is not saved, and not announced.
     if (index < state.index || index <= fetched) return;
     fetched = index;
-    post({ kind: "forced", list: forced });
+    post({ kind: "forced", index, list: forced });
   };
 }

@@ -29,7 +29,7 @@ import type { Store } from "./store.ts";
 const PART_OCTETS = 64 * 1024;
 
 /** Questions that need to know the other servers. */
-type KindElsewhere = "fleet" | "server" | "rollout" | "move";
+type KindElsewhere = "fleet" | "server" | "rollout" | "move" | "forced" | "forced-list";
 
 export interface ChangeService {
   answer(question: Exclude<FleetQuestion, { readonly kind: KindElsewhere }>): Promise<unknown>;
@@ -78,11 +78,6 @@ export function createChangeService(
           return Promise.all(question.digests.map((digest) => store.read(digest)));
         case "change":
           return change(question);
-        case "forced": {
-          const request = newRequest();
-          await submit([{ ...question, request, atMs: Date.now() }], request);
-          return { kind: "done" };
-        }
         case "piece": {
           const { digest, offset } = question;
           if (!store.has(digest)) throw new Error("no revision has this file");

@@ -69,7 +69,7 @@ export interface EtcdStateOptions {
   readonly inTurn: <T>(act: () => Promise<T>) => Promise<T>;
   readonly log: Log;
   /** Revisions that the other servers serve, by name. */
-  readonly served: () => Iterable<readonly [string, { readonly revision: number }]>;
+  readonly statuses: () => Iterable<readonly [string, { readonly revision: number }]>;
   /** etcd takes no writes at all. */
   readonly onFull: (error: Error) => void;
 }
@@ -153,18 +153,23 @@ type EtcdFiles = ReturnType<typeof createEtcdFiles>;
 function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
   const { name, client, prefix, store, news, inTurn } = options;
   let latest: SavedFleet | null = null;
+  let announced = store.state.forced;
   const install = async (saved: SavedFleet): Promise<void> => {
     latest = saved;
     // A server that was removed keeps what it has.
     if (isRemoved(saved, name)) return;
-    const forced = JSON.stringify(store.state.forced);
     if (saved.index > store.state.index) {
+      // Drains need neither files nor a disk, and may be urgent.
+      if (JSON.stringify(saved.forced) !== JSON.stringify(announced)) news.forced(saved);
+      const isOther = JSON.stringify(saved.forced) !== JSON.stringify(store.state.forced);
+      announced = saved.forced;
       await files.fetch(saved);
       await store.install({ marks: [], ...saved });
+      // Subscribers get what the store has.
+      if (isOther) news.forced();
     }
-    if (await store.show()) news.revision();
+    await news.show();
     await news.staged();
-    if (JSON.stringify(store.state.forced) !== forced) news.forced();
   };
   /** False if the value in etcd is another one by now. */
   const take = (found: EtcdKey | undefined): Promise<boolean> =>
@@ -226,9 +231,9 @@ async function writeBack(
 }
 
 /** S4. A server of an earlier version writes its state back only with a change of its own. */
-function checkOthers({ store, served }: EtcdStateOptions): void {
+function checkOthers({ store, statuses }: EtcdStateOptions): void {
   const last = store.state.revisions.at(-1)?.number ?? 0;
-  for (const [name, { revision }] of served()) {
+  for (const [name, { revision }] of statuses()) {
     if (revision <= last || isRemoved(store.state, name)) continue;
     throw new Error(
       `etcd lacks revision ${revision}, which ${name} has: make the change on ${name}`,

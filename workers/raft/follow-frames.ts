@@ -58,4 +58,6 @@ export type Published =
 export interface StateTable {
   readonly generation: Generation;
   readonly beliefs: Beliefs;
+  /** When it was published, by the clock of the cluster (clock.ts). Not given by earlier versions. */
+  readonly atMs?: number;
 }

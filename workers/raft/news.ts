@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Announces to the main thread what servers have agreed on. */
-import { currentNumber, type Outcome } from "../../src/fleet/changes.ts";
+import { currentNumber, type Outcome, type SavedFleet } from "../../src/fleet/changes.ts";
 import type { RaftReport, RevisionLoaded, StagedRevision } from "../../src/server/messages.ts";
 import { isDiskError } from "./disk.ts";
 import type { Store } from "./store.ts";
@@ -8,7 +8,10 @@ import type { Store } from "./store.ts";
 /** What the main thread hears of the state. */
 export interface News {
   revision(): void;
-  forced(): void;
+  /** Puts the files of the revision in force in place, and announces it if it is another one. */
+  show(): Promise<void>;
+  /** `saved`: a later state than that of the store. */
+  forced(saved?: Pick<SavedFleet, "index" | "forced">): void;
   /** The revision that is rolled out in stages, or its share, may be another one. */
   staged(): Promise<void>;
   /** An entry was carried out; `isLast`: there is no later one. */
@@ -27,8 +30,17 @@ type Post = (report: RaftReport) => void;
 
 /** `postHere`: for what subscribers are not to hear. */
 export function createNews(store: Store, post: Post, postHere: Post = post): News {
-  const revision = (): void => post({ kind: "revision", revision: currentNumber(store.state) });
-  const forced = (): void => post({ kind: "forced", list: store.state.forced });
+  let announced = 0;
+  const revision = (): void => {
+    announced = currentNumber(store.state);
+    post({ kind: "revision", revision: announced });
+  };
+  const show = async (): Promise<void> => {
+    // After the list of revisions was lost, the files of the same revision may be in place already.
+    if ((await store.show()) || announced !== currentNumber(store.state)) revision();
+  };
+  const forced: News["forced"] = ({ index, forced: list } = store.state) =>
+    post({ kind: "forced", index, list });
   /** What has changed in the state, and is not announced yet. */
   const pending = new Set<"revision" | "forced" | "all">();
   let told: StagedRevision | null = null;
@@ -61,6 +73,7 @@ export function createNews(store: Store, post: Post, postHere: Post = post): New
   };
   return {
     revision,
+    show,
     forced,
     staged,
     all,
@@ -72,7 +85,7 @@ export function createNews(store: Store, post: Post, postHere: Post = post): New
       if (!isLast) return;
       if (pending.has("all")) return all();
       if (pending.has("revision")) {
-        if (await store.show()) revision();
+        await show();
         await staged();
       }
       if (pending.has("forced")) forced();

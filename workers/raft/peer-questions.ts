@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The requests between servers of a cluster, in addition to Raft messages. */
 import { setTimeout as pause } from "node:timers/promises";
-import { type SavedFleet, savedOf } from "../../src/fleet/changes.ts";
+import { decode } from "@msgpack/msgpack";
+import { type Command, type SavedFleet, savedOf } from "../../src/fleet/changes.ts";
 import { serverOf } from "../../src/raft/members.ts";
+import type { Entry } from "../../src/raft/types.ts";
 import type { Driver } from "./driver.ts";
 import { type DatedVantage, isOutsider, type Known, troubleOf } from "./fleet-status.ts";
 import type { StateTable } from "./follow-frames.ts";
@@ -17,7 +19,13 @@ const CATCH_UP_MS = 5000;
 
 export type PeerQuestion =
   | { readonly kind: "status" }
-  | { readonly kind: "propose"; readonly data: readonly Uint8Array[] }
+  /** `base`: see `propose`. Earlier versions ignore it. */
+  | {
+      readonly kind: "propose";
+      readonly data: readonly Uint8Array[];
+      readonly base?: number | null;
+    }
+  | { readonly kind: "time" }
   | { readonly kind: "read" }
   | { readonly kind: "vantage"; readonly report: DatedVantage }
   | { readonly kind: "state" }
@@ -54,10 +62,11 @@ export function leadershipOf(
         ? ""
         : serverOf(driver.raft.leader),
     trouble: () => troubleOf(known()),
-    propose: async (leader, data) =>
+    state: () => known().state,
+    propose: async (leader, data, base) =>
       leader === name
-        ? driver.propose(data)
-        : (await ask(leader, { kind: "propose", data })) === true,
+        ? propose(driver, known().state.index, data, base)
+        : (await ask(leader, { kind: "propose", data, base: base ?? null })) === true,
     async catchUp(leader) {
       const asked = leader === name ? driver.readIndex() : ask(leader, { kind: "read" });
       const index = await asked.catch(() => null);
@@ -66,6 +75,24 @@ export function leadershipOf(
       return Promise.race([isThere, pause(CATCH_UP_MS, false)]);
     },
   };
+}
+
+/**
+ * Refuses entries that must directly follow the state with the index `base`, if they might not. The leader
+ * decides this, and not the entry: servers of earlier versions would apply it in any case.
+ */
+function propose(
+  driver: Driver,
+  index: number,
+  data: readonly Uint8Array[],
+  base: number | null = null,
+): boolean {
+  const mayChange = (entry: Entry): boolean =>
+    entry.index > driver.applied() &&
+    entry.kind === "data" &&
+    (decode(entry.data) as Command).kind !== "part";
+  if (base !== null && (base !== index || driver.raft.log.entries.some(mayChange))) return false;
+  return driver.propose(data);
 }
 
 export async function answerPeer(
@@ -87,7 +114,9 @@ export async function answerPeer(
     case "status":
       return own();
     case "propose":
-      return driver.propose(question.data);
+      return propose(driver, store.state.index, question.data, question.base);
+    case "time":
+      return Date.now();
     case "read":
       return driver.readIndex();
     case "state":

@@ -11,6 +11,7 @@ import type { Raft } from "../../src/raft/state.ts";
 import type { RaftReport } from "../../src/server/messages.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import { createAbsences } from "./absences.ts";
+import type { ClusterClock } from "./clock.ts";
 import type { StateTable } from "./follow-frames.ts";
 import type { PeerQuestion } from "./peer-questions.ts";
 import type { Peers } from "./peers.ts";
@@ -58,6 +59,7 @@ export interface PublishingOptions
   readonly files: Omit<ServerFiles, "ca">;
   readonly store: Store;
   readonly log: Log;
+  readonly clock: Pick<ClusterClock, "now">;
   /** Subscribers of the other servers that can be reached. */
   readonly others: () => Promise<readonly Subscribers[]>;
 }
@@ -75,7 +77,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
     unsigned = null;
   };
   const publish = (table: StateTable): void => {
-    unsigned = table;
+    unsigned = { ...table, atMs: options.clock.now() };
     if (board.count() > 0) passOn();
   };
   const publisher = createStatePublisher({ lead, sendAll, publish, ...(tick && { tick }) });
@@ -116,7 +118,7 @@ export function publishAsLed({
   raft,
   peers,
   ...options
-}: Pick<PublishingOptions, "name" | "files" | "store" | "log"> & {
+}: Pick<PublishingOptions, "name" | "files" | "store" | "log" | "clock"> & {
   readonly raft: Raft;
   /** Null while the thread starts. */
   readonly peers: () => Peers | null;
@@ -176,16 +178,17 @@ export function subscribersForEtcd(publishing: Publishing): Subscribers {
  * orders their tables, so their clocks must not be seconds apart.
  */
 export async function publishByEtcd(
-  { name, log, store, others }: Pick<PublishingOptions, "name" | "log" | "store" | "others">,
+  options: Pick<PublishingOptions, "name" | "log" | "store" | "clock" | "others">,
   { listen, files }: NonNullable<EtcdCluster["publish"]>,
   isConnected: () => boolean,
 ): Promise<Publishing> {
+  const { name, store } = options;
   const publishing = createPublishing({
-    ...{ name, files, store, log },
+    ...options,
+    files,
     lead: () => (isConnected() ? { revision: currentNumber(store.state), term: 0 } : null),
     tick: Date.now,
     sendAll: () => {},
-    others,
   });
   const close = await listenToSubscribers(name, listen, createIdentity(files), publishing.add);
   return {

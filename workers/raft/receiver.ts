@@ -52,6 +52,8 @@ export interface ReceiverOptions {
   readonly alive: () => void;
   /** The number of the revision that is here. */
   readonly revision?: () => number;
+  /** A new table was published at this time of the cluster. */
+  readonly onTime?: (atMs: number) => void;
   readonly onRefused: (reason: string) => void;
   /** Everything is to be sent again: what was refused is accepted now. */
   readonly onReset: () => void;
@@ -74,11 +76,12 @@ export function createReceiver(options: ReceiverOptions): Receiver {
   /** Since when tables are of a revision that nobody has sent. */
   let lacksSince: number | null = null;
 
-  const takeTable = (signed: Signed, { generation, beliefs }: StateTable): void => {
+  const takeTable = (signed: Signed, { generation, beliefs, atMs }: StateTable): void => {
     const mark = kept.marks().generation;
     const [what, than] = [generation, mark].map(generationText) as [string, string];
     const compare = (): number => compareGenerations(generation, kept.marks().generation);
     if (!isNewer("health", what, than, compare)) return;
+    if (atMs !== undefined) options.onTime?.(atMs);
     const unixMs = Date.now();
     kept.keep({ table: signed, tableMs: unixMs });
     // R4. Loads are never still, and may be a minute old.

@@ -12,6 +12,7 @@ import { createEtcdClient } from "../../src/io/etcd.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../src/server/messages.ts";
 import { createLog } from "../../src/telemetry/log.ts";
 import { type ChangeService, createChangeService } from "./changes.ts";
+import { createClusterClock } from "./clock.ts";
 import { type EtcdSession, openEtcdSession } from "./etcd-session.ts";
 import { createEtcdState, type EtcdState, isRemoved, removedText } from "./etcd-state.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
@@ -24,6 +25,7 @@ import {
   staysText,
   withDifferences,
 } from "./fleet-status.ts";
+import { createForcedAgreement, isAboutForced } from "./forced.ts";
 import { createNews, createTurns } from "./news.ts";
 import { listenToOperators } from "./operators.ts";
 import { publishByEtcd, type Subscribers, subscribersForEtcd } from "./publishing.ts";
@@ -58,6 +60,7 @@ export async function runEtcd(
         return withDifferences((await publishing?.withSubscribers(fleet)) ?? fleet());
       }
       if (asked.kind === "rollout") return rollout.document(session.trouble());
+      if (isAboutForced(asked)) return parts.forced.answer(asked);
       if (asked.kind === "move") return rollout.move(asked);
       return asked.kind === "server"
         ? changeServer(asked, changes, known())
@@ -69,6 +72,7 @@ export async function runEtcd(
     const figures = figuresOf(known(), rollout.withdrawn());
     board.write({ ...figures, subscribers: publishing?.count() ?? 0 });
     vantages.look();
+    parts.forced.look(session.trouble() === "");
     rollout.look();
   }, LOOK_MS);
   post({ kind: "ready", figures: board.shared });
@@ -88,7 +92,7 @@ export async function runEtcd(
 }
 
 async function assemble(
-  { name, cluster, logLevel }: Parameters<typeof runEtcd>[0],
+  { name, cluster, logLevel, stateFolder }: Parameters<typeof runEtcd>[0],
   store: Store,
   post: (report: RaftReport) => void,
 ) {
@@ -96,42 +100,35 @@ async function assemble(
   const { prefix } = cluster.etcd;
   const client = createEtcdClient(cluster.etcd);
   const isConnected = (): boolean => session.trouble() === "";
+  const clock = createClusterClock(client.time, post, log);
   const { publish } = cluster;
   const others = async (): Promise<readonly Subscribers[]> =>
     [...session.statuses.values()].flatMap(({ subscribers }) => subscribers ?? []);
   const publishing =
-    publish && (await publishByEtcd({ name, log, store, others }, publish, isConnected));
+    publish && (await publishByEtcd({ name, log, store, clock, others }, publish, isConnected));
   const news = createNews(store, publishing?.announce(post) ?? post, post);
   const inTurn = createTurns();
-  const state = createEtcdState({
-    name,
-    client,
-    prefix,
-    store,
-    news,
-    inTurn,
-    log,
-    served: () => session.statuses,
-    onFull: (error) => session.fail(error),
-  });
+  const statuses = () => session.statuses;
+  const onFull = (error: Error): void => session.fail(error);
+  const stateParts = { name, client, prefix, store, news, inTurn, log, statuses, onFull };
+  const state = createEtcdState(stateParts);
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
   const vantages = createVantageBoard({
     count: () => serversOf(session.servers, state).length,
-    statuses: () => session.statuses,
+    statuses,
     // Written with the status.
     sendAll: () => {},
     tell: (all) => post({ kind: "vantages", vantages: all }),
   });
   const changes = createChangeService(store, state, cluster.rollout);
+  const known = () => ({ own: served, statuses: session.statuses });
+  const forced = createForcedAgreement({ stateFolder }, state, { store, clock, news, log, known });
   const rollout = createRolloutService({
     ...{ name, state: store.state, log, tell: post, submit: changes.moveRollout },
     now: () => performance.now(),
     confirmed: state.confirmed,
-    statuses: () => session.statuses,
-    decides: () =>
-      session.trouble() === "" &&
-      !isGone(state, name) &&
-      [...session.statuses.keys()].every((other) => name < other || isGone(state, other)),
+    statuses,
+    decides: () => decidesRollouts(name, session, state),
   });
   const session: EtcdSession = openEtcdSession({
     ...{ name, client, prefix, state },
@@ -150,8 +147,14 @@ async function assemble(
     served = servedAfter(served, one);
     if (one.kind === "loaded") void inTurn(() => news.loaded(one));
   };
-  const made = { state, session, vantages, publishing, changes, rollout };
+  const made = { state, session, vantages, publishing, changes, rollout, forced };
   return { ...made, onServed, served: () => served };
+}
+
+/** No server leads, so the first by name of those that are there does it. */
+function decidesRollouts(name: string, session: EtcdSession, state: EtcdState): boolean {
+  if (session.trouble() !== "" || isGone(state, name)) return false;
+  return [...session.statuses.keys()].every((other) => name < other || isGone(state, other));
 }
 
 function isGone(state: EtcdState, name: string): boolean {

@@ -23,6 +23,7 @@ import type {
 import { createLog, type Log } from "../../src/telemetry/log.ts";
 import type { Agreement } from "./agreement.ts";
 import { createChangeService } from "./changes.ts";
+import { followClock } from "./clock.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
 import {
   type Served,
@@ -144,6 +145,7 @@ async function assemble(
     verify: createVerifier({ authors: follow.map((one) => one.name), ca: files.ca }),
     alive: () => sources.alive(),
     revision: () => currentNumber(store.state),
+    onTime: followClock(post, log),
     onRefused: (reason) => log.error(`refused: ${reason}`),
     onReset: () => sources.link()?.close(),
   });

@@ -24,6 +24,7 @@ import type { RaftCommand, RaftData, RaftReport } from "../../src/server/message
 import { createLog, type Log } from "../../src/telemetry/log.ts";
 import { type CatchUp, createCatchUp, createDrainFetcher, isBehind } from "./catch-up.ts";
 import { createChangeService } from "./changes.ts";
+import { createClusterClock, createPeerTime } from "./clock.ts";
 import { createDisk, type Disk } from "./disk.ts";
 import { createDriver, type Driver } from "./driver.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
@@ -36,6 +37,7 @@ import {
   type ServedNews,
   withDifferences,
 } from "./fleet-status.ts";
+import { createForcedAgreement, isAboutForced } from "./forced.ts";
 import { resumePoint } from "./history.ts";
 import { installFrom } from "./install.ts";
 import { createKnowledge } from "./knowledge.ts";
@@ -44,9 +46,15 @@ import { openLogOrigin } from "./log-origin.ts";
 import { changeServer, lookAtMembers } from "./membership.ts";
 import { createNews, createTurns, type News } from "./news.ts";
 import { listenToOperators } from "./operators.ts";
-import { type AskPeer, answerPeer, leadershipOf, type PeerQuestion } from "./peer-questions.ts";
+import {
+  type Answering,
+  type AskPeer,
+  answerPeer,
+  leadershipOf,
+  type PeerQuestion,
+} from "./peer-questions.ts";
 import { openPeers, type Peers } from "./peers.ts";
-import { publishAsLed } from "./publishing.ts";
+import { type Publishing, publishAsLed } from "./publishing.ts";
 import { everySecond } from "./pulse.ts";
 import { createRolloutService } from "./rollout.ts";
 import { openStore, type Store } from "./store.ts";
@@ -84,6 +92,7 @@ export async function runRaft(
         return withDifferences(await publishing.withSubscribers(() => fleetDocument(known())));
       }
       if (asked.kind === "rollout") return rollout.document(fleetDocument(known()).trouble);
+      if (isAboutForced(asked)) return parts.forced.answer(asked);
       if (asked.kind === "move") return rollout.move(asked);
       return asked.kind === "server"
         ? changeServer(asked, changes, known())
@@ -99,6 +108,7 @@ export async function runRaft(
     const figures = figuresOf(driver, present, rollout.withdrawn());
     board.write({ ...figures, subscribers: publishing.count() });
     parts.vantages.look();
+    parts.forced.look(driver.raft.leader !== "");
     rollout.look();
     if (present.diskTrouble) parts.fetchDrains(present).catch(() => {});
   };
@@ -140,7 +150,9 @@ async function assemble(
   const knowledge = createKnowledge({ name, cluster, state, raft, origin, log, disk, present });
   const { known, own, passes } = knowledge;
   const { files } = cluster;
-  const publishing = publishAsLed({ name, files, store, raft, log, peers: () => peers });
+  const peerTime = createPeerTime(name, known, () => peers);
+  const clock = createClusterClock(peerTime, post, log);
+  const publishing = publishAsLed({ name, files, store, raft, log, clock, peers: () => peers });
   const news = createNews(store, publishing.announce(post), post);
   const inTurn = createTurns();
   await news.begin(true);
@@ -159,6 +171,7 @@ async function assemble(
   const vantages = openVantages(known, askAll, post);
   const submitter = createSubmitter(leadershipOf(name, driver, ask, known));
   const changes = createChangeService(store, submitter, cluster.rollout);
+  const forced = createForcedAgreement(data, submitter, { store, clock, news, log, known, raft });
   const rollout = createRolloutService({
     ...{ name, state, log, now, tell: post, submit: changes.moveRollout },
     ...{ confirmed: submitter.confirmed, statuses: () => known().statuses },
@@ -172,23 +185,14 @@ async function assemble(
   // A cluster of one elects itself without a message.
   resumeIfLost(driver, known(), state.index, log);
   const answering = { driver, store, vantages, known, own, publishing };
-  peers = await openPeers({
-    ...{ name, cluster, onCall: driver.called, onLeft: driver.left },
-    look: { kind: "status" } satisfies PeerQuestion,
-    onMessage: (message) => {
-      // Others are for an earlier life of this server.
-      if (message.to !== raft.id || !passes(message)) return;
-      catchUp.hear(message);
-      if (message.kind !== "snapshot") driver.step(message);
-      else if (disk.trouble() === "")
-        install(message).catch((error) => log.warn(`no state from ${message.from}: ${error}`));
-    },
-    onQuestion: (from, question) => answerPeer(from, question as PeerQuestion, answering),
-    onSubscriber: (socket, hello) => {
-      const isCurrent = knowledge.belongs() && !news.isHeld() && !isBehind(known());
-      return isCurrent ? publishing.add(socket, hello) : null;
-    },
-    onTrouble: (to, text) => log.error(`no connection to ${to}: ${text}`),
+  peers = await connect(data, answering, {
+    knowledge,
+    publishing,
+    install,
+    log,
+    catchUp,
+    disk,
+    news,
   });
   peers.follow(knowledge.connected());
   later.resolve(peers);
@@ -196,15 +200,47 @@ async function assemble(
     knowledge.take(served);
     if (served.kind === "loaded") void inTurn(() => news.loaded(served));
   };
-  const made = { driver, peers, changes, vantages, publishing, rollout };
-  return {
-    ...knowledge,
-    board,
-    disk,
-    fetchDrains: createDrainFetcher(ask, post),
-    ...made,
-    onServed,
-  };
+  const fetchDrains = createDrainFetcher(ask, post);
+  const made = { driver, peers, changes, vantages, publishing, rollout, forced };
+  return { ...knowledge, board, disk, fetchDrains, ...made, onServed };
+}
+
+interface Connecting {
+  readonly knowledge: ReturnType<typeof createKnowledge>;
+  readonly publishing: Publishing;
+  /** Takes the state of the server that has sent this snapshot. */
+  readonly install: (message: Message) => Promise<void>;
+  readonly log: Log;
+  readonly catchUp: CatchUp;
+  readonly disk: Disk;
+  readonly news: News;
+}
+
+/** Listens to the other servers and to subscribers. */
+function connect(
+  { name, cluster }: Parameters<typeof runRaft>[0],
+  answering: Answering,
+  { knowledge, publishing, install, log, catchUp, disk, news }: Connecting,
+): Promise<Peers> {
+  const { driver } = answering;
+  return openPeers({
+    ...{ name, cluster, onCall: driver.called, onLeft: driver.left },
+    look: { kind: "status" } satisfies PeerQuestion,
+    onMessage: (message) => {
+      // Others are for an earlier life of this server.
+      if (message.to !== driver.raft.id || !knowledge.passes(message)) return;
+      catchUp.hear(message);
+      if (message.kind !== "snapshot") driver.step(message);
+      else if (disk.trouble() === "")
+        install(message).catch((error) => log.warn(`no state from ${message.from}: ${error}`));
+    },
+    onQuestion: (from, question) => answerPeer(from, question as PeerQuestion, answering),
+    onSubscriber: (socket, hello) => {
+      const isCurrent = knowledge.belongs() && !news.isHeld() && !isBehind(knowledge.known());
+      return isCurrent ? publishing.add(socket, hello) : null;
+    },
+    onTrouble: (to, text) => log.error(`no connection to ${to}: ${text}`),
+  });
 }
 
 /** The core, as the log on disk has left it. */

@@ -2,7 +2,12 @@
 /** Agreement by the log of the servers: the leader makes the entries, whoever that is. */
 import { setTimeout as pause } from "node:timers/promises";
 import { encode } from "@msgpack/msgpack";
-import type { Command, Outcome } from "../../src/fleet/changes.ts";
+import {
+  type Command,
+  currentNumber,
+  type FleetState,
+  type Outcome,
+} from "../../src/fleet/changes.ts";
 import type { Agreement } from "./agreement.ts";
 
 /** Commands that are sent at once. */
@@ -18,8 +23,10 @@ const LOOK_MS = 20;
 export interface Leadership {
   /** "" while there is none that a majority follows. */
   leader(): string;
-  /** False if that server does not lead any more. */
-  propose(leader: string, data: readonly Uint8Array[]): Promise<boolean>;
+  /** False if that server does not lead any more, or has more than the state with the index `base`. */
+  propose(leader: string, data: readonly Uint8Array[], base?: number): Promise<boolean>;
+  /** What this server has applied. */
+  state(): Pick<FleetState, "index" | "revisions">;
   /** Resolves when everything is applied that was committed before; false if nobody can tell. */
   catchUp(leader: string): Promise<boolean>;
   /** Why there is no leader, for people. */
@@ -46,15 +53,21 @@ export function createSubmitter(leadership: Leadership): Submitter {
   };
 
   /** Has these entries made; gives what came of the last one, which has this request. */
-  const submit = async (commands: readonly Command[], request: string): Promise<Outcome> => {
+  const submit: Agreement["submit"] = async (commands, request, base) => {
     const until = performance.now() + RESULT_WAIT_MS;
     let isSent = false;
     try {
       while (performance.now() < until) {
         const outcome = new Promise<Outcome>((resolve) => waiting.set(request, resolve));
         const leader = await confirmed();
+        const state = leadership.state();
+        if (base !== undefined && base !== state.index) {
+          // The change in between may be this one.
+          const conflict = { kind: "conflict", request, current: currentNumber(state) } as const;
+          return await Promise.race([outcome, conflict]);
+        }
         isSent = true;
-        if (!(await sendAll(leadership, leader, commands))) continue;
+        if (!(await sendAll(leadership, leader, commands, base))) continue;
         const found = await Promise.race([outcome, pause(RESEND_MS, null)]);
         if (found !== null && found.kind !== "incomplete") return found;
       }
@@ -84,10 +97,11 @@ async function sendAll(
   leadership: Leadership,
   leader: string,
   commands: readonly Command[],
+  base: number | undefined,
 ): Promise<boolean> {
   for (let at = 0; at < commands.length; at += PARTS_AT_ONCE) {
     const some = commands.slice(at, at + PARTS_AT_ONCE).map((one) => encode(one));
-    const isTaken = await leadership.propose(leader, some).catch(() => false);
+    const isTaken = await leadership.propose(leader, some, base).catch(() => false);
     if (isTaken) continue;
     await pause(LOOK_MS);
     return false;

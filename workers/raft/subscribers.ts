@@ -11,6 +11,8 @@
  */
 import type { Duplex } from "node:stream";
 import { sameValue } from "../../src/base/same-value.ts";
+import { LOCAL_FORCED_MAX } from "../../src/control/forced.ts";
+import type { LocalForced } from "../../src/fleet/changes.ts";
 import type { ServerReport } from "../../src/fleet/served.ts";
 import type { SubscriberDocument, SubscriberStatus } from "../../src/fleet/subscribers.ts";
 import { encodeFrame, sendFrame } from "../../src/io/frames.ts";
@@ -165,8 +167,15 @@ function readStatuses(sent: unknown): readonly SubscriberStatus[] {
 }
 
 function readReport(sent: unknown): ServerReport {
-  const { digest = null, warnings } = fieldsOf(sent);
-  return { digest: digest === null ? null : readDigest(digest), warnings: texts(warnings) };
+  const { digest = null, warnings, localForced } = fieldsOf(sent);
+  const report = { digest: digest === null ? null : readDigest(digest), warnings: texts(warnings) };
+  if (!Array.isArray(localForced)) return report;
+  return { ...report, localForced: localForced.slice(0, LOCAL_FORCED_MAX).map(readLocalForced) };
+}
+
+function readLocalForced(sent: unknown): LocalForced {
+  const { subject, state } = fieldsOf(sent);
+  return { subject: text(subject), state: state === "up" || state === "down" ? state : "draining" };
 }
 
 function readDigest(sent: unknown): ServerReport["digest"] {

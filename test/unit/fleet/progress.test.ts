@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { progressOf } from "../../../src/fleet/progress.ts";
+import { conditionOf, progressOf } from "../../../src/fleet/progress.ts";
 import { NO_REPORT } from "../../../src/fleet/served.ts";
 
 test("reasons count only for the revision that they are about", () => {
@@ -18,4 +18,20 @@ test("a server of release 0.2.0 refuses a part if it lists an error beside the r
   assert.equal(of("/zone error ZONE_UPDATES_EDITED the file has serial 1"), "refuses");
   assert.equal(of("/zones/example.net error FILE_UNREADABLE no such file"), "serves");
   assert.equal(of("it doubts 2 failures, and probes these endpoints itself"), "serves");
+});
+
+test("servers differ by drains of their own, unless all have the same", () => {
+  const localForced = [{ subject: "pop:fra", state: "draining" } as const];
+  const about = { name: "ns1", address: "", since: null, revision: 1, revisionSince: null };
+  const of = (...drains: readonly boolean[]) => {
+    const members = drains.map((has) => {
+      const report = has ? { ...NO_REPORT, localForced } : NO_REPORT;
+      return { ...about, role: "member", reasons: [], report } as const;
+    });
+    return conditionOf({ ...about, leader: "", term: 0, trouble: "", members });
+  };
+  assert.deepEqual(
+    [of(false, false), of(true, false), of(true, true)],
+    ["sound", "unsettled", "sound"],
+  );
 });

@@ -37,6 +37,7 @@ function openServer(t: TestContext) {
     configuration: { state, reload: () => true },
     files: { look() {} },
     loop: { core, last, publisher: { image: createImage(createArena(new Uint8Array(0))) } },
+    cluster: { clockOffsetMs: () => 0 },
     certificates: { warnings: () => none },
     post: (one: ClusterNews) => news.push(one),
   };

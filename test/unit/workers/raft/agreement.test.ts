@@ -147,6 +147,16 @@ const cases: Readonly<Record<string, (world: World) => Promise<void>>> = {
     await untilForced(["pop:fra"]);
     await force("ns3", null, null);
     await untilForced([]);
+
+    // Of changes that were checked against the same list one counts.
+    threads.tell("ns1", { kind: "loaded", revision: 3, inForce: true, reasons: [] });
+    const { index: base } = await threads.ask("ns1", { kind: "forced-list" });
+    const state = { until: null };
+    const outcomes = await Promise.all(
+      NAMES.map((name) => threads.ask(name, { kind: "forced", subject: name, state, base })),
+    );
+    assert.deepEqual(outcomes.map(({ kind }) => kind).sort(), ["conflict", "conflict", "done"]);
+    await untilForced(NAMES.filter((_, i) => outcomes[i]!.kind === "done"));
   },
   async "each server hears what the others believe of endpoints"({ threads }) {
     const latencies = { location: "EU/DE", ms: { fra: 1 } };
