@@ -91,9 +91,7 @@ test("records over the API", async (t) => {
     const cases = [
       ["/api/v1/forced", "/drain?subject=fra", "/down?subject=web/one"],
       ["/api/v1/acme", "/present", "/present"],
-      ["/api/v1/zones/large.example", "/reload", "/reload"],
     ];
-    site.write("large", zoneText(2));
     for (const [path, ...changes] of cases) {
       const { etag } = (await server.api(path!)).headers;
       const both = await Promise.all(
@@ -108,6 +106,14 @@ test("records over the API", async (t) => {
       assert.notEqual(headers.etag, etag);
       assert.equal(headers.etag, (await server.api(path!)).headers.etag);
     }
+    // The server may notice the file by itself, so only the reload without a condition surely works.
+    const reloadLarge = (ifMatch?: string) =>
+      server.api("/api/v1/zones/large.example/reload", "POST", undefined, ifMatch);
+    site.replace("large", zoneText(2));
+    await reloadLarge();
+    assert.equal((await reloadLarge('"1"')).status, 412);
+    const again = await reloadLarge('"2"');
+    assert.deepEqual([again.status, again.headers.etag], [200, '"2"']);
     const reload = await server.api("/api/v1/reload", "POST", undefined, '"1"');
     assert.deepEqual(
       [reload.status, reload.body.detail],
