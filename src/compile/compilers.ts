@@ -29,7 +29,7 @@ import { collectLater } from "../io/garbage.ts";
 import { inHaste } from "../io/haste.ts";
 import type { ReceivedText, UpdateBase, ZoneUpdate } from "../io/transfer-link.ts";
 import type { UpdatesFinder } from "../io/updates-file.ts";
-import { hasOwnFile, isSecondary } from "../resource/roles.ts";
+import { hasOwnFile } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
 import { type Batch, batches, isMuch, textOf, type Wanted } from "./batches.ts";
 import { createCheckedZones } from "./checked.ts";
@@ -50,11 +50,9 @@ import { createZoneUpdates } from "./zone-updates.ts";
 
 export interface Compilers {
   /** `update`: what has changed in one of them, if that is all. */
-  zones(zones: readonly Zone[], update?: ZoneUpdate | null): void;
+  zones(zones: readonly Wanted[], update?: ZoneUpdate | null): void;
   /** Compiles a zone from a received text that is not its file yet. */
   check(zone: Zone, text: ReceivedText): Promise<ZoneResult>;
-  /** From now on a secondary is compiled from this text; null: from its file again. */
-  setUnsaved(apex: string, text: Uint8Array | null): void;
   map(job: MapJob): void;
   /** What the first update of a zone would stand on; null if that is not known. */
   baseOf(apex: string): UpdateBase | null;
@@ -132,7 +130,6 @@ export function createCompilers(
   const checked = createCheckedZones();
   const updates = createZoneUpdates();
   let closed = false;
-  const unsaved = new Map<string, Uint8Array>();
   let updatesOf: UpdatesFinder = () => null;
 
   const jobOf = (zone: Wanted): ZoneJob => jobFor(zone, updatesOf(zone), reports);
@@ -297,11 +294,6 @@ export function createCompilers(
     return true;
   };
 
-  const withUnsaved = (zone: Wanted): Wanted => {
-    const text = isSecondary(zone) ? unsaved.get(zone.apex) : undefined;
-    return text === undefined ? zone : { ...zone, unsaved: text };
-  };
-
   const start = (zones: readonly Wanted[], update: ZoneUpdate | null = null): void => {
     const ready = zones.filter((zone) => {
       const job = running.get(zone.apex);
@@ -333,11 +325,7 @@ export function createCompilers(
   };
 
   return {
-    zones: (zones, update) => start(unsaved.size === 0 ? zones : zones.map(withUnsaved), update),
-    setUnsaved(apex, text) {
-      if (text === null) unsaved.delete(apex);
-      else unsaved.set(apex, text);
-    },
+    zones: start,
     check: (zone, text) => new Promise((done) => start([{ ...zone, check: { text, done } }])),
     map: (job) => {
       const { id } = job.map;

@@ -77,14 +77,6 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
   const handOver = ({ octets, ...rest }: SlowRequest): void =>
     line?.postMessage({ octets, ...rest }, [octets.buffer as ArrayBuffer]);
   const post = (ask: SlowAsk): void => line?.postMessage(ask);
-  const heard = (message: SlowReply): void => {
-    const asker = askers.get(message.id);
-    if (asker === undefined) return;
-    if (message.last) askers.delete(message.id);
-    asker.reply(message.octets, message.last, () => {
-      if (askers.has(message.id)) post({ kind: "written", id: message.id });
-    });
-  };
   const lose = (): void => {
     const lost = [...askers].filter(([id]) => !held.has(id));
     for (const [id] of lost) askers.delete(id);
@@ -105,7 +97,7 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
       lose();
       port.on("message", (message: SlowReply | SlowSecondaries) => {
         if (line !== port) return;
-        if (message.kind === "reply") heard(message);
+        if (message.kind === "reply") deliver(askers, message, post);
         else secondaries = message.networks;
       });
       port.on("close", () => {
@@ -137,6 +129,19 @@ export function createSlowLink(waitingMax: number, onNeeded: () => void = () => 
       askers.clear();
     },
   };
+}
+
+/** Passes a reply to the sender of its request, if that is still there. */
+function deliver(
+  askers: Map<number, SlowAsker>,
+  { id, octets, last }: SlowReply,
+  post: (ask: SlowAsk) => void,
+): void {
+  const asker = askers.get(id);
+  if (last) askers.delete(id);
+  asker?.reply(octets, last, () => {
+    if (askers.has(id)) post({ kind: "written", id });
+  });
 }
 
 /** Requests that wait for a transfer thread that is being started. */

@@ -129,16 +129,7 @@ export function openUpdates(path: string, foldSizeMin: number = FOLD_SIZE_MIN): 
     append(step, served) {
       const { base, flushed, steps, size } = log!;
       const octets = encode(step);
-      const fd = openSync(path, "r+");
-      try {
-        ftruncateSync(fd, size);
-        for (let at = 0; at < octets.length; ) {
-          at += writeSync(fd, octets, at, octets.length - at, size + at);
-        }
-        fsyncSync(fd);
-      } finally {
-        closeSync(fd);
-      }
+      writeAt(path, size, octets);
       log = { base, flushed, steps: [...steps, step], size: size + octets.length };
       if (log.size <= Math.max(foldSizeMin, 2 * folded)) return false;
       return fold(log, served);
@@ -166,5 +157,19 @@ export function openUpdates(path: string, foldSizeMin: number = FOLD_SIZE_MIN): 
       // The entry itself is on disk, so the update counts. The next one tries again.
       return false;
     }
+  }
+}
+
+/** K1. Whatever stands behind `size` is the rest of a write that failed. */
+function writeAt(path: string, size: number, octets: Uint8Array): void {
+  const fd = openSync(path, "r+");
+  try {
+    ftruncateSync(fd, size);
+    for (let at = 0; at < octets.length; ) {
+      at += writeSync(fd, octets, at, octets.length - at, size + at);
+    }
+    fsyncSync(fd);
+  } finally {
+    closeSync(fd);
   }
 }

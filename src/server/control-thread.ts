@@ -118,13 +118,8 @@ export function createControlThread(
       const worker = startWorker(entries.control, data, spare);
       unsaved = "the control thread did not end in order";
       heardAt = performance.now();
-      let takesTransfers = false;
       worker.on("message", (report: ControlReport) => {
         heardAt = performance.now();
-        if (!takesTransfers && (report.kind === "configured" || report.kind === "ready")) {
-          takesTransfers = true;
-          handlers.onTakesTransfers?.();
-        }
         if (report.kind === "ready") {
           node = withApiPort(node, report.api);
           supervised.running(post);
@@ -188,6 +183,7 @@ function startWorker(entry: URL, data: ControlData, spare: Worker | null): Worke
 
 function passOn(report: ControlReport, handlers: ControlHandlers): void {
   if (report.kind === "transfers") handlers.onTransfers?.();
+  else if (report.kind === "takes-transfers") handlers.onTakesTransfers?.();
   else if (isClusterNews(report)) handlers.toCluster?.(report);
   else if (report.kind === "upgrade") handlers.onUpgrade?.(report.order);
   else if (report.kind === "alive" && report.serving) handlers.onServing();

@@ -118,6 +118,8 @@ export type ControlReport =
   | { readonly kind: "probes" }
   /** There is something for the transfer thread to do, and no such thread. */
   | { readonly kind: "transfers" }
+  /** It takes the channel to the transfer thread, although it is not ready yet. */
+  | { readonly kind: "takes-transfers" }
   /** The thread lives; sent at once when the first table is in force. */
   | { readonly kind: "alive"; readonly serving: boolean }
   /** Another program is to take over. */

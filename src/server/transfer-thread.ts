@@ -101,13 +101,9 @@ export function createTransferThread(
       if (!supervised.isHolding) start();
     },
     readerIsUp: channels.readerIsUp,
-    controlIsUp(send) {
-      // A failure to listen ends the start, and is reported there.
-      listens.then(
-        () => channels.controlIsUp(send),
-        () => {},
-      );
-    },
+    // A failure to listen ends the start, and is reported there.
+    controlIsUp: (send) =>
+      void Promise.allSettled([listens]).then(() => channels.controlIsUp(send)),
   };
 }
 

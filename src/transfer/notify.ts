@@ -67,8 +67,6 @@ export function createNotifyPlan(inFlightMax: number): NotifyPlan {
     waiting.delete(task);
     asked.delete(task);
   };
-  const roomOf = ({ asked }: Lane): number =>
-    inFlightMax - [...asked].filter(({ tries }) => tries === 1).length;
   return {
     tasks,
     announce(apex, serial, remotes, now) {
@@ -91,33 +89,7 @@ export function createNotifyPlan(inFlightMax: number): NotifyPlan {
         lane.waiting.add(task);
       }
     },
-    take(now) {
-      const taken: NotifyTask[] = [];
-      const attempt = (task: NotifyTask): void => {
-        task.state = "asked";
-        task.dueAt = now + NOTIFY_WAIT_MS * 2 ** task.tries;
-        task.tries += 1;
-        taken.push(task);
-      };
-      for (const lane of lanes.values()) {
-        for (const task of lane.asked) {
-          if (task.dueAt > now) continue;
-          if (task.tries < NOTIFY_TRIES) attempt(task);
-          else {
-            task.state = "failed";
-            close(task);
-          }
-        }
-        const end = taken.length + roomOf(lane);
-        for (const task of lane.waiting) {
-          if (taken.length >= end) break;
-          lane.waiting.delete(task);
-          lane.asked.add(task);
-          attempt(task);
-        }
-      }
-      return taken;
-    },
+    take: (now) => [...lanes.values()].flatMap((lane) => takeFrom(lane, inFlightMax, now)),
     answered(apex, remote, rcode) {
       const task = tasks.get(keyOf(apex, remote));
       if (task?.state !== "asked") return;
@@ -129,7 +101,8 @@ export function createNotifyPlan(inFlightMax: number): NotifyPlan {
       let next = Number.POSITIVE_INFINITY;
       for (const lane of lanes.values()) {
         const [first] = lane.waiting;
-        if (first !== undefined && roomOf(lane) > 0) next = Math.min(next, first.dueAt);
+        if (first !== undefined && placesInUse(lane) < inFlightMax)
+          next = Math.min(next, first.dueAt);
         for (const { dueAt } of lane.asked) next = Math.min(next, dueAt);
       }
       return Number.isFinite(next) ? next : null;
@@ -144,6 +117,38 @@ export function createNotifyPlan(inFlightMax: number): NotifyPlan {
     },
     isCurrent: (task) => tasks.get(keyOf(task.apex, task.remote)) === task,
   };
+}
+
+/** Repeats or gives up the tasks that are due, and begins others as far as there is room. */
+function takeFrom(lane: Lane, inFlightMax: number, now: number): NotifyTask[] {
+  const taken: NotifyTask[] = [];
+  const attempt = (task: NotifyTask): void => {
+    task.state = "asked";
+    task.dueAt = now + NOTIFY_WAIT_MS * 2 ** task.tries;
+    task.tries += 1;
+    taken.push(task);
+  };
+  for (const task of lane.asked) {
+    if (task.dueAt > now) continue;
+    if (task.tries < NOTIFY_TRIES) attempt(task);
+    else {
+      task.state = "failed";
+      lane.asked.delete(task);
+    }
+  }
+  const end = taken.length + inFlightMax - placesInUse(lane);
+  for (const task of lane.waiting) {
+    if (taken.length >= end) break;
+    lane.waiting.delete(task);
+    lane.asked.add(task);
+    attempt(task);
+  }
+  return taken;
+}
+
+/** N1. */
+function placesInUse({ asked }: Lane): number {
+  return [...asked].filter(({ tries }) => tries === 1).length;
 }
 
 const keyOf = (apex: string, remote: string): string => `${apex} ${remote}`;

@@ -23,7 +23,6 @@ export const longFunctions: Readonly<Record<string, readonly [lines: number, rea
   "workers/transfer/notifier.ts createNotifier": [104, "the sockets and tasks of NOTIFY"],
   "workers/transfer/out.ts createOutgoing": [165, "one transfer from request to last message"],
   "workers/transfer/run.ts runTransfer": [137, "wires all parts of the thread"],
-  "workers/transfer/secondaries.ts createSecondaries": [118, "the queue of all secondary zones"],
   "workers/transfer/update-store.ts createUpdateStore": [109, "one journal and its states"],
   "workers/transfer/zone-versions.ts createZoneVersions": [95, "one comparison of two tables"],
 };
@@ -95,6 +94,15 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "test/unit/workers/transfer/index.test.ts asks it, with and without room",
   "workers/transfer/notify-in.ts":
     "test/rfc/rfc1996.test.ts asks the thread with every kind of sender",
+  "src/resource/roles.ts":
+    "test/unit/io/updates-file.test.ts and control/core.test.ts change roles",
+  "src/table/overflow.ts":
+    "test/rfc/rfc5936.test.ts and test/unit/table/edit-zone.test.ts read it back",
+  "workers/transfer/primaries.ts": "test/unit/workers/transfer/secondaries.test.ts has several",
+  "workers/transfer/readers.ts": "test/e2e/transfer-out.test.ts counts a secondary's connections",
+  "workers/transfer/transfer-in.ts": "test/unit/workers/transfer/secondaries.test.ts fetches zones",
+  "workers/transfer/zone-draft.ts":
+    "test/unit/workers/transfer/secondaries.test.ts: disk and memory",
   "workers/transfer/received.ts":
     "test/unit/workers/transfer/secondaries.test.ts: with, without and after control",
   "workers/transfer/questions.ts":

@@ -191,14 +191,7 @@ export function createCatalogs(
       for (const [apex, { isHeld }] of s.seen) if (isHeld === true) s.confirmed.add(apex);
     },
     memberOf: (apex) => memberOf(s, apex),
-    statusOf(apex) {
-      if (templatesOf(s.given, apex) === null) return null;
-      return {
-        ...(s.counts.get(apex) ?? countsOf(s, apex)),
-        broken: s.seen.get(apex)?.broken ?? null,
-        clashes: s.clashes.filter(({ catalog }) => catalog === apex),
-      };
-    },
+    statusOf: (apex) => statusOf(s, apex),
   };
 }
 
@@ -365,6 +358,15 @@ function forget({ given, zones, forgotten, folders }: CatalogState): string[] {
   for (const file of idle) removeKept(file);
   forgotten.clear();
   return idle;
+}
+
+function statusOf(s: CatalogState, apex: string): CatalogStatus | null {
+  if (templatesOf(s.given, apex) === null) return null;
+  return {
+    ...(s.counts.get(apex) ?? countsOf(s, apex)),
+    broken: s.seen.get(apex)?.broken ?? null,
+    clashes: s.clashes.filter(({ catalog }) => catalog === apex),
+  };
 }
 
 function countsOf(s: CatalogState, apex: string) {

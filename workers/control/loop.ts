@@ -118,6 +118,8 @@ interface LoopState {
   offered: ZoneUpdate | null;
   /** Apexes and ids that are to be read again soon. */
   retries: { readonly zones: Set<string>; readonly maps: Set<string> };
+  /** By apex: texts of secondaries that are compiled in the place of their files. */
+  readonly unsaved: Map<string, Uint8Array>;
 }
 
 export function createLoop(options: LoopOptions): Loop {
@@ -151,6 +153,7 @@ export function createLoop(options: LoopOptions): Loop {
     closed: false,
     offered: null,
     retries: { zones: new Set(), maps: new Set() },
+    unsaved: new Map(),
   };
   return {
     core,
@@ -166,7 +169,8 @@ export function createLoop(options: LoopOptions): Loop {
       state.offered = null;
     },
     check: async (zone, text) => (await compilers.check(zone, text)).faults,
-    setUnsaved: compilers.setUnsaved,
+    setUnsaved: (apex, text) =>
+      void (text ? state.unsaved.set(apex, text) : state.unsaved.delete(apex)),
     setProber(port) {
       state.prober = port;
       const { targets } = state;
@@ -306,7 +310,11 @@ function compileZones(s: LoopState, zones: readonly Zone[]): void {
   }
   if (other.length === 0) return;
   for (const { apex } of other) tracer?.compiling(`zone ${apex}`);
-  s.compilers.zones(other, s.offered);
+  const wanted = other.map((zone) => {
+    const unsaved = isSecondary(zone) ? s.unsaved.get(zone.apex) : undefined;
+    return unsaved === undefined ? zone : { ...zone, unsaved };
+  });
+  s.compilers.zones(wanted, s.offered);
 }
 
 /** What is said of a publication that was carried out or refused. */

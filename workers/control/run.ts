@@ -142,7 +142,7 @@ export async function runControl(
   // Until it succeeds status and metrics say what is wrong with the state folder.
   if (!data.isClaimed) saver.soon();
 
-  const takeCommands = awaitCommands(onCommand, transfer);
+  const takeCommands = awaitCommands(onCommand, parts);
   const reloadFiles = createReloads(() => reloadAll(parts));
   const reload = confirming(parts, reloadFiles);
   const revisions = createRevisions(parts, reloadFiles);
@@ -206,13 +206,14 @@ export async function runControl(
 /** NOTIFY and UPDATE do not wait for the API: their channel is taken at once, other commands later. */
 function awaitCommands(
   onCommand: (handle: (command: ControlCommand) => void) => void,
-  transfer: Parts["transfer"],
+  { transfer, post }: Parts,
 ): typeof onCommand {
   const early: ControlCommand[] = [];
   let take = (command: ControlCommand): void => void early.push(command);
   onCommand((command) =>
     command.kind === "transfer" ? transfer.connect(command.port) : take(command),
   );
+  post({ kind: "takes-transfers" });
   return (handle) => {
     take = handle;
     for (const command of early.splice(0)) handle(command);

@@ -49,7 +49,6 @@ interface Question {
 export function createNotifier(context: TransferContext): Notifier {
   const { count, log } = context;
   const plan = createNotifyPlan(IN_FLIGHT_MAX);
-  const sockets = new Map<string, Socket>();
   /** By address, port and id. */
   const questions = new Map<string, Question>();
   /** The key of the last question of each task. */
@@ -79,23 +78,7 @@ export function createNotifier(context: TransferContext): Notifier {
     runSoon();
   };
 
-  const socketFor = (host: string, source: string | null): Socket => {
-    const type = host.includes(":") ? "udp6" : "udp4";
-    const key = `${host} ${source ?? ""}`;
-    const known = sockets.get(key);
-    if (known !== undefined) return known;
-    const socket = createSocket(type);
-    socket.on("message", (octets, from) => onAnswer(octets, from.address, from.port));
-    socket.on("error", (error) => {
-      log.warn({ err: error }, "the socket for NOTIFY failed");
-      if (sockets.get(key) !== socket) return;
-      sockets.delete(key);
-      socket.close();
-    });
-    socket.bind(0, source ?? undefined);
-    sockets.set(key, socket);
-    return socket;
-  };
+  const { socketFor, closeSockets } = createSockets(log, onAnswer);
 
   const ask = (task: NotifyTask): void => {
     const remote = context.remoteOf(task.remote);
@@ -133,11 +116,6 @@ export function createNotifier(context: TransferContext): Notifier {
     else closeSockets();
   };
 
-  const closeSockets = (): void => {
-    for (const socket of sockets.values()) socket.close();
-    sockets.clear();
-  };
-
   /** Once for all that a turn brings: thousands of zones are announced in one at the start. */
   const runSoon = (): void => {
     if (queued) return;
@@ -166,6 +144,38 @@ export function createNotifier(context: TransferContext): Notifier {
       closeSockets();
     },
   };
+}
+
+/** One socket for each address of a server and own address, opened when it is first needed. */
+function createSockets(
+  log: TransferContext["log"],
+  onAnswer: (octets: Uint8Array, host: string, port: number) => void,
+) {
+  const sockets = new Map<string, Socket>();
+  const socketFor = (host: string, source: string | null): Socket => {
+    const type = host.includes(":") ? "udp6" : "udp4";
+    const key = `${host} ${source ?? ""}`;
+    const known = sockets.get(key);
+    if (known !== undefined) return known;
+    const socket = createSocket(type);
+    socket.on("message", (octets, from) => onAnswer(octets, from.address, from.port));
+    socket.on("error", (error) => {
+      log.warn({ err: error }, "the socket for NOTIFY failed");
+      if (sockets.get(key) !== socket) return;
+      sockets.delete(key);
+      socket.close();
+    });
+    socket.bind(0, source ?? undefined);
+    sockets.set(key, socket);
+    return socket;
+  };
+
+  const closeSockets = (): void => {
+    for (const socket of sockets.values()) socket.close();
+    sockets.clear();
+  };
+
+  return { socketFor, closeSockets };
 }
 
 function keyOf(host: string, port: number, id: number): string {

@@ -32,7 +32,7 @@ import {
 import { apexOf } from "../../src/resource/changes.ts";
 import type { Remote } from "../../src/resource/types.ts";
 import type { TransferCommand, TransferData, TransferMessage } from "../../src/server/messages.ts";
-import { createLog } from "../../src/telemetry/log.ts";
+import { createLog, type Log } from "../../src/telemetry/log.ts";
 import type { TransferContext, WantedChanges } from "./context.ts";
 import { createForwarder } from "./forwarder.ts";
 import { createNotifier, type Notifier } from "./notifier.ts";
@@ -141,15 +141,7 @@ export async function runTransfer(
     await changeZone(context, updates, order);
   });
 
-  // A restart would meet the same error, and would end the transfers of all other zones.
-  const guard = (work: () => void): void => {
-    try {
-      work();
-    } catch (error) {
-      if (error instanceof Breach) throw error;
-      log.error({ err: error }, "an order to the transfer thread failed");
-    }
-  };
+  const followers = [versions, notifier, secondaries, updates];
   const onZone = (apex: string, action: TransferAction): void => {
     if (action === "flush") context.report({ kind: "flushed", apex, reason: updates.flush(apex) });
     else if (action !== "notify") secondaries.ask(apex, action === "retransfer");
@@ -166,17 +158,14 @@ export async function runTransfer(
       for (const apex of changes.removed) zones.delete(apex);
       for (const zone of changes.put) zones.set(zone.apex, zone);
       remotes = new Map(wanted.remotes.map((remote) => [remote.id, remote]));
-      for (const one of [versions, notifier, secondaries, updates])
-        guard(() => one.wanted(changes));
+      for (const one of followers) guard(log, () => one.wanted(changes));
       readers.wanted(wanted.zones);
       configured.resolve();
     } else if (order.kind === "refused") updates.refused(order.apex);
     else if (order.kind === "forget") secondaries.forget(order.files);
     else if (order.kind === "zone") onZone(order.apex, order.action);
     else if (order.kind === "change") void change(order);
-    else {
-      for (const one of [versions, updates]) guard(one.published);
-    }
+    else for (const one of [versions, updates]) guard(log, one.published);
     context.report({ kind: "seen" });
   };
   const onControl = (port: MessagePort): void => {
@@ -184,7 +173,7 @@ export async function runTransfer(
     questions.forsake();
     link.control = port;
     setTimeout(configured.resolve, CONFIGURED_MS_MAX).unref();
-    port.on("message", (order: TransferOrder) => guard(() => onOrder(order)));
+    port.on("message", (order: TransferOrder) => guard(log, () => onOrder(order)));
     port.on("close", () => {
       if (link.control !== port) return;
       link.control = null;
@@ -212,6 +201,16 @@ export async function runTransfer(
   });
   readers.close();
   link.control?.close();
+}
+
+/** A restart would meet the same error, and would end the transfers of all other zones. */
+function guard(log: Log, work: () => void): void {
+  try {
+    work();
+  } catch (error) {
+    if (error instanceof Breach) throw error;
+    log.error({ err: error }, "an order to the transfer thread failed");
+  }
 }
 
 /** The same handler; control hears of the names of browsers. */

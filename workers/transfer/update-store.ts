@@ -73,11 +73,9 @@ export function createUpdateStore(context: TransferContext): UpdateStore {
   const { table } = context.memory;
   const files = new Map<string, UpdatesFile>();
   const fileOf = ({ apex }: WantedZone): UpdatesFile => {
-    const known = files.get(apex);
-    if (known !== undefined) return known;
-    const opened = openUpdates(updatesPath(context.stateFolder, apex));
-    files.set(apex, opened);
-    return opened;
+    const file = files.get(apex) ?? openUpdates(updatesPath(context.stateFolder, apex));
+    files.set(apex, file);
+    return file;
   };
   const stepsOf = (file: UpdatesFile): readonly TransferStep[] => file.log?.steps ?? [];
   const bases = createBases(context);

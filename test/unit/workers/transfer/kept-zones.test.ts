@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { mkdirSync, readFileSync, rmSync } from "node:fs";
+import { test } from "node:test";
+import { createKeptZones } from "../../../../workers/transfer/kept-zones.ts";
+import { createFolder } from "../../../support/control.ts";
+
+const times = { refreshSecs: 2, retrySecs: 2, expireSecs: 15 };
+const timers = (serial: number, at: number) => ({
+  serial,
+  times,
+  confirmedAt: at,
+  expiresAt: at + 9,
+});
+
+test("K1, K2: what the disk refuses is one warning, and is written later, text first", (t) => {
+  const file = createFolder(t).write("a.zone", "old");
+  const zone = { apex: "a.", file };
+  const said: string[] = [];
+  const log = { warn: () => said.push("warning"), info: () => {} };
+  const kept = createKeptZones(log as never, (apex) => said.push(`saved ${apex}`));
+  kept.save(zone, timers(1, 100));
+  // A folder in the place of the new file refuses root, too.
+  mkdirSync(`${file}.new`);
+  kept.save(zone, timers(2, 200), Buffer.from("new"));
+  kept.save(zone, timers(2, 300));
+  kept.retry();
+  assert.deepEqual([kept.read(file), said], [timers(1, 100), ["warning"]]);
+  rmSync(`${file}.new`, { recursive: true });
+  kept.retry(true);
+  assert.deepEqual([kept.read(file), readFileSync(file, "utf8")], [timers(2, 300), "new"]);
+  assert.deepEqual([kept.unsavedText("a."), said], [null, ["warning", "saved a."]]);
+});
