@@ -22,6 +22,7 @@
  *       begin. What turns out to take long is given to the pool.
  */
 import { MessageChannel } from "node:worker_threads";
+import type { Piscina } from "piscina";
 import { Breach } from "../base/assert.ts";
 import { type Fault, fault } from "../base/faults.ts";
 import { sha256 } from "../io/digest.ts";
@@ -327,27 +328,11 @@ export function createCompilers(
   return {
     zones: start,
     check: (zone, text) => new Promise((done) => start([{ ...zone, check: { text, done } }])),
-    map: (job) => {
-      const { id } = job.map;
-      wakePool(pool.get(), true);
-      // What is asked for later is meant.
-      mapJobs.get(id)?.abort();
-      const abort = new AbortController();
-      mapJobs.set(id, abort);
-      // It counts from now, and so the time that jobs before it may take is added.
-      const timer = setTimeout(() => abort.abort(), 3 * times.jobMs);
-      const done = (result: MapResult): void => {
-        clearTimeout(timer);
-        if (closed || mapJobs.get(id) !== abort) return;
-        mapJobs.delete(id);
-        reports.onMap(result);
+    map: (job) =>
+      runMap(pool.get(), mapJobs, job, times, (result) => {
+        if (!closed) reports.onMap(result);
         restIfDone();
-      };
-      pool
-        .get()
-        .run(job, { name: "map", signal: abort.signal })
-        .then(done, (error: Error) => done(failedMap(job, error)));
-    },
+      }),
     baseOf: updates.baseOf,
     retain: (isKept) => {
       sources.retain(isKept);
@@ -412,6 +397,32 @@ function compileOwn(
 }
 
 /** A compiler that died, out of memory for instance, is a fault of this input and of nothing else. */
+/** Compiles a map, and ends the job of the same map in `running`: that one reports nothing. */
+function runMap(
+  pool: Piscina,
+  running: Map<string, AbortController>,
+  job: MapJob,
+  { jobMs }: CompilerTimes,
+  onResult: (result: MapResult) => void,
+): void {
+  const { id } = job.map;
+  wakePool(pool, true);
+  running.get(id)?.abort();
+  const abort = new AbortController();
+  running.set(id, abort);
+  // It counts from now, and so the time that jobs before it may take is added.
+  const timer = setTimeout(() => abort.abort(), 3 * jobMs);
+  const done = (result: MapResult): void => {
+    clearTimeout(timer);
+    if (running.get(id) !== abort) return;
+    running.delete(id);
+    onResult(result);
+  };
+  pool
+    .run(job, { name: "map", signal: abort.signal })
+    .then(done, (error: Error) => done(failedMap(job, error)));
+}
+
 function failedZone(zone: Zone, error: Error): ZoneResult {
   const faults: Fault[] = [compilerFault(zone.file, error)];
   // Its repair is a change of what was there.

@@ -90,8 +90,7 @@ export function createControlThread(
       if (control === null || control.worker === null) forControl = channel.port1;
       else send({ kind: "prober", port: channel.port1 }, [channel.port1]);
     }
-    const options = { workerData: { port, controls }, transferList: [port], name: "prober" };
-    const worker = new Worker(entries.prober, options);
+    const worker = startProberWorker(entries.prober, port, controls);
     worker.on("message", () => void (prober && supervised.running(prober)));
     return worker;
   };
@@ -103,8 +102,7 @@ export function createControlThread(
     spare: Worker | null,
   ): SupervisedThread => {
     let { node } = given;
-    let lastGood: ControlData["lastGood"] = before;
-    let forced: ControlData["forced"];
+    const kept: KeptForNext = { lastGood: before };
     let isConfigured = false;
     const post = supervised.add("control", () => {
       let port = forControl;
@@ -114,7 +112,7 @@ export function createControlThread(
         port = channel.port1;
         forProber = channel.port2;
       }
-      const data: ControlData = { ...given, node, lastGood, forced, prober: port };
+      const data: ControlData = { ...given, ...kept, node, prober: port };
       const worker = startWorker(entries.control, data, spare);
       unsaved = "the control thread did not end in order";
       heardAt = performance.now();
@@ -128,11 +126,11 @@ export function createControlThread(
           // The first is what the threads were started with.
           if (isConfigured) handlers.onConfigured?.();
           isConfigured = true;
-          lastGood = report.lastGood ?? lastGood;
+          kept.lastGood = report.lastGood ?? kept.lastGood;
         } else if (report.kind === "probes" && prober === null && !closed) {
           prober = supervised.add("prober", () => startProber(node.controls));
           supervised.run(prober);
-        } else if (report.kind === "forced") forced = report.states;
+        } else if (report.kind === "forced") kept.forced = report.states;
         else if (report.kind === "stopped") unsaved = report.unsaved;
         else passOn(report, handlers);
       });
@@ -168,6 +166,24 @@ export function createControlThread(
       if (watchdog !== null) clearInterval(watchdog);
     },
   };
+}
+
+/** What a control thread has reported for the one after it. */
+interface KeptForNext {
+  lastGood: ControlData["lastGood"];
+  forced?: ControlData["forced"];
+}
+
+function startProberWorker(
+  entry: URL,
+  port: MessagePort,
+  controls: NodeConfig["controls"],
+): Worker {
+  return new Worker(entry, {
+    workerData: { port, controls },
+    transferList: [port],
+    name: "prober",
+  });
 }
 
 /** A spare thread gets its data by a message. When it has ended, others follow that are given theirs. */

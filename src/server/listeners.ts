@@ -102,17 +102,7 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
       // The files may have been damaged since the other threads read them.
       noTls ??= tlsProblem();
       const secure = noTls === null ? served : [];
-      const [listenTls, listenHttps] = [listOf("tls", secure), listOf("https", secure)];
-      const tls = listenTls.length + listenHttps.length === 0 ? null : node.tls.files;
-      const { httpsPath } = node.tls;
-      return {
-        tls,
-        listenTls,
-        listenHttps,
-        httpsPath,
-        listenProxy: listOf("proxy"),
-        proxyAllow: node.proxy.allow,
-      };
+      return streamsOf(node, listOf("tls", secure), listOf("https", secure), listOf("proxy"));
     },
     missing: () => [
       ...refusals.map(({ message }) => message),
@@ -129,6 +119,17 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
       await look(machineAddresses(), false);
     },
   };
+}
+
+function streamsOf(
+  node: ListenerOptions["node"],
+  listenTls: readonly ListenAddress[],
+  listenHttps: readonly ListenAddress[],
+  listenProxy: readonly ListenAddress[],
+): StreamSettings {
+  const { files, httpsPath } = node.tls;
+  const tls = listenTls.length + listenHttps.length === 0 ? null : files;
+  return { tls, listenTls, listenHttps, httpsPath, listenProxy, proxyAllow: node.proxy.allow };
 }
 
 /** Gives a function that says why the certificate cannot be used; null if it can, or is not needed. */

@@ -202,10 +202,8 @@ async function startThreads(
   const watch = createListenerWatch(listeners, log);
   const tellAddresses = (): void => control.send({ kind: "listening", ...watch.report() });
   const limited = withinDescriptors(options, listeners);
-  const threads = createThreads(limited, memory, native, ground, inheritance, {
-    upgrader: () => upgrader,
-    tellAddresses,
-  });
+  const later = { upgrader: (): Promise<Upgrader> => upgrader, tellAddresses };
+  const threads = createThreads(limited, memory, native, ground, inheritance, later);
   const { control, raft, readers, serving, supervised, transfer, xdp, dataPlane } = threads;
   let api: readonly string[] = [];
   // Not at the start, which it would delay; and not when it is needed: other files may lie there then.

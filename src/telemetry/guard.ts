@@ -12,9 +12,9 @@ import { Breach } from "../base/assert.ts";
 import { countMishap } from "./mishaps.ts";
 import { logLine, nameThread, writeStderr } from "./stderr.ts";
 
-/** Codes of a disk, a pipe or a limit that refuses a write. */
+/** Codes of a disk or a pipe that refuses a write. */
 const WRITE_ERRORS: ReadonlySet<unknown> = new Set(
-  "ENOSPC EDQUOT EFBIG EROFS EIO EACCES EPERM EPIPE EMFILE ENFILE".split(" "),
+  "ENOSPC EDQUOT EFBIG EROFS EIO EACCES EPERM EPIPE".split(" "),
 );
 /** An error that recurs is logged once in this time. */
 const REPEAT_MS = 10_000;

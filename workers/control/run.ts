@@ -134,7 +134,7 @@ export async function runControl(
   onCommand: (handle: (command: ControlCommand) => void) => void,
 ): Promise<void> {
   const parts = assemble(data, entries, post);
-  const { configuration, files, loop, memory, reported, saver, strategies, transfer } = parts;
+  const { configuration, files, loop, memory, reported, saver, transfer } = parts;
   // From here on no change is missed, though it takes a while until the API listens.
   files.configured();
   // The compilers begin now: the API, whose libraries take longest to load, is not needed for that.
@@ -146,7 +146,7 @@ export async function runControl(
   const reloadFiles = createReloads(() => reloadAll(parts));
   const reload = confirming(parts, reloadFiles);
   const revisions = createRevisions(parts, reloadFiles);
-  const { cluster, otlp, webhooks, transitions } = parts;
+  const { cluster, otlp, transitions } = parts;
   const probeWatch = createProbeWatch({ core: loop.core, transitions, wallTime: Date.now });
   await Promise.race([parts.firstTable, pause(API_AFTER_MS)]);
   const showLife = createLifeSign(memory.control, post);
@@ -190,15 +190,7 @@ export async function runControl(
     });
   });
   ticks.stop();
-  for (const one of [parts.delays, parts.forced, parts.latencies]) one.close();
-  // First of all: a job that is cut off from here on must not be taken for a fault of its zone.
-  const compilersEnd = loop.close();
-  // The prober ends with its port, and this thread could not end while it listens.
-  for (const one of [prober, transfer, webhooks, otlp, files]) one?.close();
-  await api.close();
-  await Promise.all([strategies.close(), parts.databases.close(), parts.health.close()]);
-  await compilersEnd;
-  await saver.close();
+  await closeParts(parts, prober, api);
   await history.close();
   post({ kind: "stopped", unsaved: saver.problem() });
 }
@@ -229,6 +221,23 @@ function confirming({ catalogs, lookAtCatalogs }: Parts, reload: () => Promise<R
     lookAtCatalogs();
     return result;
   };
+}
+
+async function closeParts(
+  parts: Parts,
+  prober: ControlData["prober"],
+  api: { close(): Promise<void> },
+): Promise<void> {
+  const { databases, files, health, otlp, strategies, transfer, webhooks } = parts;
+  for (const one of [parts.delays, parts.forced, parts.latencies]) one.close();
+  // First of all: a job that is cut off from here on must not be taken for a fault of its zone.
+  const compilersEnd = parts.loop.close();
+  // The prober ends with its port, and this thread could not end while it listens.
+  for (const one of [prober, transfer, webhooks, otlp, files]) one?.close();
+  await api.close();
+  await Promise.all([strategies.close(), databases.close(), health.close()]);
+  await compilersEnd;
+  await parts.saver.close();
 }
 
 /** Has the main thread start another program, unless it does so already. */
