@@ -16,7 +16,9 @@ function start(t: TestContext) {
   const core = createCore();
   const text = CONFIG.replace("    probes: [web]\n", "")
     .replaceAll("v4:", "capacity: 100, v4:")
-    .replace("order: nearest }", "strategy: own }\n  second: { pool: web, strategy: other }");
+    .replace("order: nearest }", "strategy: own }\n  second: { pool: web, strategy: other }")
+    // Scores alone decide, however many rounds pass under load.
+    .replaceAll("strategy:", "allocator: top1, strategy:");
   const state = desiredState(folder, text);
   drive(core, { kind: "configured", now: 0, state, tableInForce: false });
   const notes: string[] = [];
