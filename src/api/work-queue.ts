@@ -9,11 +9,16 @@
  * Invariants
  *   Q1  No further work starts in a turn of the event loop in which requests have used SLICE_MS.
  *   Q2  Kinds of work take turns, so a flood of one route does not hold up a health check or a drain.
+ *   Q3  Work that cannot be divided, such as a list of all zones, is followed by a pause if it took
+ *       long: a failover needs several turns, and must not wait for such work in each of them.
  */
 import { problemReply, type Reply } from "./problem.ts";
 
 /** Small beside the quarter of a second between two computations of the plans. */
 const SLICE_MS = 10;
+/** Q3 */
+const COSTLY_MS = 100;
+const PAUSE_MS = 50;
 /** Of one kind. */
 const WAITING_MAX = 1024;
 
@@ -77,6 +82,11 @@ function schedule(): void {
 }
 
 function nextTurn(): void {
+  if (spentMs >= COSTLY_MS) {
+    spentMs = SLICE_MS;
+    setTimeout(nextTurn, PAUSE_MS);
+    return;
+  }
   isScheduled = false;
   spentMs = 0;
   // A kind that is set again comes last in this same loop.

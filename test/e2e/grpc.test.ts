@@ -15,8 +15,9 @@ import {
   makeClientConstructor,
   type ServiceError,
 } from "@grpc/grpc-js";
-import { loadSync } from "@grpc/proto-loader";
+import { loadFileDescriptorSetFromBuffer, loadSync } from "@grpc/proto-loader";
 import { service as health } from "grpc-health-check";
+import protobuf from "protobufjs";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 
 const PROTO = join(import.meta.dirname, "../../docs/reference/gen/azimuth.proto");
@@ -106,6 +107,27 @@ test("on a loopback address without a password, on the port of REST", async (t) 
   assert.equal((await change({ name: "a.example.org", type: "CNAME" })).details, "");
   assert.equal((await change(...Array(40_000).fill({}))).code, 8);
   assert.match((await ask("getRevision")).details, /revision: is missing/);
+
+  await t.test("reflection describes each service that it lists", async () => {
+    const same = (octets: Buffer): Buffer => octets;
+    const path = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
+    const stream = openClient(t, address, null).makeBidiStreamRequest(path, same, same);
+    const question = async (field: number, text: string): Promise<Buffer> => {
+      stream.write(Buffer.from([field * 8 + 2, text.length, ...Buffer.from(text)]));
+      return (await once(stream, "data"))[0];
+    };
+    const names = `${await question(7, "")}`.match(/[a-z][\w.]+\.[A-Z]\w+/g)!;
+    assert.deepEqual(names, ["azimuth.v1.Azimuth", "grpc.health.v1.Health"]);
+    for (const name of names) {
+      // The field of the response with the files has the shape of a FileDescriptorSet.
+      const reader = protobuf.Reader.create(await question(4, name));
+      while (reader.uint32() >> 3 !== 4) reader.bytes();
+      const described = loadFileDescriptorSetFromBuffer(Buffer.from(reader.bytes()));
+      assert.ok("Watch" in described[name]!, name);
+    }
+    stream.end();
+    assert.equal((await once(stream, "status"))[0].code, 0);
+  });
 
   // Changes of state as a stream: from now on, and those that were missed.
   const watch = (request: object): readonly { readonly to: string }[] => {

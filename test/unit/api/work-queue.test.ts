@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { inSlices, queueWork } from "../../../src/api/work-queue.ts";
 
 /** Blocks the thread for longer than one slice. */
-function block(): void {
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 12);
+function block(ms = 12): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 }
 
 test("Q1, Q2: timers and other kinds run between costly requests", async () => {
@@ -45,4 +45,13 @@ test("a long loop lets timers run, and passes its error on", async () => {
     inSlices([1], () => assert.fail("broken")),
     /broken/,
   );
+});
+
+test("Q3: after very costly work the next request waits for a timer", async () => {
+  let hasFired = false;
+  queueWork("huge", () => {
+    block(110);
+    setTimeout(() => (hasFired = true), 20);
+  });
+  assert.ok(await new Promise((resolve) => queueWork("huge", () => resolve(hasFired))));
 });
