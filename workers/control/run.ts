@@ -134,7 +134,7 @@ export async function runControl(
   onCommand: (handle: (command: ControlCommand) => void) => void,
 ): Promise<void> {
   const parts = assemble(data, entries, post);
-  const { configuration, files, loop, memory, reported, saver, transfer } = parts;
+  const { configuration, files, loop, memory, reported, saver } = parts;
   // From here on no change is missed, though it takes a while until the API listens.
   files.configured();
   // The compilers begin now: the API, whose libraries take longest to load, is not needed for that.
