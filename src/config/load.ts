@@ -151,12 +151,7 @@ export function loadConfigText(
       : placeSite(decoded, node.node, placeOf, faults);
   const found = checkState(decoded, raw, placeOf);
   if (node.node?.edns.reportAgent === "") append(faults, learnFaults(decoded.state, placeOf));
-  // What seems unused may be used by what an error has left out.
-  const isWhole = !hasError([...faults, ...found]);
-  append(
-    faults,
-    found.filter(({ key }) => isWhole || key !== "CONFIG_UNUSED"),
-  );
+  append(faults, withoutFalseUnused(found, faults));
   faults.sort(byPlace);
   if (node.node === null || hasError(faults)) return bad(firstOf(faults));
 
@@ -169,6 +164,12 @@ export function loadConfigText(
   const isWaiting =
     isShared && !options.stagedFolder && (isOnlyNode(ownRaw) || hasJoined(stateFolder));
   return good(isWaiting ? { ...loaded, awaitsRevision: true } : loaded, faults);
+}
+
+/** What seems unused may be used by what an error has left out. */
+function withoutFalseUnused(found: readonly Fault[], others: readonly Fault[]): readonly Fault[] {
+  const isWhole = !hasError(found) && !hasError(others);
+  return found.filter(({ key }) => isWhole || key !== "CONFIG_UNUSED");
 }
 
 /** Browsers can only ask for names below the agent domain. */

@@ -29,6 +29,10 @@ export function isDiskError(error: unknown): boolean {
   return PASSING.has(code) || (cause !== undefined && isDiskError(cause));
 }
 
+export function diskReason(error: unknown): string {
+  return `its state folder cannot be written: ${reasonOf(error)}`;
+}
+
 export function createDisk(log: Pick<Log, "error" | "info">): Disk {
   const closed = new AbortController();
   /** By write. */
@@ -43,7 +47,7 @@ export function createDisk(log: Pick<Log, "error" | "info">): Disk {
             return await write();
           } catch (error) {
             if (!isDiskError(error) || closed.signal.aborted) throw error;
-            const reason = `its state folder cannot be written: ${reasonOf(error)}`;
+            const reason = diskReason(error);
             if (reasons.size === 0) log.error(`this server takes no changes, because ${reason}`);
             reasons.set(write, reason);
             await pause(RETRY_MS, null, { signal: closed.signal }).catch(() => {});

@@ -35,7 +35,8 @@ import type { FileDigest, Revision } from "../../src/fleet/revision.ts";
 import { type EtcdClient, EtcdError, type EtcdKey, type EtcdPut } from "../../src/io/etcd.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Agreement } from "./agreement.ts";
-import { staysText } from "./fleet-status.ts";
+import { diskReason, isDiskError } from "./disk.ts";
+import { diskText, staysText } from "./fleet-status.ts";
 import { fetchFilesOf, PIECE_SIZE } from "./install.ts";
 import type { News } from "./news.ts";
 import { inTurn as eachOf, type Store } from "./store.ts";
@@ -44,6 +45,8 @@ import { inTurn as eachOf, type Store } from "./store.ts";
 const WAIT_MS = 5000;
 const RESULT_WAIT_MS = 15_000;
 const RETRY_MS = 200;
+/** Each attempt to save fetches a file again. Milliseconds. */
+const DISK_RETRY_MS = 2000;
 /** Transactions that other servers may overtake, one after the other. */
 const TRIES_MAX = 100;
 const FILES_AT_ONCE = 32;
@@ -56,6 +59,10 @@ export interface EtcdState extends Agreement {
   take(found: EtcdKey | undefined): Promise<void>;
   /** What etcd had last; null if it had nothing. */
   latest(): SavedFleet | null;
+  /** Why this server cannot save that; "" if it can. */
+  diskTrouble(): string;
+  /** Tries to save it again if that is due. To be called now and then. */
+  retry(): void;
   /** Adds files of its revisions that etcd lacks. Earlier versions took a refused upload for done. */
   repair(): Promise<void>;
 }
@@ -106,6 +113,8 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
   return {
     take: async (found) => void (await replica.take(found)),
     latest: replica.latest,
+    diskTrouble: replica.diskTrouble,
+    retry: replica.retry,
     async repair() {
       if (isRemoved(replica.latest() ?? NOTHING_SAVED, options.name)) return;
       await options
@@ -154,7 +163,7 @@ function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
   const { name, client, prefix, store, news, inTurn } = options;
   let latest: SavedFleet | null = null;
   let announced = store.state.forced;
-  const install = async (saved: SavedFleet): Promise<void> => {
+  const save = async (saved: SavedFleet): Promise<void> => {
     latest = saved;
     // A server that was removed keeps what it has.
     if (isRemoved(saved, name)) return;
@@ -171,6 +180,7 @@ function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
     await news.show();
     await news.staged();
   };
+  const { install, diskTrouble, retry } = keepTrying(save, () => latest, options);
   /** False if the value in etcd is another one by now. */
   const take = (found: EtcdKey | undefined): Promise<boolean> =>
     inTurn(async () => {
@@ -190,6 +200,8 @@ function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
         if (saved.index > store.state.index) await install(saved);
       }),
     take,
+    diskTrouble,
+    retry,
     latest: () => latest,
     /** Gives when etcd has changed the state last. */
     async catchUp(): Promise<number> {
@@ -197,10 +209,43 @@ function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
         const [found] = (await client.get(stateKey(prefix))).keys;
         if (!(await take(found))) continue;
         if (isRemoved(latest!, name)) throw new Refusal(removedText(name));
+        if (diskTrouble() !== "") throw new Refusal(diskText(name, diskTrouble()));
         checkOthers(options);
         return found?.modified ?? 0;
       }
       throw new Refusal(BUSY);
+    },
+  };
+}
+
+/** A full disk does not end the session with etcd, by which the server gets health and drains. */
+function keepTrying(
+  save: (saved: SavedFleet) => Promise<void>,
+  latest: () => SavedFleet | null,
+  { inTurn, log }: EtcdStateOptions,
+) {
+  let trouble = "";
+  let retryAt = Number.POSITIVE_INFINITY;
+  const install = async (saved: SavedFleet): Promise<void> => {
+    try {
+      await save(saved);
+      trouble = "";
+    } catch (error) {
+      if (!isDiskError(error)) throw error;
+      if (trouble === "") log.error(`this server takes no changes, because ${diskReason(error)}`);
+      trouble = diskReason(error);
+    } finally {
+      retryAt = performance.now() + DISK_RETRY_MS;
+    }
+  };
+  return {
+    install,
+    diskTrouble: (): string => trouble,
+    retry(): void {
+      if (trouble === "" || performance.now() < retryAt) return;
+      retryAt = Number.POSITIVE_INFINITY;
+      // The session reports what is wrong with etcd.
+      inTurn(() => install(latest()!)).catch(() => {});
     },
   };
 }

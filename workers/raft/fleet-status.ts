@@ -132,6 +132,17 @@ export function latestNumber(
   return Math.max(currentNumber(state), ...[...statuses.values()].map(({ revision }) => revision));
 }
 
+/** A rollout waits for a server with a full disk as little as for one that cannot be reached. */
+export function ableToSave<T extends Served>(
+  statuses: ReadonlyMap<string, T>,
+): ReadonlyMap<string, T> {
+  return new Map([...statuses].filter(([, { diskTrouble }]) => !diskTrouble));
+}
+
+export function diskText(name: string, diskTrouble: string): string {
+  return `${name} takes no changes, because ${diskTrouble}. Make them on another server`;
+}
+
 export function rolloutOf(state: Pick<FleetState, "revisions">): FleetDocument["rollout"] {
   const staged = stagedRevision(state);
   return staged && { revision: staged.number, percent: staged.rollout.percent };
@@ -204,8 +215,7 @@ export function troubleOf(known: Known): string {
   if (ofHistory !== "") return ofHistory;
   const { name, servers, raft, refusedBy, statuses, state, troubles } = known;
   const stays = staysText(state);
-  if (known.diskTrouble)
-    return `${name} takes no changes, because ${known.diskTrouble}. Make them on another server`;
+  if (known.diskTrouble) return diskText(name, known.diskTrouble);
   if (refusedBy.size > 0 || !servers.some((one) => one.name === name)) {
     return `${name} does not belong to the cluster, or does so no more${stays}. \`azimuth fleet add ${name}\` on one of the others takes it in`;
   }

@@ -21,6 +21,9 @@ import type { LogOrigin } from "./log-origin.ts";
 import type { Peers } from "./peers.ts";
 import { connectedServers, currentServers } from "./servers.ts";
 
+const SUSPECT =
+  "the log of the cluster is a copy or has lost its end; it is compared with the others";
+
 export interface KnowledgeOptions {
   readonly name: string;
   readonly cluster: RaftCluster;
@@ -42,23 +45,13 @@ export function createKnowledge(options: KnowledgeOptions) {
   let served: Served = { revision: 0, sinceMs: startedAtMs, reasons: [] };
   let logged = "";
   let hasMetMajority = false;
-  if (origin.isSuspect()) {
-    log.warn(
-      "the log of the cluster is a copy or has lost its end; it is compared with the others",
-    );
-  }
+  if (origin.isSuspect()) log.warn(SUSPECT);
   const own = () => {
     const { peers: _, ...measured } = options.present();
     const isMember = lastIndex(raft.log) > 0;
     const ofState = { history: historyOf(raft, state), servers: state.servers };
-    return {
-      ...served,
-      id: raft.id,
-      isMember,
-      diskTrouble: options.disk.trouble(),
-      ...ofState,
-      ...measured,
-    };
+    const diskTrouble = options.disk.trouble();
+    return { ...served, id: raft.id, isMember, diskTrouble, ...ofState, ...measured };
   };
   const known = (): Known => {
     const { peers } = options.present();

@@ -43,39 +43,19 @@ export function createNews(store: Store, post: Post, postHere: Post = post): New
     post({ kind: "forced", index, list });
   /** What has changed in the state, and is not announced yet. */
   const pending = new Set<"revision" | "forced" | "all">();
-  let told: StagedRevision | null = null;
-  let loadedLast = 0;
-  const tellStaged = (staged: StagedRevision | null): void => {
-    told = staged;
-    post({ kind: "staged", staged });
-  };
-  const staged = async (): Promise<void> => {
-    const next = await store.showStaged();
-    // Its clients keep it until the server has loaded it for all of them.
-    const isAwaited = told?.revision === currentNumber(store.state) && told.revision !== loadedLast;
-    if (next === null && isAwaited) return;
-    if (next?.revision !== told?.revision || next?.share !== told?.share) tellStaged(next);
-  };
+  const stages = createStageNews(store, post);
   const all = async (): Promise<void> => {
     if ((await store.show()) || currentNumber(store.state) > 0) revision();
     // Also to a control thread that has heard of a rollout from an earlier thread than this.
-    tellStaged(await store.showStaged());
+    stages.tell(await store.showStaged());
     if (store.state.index > 0) forced();
     pending.clear();
-  };
-  /** The state is not served yet; what is on disk is. */
-  const hold = (): void => {
-    pending.add("all");
-    const shown = store.shown();
-    // A higher number is that of an earlier cluster.
-    if (shown > 0 && shown <= currentNumber(store.state))
-      postHere({ kind: "revision", revision: shown });
   };
   return {
     revision,
     show,
     forced,
-    staged,
+    staged: stages.look,
     all,
     isHeld: () => pending.has("all"),
     async after(outcome: Outcome | null, isLast: boolean): Promise<void> {
@@ -86,32 +66,61 @@ export function createNews(store: Store, post: Post, postHere: Post = post): New
       if (pending.has("all")) return all();
       if (pending.has("revision")) {
         await show();
-        await staged();
+        await stages.look();
       }
       if (pending.has("forced")) forced();
       pending.clear();
     },
     async begin(isByEntries = false): Promise<void> {
-      const current = currentNumber(store.state);
-      const wasCatchingUp = current > 0 && store.shown() !== current;
-      if (isByEntries && wasCatchingUp) return hold();
-      await all().catch((error) => {
-        if (!isDiskError(error)) throw error;
-        hold();
-      });
+      const [current, shown] = [currentNumber(store.state), store.shown()];
+      pending.add("all");
+      const wasCatchingUp = isByEntries && current > 0 && shown !== current;
+      if (!wasCatchingUp) await all().catch(ignoreDiskError);
+      // What is on disk stays in service. A higher number is that of an earlier cluster.
+      const isOnDisk = pending.has("all") && shown > 0 && shown <= current;
+      if (isOnDisk) postHere({ kind: "revision", revision: shown });
     },
     async loaded({ revision: number, inForce }: RevisionLoaded): Promise<void> {
-      loadedLast = number;
+      stages.loaded(number);
       if (pending.has("all") || pending.has("revision")) return;
       try {
-        if (told !== null) await staged();
+        if (stages.isTold()) await stages.look();
         // Nothing in force needs the files that only older revisions had.
         const isLatest = inForce && number === currentNumber(store.state);
         if (isLatest && store.tidy()) revision();
       } catch (error) {
         // Files that stay are not served, and go with the next revision.
-        if (!isDiskError(error)) throw error;
+        ignoreDiskError(error);
       }
+    },
+  };
+}
+
+function ignoreDiskError(error: unknown): void {
+  if (!isDiskError(error)) throw error;
+}
+
+/** The part about the revision that is rolled out in stages. */
+function createStageNews(store: Store, post: Post) {
+  let told: StagedRevision | null = null;
+  let loadedLast = 0;
+  const tell = (staged: StagedRevision | null): void => {
+    told = staged;
+    post({ kind: "staged", staged });
+  };
+  return {
+    tell,
+    isTold: (): boolean => told !== null,
+    loaded(revision: number): void {
+      loadedLast = revision;
+    },
+    async look(): Promise<void> {
+      const next = await store.showStaged();
+      // Its clients keep it until the server has loaded it for all of them.
+      const isAwaited =
+        told?.revision === currentNumber(store.state) && told.revision !== loadedLast;
+      if (next === null && isAwaited) return;
+      if (next?.revision !== told?.revision || next?.share !== told?.share) tell(next);
     },
   };
 }

@@ -73,8 +73,7 @@ export function createReceiver(options: ReceiverOptions): Receiver {
   let last: StateTable["beliefs"] | null = null;
   /** The revision that was sent last: if the cluster is further, its sender was only behind. */
   let offered = 0;
-  /** Since when tables are of a revision that nobody has sent. */
-  let lacksSince: number | null = null;
+  const isWithheld = createLackTimer(options);
 
   const takeTable = (signed: Signed, { generation, beliefs, atMs }: StateTable): void => {
     const mark = kept.marks().generation;
@@ -88,10 +87,7 @@ export function createReceiver(options: ReceiverOptions): Receiver {
     if (!sameValue(beliefs, last, "loads")) kept.save();
     last = beliefs;
     kept.mark({ generation });
-    // R5.
-    const has = Math.max(offered, options.revision?.() ?? generation.revision);
-    lacksSince = generation.revision > has ? (lacksSince ?? performance.now()) : null;
-    if (lacksSince === null || performance.now() - lacksSince < LACK_MS) options.alive();
+    if (!isWithheld(generation.revision, offered)) options.alive();
     options.forward(signed);
     const { revision } = generation;
     announce({ kind: "followed", revision, beliefs, unixMs, own: kept.kept.own });
@@ -120,16 +116,7 @@ export function createReceiver(options: ReceiverOptions): Receiver {
       }
       files = [];
     },
-    newerThanNow() {
-      const { generation } = kept.marks();
-      return (frame) => {
-        if (frame.kind === "files" || options.verify(frame) !== "") return false;
-        const published = decode(frame.payload) as Published;
-        return (
-          published.kind === "table" && compareGenerations(published.generation, generation) > 0
-        );
-      };
-    },
+    newerThanNow: () => isNewerThan(kept.marks().generation, options),
     begin() {
       const { table, tableMs: unixMs, own } = kept.kept;
       if (table === null) return;
@@ -138,6 +125,27 @@ export function createReceiver(options: ReceiverOptions): Receiver {
       announce({ kind: "followed", revision: generation.revision, beliefs, unixMs, own });
       options.forward(table);
     },
+  };
+}
+
+function isNewerThan(
+  generation: StateTable["generation"],
+  { verify }: ReceiverOptions,
+): ReturnType<Receiver["newerThanNow"]> {
+  return (frame) => {
+    if (frame.kind === "files" || verify(frame) !== "") return false;
+    const published = decode(frame.payload) as Published;
+    return published.kind === "table" && compareGenerations(published.generation, generation) > 0;
+  };
+}
+
+/** R5: tells whether tables have been of a revision that nobody has sent, for too long. */
+function createLackTimer({ revision }: ReceiverOptions) {
+  let since: number | null = null;
+  return (ofTable: number, offered: number): boolean => {
+    const isLacking = ofTable > Math.max(offered, revision?.() ?? ofTable);
+    since = isLacking ? (since ?? performance.now()) : null;
+    return since !== null && performance.now() - since >= LACK_MS;
   };
 }
 

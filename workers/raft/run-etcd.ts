@@ -17,6 +17,8 @@ import { type EtcdSession, openEtcdSession } from "./etcd-session.ts";
 import { createEtcdState, type EtcdState, isRemoved, removedText } from "./etcd-state.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
 import {
+  ableToSave,
+  diskText,
   memberOf,
   rolloutOf,
   type Served,
@@ -68,6 +70,7 @@ export async function runEtcd(
     },
   );
   const timer = setInterval(() => {
+    state.retry();
     session.publish();
     const figures = figuresOf(known(), rollout.withdrawn());
     board.write({ ...figures, subscribers: publishing?.count() ?? 0 });
@@ -99,7 +102,7 @@ async function assemble(
   const log = createLog({ thread: "raft", level: logLevel });
   const { prefix } = cluster.etcd;
   const client = createEtcdClient(cluster.etcd);
-  const isConnected = (): boolean => session.trouble() === "";
+  const isConnected = (): boolean => session.trouble() === "" && state.diskTrouble() === "";
   const clock = createClusterClock(client.time, post, log);
   const { publish } = cluster;
   const others = async (): Promise<readonly Subscribers[]> =>
@@ -113,6 +116,7 @@ async function assemble(
   const stateParts = { name, client, prefix, store, news, inTurn, log, statuses, onFull };
   const state = createEtcdState(stateParts);
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
+  const own = (): Served => ({ ...served, diskTrouble: state.diskTrouble() });
   const vantages = createVantageBoard({
     count: () => serversOf(session.servers, state).length,
     statuses,
@@ -127,7 +131,7 @@ async function assemble(
     ...{ name, state: store.state, log, tell: post, submit: changes.moveRollout },
     now: () => performance.now(),
     confirmed: state.confirmed,
-    statuses,
+    statuses: () => ableToSave(session.statuses),
     decides: () => decidesRollouts(name, session, state),
   });
   const session: EtcdSession = openEtcdSession({
@@ -135,7 +139,7 @@ async function assemble(
     status: () => {
       const measured = { vantage: vantages.own(), stage: rollout.own() };
       const subscribers = publishing ? subscribersForEtcd(publishing) : null;
-      return { ...served, id: name, isMember: true, ...measured, subscribers };
+      return { ...own(), id: name, isMember: true, ...measured, subscribers };
     },
     onTrouble(text) {
       if (text === "") log.info("connected to etcd");
@@ -148,13 +152,15 @@ async function assemble(
     if (one.kind === "loaded") void inTurn(() => news.loaded(one));
   };
   const made = { state, session, vantages, publishing, changes, rollout, forced };
-  return { ...made, onServed, served: () => served };
+  return { ...made, onServed, served: own };
 }
 
 /** No server leads, so the first by name of those that are there does it. */
 function decidesRollouts(name: string, session: EtcdSession, state: EtcdState): boolean {
-  if (session.trouble() !== "" || isGone(state, name)) return false;
-  return [...session.statuses.keys()].every((other) => name < other || isGone(state, other));
+  if (session.trouble() !== "" || state.diskTrouble() !== "" || isGone(state, name)) return false;
+  return [...ableToSave(session.statuses).keys()].every(
+    (other) => name < other || isGone(state, other),
+  );
 }
 
 function isGone(state: EtcdState, name: string): boolean {
@@ -175,9 +181,15 @@ function serversOf(seen: ReadonlySet<string>, state: EtcdState): readonly string
   return [...seen].filter((one) => !isGone(state, one)).sort();
 }
 
+/** The number of the latest revision, also if this server cannot save it. */
+function latestOf(store: Store, state: EtcdState): number {
+  return currentNumber((state.diskTrouble() !== "" && state.latest()) || store.state);
+}
+
 function fleetOf({ name, store, state, session, served, startedAtMs }: Known): FleetDocument {
-  const revision = currentNumber(store.state);
-  const reason = session.trouble() || (isGone(state, name) ? removedText(name) : "");
+  const revision = latestOf(store, state);
+  const full = state.diskTrouble() === "" ? "" : diskText(name, state.diskTrouble());
+  const reason = session.trouble() || full || (isGone(state, name) ? removedText(name) : "");
   const members = serversOf(session.servers, state).map((one) => {
     const status = one === name ? served : (session.statuses.get(one) ?? null);
     const since = one === name ? startedAtMs : (session.since.get(one) ?? null);
@@ -214,7 +226,7 @@ function figuresOf({ store, state, session, served }: Known, withdrawn: number):
     applied: store.state.index,
     servers: serversOf(session.servers, state).length,
     reachable: 1 + session.statuses.size,
-    revision: currentNumber(store.state),
+    revision: latestOf(store, state),
     inForce: served.revision,
     rolloutShare: (rolloutOf(store.state)?.percent ?? 0) / 100,
     withdrawn,

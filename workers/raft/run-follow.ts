@@ -173,12 +173,9 @@ async function assemble(
   return {
     ...{ receiver, sources, board, report },
     ...{ trouble: () => trouble, served: () => served, doubted: () => doubted },
-    onBeliefs({ revision, beliefs, doubted: count }) {
-      doubted = count;
-      // Before it has taken anything over, it believes nothing.
-      if (revision === 0) return;
-      kept.keep({ own: { revision, digest: beliefs.digest, statuses: beliefs.statuses } });
-      kept.save();
+    onBeliefs(own) {
+      ({ doubted } = own);
+      keepBeliefs(kept, own);
     },
     onServed(one) {
       served = servedAfter(served, one);
@@ -190,6 +187,13 @@ async function assemble(
       await closeRelay();
     },
   };
+}
+
+function keepBeliefs(kept: KeptState, { revision, beliefs }: BeliefsReport): void {
+  // Before it has taken anything over, it believes nothing.
+  if (revision === 0) return;
+  kept.keep({ own: { revision, digest: beliefs.digest, statuses: beliefs.statuses } });
+  kept.save();
 }
 
 /** Calls `act` once for all calls within GATHER_MS. */

@@ -29,6 +29,7 @@ import { createDisk, type Disk } from "./disk.ts";
 import { createDriver, type Driver } from "./driver.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
 import {
+  ableToSave,
   fleetDocument,
   isOutsider,
   type Known,
@@ -174,7 +175,7 @@ async function assemble(
   const forced = createForcedAgreement(data, submitter, { store, clock, news, log, known, raft });
   const rollout = createRolloutService({
     ...{ name, state, log, now, tell: post, submit: changes.moveRollout },
-    ...{ confirmed: submitter.confirmed, statuses: () => known().statuses },
+    ...{ confirmed: submitter.confirmed, statuses: () => ableToSave(known().statuses) },
     decides: () => leads(raft),
   });
   const install = async (message: Message): Promise<void> => {
@@ -185,15 +186,8 @@ async function assemble(
   // A cluster of one elects itself without a message.
   resumeIfLost(driver, known(), state.index, log);
   const answering = { driver, store, vantages, known, own, publishing };
-  peers = await connect(data, answering, {
-    knowledge,
-    publishing,
-    install,
-    log,
-    catchUp,
-    disk,
-    news,
-  });
+  const connecting = { knowledge, publishing, install, log, catchUp, disk, news };
+  peers = await connect(data, answering, connecting);
   peers.follow(knowledge.connected());
   later.resolve(peers);
   const onServed = (served: ServedNews): void => {

@@ -149,14 +149,7 @@ async function readStore(stateFolder: string): Promise<Store> {
   const before = readList(list);
   if (before !== null) {
     Object.assign(state, before, await treesOf(before));
-    try {
-      if (stagedRevision(before) === null) removeStaged(stateFolder);
-      // Files that were sent for a change that nobody made.
-      await sweep();
-    } catch (error) {
-      // On a read-only disk they stay.
-      if (!isDiskError(error)) throw error;
-    }
+    await removeLeftovers(stateFolder, before, sweep);
   }
 
   return {
@@ -191,6 +184,21 @@ async function readStore(stateFolder: string): Promise<Store> {
     shown: () => Number.parseInt(textIn(join(stateFolder, SHARED_LOADED)), 10) || 0,
     showStaged: () => showStaged(stateFolder, state, read),
   };
+}
+
+/** Files of a rollout that has ended, and those that were sent for a change that nobody made. */
+async function removeLeftovers(
+  stateFolder: string,
+  saved: SavedFleet,
+  sweep: () => Promise<void>,
+): Promise<void> {
+  try {
+    if (stagedRevision(saved) === null) removeStaged(stateFolder);
+    await sweep();
+  } catch (error) {
+    // On a read-only disk they stay.
+    if (!isDiskError(error)) throw error;
+  }
 }
 
 /**

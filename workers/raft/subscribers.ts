@@ -72,23 +72,6 @@ export function createSubscriberBoard(
   let table: Buffer | null = null;
   let latest: { readonly index: number; readonly frame: Buffer } | null = null;
 
-  const answer = async (
-    { socket }: Subscriber,
-    { id, question }: Extract<SubscriberFrame, { kind: "ask" }>,
-  ): Promise<void> => {
-    let said: PublisherFrame;
-    try {
-      const { digest, at } = question;
-      if (!store.has(digest)) throw new Error("no revision has this file");
-      const value = await store.piece(digest, at, PIECE_SIZE);
-      said = { kind: "answer", id, value, error: "" };
-    } catch (error) {
-      said = { kind: "answer", id, value: null, error: (error as Error).message };
-    }
-    if (socket.writableLength > ANSWERS_MAX) socket.destroy();
-    else if (socket.writable) sendFrame(socket, said);
-  };
-
   const take = (one: Subscriber, statuses: readonly SubscriberStatus[]): void => {
     const before = one.statuses;
     one.statuses = statuses;
@@ -112,7 +95,7 @@ export function createSubscriberBoard(
       socket.on("drain", () => flush(one));
       flush(one);
       return (frame) => {
-        if (frame.kind === "ask") void answer(one, frame);
+        if (frame.kind === "ask") void answer(store, one, frame);
         else if (frame.kind === "report") {
           // Whatever it says, it speaks for itself first.
           const [own, ...others] = readStatuses(frame.statuses);
@@ -140,6 +123,24 @@ export function createSubscriberBoard(
     statuses: () => [...subscribers].flatMap((one) => one.statuses),
     count: () => subscribers.size,
   };
+}
+
+async function answer(
+  store: Pick<Store, "has" | "piece">,
+  { socket }: Subscriber,
+  { id, question }: Extract<SubscriberFrame, { kind: "ask" }>,
+): Promise<void> {
+  let said: PublisherFrame;
+  try {
+    const { digest, at } = question;
+    if (!store.has(digest)) throw new Error("no revision has this file");
+    const value = await store.piece(digest, at, PIECE_SIZE);
+    said = { kind: "answer", id, value, error: "" };
+  } catch (error) {
+    said = { kind: "answer", id, value: null, error: (error as Error).message };
+  }
+  if (socket.writableLength > ANSWERS_MAX) socket.destroy();
+  else if (socket.writable) sendFrame(socket, said);
 }
 
 const text = (value: unknown): string => String(value ?? "").slice(0, TEXT_MAX);
