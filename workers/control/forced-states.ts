@@ -149,10 +149,7 @@ export function createForcedService(options: ForcedServiceOptions): ForcedServic
   const order = (wish: ForcedWish): ForcedReply => {
     if (wish.action === "resume") {
       tick();
-      const decided = decide(options, wish, unixNow());
-      return "refusal" in decided
-        ? { ...decided, reasons: [] }
-        : resume(options, decided.subject!, wish);
+      return orderResume(options, wish, unixNow());
     }
     const planned = plan(wish);
     if ("refusal" in planned) return planned;
@@ -161,12 +158,20 @@ export function createForcedService(options: ForcedServiceOptions): ForcedServic
     return planned.reply();
   };
 
-  const guard: ForcedService["guard"] = (subject, before, after, server) => {
-    const preview = previewForced({ ...core, forced: before }, after, now());
+  return { tick, order, plan, guard: createGuard(options), replace };
+}
+
+function createGuard({ loop, now }: ForcedServiceOptions): ForcedService["guard"] {
+  return (subject, before, after, server) => {
+    const preview = previewForced({ ...loop.core, forced: before }, after, now());
     return preview.lastLiving.length === 0 ? null : nobodyLeft(subject, preview, ` on ${server}`);
   };
+}
 
-  return { tick, order, plan, guard, replace };
+function orderResume(options: ForcedServiceOptions, wish: ForcedWish, unixMs: number): ForcedReply {
+  const decided = decide(options, wish, unixMs);
+  if ("refusal" in decided) return { ...decided, reasons: [] };
+  return resume(options, decided.subject!, wish);
 }
 
 function planOrder(
