@@ -67,7 +67,11 @@ const applyBy = (site: Site, cluster: Cluster, name: string) =>
   runVerb(site, "apply", "azimuth.yaml", "--yes", "-c", cluster.config(name));
 
 async function apply(site: Site, cluster: Cluster): Promise<void> {
-  const done = await applyBy(site, cluster, "ns1");
+  // On a busy machine a server that has only just started may take longer than the command waits.
+  const done = await until("all servers have decided", async () => {
+    const one = await applyBy(site, cluster, "ns1");
+    return !one.err.includes("does not serve it yet") && one;
+  });
   assert.equal(done.code, 0, done.out + done.err);
 }
 

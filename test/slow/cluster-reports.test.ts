@@ -107,6 +107,8 @@ test("reports of a cluster are true", { skip: skipTls }, async (t) => {
     await untilFollowing(cluster, "relay", ({ generation }) => generation !== "");
     cluster.start("edge");
     await cluster.until("ns1", ({ subscribers }) => subscribers?.length === 2);
+    for (const name of ALL)
+      await until(`${name} has started`, () => get(name, "/healthz").catch(() => null));
   });
 
   await step("when apply ends, all servers answer with the revision", async () => {
