@@ -115,6 +115,12 @@ export function allowedAnswers(
       const usable = machinesWith(family).filter((one) => ({ fra, iad })[one.pop] !== "down");
       if (usable.length === 0) return ["NODATA"];
       const alive = usable.filter(({ id }) => !model.dead.has(`${id} ${family}`));
+      // Clients prefer IPv6, and are not led past a machine that works to one that is dead.
+      const worksOverV4 = ({ id, pop }: Machine) =>
+        !model.dead.has(`${id} A`) && { fra, iad }[pop] !== "down";
+      if (family === "AAAA" && alive.length === 0 && MACHINES.some(worksOverV4)) {
+        if (!usable.some(worksOverV4)) return ["NODATA"];
+      }
       const serving = alive.filter((one) => ({ fra, iad })[one.pop] === "none");
       const regular = serving.filter(({ id }) => !(config.hasStandby && id === "fra2"));
       const near = regular.filter((one) => one.pop === pop);
