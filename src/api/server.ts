@@ -10,12 +10,13 @@
  *   V1  On addresses that other machines can reach, TLS and authentication are required.
  *   V2  The socket file has mode 0600 and is gone after `close`.
  *   V3  Either all requested listeners are open or none is, unless the caller handles missing ones
- *       (`onMissing`).
+ *       (`onMissing`). These are opened as soon as that is possible.
  */
 import { chmodSync } from "node:fs";
+import { setTimeout as pause } from "node:timers/promises";
 import type { FastifyInstance } from "fastify";
 import type { Breach } from "../base/assert.ts";
-import { reasonOf } from "../base/reason.ts";
+import { reasonOf, TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import type { AuditDocument } from "../control/documents.ts";
 import { type Access, type ApiLog, createApp } from "./app.ts";
 import type { Refusal } from "./gate.ts";
@@ -35,10 +36,13 @@ export interface ApiOptions {
   readonly onRefused?: (why: Refusal) => void;
   readonly onChange?: (entry: AuditDocument) => void;
   /** Gets why a listener could not be opened; the others are kept then. */
-  readonly onMissing?: (reason: string) => void;
+  readonly onMissing?: MissingListener;
   /** Gets a breach of a route after its request was answered; throws it to the thread unless given. */
   readonly onBreach?: (error: Breach) => void;
 }
+
+/** Returns what is to be called when the listener has been opened after all. */
+export type MissingListener = (reason: string) => () => void;
 
 export interface Api {
   /** `http://127.0.0.1:8443` and `unix:/var/lib/azimuth/control.sock`, as far as asked for. */
@@ -47,6 +51,9 @@ export interface Api {
   close(): Promise<void>;
 }
 
+/** Opens one listener and returns its address. It puts the app into `made`, also if it then fails. */
+type Opener = (made: FastifyInstance[]) => Promise<string>;
+
 /**
  * Opens the listeners. Rejects with an error whose message is for people if one cannot be opened:
  * an address that others can reach, a taken port or socket, a path that is too long.
@@ -54,21 +61,43 @@ export interface Api {
 export async function startApi(options: ApiOptions): Promise<Api> {
   const apps: FastifyInstance[] = [];
   const addresses: string[] = [];
+  const closing = new AbortController();
+  const retries: Promise<void>[] = [];
   const close = async () => {
+    closing.abort();
+    await Promise.allSettled(retries);
     await Promise.all(apps.splice(0).map((app) => app.close()));
   };
   const { listen, socketPath, onMissing } = options;
-  const open = async (opening: Promise<string>): Promise<void> => {
+  const attempt = async (opener: Opener): Promise<void> => {
+    const made: FastifyInstance[] = [];
     try {
-      addresses.push(await opening);
+      addresses.push(await opener(made));
+      apps.push(...made);
     } catch (error) {
-      if (onMissing === undefined) throw error;
-      onMissing(reasonOf(error));
+      await made[0]?.close();
+      throw error;
     }
   };
+  const retry = async (opener: Opener, onOpen: () => void): Promise<void> => {
+    while (!closing.signal.aborted) {
+      try {
+        await pause(TRANSIENT_RETRY_MS, null, { signal: closing.signal, ref: false });
+        await attempt(opener);
+        return onOpen();
+      } catch {
+        // The first reason has been reported.
+      }
+    }
+  };
+  const open = (opener: Opener): Promise<void> =>
+    attempt(opener).catch((error) => {
+      if (onMissing === undefined) throw error;
+      retries.push(retry(opener, onMissing(reasonOf(error))));
+    });
   try {
-    if (listen !== null) await open(openTcp(options, listen, apps));
-    if (socketPath !== null) await open(openSocket(options, socketPath, apps));
+    if (listen !== null) await open((made) => openTcp(options, listen, made));
+    if (socketPath !== null) await open((made) => openSocket(options, socketPath, made));
   } catch (error) {
     await close();
     throw error;

@@ -34,6 +34,8 @@ const REASONS: Readonly<Record<string, string>> = {
 /** `ENOENT` and its like in words; the error's own message for what is not known. */
 export function reasonOf(error: unknown): string {
   const { code = "", message } = (error ?? {}) as { code?: unknown; message?: string };
+  // rmSync gives no code for a read-only file system, only the words of the C library.
+  if (message?.includes("Read-only file system")) return REASONS["EROFS"]!;
   return REASONS[String(code)] ?? message ?? String(error);
 }
 

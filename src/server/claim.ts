@@ -99,9 +99,11 @@ const ENDING_POLL_MS = 5;
 
 /**
  * Claims a state folder for this process; gives what gives it back. Rejects with words for people,
- * which name the other process, if another server works there.
+ * which name the other process, if another server works there. `socketName` is null if this
+ * process may listen there itself.
  */
-export async function claimFolder(folder: string, socketName: string): Promise<() => void> {
+export async function claimFolder(folder: string, socketName: string | null): Promise<() => void> {
+  const isServed = async () => socketName !== null && (await answers(join(folder, socketName)));
   const file = join(folder, CLAIM_NAME);
   const mine = `${process.pid} ${identityOf(process.pid)}\n`;
   try {
@@ -121,13 +123,13 @@ export async function claimFolder(folder: string, socketName: string): Promise<(
     if (error instanceof Taken) throw error;
     // A full disk may have taken the file without its content.
     if (readOr(file) === "") removeQuietly(file);
-    if (await answers(join(folder, socketName))) throw taken(folder, UNSEEN);
+    if (await isServed()) throw taken(folder, UNSEEN);
     throw new Unwritable(`cannot write into the state folder ${folder}: ${reasonOf(error)}`);
   }
   const release = (): void => {
     if (readOr(file) === mine) removeQuietly(file);
   };
-  if (await answers(join(folder, socketName))) {
+  if (await isServed()) {
     release();
     throw taken(folder, UNSEEN);
   }

@@ -130,7 +130,7 @@ export function createSupervisedThreads(
 }
 
 function run(state: State, post: SupervisedThread): Worker {
-  const { log, threads, report } = state;
+  const { log, threads } = state;
   const worker = post.start();
   post.worker = worker;
   post.startedAt = performance.now();
@@ -141,18 +141,33 @@ function run(state: State, post: SupervisedThread): Worker {
     post.onEnd();
     post.worker = null;
     if (state.stopping || post.isHeld) return;
-    post.state = "restarting";
-    post.restarts += 1;
-    const lived = performance.now() - post.startedAt;
-    post.delayMs = lived > SOUND_MS ? RESTART_MS_MIN : Math.min(post.delayMs * 2, RESTART_MS_MAX);
-    const { delayMs } = post;
+    const delayMs = restartLater(state, post);
     log.warn({ thread: post.name, code, delayMs }, "thread ended and will be restarted");
-    report();
-    setTimeout(() => {
-      if (!state.stopping && !post.isHeld) run(state, post);
-    }, delayMs);
   });
   return worker;
+}
+
+/** Returns the delay. */
+function restartLater(state: State, post: SupervisedThread): number {
+  post.state = "restarting";
+  post.restarts += 1;
+  const lived = performance.now() - post.startedAt;
+  post.delayMs = lived > SOUND_MS ? RESTART_MS_MIN : Math.min(post.delayMs * 2, RESTART_MS_MAX);
+  state.report();
+  setTimeout(() => restart(state, post), post.delayMs);
+  return post.delayMs;
+}
+
+/** A start can throw, without descriptors for example. That must not end the threads that answer. */
+function restart(state: State, post: SupervisedThread): void {
+  if (state.stopping || post.isHeld) return;
+  try {
+    run(state, post);
+  } catch (error) {
+    post.startedAt = performance.now();
+    const delayMs = restartLater(state, post);
+    state.log.error({ err: error, thread: post.name, delayMs }, "thread could not be started");
+  }
 }
 
 async function hold(state: State, names: readonly string[]): Promise<void> {
@@ -170,7 +185,7 @@ function release(state: State): void {
   for (const post of state.stopping ? [] : posts) {
     const again = (): void => {
       post.isHeld = false;
-      if (!state.stopping) run(state, post);
+      restart(state, post);
     };
     if (post.worker === null) again();
     else {

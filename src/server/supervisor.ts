@@ -19,6 +19,7 @@
  */
 import type { Worker } from "node:worker_threads";
 import { CONTROL_SOCKET_NAME } from "../api/socket.ts";
+import { TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { UpgradeStatus } from "../control/documents.ts";
 import type { Memory } from "../io/memory.ts";
@@ -162,10 +163,27 @@ export interface Claim {
 
 /**
  * A folder that cannot be written is no reason to keep a saved table from clients: it is served
- * unclaimed, and the addresses are what keeps a second server out.
+ * unclaimed, and the addresses are what keeps a second server out. It is claimed as soon as that
+ * is possible, since an upgrade needs the claim.
  */
 function createClaim({ node: { stateFolder }, log }: DaemonOptions): Claim {
   let release: (() => void) | null = null;
+  let retry: NodeJS.Timeout | undefined;
+  const takeLater = (): void => {
+    const again = async (): Promise<void> => {
+      release = await claimFolder(stateFolder, null);
+      log.info("the state folder can be written again");
+      if (retry === undefined) giveBack();
+    };
+    const failed = (): void => void (retry !== undefined && takeLater());
+    retry = setTimeout(() => void again().catch(failed), TRANSIENT_RETRY_MS).unref();
+  };
+  const giveBack = (): void => {
+    clearTimeout(retry);
+    retry = undefined;
+    release?.();
+    release = null;
+  };
   return {
     isTaken: () => release !== null,
     async take() {
@@ -174,12 +192,10 @@ function createClaim({ node: { stateFolder }, log }: DaemonOptions): Claim {
       } catch (error) {
         if (!(error instanceof Unwritable && hasSavedTable(stateFolder))) throw error;
         log.error(`${error.message}; the saved table is served, and changes will not be saved`);
+        takeLater();
       }
     },
-    giveBack() {
-      release?.();
-      release = null;
-    },
+    giveBack,
   };
 }
 

@@ -7,7 +7,7 @@
  */
 import { join } from "node:path";
 import type { Refusal } from "../../src/api/gate.ts";
-import type { Api } from "../../src/api/server.ts";
+import type { Api, MissingListener } from "../../src/api/server.ts";
 import { CONTROL_SOCKET_NAME } from "../../src/api/socket.ts";
 import type { ControlView } from "../../src/api/view.ts";
 import { reasonOf } from "../../src/base/reason.ts";
@@ -21,10 +21,7 @@ import type { ConfigurationState } from "./configuration.ts";
 
 export interface ApiService {
   /** Opens the listeners; `onMissing` gets why one could not be opened, if the others are kept then. */
-  open(
-    view: Omit<ControlView, "audit">,
-    onMissing: ((reason: string) => void) | null,
-  ): Promise<Api>;
+  open(view: Omit<ControlView, "audit">, onMissing: MissingListener | null): Promise<Api>;
   /** A configuration is in force, or a file that it names has changed. */
   configured(): void;
   status(): Status["api"];
@@ -43,7 +40,7 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
   const { stateFolder } = node;
   const refused = new Map<Refusal, number>();
   let credentials: ApiCredentials | null = null;
-  let url: string | null = null;
+  let addresses: readonly string[] = [];
   const audit = openAuditFile(stateFolder);
   const onChange = (entry: AuditDocument): void => {
     try {
@@ -75,12 +72,15 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
         onRefused: (why) => refused.set(why, (refused.get(why) ?? 0) + 1),
         ...(onMissing === null ? {} : { onMissing }),
       });
-      url = api.addresses.find((one) => one.startsWith("http")) ?? null;
+      addresses = api.addresses;
       return api;
     },
     configured: () => credentials?.read(access()),
-    status: () =>
-      url === null || credentials === null ? null : { url, certificate: credentials.certificate() },
+    status() {
+      const url = addresses.find((one) => one.startsWith("http"));
+      if (url === undefined || credentials === null) return null;
+      return { url, certificate: credentials.certificate() };
+    },
     families: () => [
       {
         name: "azimuth_api_refused_total",

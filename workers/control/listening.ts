@@ -8,8 +8,8 @@ export interface Listening {
   readonly lists: ListeningReport;
   /** The main thread has found other addresses. */
   update(report: ListeningReport): void;
-  /** A listener of this thread could not be opened. */
-  noteMissing(reason: string): void;
+  /** A listener of this thread could not be opened. Returns what ends the warning. */
+  noteMissing(reason: string): () => void;
 }
 
 export function createListening(first: ListeningReport, log: Pick<Log, "error">): Listening {
@@ -25,6 +25,9 @@ export function createListening(first: ListeningReport, log: Pick<Log, "error">)
       own.push(reason);
       missing.push(reason);
       log.error(reason);
+      return () => {
+        for (const list of [own, missing]) list.splice(list.indexOf(reason), 1);
+      };
     },
   };
 }

@@ -39,6 +39,19 @@ test("the socket is its owner's alone, and gone after the end", async () => {
   assert.equal(existsSync(socketPath), false);
 });
 
+test("a listener that could not be opened at the start is opened later", async () => {
+  const socketPath = join(folder, "late.sock");
+  writeFileSync(socketPath, "");
+  const opened = Promise.withResolvers<void>();
+  const onMissing = () => opened.resolve;
+  const api = await startApi({ ...base, listen: loopback, socketPath, onMissing });
+  assert.equal(api.addresses.length, 1);
+  rmSync(socketPath);
+  await opened.promise;
+  assert.equal((await ask(socketPath, "/healthz")).status, 200);
+  await api.close();
+});
+
 test("the socket asks for no host: no browser can reach it", async () => {
   const socketPath = join(folder, "host.sock");
   const api = await startApi({ ...base, listen: null, socketPath });

@@ -105,3 +105,17 @@ test("M3: who dies before his first word is the reason why", async () => {
   const silent = new Worker("process.exit(3)", { eval: true });
   await assert.rejects(firstMessage(silent, up), /ended with code 3/);
 });
+
+test("a restart that throws is tried again, and ends nothing else", async () => {
+  const { supervised, lines } = posting();
+  let starts = 0;
+  const post = supervised.add("two", () => {
+    starts += 1;
+    if (starts === 2) throw new Error("too many files are open");
+    return new Worker(CODE, { eval: true });
+  });
+  supervised.run(post).postMessage({ kind: "die" });
+  await until("it runs again", () => starts === 3 && post.worker !== null);
+  assert.ok(lines.some((line) => line.includes("thread could not be started")));
+  await supervised.stop([]);
+});

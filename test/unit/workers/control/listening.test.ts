@@ -8,7 +8,10 @@ test("a report replaces the addresses, and keeps what this thread is missing", (
   const log = createLog({ thread: "test", level: "silent" });
   const { lists, update, noteMissing } = createListening({ listen: ["a"], missing: ["no b"] }, log);
   const { listen, missing } = lists;
-  noteMissing("no API");
+  const onOpen = noteMissing("no API");
   update({ listen: ["a", "b"], missing: [] });
   assert.deepEqual([listen, missing], [["a", "b"], ["no API"]]);
+  onOpen();
+  update({ listen: ["a"], missing: ["no b"] });
+  assert.deepEqual(missing, ["no b"]);
 });

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Plans as ordinary tests. */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { skipEtcd } from "../support/etcd.ts";
+import { buildPrograms, drillReason, playIsolated } from "./isolate.ts";
+import type { Plan } from "./plan.ts";
+import type { Program } from "./world.ts";
+
+export function testPlans(plans: readonly (readonly [name: string, plan: Plan])[]): void {
+  const folder = mkdtempSync(join(tmpdir(), "azimuth-drill-program-"));
+  after(() => rmSync(folder, { recursive: true }));
+  const reason = drillReason();
+  let programs: Program[] | undefined;
+  for (const [name, plan] of plans) {
+    test(name, { skip: reason || (plan.shape.kind === "etcd" && skipEtcd) }, async () => {
+      programs ??= buildPrograms(join(import.meta.dirname, "../.."), folder);
+      const result = await playIsolated({ plan, programs });
+      assert.deepEqual(result.failures, [], `the logs are in ${result.folder}`);
+      assert.notEqual(result.pairs.length, 0);
+    });
+  }
+}
