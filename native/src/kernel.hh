@@ -516,6 +516,7 @@ uint32_t opt_size(const Question& q) noexcept;
 bool fits(const Writer& out, uint32_t size) noexcept;
 uint32_t copy_rrset(Writer& out, const Table& table, Ref rrset, uint32_t owner_pos,
                     uint32_t apex_pos) noexcept;
+void shorten_servers(Writer& out, uint32_t from, const NameScratch& name) noexcept;
 void write_pointer(uint8_t* to, uint32_t pos) noexcept;
 bool pointable(uint32_t pos) noexcept;
 // Where RDATA is to be written; null if the RR does not fit.

@@ -249,6 +249,7 @@ bool authority_referral(Kernel& k) noexcept {
   const uint32_t count = copy_rrset(k.out, k.table, rrset, owner, apex_pos_of(*k.name, k.found));
   if (count == 0) return false;
   k.out.authorities += count;
+  shorten_servers(k.out, from, *k.name);
   const uint32_t to = k.out.at;
   if (k.question->dnssec_ok != 0 && !authority_security(k, owner)) return false;
   // What the asker cannot do without goes first, so that no sibling takes its room.

@@ -21,6 +21,44 @@ void patch_owners(uint8_t* from, const uint8_t* end, uint32_t owner_pos) noexcep
   }
 }
 
+uint32_t next_rr(const uint8_t* message, uint32_t rr) noexcept {
+  return rr + rr_head_size + read_u16(message + rr + 10);
+}
+
+// Where the name in the RR at `rr` has its pointer or root label; 0 if that does not end the RR.
+uint32_t end_of_labels(const uint8_t* message, uint32_t rr) noexcept {
+  const uint32_t next = next_rr(message, rr);
+  for (uint32_t at = rr + rr_head_size; at < next; at += 1u + message[at]) {
+    if (message[at] == 0) return at + 1 == next ? at : 0;
+    if (message[at] >= 0xc0) return at + 2 == next ? at : 0;
+  }
+  return 0;
+}
+
+bool same_labels(const uint8_t* a, const uint8_t* b, uint32_t size) noexcept {
+  for (uint32_t i = 0; i < size; i += 1) {
+    if (lower[a[i]] != lower[b[i]]) return false;
+  }
+  return true;
+}
+
+// Ends the name in the RR at `rr` at offset `at`, with a pointer to `pos`; later RRs move up.
+void replace_end(Writer& out, uint32_t rr, uint32_t at, uint32_t pos) noexcept {
+  uint8_t* m = out.message;
+  const uint32_t next = next_rr(m, rr);
+  const uint32_t saved = next - (at + 2);
+  for (uint32_t later = next; later < out.at; later = next_rr(m, later)) {
+    const uint32_t end = end_of_labels(m, later);
+    if (end == 0 || m[end] == 0) continue;
+    const uint32_t to = read_u16(m + end) & pointer_max;
+    if (to >= at) write_pointer(m + end, to < next ? pos + to - at : to - saved);
+  }
+  write_pointer(m + at, pos);
+  write_u16(m + rr + 10, at + 2 - (rr + rr_head_size));
+  std::memmove(m + at + 2, m + next, out.at - next);
+  out.at -= saved;
+}
+
 }  // namespace
 
 // Begins an answer behind the question at `end`.
@@ -77,6 +115,32 @@ uint32_t copy_rrset(Writer& out, const Table& table, Ref rrset, uint32_t owner_p
   if (owner_pos != header_size) patch_owners(to, to + size, owner_pos);
   out.at += size;
   return head.count;
+}
+
+// Compresses the names of the NS RRset that was copied last, to `from`, against the question.
+void shorten_servers(Writer& out, uint32_t from, const NameScratch& name) noexcept {
+  // Behind an alias the name is not in one piece. place_max bounds the work.
+  if (name.label_pos[0] != header_size || out.at - from > place_max) return;
+  const uint8_t* m = out.message;
+  const uint32_t root = header_size + name.size - 1;
+  for (uint32_t rr = from; rr < out.at; rr = next_rr(m, rr)) {
+    uint32_t at = rr + rr_head_size;
+    const uint32_t end = end_of_labels(m, rr);
+    if (end == 0) continue;
+    const uint32_t rest = m[end] == 0 ? root : read_u16(m + end) & pointer_max;
+    if (rest > root) continue;
+    // Both sides drop labels at the front until the same number of octets is left.
+    for (uint32_t pos = header_size; at < end && pos < rest;) {
+      const uint32_t own = end - at;
+      const uint32_t asked = rest - pos;
+      if (own == asked && same_labels(m + at, m + pos, own)) {
+        replace_end(out, rr, at, pos);
+        break;
+      }
+      if (own >= asked) at += 1u + m[at];
+      if (own <= asked) pos += 1u + m[pos];
+    }
+  }
 }
 
 void write_pointer(uint8_t* to, uint32_t pos) noexcept { write_u16(to, pointer | pos); }

@@ -60,6 +60,7 @@ import {
   loadName,
   pointable,
   RR_HEAD_SIZE,
+  shortenServers,
   ttlAt,
   writePointer,
 } from "./writer.ts";
@@ -222,6 +223,7 @@ export function authorityReferral(k: Kernel): boolean {
   const count = copyRRset(out, table, rrset, owner, apexPosOf(name, found));
   if (count === 0) return false;
   out.authorities += count;
+  shortenServers(out, from, name);
   const to = out.at;
   if (k.question.dnssecOk !== 0 && !authoritySecurity(k, owner)) return false;
   // What the asker cannot do without goes first, so that no sibling takes its room.

@@ -14,8 +14,9 @@
  *
  * Twin: native/src/writer.cc.
  */
+import { get16 } from "../dns/sink.ts";
 import { RRSET_COUNT, RRSET_FIXUP_COUNT, RRSET_LENGTH, RRSET_SIZE } from "../layout/gen/table.ts";
-import { HEADER_SIZE, PLACE_APEX, PLACE_OWNER } from "../layout/limits.ts";
+import { HEADER_SIZE, PLACE_APEX, PLACE_MAX, PLACE_OWNER } from "../layout/limits.ts";
 import type { TableViews } from "../table/reader.ts";
 import { hashName, LOWER } from "./parse.ts";
 import type { Found, NameScratch, Question, Writer } from "./scratch.ts";
@@ -91,6 +92,75 @@ export function copyRRset(
   if (ownerPos !== HEADER_SIZE) patchOwners(packet, to, to + size, ownerPos);
   out.at += size;
   return table.u16[(rrset + RRSET_COUNT) >> 1]!;
+}
+
+/**
+ * Compresses the names of the NS RRset that was copied last, to `from`, against the question. Its
+ * template knows only apex and owner, but the question may have more labels in common with a
+ * server's name. The octets that this saves decide whether glue fits.
+ */
+export function shortenServers(out: Writer, from: number, name: NameScratch): void {
+  // Behind an alias the name is not in one piece. PLACE_MAX bounds the work.
+  if (name.labelPos[0] !== HEADER_SIZE || out.at - from > PLACE_MAX) return;
+  const { packet, start } = out;
+  const root = HEADER_SIZE + name.size - 1;
+  for (let rr = from; rr < out.at; rr = nextRR(out, rr)) {
+    let at = rr + RR_HEAD_SIZE;
+    const end = endOfLabels(out, rr);
+    if (end === 0) continue;
+    const rest = packet[start + end] === 0 ? root : get16(packet, start + end) & POINTER_MAX;
+    if (rest > root) continue;
+    // Both sides drop labels at the front until the same number of octets is left.
+    for (let pos = HEADER_SIZE; at < end && pos < rest; ) {
+      const surplus = end - at - (rest - pos);
+      if (surplus === 0 && sameLabels(out, at, pos, end - at)) {
+        replaceEnd(out, rr, at, pos);
+        break;
+      }
+      if (surplus >= 0) at += 1 + packet[start + at]!;
+      if (surplus <= 0) pos += 1 + packet[start + pos]!;
+    }
+  }
+}
+
+function nextRR({ packet, start }: Writer, rr: number): number {
+  return rr + RR_HEAD_SIZE + get16(packet, start + rr + 10);
+}
+
+/** Where the name in the RR at `rr` has its pointer or root label; 0 if that does not end the RR. */
+function endOfLabels(out: Writer, rr: number): number {
+  const next = nextRR(out, rr);
+  for (let at = rr + RR_HEAD_SIZE; at < next; ) {
+    const length = out.packet[out.start + at]!;
+    if (length === 0) return at + 1 === next ? at : 0;
+    if (length >= 0xc0) return at + 2 === next ? at : 0;
+    at += 1 + length;
+  }
+  return 0;
+}
+
+function sameLabels({ packet, start }: Writer, a: number, b: number, size: number): boolean {
+  for (let i = 0; i < size; i += 1) {
+    if (LOWER[packet[start + a + i]!] !== LOWER[packet[start + b + i]!]) return false;
+  }
+  return true;
+}
+
+/** Ends the name in the RR at `rr` at offset `at`, with a pointer to `pos`; later RRs move up. */
+function replaceEnd(out: Writer, rr: number, at: number, pos: number): void {
+  const { packet, start } = out;
+  const next = nextRR(out, rr);
+  const saved = next - (at + 2);
+  for (let later = next; later < out.at; later = nextRR(out, later)) {
+    const end = endOfLabels(out, later);
+    if (end === 0 || packet[start + end] === 0) continue;
+    const to = get16(packet, start + end) & POINTER_MAX;
+    if (to >= at) writePointer(packet, start + end, to < next ? pos + to - at : to - saved);
+  }
+  writePointer(packet, start + at, pos);
+  put16(packet, start + rr + 10, at + 2 - (rr + RR_HEAD_SIZE));
+  packet.copyWithin(start + at + 2, start + next, start + out.at);
+  out.at -= saved;
 }
 
 function patchOwners(packet: Uint8Array, from: number, end: number, ownerPos: number): void {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import fc from "fast-check";
 import { composeQuery } from "../../../src/dns/compose.ts";
 import { nameToText } from "../../../src/dns/names.ts";
 import { ask, createWorld, replyOf } from "../../support/world.ts";
@@ -14,6 +15,39 @@ test("in-domain glue is never left out, however many name servers there are", ()
   const query = composeQuery({ name: "x.sub.t.", type: "A" });
   const message = replyOf(world, query, { tcp: true });
   assert.deepEqual([message.authorities.length, message.additionals.length], [60, 60]);
+});
+
+test("the servers of a referral are compressed against the question", () => {
+  const zone = [..."abcdefgh"].map((letter, i) => {
+    const server = `${letter}.network.sub`;
+    return `sub NS ${server}\n${server} A 192.0.2.${i}\n${server} AAAA 2001:db8::${i}\n`;
+  });
+  const world = createWorld({ zones: { "example.": HEAD + zone.join("") } });
+  const query = composeQuery({ name: "network.sub.example.", type: "A" });
+  assert.equal(ask(world, query, { tcp: true }).octets.length, 517);
+});
+
+test("a referral has the same records, whatever its servers have in common with the question", () => {
+  const labels = fc.array(fc.constantFrom("a", "b", "ab", "sub", "t"), { maxLength: 3 });
+  const server = fc.tuple(labels, fc.constantFrom("sub.t.", "a.t.", "b."));
+  const nameOf = ([front, end]: [string[], string]): string => [...front, end].join(".");
+  const servers = fc.uniqueArray(server.map(nameOf), { minLength: 1, maxLength: 8 });
+  fc.assert(
+    fc.property(servers, labels, fc.constantFrom("t.", "."), (names, front, apex) => {
+      const glued = names.filter((name) => /(^|\.)sub\.t\.$/.test(name));
+      const lines = [
+        ...names.map((name) => `sub.t. NS ${name}\n`),
+        ...glued.map((name) => `${name} A 192.0.2.1\n`),
+      ];
+      const world = createWorld({ zones: { [apex]: HEAD + lines.join("") } });
+      const query = composeQuery({ name: nameOf([front, "sub.t."]).toUpperCase(), type: "A" });
+      const { authorities, additionals } = replyOf(world, query, { tcp: true });
+      const sorted = (list: Uint8Array[]) =>
+        list.map((one) => nameToText(one).toLowerCase()).sort();
+      assert.deepEqual(sorted(authorities.map(({ rdata }) => rdata)), names.toSorted());
+      assert.deepEqual(sorted(additionals.map(({ owner }) => owner)), glued.toSorted());
+    }),
+  );
 });
 
 test("targets that repeat are looked up once, and the number of others is bounded", () => {
