@@ -646,7 +646,7 @@ enum class PackStop : uint32_t {
   Hints = 2u,
 };
 
-constexpr uint32_t layout_fingerprint = 0xcaaa08d1u;
+constexpr uint32_t layout_fingerprint = 0xe9029d97u;
 constexpr uint32_t table_fingerprint = 0xbc037558u;
 
 }  // namespace azimuth

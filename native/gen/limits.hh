@@ -19,8 +19,8 @@ constexpr uint32_t udp_plain_size_max = 512u;
 constexpr uint32_t udp_size_max = 4096u;
 // Largest message on a stream: the length prefix has two octets (RFC 1035 §4.2.2).
 constexpr uint32_t tcp_size_max = 65535u;
-// Largest RRset in wire form, that of the root name: what a TCP message holds beside header, question and OPT_SIZE_MAX. See rrsetSizeMax.
-constexpr uint32_t rrset_size_max = 65281u;
+// Largest RRset in wire form, that of the root name: what a TCP message holds beside header, question and an OPT with client subnet, cookie, keepalive and the head of the padding. See rrsetSizeMax.
+constexpr uint32_t rrset_size_max = 65445u;
 // Where the apex stands, as a pointer of an RRset says it (T4).
 constexpr uint32_t place_apex = 0u;
 // Where the owner stands, as a pointer of an RRset says it (T4).

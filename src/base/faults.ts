@@ -553,7 +553,7 @@ export const faults = {
   },
   ZONE_RRSET_CUT: {
     severity: "warning",
-    text: "an RRset should fit into one TCP message; if it is larger, only its first records are served",
+    text: "an RRset should fit into one TCP message; if it is larger, answers have only its first records",
     see: "RFC 1035 §4.2.2",
   },
   ZONE_TYPES_CUT: {

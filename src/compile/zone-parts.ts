@@ -16,7 +16,7 @@ import { sha256 } from "../io/digest.ts";
 import { buildRange, roomFor, type ShardRange } from "../table/build-shard.ts";
 import { prepareZone } from "../table/build-zone.ts";
 import { type DealtNodes, dealNodes, type ZoneDraft } from "../table/zone-draft.ts";
-import { checkZone } from "../zone/check.ts";
+import { checkFittedZone } from "../zone/check.ts";
 import {
   type ChunkMemory,
   type ChunkOptions,
@@ -74,7 +74,7 @@ export const doZonePart: DoPart<Work, Part> = (work, part) => {
       return scanChunk(work.text, work.options, work.chunks[part]!, work.memory);
     case "examine": {
       const { zone, steered, served } = work;
-      if (part > 0) return checkZone(zone, openIndex(zone, work.index), steered);
+      if (part > 0) return checkFittedZone(zone, openIndex(zone, work.index), steered);
       const index = openIndex(served.zone, served.index);
       return prepareZone({ zone: served.zone, index, steered }, sharedWords);
     }

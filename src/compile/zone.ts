@@ -24,7 +24,7 @@ import { type BuiltZone, buildZone, joinRanges, servedPart } from "../table/buil
 import { patchRRsets } from "../transfer/steps.ts";
 import { readUpdates, replayUpdates, type UpdateLog } from "../transfer/updates.ts";
 import { lookAhead } from "../zone/ahead.ts";
-import { checkZone } from "../zone/check.ts";
+import { checkFittedZone } from "../zone/check.ts";
 import { checkDates } from "../zone/check-dates.ts";
 import { cutZone, joinChunks, pushPieces } from "../zone/chunks.ts";
 import type { Checkpoint } from "../zone/edit.ts";
@@ -349,7 +349,7 @@ export function readZone(job: Omit<ZoneJob, "known" | "strict">): {
   const scanned = scanText(reading, null);
   const steered = job.steered.map(steeredOwner);
   const { zone, index, faults: cut } = fitZone(scanned.zone, scanned.index, steered);
-  const faults = [...scanned.faults, ...cut, ...checkZone(zone, index, steered)];
+  const faults = [...scanned.faults, ...cut, ...checkFittedZone(zone, index, steered)];
   return { zone: hasError(faults) ? null : { value: zone, index }, faults };
 }
 
@@ -457,7 +457,7 @@ interface Finished {
 }
 
 function finishSmall({ known, ...zone }: Indexed, before: readonly Fault[]): Finished {
-  const faults = checkZone(zone.zone, zone.index, zone.steered);
+  const faults = checkFittedZone(zone.zone, zone.index, zone.steered);
   if (hasError(before) || hasError(faults)) return { built: null, faults };
   const input = { ...zone, digest: sha256, ...(known === null ? {} : { known }) };
   const { value, faults: more } = buildZone(input);

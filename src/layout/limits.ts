@@ -28,8 +28,8 @@ export const limits = {
     doc: "Largest message on a stream: the length prefix has two octets (RFC 1035 §4.2.2).",
   },
   RRSET_SIZE_MAX: {
-    value: 65535 - 12 - (1 + 4) - 237,
-    doc: "Largest RRset in wire form, that of the root name: what a TCP message holds beside header, question and OPT_SIZE_MAX. See rrsetSizeMax.",
+    value: 65535 - 12 - (1 + 4) - 73,
+    doc: "Largest RRset in wire form, that of the root name: what a TCP message holds beside header, question and an OPT with client subnet, cookie, keepalive and the head of the padding. See rrsetSizeMax.",
   },
   PLACE_APEX: { value: 0, doc: "Where the apex stands, as a pointer of an RRset says it (T4)." },
   PLACE_OWNER: { value: 1, doc: "Where the owner stands, as a pointer of an RRset says it (T4)." },
@@ -274,11 +274,16 @@ export const NODE_TYPES_MAX = 255;
 /**
  * Largest RRset of an owner of `ownerSize` octets on the wire, such that it fits into one TCP message:
  *
- *   65,535 − 12 header − (owner + 4) question − OPT_SIZE_MAX
+ *   65,535 − 12 header − (owner + 4) question − 73 of a usual OPT
  *
  * Behind an alias, and from a wildcard, the question is another name and the set may not fit: that
  * answer is truncated, as with other servers, rather than that the zone is refused.
  */
 export function rrsetSizeMax(ownerSize: number): number {
   return RRSET_SIZE_MAX + 1 - ownerSize;
+}
+
+/** What answers have of a larger RRset. It is incomplete anyway, so it leaves room for every option. */
+export function cutRRsetSize(ownerSize: number): number {
+  return TCP_SIZE_MAX - HEADER_SIZE - (ownerSize + 4) - OPT_SIZE_MAX;
 }

@@ -31,6 +31,8 @@
  *   T8  Records of an endpoint are a Node without an owner, at the next multiple of 4 behind its
  *       target. Their names are uncompressed, since they are written into answers for any owner,
  *       and their TTL is that of the plan.
+ *   T9  Of an RRset that is larger than a message, the template has the records that fit. The
+ *       others lie between the slots and the first node of the shard (src/table/overflow.ts).
  */
 import { bytes, ref, struct, u8, u16, u32 } from "./schema.ts";
 

@@ -18,15 +18,33 @@ import {
   SEGMENT_KIND_ZONE_SHARD,
 } from "../layout/gen/enums.ts";
 import * as layout from "../layout/gen/table.ts";
-import { NODE_TYPES_MAX } from "../layout/limits.ts";
+import { NAME_SIZE_MAX, NODE_TYPES_MAX, rrsetSizeMax } from "../layout/limits.ts";
+import { recordsBeyond } from "../zone/fit.ts";
 import type { ZoneIndex } from "../zone/owner-index.ts";
-import { recordFile, recordLine, recordType } from "../zone/records.ts";
+import {
+  type RRset,
+  recordFile,
+  recordLine,
+  recordRdata,
+  recordRdataSize,
+  recordTtl,
+  recordType,
+  TTL_MAX,
+} from "../zone/records.ts";
 import { signaturesFrom } from "../zone/signed.ts";
 import type { ZoneValue } from "../zone/value.ts";
 import { DIGEST_SIZE, type Digest, equalDigests, leafDigest } from "./digest.ts";
 import { checkShard } from "./open-zone.ts";
+import { putOverflow } from "./overflow.ts";
 import { viewsOf } from "./reader.ts";
-import { createSource, hintsFlagOf, putSigned, type RRsetSource, rrsetFlagsOf } from "./rrset.ts";
+import {
+  createSource,
+  hintsFlagOf,
+  putSigned,
+  RR_FIXED_SIZE,
+  type RRsetSource,
+  rrsetFlagsOf,
+} from "./rrset.ts";
 import { placeEntries, shardOf } from "./slots.ts";
 import {
   align,
@@ -186,21 +204,70 @@ function putShard(job: Job, from: number, to: number): Fault | null {
     const i = entries[slot]!;
     if (i >= 0) slotOf[i - from] = slots + slot * layout.SLOT_SIZE;
   }
+  const beyond = putRecordsBeyond(job, from, to);
   for (let node = from; node < to; node += 1) {
     const slot = slotOf[node - from]!;
     put32(w, slot + layout.SLOT_HASH, nodes.hash[node]!);
     put32(w, slot + layout.SLOT_TARGET, w.at - start);
-    const wrong = putNode(job, start, node);
+    const wrong = putNode(job, start, node, beyond);
     if (wrong !== null) return wrong;
   }
   endSegment(w, start);
   return null;
 }
 
+/** Records of a shard that are in no template; null for none. */
+type Beyond = ReadonlySet<number> | null;
+
+/** T9 of layout/table.ts, for nodes [from, to). */
+function putRecordsBeyond({ w, nodes }: Job, from: number, to: number): Beyond {
+  const { zone, recordOrder } = nodes;
+  const rrsets: RRset[] = [];
+  const all = new Set<number>();
+  for (let node = from; node < to; node += 1) {
+    const end = nodes.end[node]!;
+    let size = 0;
+    for (let i = nodes.first[node]!; i < end; i += 1)
+      size += RR_FIXED_SIZE + recordRdataSize(zone, i);
+    if (size <= rrsetSizeMax(NAME_SIZE_MAX)) continue;
+    const owner = zone.octets.subarray(nodes.at[node]!, nodes.at[node]! + nodes.size[node]!);
+    for (let i = nodes.first[node]!, next = i; i < end; i = next) {
+      const type = recordType(zone, i);
+      while (next < end && recordType(zone, next) === type) next += 1;
+      const records = recordOrder.subarray(i, next);
+      const beyond = type === Type.RRSIG ? [] : recordsBeyond(zone, records, owner.length);
+      if (beyond.length === 0 || beyond.length === records.length) continue;
+      for (const record of beyond) all.add(record);
+      const rdatas = beyond.map((record) => recordRdata(zone, record));
+      rrsets.push({ owner, type, ttl: lowestTtl(zone, records), rdatas });
+    }
+  }
+  putOverflow(w, zone.apex, rrsets);
+  return all.size === 0 ? null : all;
+}
+
+function lowestTtl(zone: ZoneValue, records: Uint32Array): number {
+  return records.reduce((ttl, record) => Math.min(ttl, recordTtl(zone, record)), TTL_MAX);
+}
+
+/** As putSigned, without the records that are in the overflow. */
+function putWithout(
+  { w, nodes: { zone, recordOrder }, source }: Job,
+  beyond: ReadonlySet<number>,
+  run: readonly [number, number],
+  signatures: readonly [number, number],
+): number {
+  const records = recordOrder.subarray(...run);
+  const kept = records.filter((record) => !beyond.has(record));
+  const order = Uint32Array.from([...kept, ...recordOrder.subarray(...signatures)]);
+  const ttl = lowestTtl(zone, records);
+  return putSigned(w, source, order, [0, kept.length], [kept.length, order.length], ttl);
+}
+
 const NONE: readonly SteeredType[] = [];
 
 /** Writes a node, its refs and its own labels; then its RRsets behind it. */
-function putNode(job: Job, start: number, node: number): Fault | null {
+function putNode(job: Job, start: number, node: number, beyond: Beyond): Fault | null {
   const { w, nodes, source } = job;
   const { zone, recordOrder: order } = nodes;
   const steered = nodes.steered?.[node] ?? NONE;
@@ -242,7 +309,10 @@ function putNode(job: Job, start: number, node: number): Fault | null {
       continue;
     }
     const [from, signedTo] = signaturesFrom(zone, order, signed, end, type);
-    const rrset = putSigned(w, source, order, [i, to], [from, signedTo]);
+    const rrset =
+      beyond === null
+        ? putSigned(w, source, order, [i, to], [from, signedTo])
+        : putWithout(job, beyond, [i, to], [from, signedTo]);
     if (rrset < 0) {
       return zoneFault("TABLE_RRSET_TOO_LARGE", zone, i, nameToText(octets, nameAt));
     }

@@ -18,6 +18,7 @@ import { NAME_SIZE_MAX } from "../layout/limits.ts";
 import type { RRset } from "../zone/records.ts";
 import { ownerOfHash } from "../zone/signed.ts";
 import { copyEnd } from "./name-ends.ts";
+import { readOverflow } from "./overflow.ts";
 import { signaturesAt, type TableViews } from "./reader.ts";
 import { RR_FIXED_SIZE } from "./rrset.ts";
 import { apexKey } from "./table-image.ts";
@@ -51,6 +52,13 @@ export function readShard(
     const node = readNode(views, ref, ref + target, apex);
     nodes.set(apexKey(node.name), node);
   }
+  for (const { owner, type, rdatas } of readOverflow(views, ref, apex)) {
+    const node = nodes.get(apexKey(owner));
+    const first = node?.rrsets.get(type);
+    if (node === undefined || first === undefined) continue;
+    const whole = { ...first, rdatas: [...first.rdatas, ...rdatas] };
+    nodes.set(apexKey(owner), { ...node, rrsets: new Map(node.rrsets).set(type, whole) });
+  }
   return nodes;
 }
 
@@ -67,7 +75,10 @@ export function* readNames(views: TableViews, ref: number): Generator<Uint8Array
   }
 }
 
-/** One node of the ZoneShard at `ref` by its name in lower case; null if it is not there. */
+/**
+ * One node of the ZoneShard at `ref` by its name in lower case, with the records that answers have
+ * (layout/table.ts T9); null if it is not there.
+ */
 export function readShardNode(
   views: TableViews,
   ref: number,

@@ -7,6 +7,7 @@
  */
 import { concat } from "../dns/message.ts";
 import { PACK_STOP_DONE, PACK_STOP_FULL } from "../layout/gen/enums.ts";
+import { readOverflow } from "../table/overflow.ts";
 import type { TableViews } from "../table/reader.ts";
 import { readRRset } from "../table/shard-nodes.ts";
 import { type ZonePlace, zoneRRsets } from "../table/zone-records.ts";
@@ -36,7 +37,10 @@ export function* axfrMessages(
 ): Generator<Uint8Array> {
   const { views, zone, soa, flattened } = whole;
   yield* packed([soa], packer);
-  for (const shard of zone.shardRefs) yield* shardMessages(whole, shard, packer, pack);
+  for (const shard of zone.shardRefs) {
+    yield* shardMessages(whole, shard, packer, pack);
+    yield* packed(recordsOf(readOverflow(views, shard, zone.apex)), packer);
+  }
   // NSEC3 stands beside the shards, and is rare enough to be read.
   yield* packed(recordsOf(zoneRRsets(views, { ...zone, shardRefs: NO_REFS })), packer);
   yield* packed(recordsOf(flattened), packer);

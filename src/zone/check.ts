@@ -72,6 +72,15 @@ export function checkZone(
   return c.faults;
 }
 
+/** The same after fitZone, which has warned of RRsets that are larger than a message. */
+export function checkFittedZone(
+  zone: ZoneValue,
+  index: ZoneIndex,
+  steered: readonly SteeredOwner[],
+): readonly Fault[] {
+  return checkZone(zone, index, steered).filter(({ key }) => key !== "ZONE_RRSET_TOO_LARGE");
+}
+
 function checkApex(c: Check): void {
   const { zone, index } = c;
   const name = nameToText(zone.apex);

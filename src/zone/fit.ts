@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Removes records from a zone that do not fit into answers: records of an RRset beyond one TCP
- * message, and types of a name beyond the number that a node can count.
+ * Finds records of a zone that do not fit into answers: records of an RRset beyond one TCP message,
+ * and types of a name beyond the number that a node can count. The former stay in the zone for
+ * transfers (src/table/overflow.ts), if their type allows it. The others are removed.
  *
  * Other servers load such zones, and one RRset that is too large must not take all other names out
  * of service. Signatures are counted for each type that they cover, as they are stored. The
@@ -16,7 +17,7 @@
 import type { Fault } from "../base/faults.ts";
 import { Type, typeText } from "../dns/iana.ts";
 import { nameSize, nameToText } from "../dns/names.ts";
-import { NAME_SIZE_MAX, NODE_TYPES_MAX, rrsetSizeMax } from "../layout/limits.ts";
+import { cutRRsetSize, NAME_SIZE_MAX, NODE_TYPES_MAX, rrsetSizeMax } from "../layout/limits.ts";
 import { createFaultList, type FaultList } from "./fault-list.ts";
 import { report } from "./findings.ts";
 import { type MakeBuffer, withRecords, type ZoneIndex } from "./owner-index.ts";
@@ -26,6 +27,9 @@ import type { SteeredOwner, ZoneValue } from "./value.ts";
 
 /** Pointer, type, class, TTL, RDLENGTH. */
 const RR_FIXED_SIZE = 12;
+
+/** Types without overflow: the table stores them in another way, or fills in their hints. */
+const REMOVED_TYPES: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC3, Type.SVCB, Type.HTTPS]);
 
 export interface FittingZone {
   readonly zone: ZoneValue;
@@ -57,7 +61,7 @@ export function fitZone(
     if (index.start[owner + 1]! - index.start[owner]! > countMax) fitOwner(job, owner, typesOf);
   }
   const { left, faults } = job;
-  if (left.size === 0) return { zone, index, faults: [] };
+  if (left.size === 0) return { zone, index, faults };
   return { ...withRecords(zone, (record) => !left.has(record), make), faults };
 }
 
@@ -81,7 +85,7 @@ function fitOwner(job: Job, owner: number, steeredAt: SteeredTypes["typesOf"]): 
     const record = index.order[from]!;
     if (recordType(zone, record) !== Type.RRSIG) types += 1;
     if (types <= typesMax || recordType(zone, record) === Type.RRSIG) {
-      fitRun(job, from, to, rrsetSizeMax(size));
+      fitRun(job, from, to, size);
     } else {
       if (firstBeyond < 0) firstBeyond = record;
       for (let i = from; i < to; i += 1) left.add(index.order[i]!);
@@ -106,25 +110,34 @@ function runEnd({ zone, index }: Job, from: number, end: number): number {
   return to;
 }
 
-/** Takes records as long as there is room; a large one in the way of small ones is passed over. */
-function fitRun(job: Job, from: number, to: number, sizeMax: number): void {
-  const { zone, index, left } = job;
-  let size = 0;
-  let kept = 0;
-  let first = -1;
-  for (let i = from; i < to; i += 1) {
-    const record = index.order[i]!;
-    const more = RR_FIXED_SIZE + recordRdataSize(zone, record);
-    if (size + more <= sizeMax) {
-      size += more;
-      kept += 1;
-      continue;
-    }
-    if (first < 0) first = record;
-    left.add(record);
+/**
+ * The records of one RRset that answers leave out; none if it fits. Records are taken as long as
+ * there is room, and a large one in the way of small ones is passed over.
+ */
+export function recordsBeyond(zone: ZoneValue, records: Uint32Array, ownerSize: number): number[] {
+  const sizeOf = (record: number): number => RR_FIXED_SIZE + recordRdataSize(zone, record);
+  const beyond: number[] = [];
+  const whole = records.reduce((sum, record) => sum + sizeOf(record), 0);
+  if (whole <= rrsetSizeMax(ownerSize)) return beyond;
+  let room = cutRRsetSize(ownerSize);
+  for (const record of records) {
+    if (sizeOf(record) <= room) room -= sizeOf(record);
+    else beyond.push(record);
   }
-  if (first < 0) return;
+  return beyond;
+}
+
+function fitRun(job: Job, from: number, to: number, ownerSize: number): void {
+  const { zone, index, left } = job;
+  const beyond = recordsBeyond(zone, index.order.subarray(from, to), ownerSize);
+  const [first] = beyond;
+  if (first === undefined) return;
+  const type = recordType(zone, first);
+  for (const record of beyond) {
+    const fitsAlone = RR_FIXED_SIZE + recordRdataSize(zone, record) <= cutRRsetSize(ownerSize);
+    if (!fitsAlone || REMOVED_TYPES.has(type)) left.add(record);
+  }
   const name = nameToText(zone.octets, recordOwnerAt(zone, first));
-  const detail = `${name} ${typeText(recordType(zone, first))} has ${to - from} records, but only ${kept} of them fit`;
+  const detail = `${name} ${typeText(type)} has ${to - from} records, but only ${to - from - beyond.length} of them fit`;
   report(job, "ZONE_RRSET_CUT", first, detail);
 }

@@ -199,6 +199,22 @@ test("steered names are refused, or flattened to what the configuration says", a
   assert.equal(lines.length, 4);
 });
 
+test("an RRset that is larger than a message is sent whole, and so are its changes", async (t) => {
+  const thread = await startTransferThread(t);
+  const texts = (from: number): string =>
+    Array.from({ length: 300 }, (_, i) => `big TXT ${String(from + i).padStart(240, "0")}\n`).join(
+      "",
+    );
+  const count = async (serial: number | null): Promise<number> => {
+    const lines = answerLines(await thread.ask(transferQuery(APEX, serial)));
+    return new Set(lines.filter((line) => line.startsWith("big."))).size;
+  };
+  await serve(thread, texts(0));
+  assert.equal(await count(null), 300);
+  await thread.publish(builtZone(APEX, `${apexText(99)}${texts(1)}`));
+  assert.equal(await count(1), 2);
+});
+
 test("clients that do not read keep nobody from being served", async (t) => {
   const thread = await startTransferThread(t);
   const text = "x".repeat(250);

@@ -104,6 +104,6 @@ export const PACK_STOP_FULL = 1;
 export const PACK_STOP_HINTS = 2;
 
 /** Hash of the whole layout. Equal on both sides, or they do not share memory. */
-export const FINGERPRINT = 0xcaaa08d1;
+export const FINGERPRINT = 0xe9029d97;
 /** The same of the saved table alone: segments and plan memory. */
 export const TABLE_FINGERPRINT = 0xbc037558;

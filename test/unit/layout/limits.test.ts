@@ -14,6 +14,8 @@ const QUESTION_MAX = l.NAME_SIZE_MAX + 4;
 /** Head, client subnet, cookie, NSID, keepalive, both zone versions, expire, head of the padding. */
 const OPT_MAX =
   11 + (8 + 16) + (4 + 24) + (4 + l.IDENTITY_SIZE_MAX) + (4 + 2) + (4 + 6) + (4 + 10) + (4 + 4) + 4;
+/** Head, client subnet, cookie, keepalive, head of the padding. */
+const OPT_USUAL = 11 + (8 + 16) + (4 + 24) + (4 + 2) + 4;
 const A_SIZE = RR_HEAD + 4;
 const AAAA_SIZE = RR_HEAD + 16;
 
@@ -46,7 +48,8 @@ test("messages: a full plan fits a plain UDP answer to the longest name", () => 
 test("messages: the largest RRset of each owner fills one TCP message to the last octet", () => {
   for (const owner of [1, 17, l.NAME_SIZE_MAX]) {
     const rest = l.HEADER_SIZE + owner + 4 + OPT_MAX;
-    assert.equal(rest + l.rrsetSizeMax(owner), l.TCP_SIZE_MAX);
+    assert.equal(rest + l.cutRRsetSize(owner), l.TCP_SIZE_MAX);
+    assert.equal(rest - OPT_MAX + OPT_USUAL + l.rrsetSizeMax(owner), l.TCP_SIZE_MAX);
   }
   // Lengths of RRsets are u16.
   assert.equal(l.OPT_SIZE_MAX, OPT_MAX);

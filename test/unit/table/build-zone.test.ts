@@ -100,8 +100,7 @@ test("what cannot be built is a fault with its place", () => {
   assert.equal(refused("www 60 A 192.0.2.1\n"), "TABLE_NO_SOA 0");
   const types = Array.from({ length: 256 }, (_, i) => `t 60 TYPE${i + 1000} \\# 0\n`).join("");
   assert.equal(refused(apexText() + types), "TABLE_NODE_TOO_FULL 3");
-  const long = "x".repeat(250);
-  const texts = Array.from({ length: 250 }, (_, i) => `t 60 TXT "${i}" "${long}"\n`).join("");
+  const texts = `t 60 TYPE1000 \\# 65500 ${"00".repeat(65_500)}\n`;
   assert.equal(refused(apexText() + texts).split(" ")[0], "TABLE_RRSET_TOO_LARGE");
 });
 

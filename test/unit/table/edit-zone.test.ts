@@ -13,6 +13,7 @@ import { indexZone } from "../../../src/zone/owner-index.ts";
 import { createScanner, scanZone } from "../../../src/zone/scan.ts";
 import { rounds } from "../../support/long.ts";
 import {
+  apexText,
   applied,
   builtMap,
   builtSteering,
@@ -213,4 +214,17 @@ test("an edit that needs more than its shard is left to buildZone", () => {
   ] as const) {
     assert.equal(edit(from, to), null, to);
   }
+});
+
+test("an edit of a neighbour keeps the records of an RRset that answers leave out", () => {
+  const big = Array.from({ length: 300 }, (_, i) => `big TXT ${String(i).padStart(240, "0")}\n`);
+  const zoneWith = (more: string) => builtZone("example.org.", apexText() + big.join("") + more);
+  const image = newImage();
+  applied(image, { revision: 1, put: [zoneWith("")] });
+  const header = readZoneHeader(image.views, findZone(image, apex)!.header.ref);
+  const rdatas = [Uint8Array.of(192, 0, 2, 1)];
+  const added = [{ owner: name("new.example.org."), type: 1, ttl: 60, rdatas }];
+  const input = { views: image.views, header, policies: [], removed: [], added };
+  const built = editZone({ ...input, fixed: new Set(), digest });
+  assert.deepEqual(built?.shards.digests, zoneWith("new 60 A 192.0.2.1\n").shards.digests);
 });

@@ -209,9 +209,9 @@ test("RRs stand in the order of their canonical RDATA, whatever the text's", () 
 
 test("an RRset beyond rrsetSizeMax is refused, to the octet", () => {
   const line = (i: number, size = 250): string => `@ 60 TXT "${String(i).padStart(size, "x")}"\n`;
-  // 12 + 251 octets each: 248 RRs are 65,224 octets; example.org. has 13, so 65,269 are the most.
+  // 12 + 251 octets each: 248 RRs are 65,224 octets; example.org. has 13, so 65,433 are the most.
   const text = Array.from({ length: 248 }, (_, i) => line(i)).join("");
-  const last = 65_269 - 65_224 - 12 - 1;
+  const last = 65_433 - 65_224 - 12 - 1;
   assert.ok(written(zoneValue("example.org.", text + line(248, last))).at >= 0);
   assert.equal(written(zoneValue("example.org.", text + line(248, last + 1))).at, -1);
   assert.ok(written(zoneValue("xample.org.", text + line(248, last + 1))).at >= 0);

@@ -18,14 +18,16 @@ test("of an RRset that is too large what fits is served, and the rest is named",
     return { built: built !== null, recordCount, found };
   };
   assert.deepEqual(compile(WIDE), { built: true, recordCount: 309, found: [] });
+  const addresses = Array.from({ length: 4085 }, (_, i) => `a A 10.0.${i >> 8}.${i & 255}`);
+  assert.deepEqual(compile(addresses), { built: true, recordCount: 4088, found: [] });
   const more = ["a TXT zzzz", `a TXT ${"x".repeat(250)}`, ...WIDE, "a A 192.0.2.1"];
   assert.deepEqual(compile(more), {
     built: true,
-    recordCount: 311,
+    recordCount: 312,
     found: ["6 ZONE_RRSET_CUT a.example.org. TXT has 308 records, but only 307 of them fit"],
   });
   // A record that is too large by itself leaves nothing of its RRset.
-  const huge = `b TYPE1000 \\# 65400 ${"00".repeat(65_400)}`;
+  const huge = `b TYPE1000 \\# 65500 ${"00".repeat(65_500)}`;
   assert.deepEqual(compile([huge]), {
     built: true,
     recordCount: 3,
