@@ -242,6 +242,9 @@ async function noThreadHasEnded(world: World): Promise<void> {
       const { status, text } = await api(server, "GET", "/metrics");
       const ended = /^azimuth_thread_restarts_total\S+ [1-9].*/m.exec(text);
       if (ended) throw new Broken("D6", "no thread ends by itself", `${server.name}: ${ended[0]}`);
+      const unhandled = /^azimuth_unhandled_errors_total\S* [1-9].*/m.exec(text);
+      if (unhandled)
+        throw new Broken("D6", "no error is unhandled", `${server.name}: ${unhandled}`);
       return status === 200 ? null : `${server.name}: ${text}`;
     }),
   );
