@@ -9,6 +9,7 @@
  *   F1  Only clients that the zone allows are answered from upstream or cache. Others are REFUSED.
  *   F2  Equal questions are asked once at a time.
  *   F3  At most WAITING_MAX clients wait. Those above that get an old answer, or SERVFAIL.
+ *       Dead resolvers soon hold all these places, so there is a reserve for zones with other ones.
  */
 import { Rcode, Type } from "../../src/dns/iana.ts";
 import type { Message } from "../../src/dns/message.ts";
@@ -33,6 +34,9 @@ import { createUpstreams, firstAnswer } from "./upstreams.ts";
 const CACHE_OCTETS_MAX = 32 * 1024 * 1024;
 /** Fewer than a reader may hand over, so that there is always room for NOTIFY and UPDATE. */
 const WAITING_MAX = 800;
+/** F3: places beyond those, and how many of them the same resolvers may have. */
+const RESERVE_MAX = 128;
+const RESERVE_SHARE = 64;
 /** RFC 8767 §5: so long a client waits if there is an old answer. */
 const STALE_WAIT_MS = 1800;
 
@@ -83,6 +87,8 @@ export function createForwarder(context: TransferContext, next: Handler): Handle
 function createSearch(cache: AnswerCache) {
   const running = new Map<string, Promise<KeptAnswer | null>>();
   let waiting = 0;
+  /** By the first upstream of their zone. */
+  const waitingFor = new WeakMap<Upstream, number>();
 
   const ask = (key: string, query: UpstreamQuery, upstreams: readonly Upstream[]) => {
     const before = running.get(key);
@@ -107,8 +113,12 @@ function createSearch(cache: AnswerCache) {
     const cached = cache.find(key, monotonicMs());
     if (cached?.isFresh === true) return { cached, counter: COUNTER_FORWARD_CACHED };
     const counter = cached === null ? COUNTER_FORWARD_FAILED : COUNTER_FORWARD_STALE;
-    if (waiting >= WAITING_MAX) return { cached, counter };
+    const first = upstreams[0]!;
+    const own = waitingFor.get(first) ?? 0;
+    const room = own < RESERVE_SHARE ? WAITING_MAX + RESERVE_MAX : WAITING_MAX;
+    if (waiting >= room) return { cached, counter };
     waiting += 1;
+    waitingFor.set(first, own + 1);
     try {
       const asked = ask(key, query, upstreams);
       // With an old answer at hand nobody waits for long.
@@ -117,6 +127,7 @@ function createSearch(cache: AnswerCache) {
       return { cached: { answer, ageSecs: 0, isFresh: true }, counter: COUNTER_FORWARD_ASKED };
     } finally {
       waiting -= 1;
+      waitingFor.set(first, waitingFor.get(first)! - 1);
     }
   };
 }

@@ -50,6 +50,10 @@ function create(upstreams: readonly ServerAddress[]) {
   return {
     ask,
     last: async (name: string) => (await ask(name)).answers[0]?.rdata[3],
+    add(apex: string, others: readonly ServerAddress[]) {
+      zones = [...zones, { ...OWN, apex, forward: { ...forward, upstreams: others } }];
+      wanted = { ...wanted, zones };
+    },
     reconfigure(next: readonly ServerAddress[]) {
       zones = [{ ...zones[0]!, forward: { ...forward, upstreams: next } }];
       wanted = { ...wanted, zones };
@@ -68,6 +72,15 @@ test("F1: only clients of the list, and only names whose nearest zone is forward
   }
   assert.equal(upstream.queries.length, 0);
   assert.deepEqual([await last("corp.example."), await last("a.b.corp.example.")], [1, 1]);
+});
+
+test("F3: clients that wait for one zone do not fail a zone with other resolvers", async (t) => {
+  const { add, last } = create([await server(t, 1)]);
+  add("other.example.", [await server(t, 2)]);
+  // All in one turn, so none of them has its answer when the last one asks.
+  const crowd = Array.from({ length: 1000 }, () => last("a.corp.example."));
+  assert.equal(await last("a.other.example."), 2);
+  assert.equal((await Promise.all(crowd)).filter((one) => one === 1).length, 800);
 });
 
 test("DS of an own zone is data of the forwarded zone above it", async (t) => {
