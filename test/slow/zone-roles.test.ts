@@ -200,3 +200,28 @@ test("secondaries follow their primary on a full and on a read-only disk", async
   const restarts = [...(await server.metrics())].filter(([name]) => /thread_restarts/.test(name));
   assert.ok(restarts.length > 0 && restarts.every(([, count]) => count === 0), String(restarts));
 });
+
+test("a secondary for the second time keeps the data of its file until a transfer", async (t) => {
+  const primary = await startSimplePrimary(t, { serial: 5, times: "2 1 86400" });
+  const site = createSite(t, {});
+  const configure = (row: object): void =>
+    site.configure({
+      node: { watch: false },
+      remotes: { p: { addresses: [`127.0.0.1:${primary.port}`] } },
+      zones: { "a.example": row },
+    });
+  site.write("a.zone", zoneText(10, "www A 192.0.2.1"));
+  configure({ primaries: ["p"] });
+  const server = await startTestDaemon(site);
+  const serves = (text: string) => until(text, async () => (await answerOf(server, "a")) === text);
+  await serves("198.51.100.5");
+
+  primary.manner = () => "closes";
+  for (const row of [{ file: "a.zone" }, { primaries: ["p"] }]) {
+    configure(row);
+    await server.api("/api/v1/reload", "POST");
+    assert.equal(await answerOf(server, "a"), "192.0.2.1");
+  }
+  primary.manner = () => "answers";
+  await serves("198.51.100.5");
+});

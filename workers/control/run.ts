@@ -52,6 +52,7 @@ import { watchClusterCertificates } from "./cluster-certificates.ts";
 import type { ConfigurationOptions } from "./configuration.ts";
 import { createDatabases } from "./databases.ts";
 import type { ForcedServiceOptions } from "./forced-states.ts";
+import { removeFormerCopies } from "./former-copies.ts";
 import { createKeptDelays } from "./kept-delays.ts";
 import { openForced } from "./kept-forced.ts";
 import { createKeptHealth } from "./kept-health.ts";
@@ -489,6 +490,8 @@ function apply(parts: EarlyParts, post: Post, loaded: LastGood, keep: () => Pack
   const refusal = settings(loaded.node, state);
   if (refusal !== null) log.error(refusal);
   const { image } = publisher;
+  const { desired, zones } = loop.core;
+  removeFormerCopies(desired, state, (apex) => zones.get(apex)?.phase === "loaded");
   loop.feed({
     kind: "configured",
     now: now(),
