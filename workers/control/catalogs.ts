@@ -125,6 +125,8 @@ interface CatalogState {
   /** By catalog, as long as `zones` holds. */
   readonly counts: Map<string, Pick<CatalogStatus, "members" | "withoutPrimaries">>;
   unsaved: boolean;
+  /** Why the last write failed. It is tried again at each look, and logged once. */
+  failure: string | null;
   /** G5: catalogs whose present version may remove any members. */
   readonly confirmed: Set<string>;
 }
@@ -151,6 +153,7 @@ export function createCatalogs(
     extended: null,
     counts: new Map(),
     unsaved: false,
+    failure: null,
     confirmed: new Set(),
   };
   const catalogsIn = createFilter<Zone>(apexOf, ({ transfer }) => Boolean(transfer.catalog));
@@ -383,8 +386,11 @@ function save(s: CatalogState): void {
   try {
     writeCatalogs(folders.state, { lists, memberships });
     s.unsaved = false;
+    s.failure = null;
   } catch (error) {
-    log.error({ reason: reasonOf(error) }, "the members of catalogs could not be saved");
+    const reason = reasonOf(error);
+    if (reason !== s.failure) log.error({ reason }, "the members of catalogs could not be saved");
+    s.failure = reason;
   }
 }
 

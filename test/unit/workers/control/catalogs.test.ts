@@ -248,3 +248,15 @@ test("G5: a version that drops most zones removes none until that is confirmed",
   bench.put("catalog.example.", V2, ...members.slice(0, 2));
   assert.deepEqual([bench.zones().length, broken()], [4, null]);
 });
+
+test("members that cannot be saved are logged once, and saved later", (t) => {
+  const bench = createBench(t);
+  const file = join(bench.folder, "catalogs.json");
+  mkdirSync(file);
+  bench.put("catalog.example.", V2, "a.zones PTR a.example.");
+  for (let i = 0; i < 3; i += 1) bench.look();
+  assert.equal(bench.said.filter(({ text }) => text.includes("not be saved")).length, 1);
+  rmSync(file, { recursive: true });
+  bench.look();
+  assert.ok(existsSync(file));
+});
