@@ -32,11 +32,19 @@ export function readRecordData(type: number, text: string): Read {
   if ("error" in read) return read;
   for (const [i, name] of namesIn(type, read.rdata).entries()) {
     if (!isAscii(text) && name.some((octet) => octet > 127)) return { error: notAscii(text) };
+    if (hasOriginSign(text, name)) return { error: ORIGIN_SIGN };
     if (labelCount(name) > 1 || !isRelative(type, text, i)) continue;
     const written = name.length === 1 ? "@" : nameToText(name).slice(0, -1);
     return { error: `has the relative name ${written}: write the whole name` };
   }
   return read;
+}
+
+export const ORIGIN_SIGN = "has @ as a label: for the apex write the name of the zone alone";
+
+/** Clients that append the zone to every name make `@.example.org` of the apex. `\@` is a label. */
+export function hasOriginSign(text: string, name: Uint8Array): boolean {
+  return name[0] === 1 && name[1] === 0x40 && /(?:^|\s)@\./.test(text);
 }
 
 export const isAscii = (text: string): boolean => !/\P{ASCII}/u.test(text);

@@ -20,7 +20,7 @@ import {
   type Reply,
   textReply,
 } from "./problem.ts";
-import { isAscii, notAscii, readRecordData } from "./record-data.ts";
+import { hasOriginSign, isAscii, notAscii, ORIGIN_SIGN, readRecordData } from "./record-data.ts";
 import {
   ERRORS_MAX,
   errorsReply,
@@ -236,6 +236,7 @@ function* readSets(
     if (!isSubdomain(owner, apex)) report(index, "name", `is not in the zone ${nameToText(apex)}`);
     // What is there under such a name can still be deleted.
     else if (data.length > 0 && !isAscii(name)) report(index, "name", notAscii(name));
+    else if (data.length > 0 && hasOriginSign(name, owner)) report(index, "name", ORIGIN_SIGN);
     // A deletion may be followed by the new set.
     else if ((sets.get(key)?.rdatas.length ?? 0) > 0) {
       report(index, "name", `has a second change of ${typeText(type)}: put all data into one`);

@@ -141,6 +141,7 @@ test("records over the API", async (t) => {
       [row("good", "A"), 400, /second change of A/],
       [row("b", "CNAME", "a.example.net", "b.example.net"), 400, /only one CNAME/],
       [row("b", "CNAME", "@"), 400, /relative name @/],
+      [{ ...row("b", "A", "192.0.2.1"), name: "@.example.org" }, 400, /@ as a label/],
       [row("bücher", "A", "192.0.2.1"), 400, /xn--bcher-kva\.example\.org/],
       [row("b", "TXT", "a".repeat(40_000), "b".repeat(40_000)), 400, /does not fit/],
       [row("app.own", "A", "192.0.2.1"), 422, /belongs into the zone own\.example\.org\./],

@@ -48,6 +48,7 @@ test("D1: what would be served differently is refused", () => {
     [Type.TXT, '"v=DMARC1"; p=reject', /a ; outside of quotes/],
     [Type.A, "192.0.2.1;192.0.2.2", /a ; outside of quotes/],
     [Type.CNAME, "@", /relative name @/],
+    [Type.MX, "10 @.example.org.", /@ as a label/],
     [Type.MX, "10 mail", /relative name mail/],
     [Type.SOA, "ns1.example.org hostmaster 1 2 3 4 5", /relative name hostmaster/],
     [Type.MX, "10 bücher.example", /Punycode, xn--bcher-kva\.example$/],
