@@ -58,8 +58,10 @@ export async function start(configFile: string, given: Start = {}): Promise<Daem
   const read = await reading;
   await tellFaults(known?.faults ?? []);
   const { lastGood, isGood } = read;
-  if (given.predecessor)
-    (await import("./takeover.ts")).checkTakeover(file, isGood ? lastGood : null);
+  if (given.predecessor) {
+    const { checkTakeover } = await import("./takeover.ts");
+    checkTakeover(file, isGood ? lastGood : null, given.predecessor.offer.stateFolder);
+  }
   const node = read.node ?? (await salvagedNode(file, configFile));
   makeFolder(node.stateFolder, 0o700);
   log.level = node.logLevel;

@@ -223,3 +223,18 @@ function answers(socketPath: string): Promise<boolean> {
     socket.once("error", () => resolve(false));
   });
 }
+
+/** What the small files of the state folder need together. */
+const ROOM_OCTETS = 64 * 1024;
+
+/** For an upgrade. Throws if nothing can be saved in the state folder. */
+export function requireRoom(folder: string): void {
+  const file = join(folder, "upgrade.tmp");
+  try {
+    writeFileSync(file, new Uint8Array(ROOM_OCTETS), { mode: 0o600 });
+  } catch (error) {
+    throw new Error(`the state folder cannot be written: ${reasonOf(error)}`);
+  } finally {
+    if (existsSync(file)) rmSync(file);
+  }
+}

@@ -9,15 +9,18 @@
 import { type Fault, severityOf } from "../base/faults.ts";
 import { refuseRemoval } from "../control/removals.ts";
 import { fileFaults } from "./certificates.ts";
+import { requireRoom } from "./claim.ts";
 import { findLastGood } from "./last-good.ts";
 import type { LastGood } from "./messages.ts";
 
 /** Throws with a reason for people. `loaded` is null if the configuration has errors. */
-export function checkTakeover(file: string, loaded: LastGood | null): void {
+export function checkTakeover(file: string, loaded: LastGood | null, stateFolder: string): void {
   if (loaded === null) throw new Error(`${file} has errors; \`azimuth check\` lists them`);
   const found =
     fileFaults(loaded).find((one) => severityOf(one) === "error") ?? removal(file, loaded);
   if (found !== null) throw new Error(`${found.place.file}: ${found.detail}`);
+  // Release 0.2.0 would notice only after it has ended its threads, and forget unsaved drains.
+  requireRoom(stateFolder);
 }
 
 /** An upgrade does not confirm what the running server has refused as an accident. */

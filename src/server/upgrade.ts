@@ -11,14 +11,12 @@
  *   U4  With a full or read-only state folder no thread is ended: it would forget what it cannot save.
  */
 import { randomUUID } from "node:crypto";
-import { existsSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { reasonOf } from "../base/reason.ts";
 import { noUpgrade, UPGRADE_WAIT_SECS, type UpgradeStatus } from "../control/documents.ts";
 import { addCounters, readCounters } from "../io/counter-values.ts";
 import { counterBlock, type Memory } from "../io/memory.ts";
 import { COUNTER_BLOCK_WORDS } from "../layout/gen/counters.ts";
-import { serverIn, untilReleased } from "./claim.ts";
+import { requireRoom, serverIn, untilReleased } from "./claim.ts";
 import type { ControlThread } from "./control-thread.ts";
 import type { Counts, Offer } from "./handover.ts";
 import type { UpgradeOrder } from "./messages.ts";
@@ -34,9 +32,6 @@ const WRITERS = ["transfer", "raft", "control", "prober", "xdp"] as const;
 const DRAIN_MS_MAX = 10_000;
 /** A program that was killed has ended by then, on a busy machine too. Milliseconds. */
 const END_MS_MAX = 10_000;
-
-/** What the small files of the state folder need together. */
-const ROOM_OCTETS = 64 * 1024;
 
 const FIRST_PROCESS =
   "this server is process 1 of a container, which would end with it; replace the container";
@@ -146,6 +141,7 @@ async function handOver(
   const prepared = await hear("prepared");
   onVersion(prepared.version);
   if (!claim.isTaken()) throw new Error("the state folder cannot be written");
+  // U4
   requireRoom(offer.stateFolder);
   await supervised.hold(WRITERS);
   const unsaved = control.unsaved();
@@ -153,18 +149,6 @@ async function handOver(
   claim.giveBack();
   await link.send({ kind: "yours", counts: counts() });
   await hear("serving");
-}
-
-/** U4. Throws if nothing can be saved. */
-function requireRoom(folder: string): void {
-  const file = join(folder, "upgrade.tmp");
-  try {
-    writeFileSync(file, new Uint8Array(ROOM_OCTETS), { mode: 0o600 });
-  } catch (error) {
-    throw new Error(`the state folder cannot be written: ${reasonOf(error)}`);
-  } finally {
-    if (existsSync(file)) rmSync(file);
-  }
 }
 
 /** Takes the state folder back, and starts what was ended for the new program. */

@@ -15,9 +15,12 @@ test("no program takes over with less than the running one has", (t) => {
   };
   const zones = "zones: { a.example: { file: a }, b.example: { file: b } }";
   writeLastGood(folder, packLastGood(file, load(zones)!));
-  checkTakeover(file, load(zones));
-  assert.throws(() => checkTakeover(file, load(`${zones}\nzonse: {}`)), /has errors/);
-  assert.throws(() => checkTakeover(file, load("zones: {}")), /2 of 2 zones would be removed/);
+  const check = (loaded: ReturnType<typeof load>, state = folder) =>
+    checkTakeover(file, loaded, state);
+  check(load(zones));
+  assert.throws(() => check(load(zones), `${folder}/gone`), /state folder cannot be written/);
+  assert.throws(() => check(load(`${zones}\nzonse: {}`)), /has errors/);
+  assert.throws(() => check(load("zones: {}")), /2 of 2 zones would be removed/);
   const keys = "keys: { edge: { algorithm: hmac-sha256, secretFile: gone } }";
-  assert.throws(() => checkTakeover(file, load(`${zones}\n${keys}`)), /gone: key edge/);
+  assert.throws(() => check(load(`${zones}\n${keys}`)), /gone: key edge/);
 });
