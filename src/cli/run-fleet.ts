@@ -47,6 +47,8 @@ class Ended extends Error {
 
 /** The longest that a change is watched on its way into force. Milliseconds. */
 const WATCH_MS = 30_000;
+/** The same where the end of the wait is a failure: large zones and servers that start take their time. */
+const SERVED_MS = 120_000;
 const LOOK_MS = 200;
 /** A difference that lasts so long is not that of a change on its way. Milliseconds. */
 const SETTLE_MS = 4000;
@@ -265,7 +267,7 @@ export async function watch(context: ServerContext, revision: number): Promise<n
   const { terminal } = context;
   const statesOf = ({ members, subscribers = [] }: FleetDocument) =>
     new Set([...members, ...subscribers].map((one) => progressOf(one, revision)));
-  const fleet = await fleetWhen(context, WATCH_MS, (one) => !statesOf(one).has("pending"));
+  const fleet = await fleetWhen(context, SERVED_MS, (one) => !statesOf(one).has("pending"));
   if (!context.json) {
     for (const line of inForceLines(fleet, revision)) terminal.out(`${printable(line)}\n`);
   }

@@ -57,6 +57,8 @@ export interface Compilers {
   map(job: MapJob): void;
   /** What the first update of a zone would stand on; null if that is not known. */
   baseOf(apex: string): UpdateBase | null;
+  /** A job for a zone runs. After a change during a job, its result is followed by another one (J1). */
+  isRunning(): boolean;
   /** Forgets what was kept for other zones than these. */
   retain(isKept: (apex: string) => boolean): void;
   close(): Promise<void>;
@@ -333,6 +335,7 @@ export function createCompilers(
         if (!closed) reports.onMap(result);
         restIfDone();
       }),
+    isRunning: () => running.size > 0,
     baseOf: updates.baseOf,
     retain: (isKept) => {
       sources.retain(isKept);

@@ -64,6 +64,8 @@ export interface Loop {
   setProber(port: MessagePort): void;
   /** Files that were read for each zone and map, for the watcher. */
   readonly filesRead: { readonly zones: FilesRead; readonly maps: FilesRead };
+  /** The core counts a zone as compiled after the first result, even if another one follows. */
+  isCompiling(): boolean;
   /** Figures of the last publication. */
   readonly last: LastPublication;
   /** Ends the compilers; results that are still on their way are dropped at once. */
@@ -161,6 +163,7 @@ export function createLoop(options: LoopOptions): Loop {
     filesRead,
     last,
     feed: (event) => feed(state, event),
+    isCompiling: compilers.isRunning,
     baseOf: (apex) => (isAsRead(state, apex) ? compilers.baseOf(apex) : null),
     update(update) {
       // An edit by hand that nobody has seen yet is compiled with it.

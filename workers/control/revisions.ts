@@ -40,7 +40,7 @@ export interface Revisions {
 
 export interface RevisionsParts {
   readonly configuration: { readonly state: ConfigurationState };
-  readonly loop: Pick<Loop, "core" | "publisher" | "last">;
+  readonly loop: Pick<Loop, "core" | "publisher" | "last" | "isCompiling">;
   readonly cluster: Pick<ClusterService, "clockOffsetMs">;
   readonly certificates: Pick<ClusterCertificates, "warnings">;
   readonly post: (news: ClusterNews) => void;
@@ -78,7 +78,7 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const { revision = 0 } = loaded;
     // E1. A later revision was read by chance, and its own command follows.
     const isAhead = wanted > 0 && revision > wanted && !state.isRefused;
-    if (loading > 0 || isBusy(core) || isAhead) return;
+    if (loading > 0 || isBusy(core) || loop.isCompiling() || isAhead) return;
     const startedAt = performance.now();
     if (wanted > 0) post({ kind: "loaded", ...loadedOf(wanted, state, core) });
     const isCompared = revision > 0 && state.isConfigured;

@@ -16,10 +16,11 @@ export const ORDER_WAIT_MS = 30_000;
 const LOOK_MS = 20;
 
 /** True when nothing is compiled or waits to be published; false if that takes too long. */
-export async function isSettled(core: ControlCore): Promise<boolean> {
+export async function isSettled(core: ControlCore, hasJobs = () => false): Promise<boolean> {
+  const isWaiting = (): boolean => isBusy(core) || hasJobs();
   const deadline = performance.now() + ORDER_WAIT_MS;
-  while (performance.now() < deadline && isBusy(core)) await pause(LOOK_MS);
-  return !isBusy(core);
+  while (performance.now() < deadline && isWaiting()) await pause(LOOK_MS);
+  return !isWaiting();
 }
 
 /** Something is compiled, or waits to be published. */
@@ -38,7 +39,7 @@ export function isBusy(core: ControlCore): boolean {
 interface Reloading {
   readonly configuration: Pick<Configuration, "state" | "reload">;
   readonly files: Pick<ChangedFiles, "look">;
-  readonly loop: { readonly core: ControlCore };
+  readonly loop: { readonly core: ControlCore; readonly isCompiling: () => boolean };
 }
 
 /** Reads all files again. The result is `ok` only if all of them are served. */
@@ -53,10 +54,10 @@ export async function reloadAll({ configuration, files, loop }: Reloading): Prom
   if (!state.isConfigured) return { ok: false, inForce: false, reasons: [ONLY_SAVED] };
   // Another reload may replace these meanwhile.
   const { faults, credentialFaults, unapplied } = state;
-  let isDone = await isSettled(core);
+  let isDone = await isSettled(core, loop.isCompiling);
   if (isDone && wasCompiling) {
     files.look();
-    isDone = await isSettled(core);
+    isDone = await isSettled(core, loop.isCompiling);
   }
   const errors = [...faults, ...credentialFaults, ...faultsOf(core)]
     .filter((one) => severityOf(one) === "error")

@@ -49,7 +49,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
 
   const reload = async (apex: string): Promise<Condition> => {
     loop.feed({ kind: "files-changed", now: now(), zones: [apex], maps: [] });
-    const isDone = await isSettled(loop.core);
+    const isDone = await isSettled(loop.core, loop.isCompiling);
     const { compiling, waiting } = loop.core.zones;
     if (!isDone && (compiling.has(apex) || waiting.has(apex))) return refuse(STILL_COMPILING);
     const { phase = "failed", faults = [] } = loop.core.zones.get(apex) ?? {};

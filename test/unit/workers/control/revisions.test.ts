@@ -32,11 +32,17 @@ function openServer(t: TestContext) {
     credentialFaults: none,
     unapplied: [],
   };
+  const jobs = { count: 0 };
   const news: ClusterNews[] = [];
   const parts = {
     configuration: { state, reload: () => true },
     files: { look() {} },
-    loop: { core, last, publisher: { image: createImage(createArena(new Uint8Array(0))) } },
+    loop: {
+      core,
+      last,
+      isCompiling: () => jobs.count > 0,
+      publisher: { image: createImage(createArena(new Uint8Array(0))) },
+    },
     cluster: { clockOffsetMs: () => 0 },
     certificates: { warnings: () => none },
     post: (one: ClusterNews) => news.push(one),
@@ -44,6 +50,7 @@ function openServer(t: TestContext) {
   const revisions = createRevisions(parts as never, async () => {});
   return {
     parts,
+    jobs,
     state,
     revisions,
     pass(ms: number): void {
@@ -115,4 +122,15 @@ test("a flush is refused in a cluster", async (t) => {
   const actions = createZoneActions({ desired, loop, transfer, hasCluster: true } as never);
   const result = await actions.order("example.org.", "flush");
   assert.match(result?.reasons.join() ?? "", /not possible in a cluster/);
+});
+
+test("E1: the result of a job that another one follows is not reported", async (t) => {
+  const { revisions, jobs, pass, setZone, reports } = openServer(t);
+  jobs.count = 1;
+  setZone({ phase: "stale", faults: [faultIn("/zone")] });
+  await revisions.load(7);
+  jobs.count = 0;
+  setZone({});
+  pass(250);
+  assert.deepEqual(reports(), ["7 true 0"]);
 });
