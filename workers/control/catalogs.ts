@@ -67,6 +67,8 @@ export interface Catalogs {
   memberOf(apex: string): CatalogMembership | null;
   /** Null for a zone that is no catalog. */
   statusOf(apex: string): CatalogStatus | null;
+  /** For the status of the server: a catalog that is invalid or held (G5) waits for an operator. */
+  warnings(): readonly string[];
 }
 
 /** Which catalog a zone came from. */
@@ -195,7 +197,13 @@ export function createCatalogs(
     },
     memberOf: (apex) => memberOf(s, apex),
     statusOf: (apex) => statusOf(s, apex),
+    warnings: () => warningsOf(s),
   };
+}
+
+function warningsOf({ seen }: CatalogState): readonly string[] {
+  const count = [...seen.values()].filter(({ broken }) => broken !== null).length;
+  return count === 0 ? [] : [`catalogs that are not wholly in force: ${count}; see azimuth zones`];
 }
 
 /** Reads each catalog whose version is new; true if any list is another one now. */

@@ -101,7 +101,7 @@ export interface ViewInput {
   readonly xdp: () => XdpStatus | null;
   readonly secondaries: ReadonlyMap<string, SecondaryStatus>;
   readonly upstreams: () => readonly UpstreamStatus[];
-  readonly catalogs: Pick<Catalogs, "memberOf" | "statusOf">;
+  readonly catalogs: Pick<Catalogs, "memberOf" | "statusOf" | "warnings">;
   readonly dataPlane: DataPlane;
   readonly memory: Memory;
   readonly loop: Loop;
@@ -319,6 +319,7 @@ function warnings(input: ViewInput): readonly string[] {
     ...placeWarnings(input.loop.core),
     ...[input.probeWatch, input.databases, input.strategies].flatMap((one) => one.warnings()),
     ...input.certificates.warnings(),
+    ...input.catalogs.warnings(),
     ...input.missing,
     ...xdpWarnings(input.xdp()),
   ];

@@ -260,3 +260,16 @@ test("members that cannot be saved are logged once, and saved later", (t) => {
   bench.look();
   assert.ok(existsSync(file));
 });
+
+test("a catalog that is held or invalid is a warning until it is in force", (t) => {
+  const bench = createBench(t);
+  const members = ["a", "b", "c"].map((one) => `${one}.zones PTR ${one}.example.`);
+  const countAfter = (...lines: string[]): number => {
+    bench.put("catalog.example.", ...lines);
+    return bench.catalogs.warnings().length;
+  };
+  const counts = [[V2, ...members], [V2], members, [V2, ...members]].map((one) =>
+    countAfter(...one),
+  );
+  assert.deepEqual(counts, [0, 1, 1, 0]);
+});

@@ -81,6 +81,7 @@ test("after a start zones of the saved table are warnings until their files are 
     probeWatch: { warnings: () => [] },
     strategies: { warnings: () => [] },
     certificates: { warnings: () => [] },
+    catalogs: { warnings: () => [] },
     ...{ databases: { warnings: () => [] }, missing: [], xdp: () => null, acme: {} },
   };
   const { warnings } = createView(input as unknown as ViewInput).ready();
