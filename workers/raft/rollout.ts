@@ -200,39 +200,41 @@ function createOwnStage(state: Pick<FleetState, "revisions">) {
   };
 }
 
-/** Notices every move, whoever made it. */
+/** Notices where each rollout has moved, whoever made the move. */
 function createNotice(
   state: Pick<FleetState, "revisions">,
   { log, tell }: Pick<RolloutOptions, "log" | "tell">,
 ) {
-  const rolledOut = (): Revision | undefined =>
-    state.revisions.findLast(({ rollout }) => rollout !== undefined);
-  let last = rolledOut();
+  const startedAtMs = Date.now();
+  const rollouts = (): ReadonlyMap<number, Rollout> =>
+    new Map(state.revisions.flatMap(({ number, rollout }) => (rollout ? [[number, rollout]] : [])));
+  let seen = rollouts();
   let withdrawn = 0;
+  const announce = (revision: number, from: number, rollout: Rollout): void => {
+    const { percent } = rollout;
+    const reason = reasonOf(rollout);
+    tell({ kind: "rollout-moved", revision, from, to: percent, reason });
+    const fields = reason === "" ? {} : { reason };
+    if (percent > 0) log.info(fields, `revision ${revision} goes to ${percent} % of clients`);
+    else {
+      withdrawn += 1;
+      log.warn(fields, `revision ${revision} was withdrawn`);
+    }
+  };
   return {
     withdrawn: () => withdrawn,
     look(): void {
-      const next = rolledOut();
-      if (next?.rollout === undefined) return;
-      const { number, rollout } = next;
-      const before = last?.number === number ? last.rollout : undefined;
-      last = next;
-      if (before?.step === rollout.step) return;
-      const { percent } = rollout;
-      const reason = reasonOf(rollout);
-      tell({
-        kind: "rollout-moved",
-        revision: number,
-        from: before?.percent ?? 0,
-        to: percent,
-        reason,
-      });
-      const fields = reason === "" ? {} : { reason };
-      if (percent > 0) log.info(fields, `revision ${number} goes to ${percent} % of clients`);
-      else {
-        withdrawn += 1;
-        log.warn(fields, `revision ${number} was withdrawn`);
+      // Between two looks one rollout may end and others begin.
+      const present = rollouts();
+      const latest = Math.max(...present.keys());
+      for (const [number, rollout] of present) {
+        const before = seen.get(number);
+        // A server that catches up also gets rollouts that had ended before its start.
+        const isHistory = !before && number < latest && rollout.movedAtMs < startedAtMs;
+        if (before?.step === rollout.step || isHistory) continue;
+        announce(number, before?.percent ?? 0, rollout);
       }
+      seen = present;
     },
   };
 }

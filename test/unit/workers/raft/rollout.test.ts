@@ -164,3 +164,28 @@ test("a move that nobody has taken is tried again after a while", async () => {
   made.pass(20_000);
   assert.equal(tries, 2);
 });
+
+test("withdrawals count although the next rollout begins before anybody looks", () => {
+  const made = world(async () => true);
+  made.pass(1000);
+  const withdrawAndBegin = (revision: number, atMs: number): void => {
+    made.move({ revision, step: 1, percent: 0, author: "", reason: "", atMs });
+    const next = { number: revision + 1, rollout: beginRollout(plan, `r${revision}`, atMs) };
+    made.state.revisions.push({ ...made.state.revisions[0]!, ...next });
+  };
+  withdrawAndBegin(2, 0);
+  // This one began and ended before the server was started.
+  withdrawAndBegin(3, 0);
+  withdrawAndBegin(4, Date.now());
+  made.pass(1000);
+  assert.deepEqual(
+    made.told.map(({ revision, from, to }) => [revision, from, to]),
+    [
+      [2, 0, 5],
+      [2, 5, 0],
+      [4, 0, 0],
+      [5, 0, 5],
+    ],
+  );
+  assert.equal(made.service.withdrawn(), 2);
+});
