@@ -10,8 +10,9 @@ const NAMED_MAX = 10;
 const PARTS: Readonly<Record<ServedPart, string>> = {
   zones:
     "other zone data (updates and ACME challenges stay on one server: compare `azimuth zone dump`)",
-  steering: "other pools, endpoints or policies (compare `azimuth rollout`, and the clocks)",
-  maps: "other maps (compare `azimuth database list`)",
+  steering:
+    "other pools, endpoints, policies or strategies (compare `azimuth rollout`, the clocks, and the files of strategies)",
+  maps: "other maps (compare `azimuth database list`, and lists of latencies or resolvers)",
   drains: "other common drains (compare `azimuth status`)",
 };
 

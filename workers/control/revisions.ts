@@ -25,6 +25,7 @@ import type { ConfigurationState } from "./configuration.ts";
 import type { Loop } from "./loop.ts";
 import { createServedDigester } from "./served-digest.ts";
 import { isBusy } from "./settled.ts";
+import type { Strategies } from "./strategies.ts";
 import { faultLine } from "./view.ts";
 
 /** Servers send each other their reports every second, so these must be short. */
@@ -43,6 +44,7 @@ export interface RevisionsParts {
   readonly loop: Pick<Loop, "core" | "publisher" | "last" | "isCompiling">;
   readonly cluster: Pick<ClusterService, "clockOffsetMs">;
   readonly certificates: Pick<ClusterCertificates, "warnings">;
+  readonly strategies: Pick<Strategies, "versions">;
   readonly post: (news: ClusterNews) => void;
 }
 
@@ -64,9 +66,11 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     if (!loaded.node.cluster) return;
     const expiring = parts.certificates.warnings();
     const offsetMs = parts.cluster.clockOffsetMs();
+    const strategies = parts.strategies.versions();
     const counts = [offsetMs, wanted, expiring, last.publications, last.compilations];
     const present = [
       ...counts,
+      strategies,
       loaded,
       faults,
       credentialFaults,
@@ -82,7 +86,7 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const startedAt = performance.now();
     if (wanted > 0) post({ kind: "loaded", ...loadedOf(wanted, state, core) });
     const isCompared = revision > 0 && state.isConfigured;
-    const digests = isCompared ? digester(loaded.state) : null;
+    const digests = isCompared ? digester(loaded.state, strategies) : null;
     const localForced = localForcedOf(core.forced);
     const report: ServerReport = {
       digest: digests && { revision, version, ...digests },

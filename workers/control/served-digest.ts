@@ -10,7 +10,7 @@
  */
 import { createHash, hash } from "node:crypto";
 import { subjectText } from "../../src/control/forced.ts";
-import { type ControlCore, served } from "../../src/control/state.ts";
+import { type ControlCore, type MapRecord, served } from "../../src/control/state.ts";
 import { nameToText } from "../../src/dns/names.ts";
 import type { ServedPart } from "../../src/fleet/served.ts";
 import { SEGMENT_SIZE } from "../../src/layout/gen/table.ts";
@@ -33,8 +33,14 @@ const SERIAL_SIZE = 4;
 /** Keys of the configuration that can have the path of a file. */
 const PATH_KEY = /^(file|ca|certificate|key)$|(File|Folder)$/;
 
-/** Null: there are more zones to read, and the next call goes on with them. */
-export type ServedDigester = (loaded: DesiredState) => Record<ServedPart, string> | null;
+/**
+ * `strategies`: the versions of those in use, which are files of each machine.
+ * Null: there are more zones to read, and the next call goes on with them.
+ */
+export type ServedDigester = (
+  loaded: DesiredState,
+  strategies: string,
+) => Record<ServedPart, string> | null;
 
 /** `loaded`: the configuration as it was read, without the members of catalogs. */
 export function createServedDigester(core: ControlCore, image: () => TableImage): ServedDigester {
@@ -45,7 +51,7 @@ export function createServedDigester(core: ControlCore, image: () => TableImage)
     shards: new WeakMap<IndexEntries, bigint>(),
   };
   let steering = { of: null as DesiredState | null, digest: "" };
-  return ({ zones }) => {
+  return ({ zones }, strategies) => {
     if (known.zones !== zones) known = { zones, rows: digestOf(zones), shards: new WeakMap() };
     const until = performance.now() + SLICE_MS;
     let records = 0n;
@@ -60,8 +66,8 @@ export function createServedDigester(core: ControlCore, image: () => TableImage)
     if (steering.of !== desired) steering = { of: desired, digest: steeringDigest(desired) };
     return {
       zones: digestOf([known.rows, records.toString(16)]),
-      steering: steering.digest,
-      maps: mapsDigest(desired, image()),
+      steering: digestOf([steering.digest, strategies]),
+      maps: mapsDigest(core, desired, image()),
       drains: drainsDigest(core),
     };
   };
@@ -103,10 +109,26 @@ function steeringDigest({ pops, pools, probes, loads = [], maps, policies }: Des
   return digestOf([pops, pools, probes, loads, maps, anywhere]);
 }
 
-function mapsDigest({ maps }: DesiredState, image: TableImage): string {
+function mapsDigest(core: ControlCore, { maps }: DesiredState, image: TableImage): string {
   const learned = new Set(maps.filter((map) => map.learnsResolvers).map(({ id }) => id));
   const compiled = image.maps.filter(({ id }) => !learned.has(id));
-  return digestOf(compiled.map(({ id, digest }) => `${id} ${digestText(digest)}`).sort());
+  const lines = compiled.map(({ id, digest }) => `${id} ${digestText(digest)}`);
+  for (const [id, { latencies }] of core.maps) {
+    if (latencies.size > 0 && !learned.has(id)) lines.push(`${id} ${latenciesDigest(latencies)}`);
+  }
+  return digestOf(lines.sort());
+}
+
+/** A list may be long, and changes only when its map is compiled. */
+const listDigests = new WeakMap<MapRecord["latencies"], string>();
+
+/** The list of latencies of a map is a file of each machine, and is not in the table. */
+function latenciesDigest(latencies: MapRecord["latencies"]): string {
+  if (!listDigests.has(latencies)) {
+    const lines = [...latencies].map(([pair, ms]) => `${pair} ${ms}`);
+    listDigests.set(latencies, hash("sha256", lines.sort().join()));
+  }
+  return listDigests.get(latencies)!;
 }
 
 function drainsDigest({ forced }: ControlCore): string {

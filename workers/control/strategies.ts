@@ -33,6 +33,8 @@ export interface Strategies {
   /** To be called often; does something every few seconds. */
   tick(): void;
   warnings(): readonly string[];
+  /** Names and digests of the files whose strategies policies use, to compare servers by. */
+  versions(): string;
   families(): readonly Family[];
   close(): Promise<void>;
 }
@@ -86,6 +88,16 @@ export function createStrategies(options: StrategiesOptions): Strategies {
       ),
       ...s.missing.map((name) => `there is no strategy ${name}; the scorer decides instead`),
     ],
+    versions() {
+      const accepted = [...s.files.values()].flatMap((file) => file.accepted ?? []);
+      if (accepted.length === 0) return "";
+      const wanted = wantedStrategies(s.loop.core);
+      const used = accepted.filter(({ name }) => wanted.has(name));
+      return used
+        .map(({ name, digest }) => `${name} ${digest}`)
+        .sort()
+        .join();
+    },
     families: () => familiesOf(s),
     async close() {
       await Promise.all([...s.files.values()].map(closeFile));

@@ -11,10 +11,12 @@
  *       and longer intervals: the cause may have been the moment.
  *   G4  A failure is reported when it begins and when it ends, not with each round.
  */
+import { hash } from "node:crypto";
 import { basename } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { reasonOf } from "../../src/base/reason.ts";
 import type { StrategyQuestion } from "../../src/control/strategies.ts";
+import { readRegular } from "../../src/io/file.ts";
 import type { StrategyAnswer } from "../../src/plugins/strategy.ts";
 import { type StrategyReport, startStrategyThread } from "../../src/server/strategy-thread.ts";
 
@@ -45,6 +47,8 @@ export interface Failure {
 
 interface Runner {
   readonly worker: Worker;
+  /** Of the file, when the thread was started. */
+  readonly digest: string;
   /** Of its strategy; null until it is loaded. */
   name: string | null;
   /** What it was asked last; null while nothing is under way. */
@@ -57,6 +61,8 @@ export interface StrategyFile {
   readonly path: string;
   /** Of the strategy in the last version that could be loaded; null if none could. */
   name: string | null;
+  /** The last version that has passed G1; null if none has. */
+  accepted: { readonly name: string; readonly digest: string } | null;
   current: Runner | null;
   /** G1: on its way to become the current one. */
   next: Runner | null;
@@ -74,6 +80,7 @@ export function createStrategyFile(host: StrategyHost, path: string): StrategyFi
     host,
     path,
     name: null,
+    accepted: null,
     current: null,
     next: null,
     isChanged: true,
@@ -109,8 +116,9 @@ export async function closeFile(file: StrategyFile): Promise<void> {
 }
 
 function start(file: StrategyFile): void {
+  const digest = hash("sha256", readRegular(file.path));
   const worker = startStrategyThread(file.host.entry, [file.path]);
-  const runner: Runner = { worker, name: null, asked: null, timer: null };
+  const runner: Runner = { worker, digest, name: null, asked: null, timer: null };
   file.next = runner;
   expect(file, runner);
   worker.on("message", (report: StrategyReport) => hear(file, runner, report));
@@ -160,6 +168,7 @@ function take(file: StrategyFile, runner: Runner, answers: readonly StrategyAnsw
   if (isNew) {
     void end(file, file.current);
     Object.assign(file, { current: runner, next: null, isChanged: false, refusal: null });
+    file.accepted = { name: runner.name!, digest: runner.digest };
   } else if (file.refusal === null) file.failures = 0;
   const holds = failed[0]?.scores === null ? "the last good scores stay" : "the scorer decides";
   const effect = `${holds} for ${failed.length === 1 ? "this region" : "such regions"}`;

@@ -44,6 +44,7 @@ function openServer(t: TestContext) {
       publisher: { image: createImage(createArena(new Uint8Array(0))) },
     },
     cluster: { clockOffsetMs: () => 0 },
+    strategies: { versions: () => "" },
     certificates: { warnings: () => none },
     post: (one: ClusterNews) => news.push(one),
   };

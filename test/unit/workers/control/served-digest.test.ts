@@ -8,9 +8,16 @@ import { createImage } from "../../../../src/table/table-image.ts";
 import { createServedDigester } from "../../../../workers/control/served-digest.ts";
 import { createFolder, desiredState } from "../../../support/control.ts";
 
-function digestOf(desired: DesiredState, more: Partial<ReturnType<typeof createCore>> = {}) {
+function digestOf(
+  desired: DesiredState,
+  more: Partial<ReturnType<typeof createCore>> = {},
+  strategies = "",
+) {
   const image = createImage(createArena(new Uint8Array(0)));
-  return createServedDigester({ ...createCore(), desired, ...more }, () => image)(desired)!;
+  return createServedDigester({ ...createCore(), desired, ...more }, () => image)(
+    desired,
+    strategies,
+  )!;
 }
 
 test("the digest has what decides answers, and nothing of the machine", (t) => {
@@ -30,6 +37,13 @@ test("the digest has what decides answers, and nothing of the machine", (t) => {
   for (const other of [{ ...state, pools }, withPolicies({ ttlSecs: 7 })]) {
     assert.notEqual(digestOf(other).steering, usual.steering);
   }
+  assert.notEqual(digestOf(state, {}, "near 5ad4").steering, usual.steering);
+  const listed = (ms: number): string => {
+    const record = { latencies: new Map([["EU fra", ms]]) };
+    return digestOf(state, { maps: new Map([["world", record as never]]) }).maps;
+  };
+  assert.equal(listed(10), listed(10));
+  assert.notEqual(listed(10), listed(90));
   const drain = {
     scope: "pop",
     id: "fra",

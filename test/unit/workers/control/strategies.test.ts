@@ -77,11 +77,15 @@ test("a new version that fails is put aside, and a removed strategy leaves no sc
     "there is no strategy other; the scorer decides instead",
   ]);
 
+  const running = strategies.versions();
+  assert.match(running, /^own [0-9a-f]{64}$/);
   write("own.mjs", "{ score() { throw new Error('no luck'); } }");
   await rounds("it is put aside", () => notes.length === 2);
   assert.deepEqual(notes, ["running: own.mjs", "put aside: own: NA/US, iad: no luck"]);
   assert.match(strategies.warnings()[0]!, /no luck; the previous version stays in use$/);
   assert.deepEqual([pops("nearest"), failed()], ["iad,iad", ["other", "own"]]);
+
+  assert.equal(strategies.versions(), running);
 
   write("twin.mjs", "{ name: 'own', score: () => 5 }");
   await rounds("its name is refused", () =>
@@ -90,7 +94,7 @@ test("a new version that fails is put aside, and a removed strategy leaves no sc
   assert.equal(pops("nearest"), "iad,iad");
   remove();
   round();
-  assert.equal(core.scores.size, 0);
+  assert.deepEqual([core.scores.size, strategies.versions()], [0, ""]);
 });
 
 test("G2: a region without a site falls back for that round, and all else goes on", async (t) => {
