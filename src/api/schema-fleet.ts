@@ -127,7 +127,9 @@ export const rolloutShape: z.ZodType<RolloutDocument> = z.looseObject({
     .describe(
       "Policies that it changes, as soon as a server serves them. All else in it waits for the last stage.",
     ),
-  obstacles: texts.describe("What the next stage waits for, in addition to the time."),
+  obstacles: texts.describe(
+    "What the next stage waits for, in addition to the time. After a withdrawal: the servers that still serve the revision.",
+  ),
   servers: z.array(
     z.looseObject({
       name: text,

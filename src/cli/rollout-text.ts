@@ -15,7 +15,8 @@ export function rolloutText(rollout: RolloutDocument, colour: boolean): string {
   if (percent === 100 || percent === 0) {
     const what = percent === 0 ? "was withdrawn" : "is in force for all clients";
     const line = `Revision ${revision} ${what}${momentText(rollout, percent === 0 ? "at" : "since")}.`;
-    return `${paint(printable(line), percent === 0 ? "bad" : "good", colour)}\n`;
+    const late = rollout.obstacles.map((one) => `Waits: ${printable(one)}\n`).join("");
+    return `${paint(printable(line), percent === 0 ? "bad" : "good", colour)}\n${late}`;
   }
   const lines = [
     `Revision ${revision} is in force for ${percent} % of the clients${momentText(rollout, "since")}.`,

@@ -13,6 +13,7 @@ import {
   ask,
   type ChangeOptions,
   endWith,
+  isAwaited,
   runDiff,
   runFleet,
   runFleetServer,
@@ -114,14 +115,16 @@ function runRolloutMove(
     const { next } = await ask(context, { kind: "rollout" });
     const wanted = percent ?? next?.percent ?? null;
     const moved = await ask(context, { kind: "move", percent: wanted, ...seen, author, reason });
-    if (moved.percent === 0) {
-      show(context, moved);
-      return exitCodes.GOOD;
-    }
     const rollout = await watchStage(context, moved.revision);
+    const isLate = isAwaited(rollout, moved.revision);
+    if (moved.percent === 0) {
+      // Another rollout may have begun meanwhile.
+      show(context, rollout.revision === moved.revision ? rollout : moved);
+      return isLate ? exitCodes.NEGATIVE : exitCodes.GOOD;
+    }
     show(context, rollout);
     if (rollout.percent === 100) return watch(context, rollout.revision);
-    return rollout.percent === 0 ? exitCodes.NEGATIVE : exitCodes.GOOD;
+    return rollout.percent === 0 || isLate ? exitCodes.NEGATIVE : exitCodes.GOOD;
   });
 }
 

@@ -301,6 +301,7 @@ async function watchFirstStage(context: ServerContext, revision: number): Promis
     return exitCodes.NEGATIVE;
   }
   for (const one of rollout.obstacles) terminal.err(`azimuth: ${printable(one)}\n`);
+  if (isAwaited(rollout, revision)) return exitCodes.NEGATIVE;
   if (!context.json) {
     const { percent, policies } = rollout;
     terminal.out(`${percent} % of the clients get it now. \`azimuth rollout\` shows the rest.\n`);
@@ -317,12 +318,16 @@ export async function watchStage(
   const until = Date.now() + WATCH_MS;
   for (;;) {
     const rollout = await ask(context, { kind: "rollout" });
-    const { percent, servers } = rollout;
-    const isSame = rollout.revision === revision && percent > 0 && percent < 100;
-    const isAwaited = isSame && servers.some((one) => one.percent !== percent);
-    if (!isAwaited || Date.now() >= until) return rollout;
+    if (!isAwaited(rollout, revision) || Date.now() >= until) return rollout;
     await pause(LOOK_MS);
   }
+}
+
+/** A server that can be reached gives the revision to another share than was agreed on. */
+export function isAwaited(rollout: RolloutDocument, revision: number): boolean {
+  const { percent, servers, obstacles } = rollout;
+  if (rollout.revision !== revision) return false;
+  return percent === 0 ? obstacles.length > 0 : servers.some((one) => one.percent !== percent);
 }
 
 /** Prints the difference of each file; false if there is none. `contents`: what is not on the servers. */

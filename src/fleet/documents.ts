@@ -82,7 +82,7 @@ export interface RolloutDocument {
   readonly next: { readonly percent: number; readonly inSecs: number } | null;
   /** That it changes: all else in it waits for the last stage. Not given as long as no server has said. */
   readonly policies?: readonly string[] | undefined;
-  /** What the next stage waits for, in addition to the time. */
+  /** What the next stage waits for, in addition to the time; or the servers that lack a withdrawal. */
   readonly obstacles: readonly string[];
   /** Those that can be reached, while it is under way. */
   readonly servers: readonly {

@@ -38,6 +38,8 @@ export interface StageServer {
   readonly name: string;
   /** Null if it has said nothing yet. */
   readonly stage: StageStatus | null;
+  /** Why it cannot save changes; "" or not given if it can. */
+  readonly diskTrouble?: string | undefined;
 }
 
 /** What the server that decides remembers from one look to the next. */
@@ -111,14 +113,27 @@ export function obstacles(
   rollout: Rollout,
   servers: readonly StageServer[],
 ): readonly string[] {
-  return servers.flatMap(({ name, stage }) => {
+  return servers.flatMap(({ name, stage, diskTrouble }) => {
     if (stage === null || stage.revision !== revision || stage.percent !== rollout.percent) {
       return stage?.isRefused && stage.revision === revision
         ? [refusalText(name, stage)]
-        : [`${name} does not serve it yet`];
+        : [`${name} does not serve it yet${diskTrouble ? `: ${diskTrouble}` : ""}`];
     }
     return failingGuards(stage, rollout).map(({ guard, text }) => failureText(name, guard, text));
   });
+}
+
+/** The servers that still serve a revision which was withdrawn. */
+export function lateWithdrawals(
+  revision: number,
+  { percent }: Rollout,
+  servers: readonly StageServer[],
+): readonly string[] {
+  return servers.flatMap(({ name, stage }) =>
+    percent === 0 && stage?.revision === revision && stage.percent > 0
+      ? `${name} still gives it to ${stage.percent} % of its clients`
+      : [],
+  );
 }
 
 export function guardsOf(

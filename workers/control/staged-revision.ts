@@ -91,8 +91,13 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
   } | null = null;
   const put = (next: Current | null): void => {
     current = next;
-    if (next === null) rmSync(file, { force: true });
-    else writePieces(file, [Buffer.from(JSON.stringify(next.order))]);
+    try {
+      if (next === null) rmSync(file, { force: true });
+      else writePieces(file, [Buffer.from(JSON.stringify(next.order))]);
+    } catch (error) {
+      // A withdrawal must not wait for the disk. After a restart the cluster sends the share again.
+      log.warn({ reason: reasonOf(error) }, `${file} cannot be changed`);
+    }
     apply();
   };
   let timer: NodeJS.Timeout | undefined;

@@ -42,9 +42,13 @@ export function isBehind({ state, statuses }: Pick<Known, "state" | "statuses">)
 
 /**
  * For a server whose disk takes no entries: gives what fetches the common drains from the server that is
- * furthest ahead. They need no disk, and a drain may be urgent.
+ * furthest ahead, and with them the withdrawal of a staged revision.
  */
-export function createDrainFetcher(ask: AskPeer, post: (report: RaftReport) => void) {
+export function createDrainFetcher(
+  ask: AskPeer,
+  post: (report: RaftReport) => void,
+  onWithdrawn: () => void,
+) {
   let fetched = 0;
   return async ({ state, statuses }: Pick<Known, "state" | "statuses">): Promise<void> => {
     const ahead = [...statuses].map(([name, { history }]) => ({
@@ -53,10 +57,30 @@ export function createDrainFetcher(ask: AskPeer, post: (report: RaftReport) => v
     }));
     const [best] = ahead.sort((a, b) => b.index - a.index);
     if (best === undefined || best.index <= fetched) return;
-    const { index, forced } = (await ask(best.name, { kind: "state" })) as SavedFleet;
+    const saved = (await ask(best.name, { kind: "state" })) as SavedFleet;
+    const { index } = saved;
     // The own state may have an entry that is not saved, and not announced.
     if (index < state.index || index <= fetched) return;
     fetched = index;
-    post({ kind: "forced", index, list: forced });
+    if (announceUrgent(saved, state, post)) onWithdrawn();
   };
+}
+
+/**
+ * Announces what needs no disk of a `later` state that cannot be saved, and may be urgent: the drains, and
+ * that the last staged revision of the `own` state was withdrawn. True if it was.
+ */
+export function announceUrgent(
+  later: SavedFleet,
+  own: Pick<SavedFleet, "revisions">,
+  post: (report: RaftReport) => void,
+): boolean {
+  post({ kind: "forced", index: later.index, list: later.forced });
+  const staged = own.revisions.findLast(({ rollout }) => rollout !== undefined);
+  if (staged === undefined) return false;
+  // Servers that follow the cluster get only the revisions that are served.
+  const { rollout } = later.revisions.find(({ number }) => number === staged.number) ?? {};
+  if ((rollout?.percent ?? 0) > 0) return false;
+  post({ kind: "staged", staged: null });
+  return true;
 }

@@ -53,15 +53,22 @@ export function standingOf(served: Served, latest: number): Standing & Pick<Serv
   return report === undefined ? standing : { ...standing, report };
 }
 
+/** How a server that follows the cluster begins the reason for which it refuses messages. */
+export const REFUSES = "it refuses";
+
 /** Marks the servers that serve something else than the others. */
 export function withDifferences(fleet: FleetDocument): FleetDocument {
   const { members, subscribers } = fleet;
   const differencesOf = compareServers(members, subscribers ?? []);
   const mark = <T extends Standing & Pick<Served, "revision" | "reasons">>(one: T): T => {
-    // It keeps a revision of an earlier cluster.
-    const isAhead = one.revision > fleet.revision && one.reasons.length > 0;
     const marked = { ...one, differs: differencesOf(one) };
-    return isAhead ? { ...marked, refused: one.revision } : marked;
+    // It keeps a revision of an earlier cluster, whose number may by chance be that of the latest one.
+    const isAhead = one.revision > fleet.revision && one.reasons.length > 0;
+    const isOther =
+      one.revision === fleet.revision &&
+      marked.differs.length > 0 &&
+      one.reasons.some((reason) => reason.startsWith(REFUSES));
+    return isAhead || isOther ? { ...marked, refused: one.revision } : marked;
   };
   const marked = { ...fleet, members: members.map(mark) };
   return subscribers === undefined ? marked : { ...marked, subscribers: subscribers.map(mark) };

@@ -20,6 +20,7 @@ import type { StageFigures } from "../../src/fleet/rollout-guard.ts";
 import {
   decideStage,
   guardsOf,
+  lateWithdrawals,
   leftMs,
   obstacles,
   type StageServer,
@@ -40,6 +41,8 @@ export interface RolloutService {
   own(): StageStatus | null;
   /** News of the control thread. */
   take(news: Extract<ClusterNews, { readonly kind: "stage-loaded" | "stage-figures" }>): void;
+  /** This server serves the revision no more, although its state does not have the withdrawal yet. */
+  unload(): void;
   /** To be called often. */
   look(): void;
   /** `trouble`: why nothing can be changed now; "" if changes are taken. */
@@ -78,7 +81,11 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
   let trouble = "";
 
   const servers = (): readonly StageServer[] => {
-    const others = [...options.statuses()].map(([of, { stage = null }]) => ({ name: of, stage }));
+    const others = [...options.statuses()].map(([of, { stage = null, diskTrouble }]) => ({
+      name: of,
+      stage,
+      diskTrouble,
+    }));
     return [{ name, stage: own.status() }, ...others].sort((a, b) => (a.name < b.name ? -1 : 1));
   };
   const carryOut = (revision: RolledOut, percent: number, reason: string): void => {
@@ -100,6 +107,7 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
   return {
     own: own.status,
     take: own.take,
+    unload: own.unload,
     look() {
       const elapsedMs = Math.min(ELAPSED_MS_MAX, now() - lookedAt);
       lookedAt = now();
@@ -161,6 +169,9 @@ function createOwnStage(state: Pick<FleetState, "revisions">) {
     take(news: Parameters<RolloutService["take"]>[0]): void {
       if (news.kind === "stage-figures") ({ figures } = news);
       else loaded = news;
+    },
+    unload(): void {
+      loaded = null;
     },
     look(elapsedMs: number): void {
       const revision = stagedRevision(state);
@@ -278,7 +289,7 @@ function documentOf(
     ...(isOn && { policies: serving?.stage?.policies }),
     obstacles: isOn
       ? [...(trouble === "" ? [] : [trouble]), ...obstacles(number, rollout, servers)]
-      : [],
+      : lateWithdrawals(number, rollout, servers),
     servers: isOn
       ? servers.map(({ name, stage }) => {
           const isIts = stage?.revision === number;

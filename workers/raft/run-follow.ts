@@ -22,10 +22,12 @@ import type {
 } from "../../src/server/messages.ts";
 import { createLog, type Log } from "../../src/telemetry/log.ts";
 import type { Agreement } from "./agreement.ts";
+import { announceUrgent } from "./catch-up.ts";
 import { createChangeService } from "./changes.ts";
 import { followClock } from "./clock.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
 import {
+  REFUSES,
   type Served,
   type ServedNews,
   servedAfter,
@@ -135,9 +137,14 @@ async function assemble(
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
   const install = (message: RevisionMessage): Promise<void> =>
     inTurn(async () => {
-      await installBy(sources, store, message);
-      await news.all();
       const { published, signed, files: given } = message;
+      try {
+        await installBy(sources, store, message);
+        await news.all();
+      } catch (error) {
+        if (isOfSystem(error)) announceUrgent(published.saved, store.state, post);
+        throw error;
+      }
       offer.revision({ index: published.saved.index, signed, files: given });
     });
   const receiver = createReceiver({
@@ -219,7 +226,7 @@ function statusOf(
   const doubts = `it doubts ${doubted} failures, and probes these endpoints itself`;
   const reasons = [
     ...served.reasons,
-    ...(refusal === "" ? [] : [`it refuses ${refusal}`]),
+    ...(refusal === "" ? [] : [`${REFUSES} ${refusal}`]),
     ...(doubted === 0 ? [] : [doubts]),
   ];
   const generation = generationText(kept.marks().generation);

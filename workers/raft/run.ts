@@ -194,7 +194,7 @@ async function assemble(
     knowledge.take(served);
     if (served.kind === "loaded") void inTurn(() => news.loaded(served));
   };
-  const fetchDrains = createDrainFetcher(ask, post);
+  const fetchDrains = createDrainFetcher(ask, post, rollout.unload);
   const made = { driver, peers, changes, vantages, publishing, rollout, forced };
   return { ...knowledge, board, disk, fetchDrains, ...made, onServed };
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCatchUp, isBehind } from "../../../../workers/raft/catch-up.ts";
+import { createCatchUp, createDrainFetcher, isBehind } from "../../../../workers/raft/catch-up.ts";
 
 test("the last entry is that of the leader, not the last that has arrived", () => {
   const catchUp = createCatchUp({ term: 2, commit: 10 });
@@ -26,4 +26,22 @@ test("a server is behind if another one serves a revision that it lacks", () => 
       statuses: new Map([["ns2", { revision }]]),
     } as never);
   assert.deepEqual([3, 4, 5].map(behind), [false, false, true]);
+});
+
+test("a server that cannot save takes drains and a withdrawal, and keeps its share otherwise", async () => {
+  for (const percent of [null, 0, 30, 100]) {
+    const revisions = percent === null ? [] : [{ number: 4, rollout: { percent } }];
+    const later = { index: 9, forced: [], revisions };
+    const done: string[] = [];
+    const fetch = createDrainFetcher(
+      async () => later,
+      ({ kind }) => done.push(kind),
+      () => done.push("withdrawn"),
+    );
+    await fetch({
+      state: { index: 8, revisions: [{ number: 4, rollout: { percent: 5 } }] },
+      statuses: new Map([["ns2", { history: { committed: { index: 9 } } }]]),
+    } as never);
+    assert.deepEqual(done, percent ? ["forced"] : ["forced", "staged", "withdrawn"]);
+  }
 });

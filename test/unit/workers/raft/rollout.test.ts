@@ -2,6 +2,7 @@
 /** What one server does; `agreement.test.ts` has whole rollouts of a cluster. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isAwaited } from "../../../../src/cli/run-fleet.ts";
 import type { Revision } from "../../../../src/fleet/revision.ts";
 import {
   beginRollout,
@@ -25,12 +26,13 @@ function world(submit: (move: RolloutMove) => Promise<boolean>) {
     revisions: [{ ...about, number: 1, request: "a" }],
   };
   const told: RolloutMoved[] = [];
+  const statuses = new Map<string, never>();
   const clock = { now: 0, decides: true };
   const service = createRolloutService({
     ...{ name: "ns1", state, submit, confirmed: async () => {} },
     log: createLog({ thread: "raft", level: "silent" }),
     now: () => clock.now,
-    statuses: () => new Map(),
+    statuses: () => statuses,
     decides: () => clock.decides,
     tell: (moved) => told.push(moved),
   });
@@ -48,7 +50,7 @@ function world(submit: (move: RolloutMove) => Promise<boolean>) {
   const pass = (ms: number): void => {
     for (const end = clock.now + ms; clock.now < end; clock.now += 500) service.look();
   };
-  return { state, told, clock, service, move, load, pass };
+  return { state, statuses, told, clock, service, move, load, pass };
 }
 
 test("P1: time counts while the share is served, and not while the machine sleeps", async () => {
@@ -188,4 +190,20 @@ test("withdrawals count although the next rollout begins before anybody looks", 
     ],
   );
   assert.equal(made.service.withdrawn(), 2);
+});
+
+test("commands wait for a server that lacks a share or a withdrawal, and name it", () => {
+  const made = world(async () => true);
+  const seen = (status: object) => {
+    made.statuses.set("ns2", status as never);
+    const document = made.service.document("");
+    return [isAwaited(document, 2), ...document.obstacles];
+  };
+  made.load(0.05);
+  const stage = made.service.own();
+  assert.deepEqual(seen({ diskTrouble: "full" }), [true, "ns2 does not serve it yet: full"]);
+  assert.deepEqual(seen({ stage }), [false]);
+  made.move({ revision: 2, step: 1, percent: 0, author: "", reason: "", atMs: 0 });
+  assert.deepEqual(seen({ stage }), [true, "ns2 still gives it to 5 % of its clients"]);
+  assert.deepEqual(seen({}), [false]);
 });
