@@ -302,6 +302,11 @@ async function watchFirstStage(context: ServerContext, revision: number): Promis
   }
   for (const one of rollout.obstacles) terminal.err(`azimuth: ${printable(one)}\n`);
   if (isAwaited(rollout, revision)) return exitCodes.NEGATIVE;
+  // A rollout goes on without servers that cannot be reached or cannot save it.
+  const fleet = await ask(context, { kind: "fleet" });
+  for (const line of obstacleLines(fleet, fleet.revision)) {
+    terminal.err(`azimuth: ${printable(line)}\n`);
+  }
   if (!context.json) {
     const { percent, policies } = rollout;
     terminal.out(`${percent} % of the clients get it now. \`azimuth rollout\` shows the rest.\n`);

@@ -38,8 +38,6 @@ export interface StageServer {
   readonly name: string;
   /** Null if it has said nothing yet. */
   readonly stage: StageStatus | null;
-  /** Why it cannot save changes; "" or not given if it can. */
-  readonly diskTrouble?: string | undefined;
 }
 
 /** What the server that decides remembers from one look to the next. */
@@ -113,11 +111,11 @@ export function obstacles(
   rollout: Rollout,
   servers: readonly StageServer[],
 ): readonly string[] {
-  return servers.flatMap(({ name, stage, diskTrouble }) => {
+  return servers.flatMap(({ name, stage }) => {
     if (stage === null || stage.revision !== revision || stage.percent !== rollout.percent) {
       return stage?.isRefused && stage.revision === revision
         ? [refusalText(name, stage)]
-        : [`${name} does not serve it yet${diskTrouble ? `: ${diskTrouble}` : ""}`];
+        : [`${name} does not serve it yet`];
     }
     return failingGuards(stage, rollout).map(({ guard, text }) => failureText(name, guard, text));
   });

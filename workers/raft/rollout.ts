@@ -81,11 +81,7 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
   let trouble = "";
 
   const servers = (): readonly StageServer[] => {
-    const others = [...options.statuses()].map(([of, { stage = null, diskTrouble }]) => ({
-      name: of,
-      stage,
-      diskTrouble,
-    }));
+    const others = [...options.statuses()].map(([of, { stage = null }]) => ({ name: of, stage }));
     return [{ name, stage: own.status() }, ...others].sort((a, b) => (a.name < b.name ? -1 : 1));
   };
   const carryOut = (revision: RolledOut, percent: number, reason: string): void => {

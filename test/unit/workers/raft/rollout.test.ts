@@ -201,7 +201,7 @@ test("commands wait for a server that lacks a share or a withdrawal, and name it
   };
   made.load(0.05);
   const stage = made.service.own();
-  assert.deepEqual(seen({ diskTrouble: "full" }), [true, "ns2 does not serve it yet: full"]);
+  assert.deepEqual(seen({}), [true, "ns2 does not serve it yet"]);
   assert.deepEqual(seen({ stage }), [false]);
   made.move({ revision: 2, step: 1, percent: 0, author: "", reason: "", atMs: 0 });
   assert.deepEqual(seen({ stage }), [true, "ns2 still gives it to 5 % of its clients"]);
