@@ -69,7 +69,6 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "workers/raft/etcd-state.ts": "test/unit/workers/raft/agreement.test.ts runs whole clusters",
   "workers/raft/news.ts": "test/unit/workers/raft/agreement.test.ts hears it",
   "workers/raft/submit.ts": "test/unit/workers/raft/run.test.ts runs whole clusters",
-  "workers/raft/fleet-status.ts": "test/unit/workers/raft/run.test.ts runs whole clusters",
   "workers/raft/install.ts": "test/unit/workers/raft/run.test.ts runs whole clusters",
   "workers/raft/knowledge.ts": "test/unit/workers/raft/history.test.ts runs whole clusters",
   "workers/raft/log-origin.ts": "test/unit/workers/raft/history.test.ts restores a backup",

@@ -37,7 +37,7 @@ import {
 import type { PieceQuestion } from "./follow-frames.ts";
 import { installSigned } from "./follow-install.ts";
 import { type KeptState, openKeptState } from "./follow-kept.ts";
-import { createNews, createTurns } from "./news.ts";
+import { createNews, createTurns, type News } from "./news.ts";
 import { listenToOperators } from "./operators.ts";
 import { createReceiver, isOfSystem, type Receiver, type RevisionMessage } from "./receiver.ts";
 import { createRelayOffer } from "./relay-offer.ts";
@@ -138,13 +138,7 @@ async function assemble(
   const install = (message: RevisionMessage): Promise<void> =>
     inTurn(async () => {
       const { published, signed, files: given } = message;
-      try {
-        await installBy(sources, store, message);
-        await news.all();
-      } catch (error) {
-        if (isOfSystem(error)) announceUrgent(published.saved, store.state, post);
-        throw error;
-      }
+      await installAndAnnounce(sources, store, message, news, post);
       offer.revision({ index: published.saved.index, signed, files: given });
     });
   const receiver = createReceiver({
@@ -234,6 +228,23 @@ function statusOf(
   const standing = standingOf(served, 0);
   const refused = Math.max(standing.refused ?? 0, notTaken);
   return { ...standing, refused, revision, sinceMs, name: "", follows: "", generation, reasons };
+}
+
+/** If the disk refuses, what is urgent is announced all the same. */
+async function installAndAnnounce(
+  sources: Sources,
+  store: Store,
+  message: RevisionMessage,
+  news: Pick<News, "all">,
+  post: (report: RaftReport) => void,
+): Promise<void> {
+  try {
+    await installBy(sources, store, message);
+    await news.all();
+  } catch (error) {
+    if (isOfSystem(error)) announceUrgent(message.published.saved, store.state, post);
+    throw error;
+  }
 }
 
 async function installBy(
