@@ -71,7 +71,8 @@ export function createControlThread(
   let control: SupervisedThread | null = null;
   let forControl: MessagePort | null = null;
   let forProber: MessagePort | null = null;
-  let heardAt = performance.now();
+  /** Counted by checks, not by the clock: no thread can respond while the machine is paused. */
+  let silentMs = 0;
   let watchdog: NodeJS.Timeout | null = null;
   let closed = false;
   let unsaved: string | null = null;
@@ -115,9 +116,9 @@ export function createControlThread(
       const data: ControlData = { ...given, ...kept, node, prober: port };
       const worker = startWorker(entries.control, data, spare);
       unsaved = "the control thread did not end in order";
-      heardAt = performance.now();
+      silentMs = 0;
       worker.on("message", (report: ControlReport) => {
-        heardAt = performance.now();
+        silentMs = 0;
         if (report.kind === "ready") {
           node = withApiPort(node, report.api);
           supervised.running(post);
@@ -142,9 +143,9 @@ export function createControlThread(
 
   const look = (): void => {
     // One that is not there says nothing.
-    if (supervised.isHolding) heardAt = performance.now();
-    if (performance.now() - heardAt < silenceMs) return;
-    heardAt = performance.now();
+    silentMs = supervised.isHolding ? 0 : silentMs + LOOK_MS;
+    if (silentMs <= silenceMs) return;
+    silentMs = 0;
     log.error({ thread: "control", silenceMs }, "thread does not respond and is restarted");
     silenceMs *= 2;
     void control?.worker?.terminate();

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Actions that change the configuration, or the cluster that shares it. */
+import { readFileSync, writeFileSync } from "node:fs";
 import { apply, checkout, edit, nextConfig, propose, reload } from "./change.ts";
 import type { Dice } from "./dice.ts";
-import { ADDRESSINGS, type Config, latest, ROLE_ZONES } from "./model.ts";
-import { eventually } from "./patience.ts";
+import { ADDRESSINGS, type Config, hasGoodEndpoint, latest, ROLE_ZONES } from "./model.ts";
+import { Broken, eventually } from "./patience.ts";
 import { breaks, isCluster, type Row } from "./row.ts";
 import { command } from "./server.ts";
 import { deciders, type World, writePrices, writeStrategies } from "./world.ts";
@@ -114,6 +115,19 @@ export const configActions: readonly Row[] = [
       if (begun.code !== 0 || end === null) return true;
       const ended = await command(world, second!, ["rollout", ...end]);
       if (ended.code === 0) model.possible = end[0] === "abort" ? before : [config];
+      return true;
+    },
+  },
+  {
+    name: "stage a change that loses IPv6",
+    fits: isCluster,
+    async run(world, dice) {
+      const server = dice.pick(deciders(world));
+      if (server === undefined || !hasGoodEndpoint(world.model, "AAAA")) return false;
+      const path = checkout(world, server, latest(world.model));
+      writeFileSync(path, readFileSync(path, "utf8").replaceAll(/^ *v6: .*\n/gm, ""));
+      const { code, text } = await command(world, server, ["apply", path, "--yes", "--staged"]);
+      if (code === 0) throw new Broken("D3", "a rollout takes no addresses away", text);
       return true;
     },
   },

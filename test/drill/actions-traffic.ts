@@ -11,7 +11,7 @@ import { deciders, type World } from "./world.ts";
 export const DEMANDS = [LHR_CAPACITY / 2, LHR_CAPACITY * 2];
 
 async function force(world: World, server: Server, pop: string, state: Forced, dice: Dice) {
-  const { forced, disturbed } = world.model;
+  const { forced, disturbed, unsettled } = world.model;
   const before = forced[pop]!;
   const end = before.has("down") ? ["force", "auto"] : ["undrain"];
   const verb = { draining: ["drain"], down: ["force", "down"], none: end }[state];
@@ -21,8 +21,8 @@ async function force(world: World, server: Server, pop: string, state: Forced, d
   if (forced[pop].has("down")) disturbed.add(`${pop} down`);
   const { code, text } = await command(world, server, [...verb, pop, ...duration]);
   if (/was not changed/.test(text)) forced[pop] = before;
-  // After a failed command a server may have a state of its own, which this one does not end.
-  else if (code === 0 && before.size === 1) forced[pop] = new Set([state]);
+  else if (code !== 0) unsettled.add(pop);
+  else if (!unsettled.has(pop)) forced[pop] = new Set([state]);
 }
 
 function forceOne(state: Forced): Row["run"] {

@@ -53,6 +53,8 @@ export interface Model {
   possible: Config[];
   readonly revisions: Map<number, Config>;
   readonly forced: Record<string, Set<Forced>>;
+  /** POPs for which a command has failed since the last calm. A server may have a state of its own. */
+  readonly unsettled: Set<string>;
   /** Addresses whose probes fail, as "fra1 A". */
   readonly dead: Set<string>;
   /** Addresses and POPs whose state has changed since the last calm; "fra down" if it was forced down. */
@@ -75,6 +77,7 @@ export function createModel(ttl: number): Model {
     possible: [config],
     revisions: new Map(),
     forced: { fra: new Set(["none"]), iad: new Set(["none"]) },
+    unsettled: new Set(),
     dead: new Set(),
     disturbed: new Set(),
     records: new Map(),

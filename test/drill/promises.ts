@@ -195,7 +195,7 @@ function hasRecords({ model }: World, server: Server): Promise<Objection> {
 /** After failed commands servers may differ. `fleet` must show that, and the operator ends it. */
 async function settleForcedStates(world: World): Promise<void> {
   const { model, servers, shape } = world;
-  if (POPS.every((pop) => model.forced[pop]!.size === 1)) return;
+  if (model.unsettled.size === 0) return;
   await eventually("D2", "fleet fails while servers differ", async () => {
     const answersOf = async ({ host }: Server) => {
       const asked = POPS.map((pop) => ask(host.v4, "www.example.org", "A", CLIENTS[pop]));
@@ -216,6 +216,7 @@ async function settleForcedStates(world: World): Promise<void> {
     if (model.forced[pop]!.has("down")) model.disturbed.add(`${pop} down`);
     model.forced[pop] = new Set(["none"]);
   }
+  model.unsettled.clear();
   await acknowledgedIsServed(world);
 }
 
