@@ -126,6 +126,8 @@ export function isImpossible(
   { map, region }: Pick<LatencyPair, "map" | "region">,
   report: readonly { readonly pop: string; readonly ms: number }[],
 ): boolean {
+  // Clients that the map does not know can be anywhere.
+  if (region === "default") return false;
   const place = maps.get(map)?.regions.find(({ name }) => name === region);
   const { latitude = null, longitude = null } = place ?? {};
   if (latitude === null || longitude === null) return false;

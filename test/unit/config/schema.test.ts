@@ -14,7 +14,13 @@ test("a node without options is a node with defaults", () => {
     streamWorkers: 1,
     state: "./state",
     api: "127.0.0.1:8443",
-    apiAccess: { clients: {}, requestsPerSecond: 100, tokens: {}, withoutToken: "nothing" },
+    apiAccess: {
+      clients: {},
+      loopbackRole: "operate",
+      requestsPerSecond: 100,
+      tokens: {},
+      withoutToken: "nothing",
+    },
     databases: {},
     controls: [],
     cluster: {

@@ -53,6 +53,7 @@ test("a report with a latency that light cannot reach is refused whole", (t) => 
   assert.equal(report(900, 1), "impossible");
   assert.deepEqual(service.latencies(), []);
   assert.equal(report(1, 280), "taken");
+  assert.equal(service.measured("203.0.113.1", [{ pop: "syd", ms: 1 }]), "taken", "place unknown");
 });
 
 test("what an agent knows of clients counts for its own POP, once, and not if it is old", (t) => {
