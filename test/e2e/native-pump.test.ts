@@ -238,16 +238,10 @@ test("a sleeping reader holds nothing, and wakes to the newest root", { skip }, 
 });
 
 test("without the addon the native pump refuses to start and says why", async (t) => {
-  const worker = new Worker(
-    `process.env.AZIMUTH_NATIVE = "off"; import(require("node:worker_threads").workerData.entry);`,
-    {
-      eval: true,
-      workerData: {
-        entry: new URL("../../workers/udp/index.ts", import.meta.url).href,
-        ...readerData(newWorld().memory, { dataPlane: { kernel: "ts", pump: "native" } }),
-      },
-    },
-  );
+  const worker = new Worker(new URL("../../workers/udp/index.ts", import.meta.url), {
+    env: { ...process.env, AZIMUTH_NATIVE: "off" },
+    workerData: readerData(newWorld().memory, { dataPlane: { kernel: "ts", pump: "native" } }),
+  });
   t.after(() => worker.terminate());
   const [error] = await once(worker, "error");
   assert.equal(
