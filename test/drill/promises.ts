@@ -24,6 +24,8 @@ import { deciders, running, type World } from "./world.ts";
 
 /** For what the product does slowly on purpose: smoothing of load, waiting for a silent peer. */
 const LONG_PATIENCE_MS = 4 * PATIENCE_MS;
+/** Before a second pool, lhr is filled to its very capacity, and the clients are only a sample. */
+const LHR_LOAD_MAX = 1.15 * LHR_CAPACITY;
 /** More than this for one server of so small a world is a leak. */
 const DESCRIPTORS_AT_REST_MAX = 200;
 const MEMORY_MIB_MAX = 900;
@@ -122,7 +124,7 @@ async function loadIsShared(world: World): Promise<void> {
   if (running(world).length === 0) return;
   const check = () => {
     const load = Math.round(lhrLoad(endpoints));
-    return load <= LHR_CAPACITY ? null : `lhr has a load of ${load}, and cdg has room`;
+    return load <= LHR_LOAD_MAX ? null : `lhr has a load of ${load}, and cdg has room`;
   };
   await eventually("D4", "no POP stays above its capacity", check, LONG_PATIENCE_MS);
 }
