@@ -26,11 +26,13 @@ test("a change is saved a little later, and at the end at once; failures are onl
   const { built } = compileZone({ apex: "example.org.", file, steered: [], known: null });
   publish(publisher, { revision: 1, put: [built!] });
 
-  const saver = createSaver(publisher, folder, log);
+  // The file is there a moment before the save has ended.
+  const done = Promise.withResolvers<void>();
+  const saver = createSaver(publisher, folder, log, { onSaved: async () => done.resolve() });
   const saved = join(folder, SAVED_TABLE_NAME);
   saver.soon();
   assert.equal(existsSync(saved), false);
-  await until("it is saved", () => existsSync(saved));
+  await done.promise;
   rmSync(saved);
   await saver.close();
   assert.equal(existsSync(saved), false, "nothing changed since");
