@@ -208,12 +208,13 @@ async function settleForcedStates(world: World): Promise<void> {
     const { code } = await command(world, servers[0]!, ["fleet"]);
     return code === 0 ? `it succeeds, but the answers are ${answers.join(" | ")}` : null;
   });
-  for (const server of deciders(world)) {
-    await eventually("D1", "commands work again after the troubles", async () => {
+  // The command fails until it has been run on each server that has a state of its own.
+  await eventually("D1", "commands work again after the troubles", () =>
+    forAll(deciders(world), async (server) => {
       const { code, text } = await command(world, server, ["force", "auto", "--all", "--force"]);
       return code === 0 ? null : `${server.name}: ${text}`;
-    });
-  }
+    }),
+  );
   for (const pop of POPS) {
     if (model.forced[pop]!.has("down")) model.disturbed.add(`${pop} down`);
     model.forced[pop] = new Set(["none"]);
