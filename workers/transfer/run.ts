@@ -57,8 +57,8 @@ const BAD_SIGNATURES: Readonly<Record<number, number>> = {
 };
 
 /**
- * Requests wait so long for a configuration, and get SERVFAIL from then on. It counts from when there is
- * a channel to the control thread, whose start may take longer than this on a busy machine.
+ * Requests wait so long for a configuration, and get SERVFAIL from then on. It counts from the first
+ * order of the control thread, whose start may take longer than this on a busy machine.
  */
 const CONFIGURED_MS_MAX = 4000;
 
@@ -172,7 +172,7 @@ export async function runTransfer(
     link.control?.close();
     questions.forsake();
     link.control = port;
-    setTimeout(configured.resolve, CONFIGURED_MS_MAX).unref();
+    port.once("message", () => setTimeout(configured.resolve, CONFIGURED_MS_MAX).unref());
     port.on("message", (order: TransferOrder) => guard(log, () => onOrder(order)));
     port.on("close", () => {
       if (link.control !== port) return;

@@ -131,16 +131,18 @@ test("what comes before the configuration waits for it", async (t) => {
 test("without a configuration for seconds it is SERVFAIL, unless control is still starting", async (t) => {
   const control = Promise.withResolvers<void>();
   const starting = await startTransferThread(t, undefined, control.promise);
+  const silent = await startTransferThread(t);
   const thread = await startTransferThread(t);
   const query = composeQuery({ name: "example.org.", type: "AXFR", id: 77 });
-  const waiting = starting.ask(query);
+  const waiting = [starting, silent].map((one) => one.ask(query));
+  await thread.order({ kind: "published" });
   assert.equal(rcodeOf(await thread.ask(query)), Rcode.SERVFAIL);
   await thread.want({});
   assert.equal(rcodeOf(await thread.ask(query)), Rcode.NOTAUTH);
 
   control.resolve();
-  await starting.want({});
-  assert.equal(rcodeOf(await waiting), Rcode.NOTAUTH);
+  for (const one of [starting, silent]) await one.want({});
+  assert.deepEqual((await Promise.all(waiting)).map(rcodeOf), [Rcode.NOTAUTH, Rcode.NOTAUTH]);
 });
 
 test("what cannot be read is FORMERR, and the thread goes on", async (t) => {
