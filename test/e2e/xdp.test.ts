@@ -281,8 +281,12 @@ test("it follows edits and health, and frees the interface however it ends", {
     "the next one has the interface",
     async () => hasProgram() && (await next.status()).epoch > 0,
   );
-  assert.match(await ask(v4, 53, query), /c0000251$/);
-  await until("and answers there", async () => (await next.status()).xdp!.answers > 0);
+  // The kill may have come before the edit was saved; then the older table is served at first.
+  await until("it has the edit", async () => /c0000251$/.test(await ask(v4, 53, query)));
+  await until("and answers there", async () => {
+    await ask(v4, 53, query);
+    return (await next.status()).xdp!.answers > 0;
+  });
 
   const refusal = async () => (await next.status()).xdp!.interfaces[0]!.refusal;
   net.ip(net.server, "link", "delete", interfaceName);
