@@ -11,8 +11,10 @@
  * at once. Other errors mean that there is no route to the target, which may have its cause on
  * either side: src/health/abstain.ts decides by the results of the other targets.
  */
+
 import type { Socket } from "node:net";
 import type { SecureContext } from "node:tls";
+import { resetSocket } from "../base/reset.ts";
 import type { CertificateDates, LoadFigures, ProbeTarget } from "../health/types.ts";
 
 export interface ProbeResult {
@@ -135,13 +137,9 @@ export function attempt(
   });
 }
 
-/**
- * Closes with RST: thousands of probes per second would otherwise leave as many sockets in
- * TIME_WAIT. A socket that still connects is destroyed, because a reset waits for the connection.
- */
+/** Closes with RST: thousands of probes per second would leave as many sockets in TIME_WAIT. */
 export function dropSocket(socket: Socket): void {
-  if (socket.connecting) socket.destroy();
-  else socket.resetAndDestroy();
+  resetSocket(socket);
 }
 
 /** Said by the peer, or found by us (RFC 7301 §3.2). */

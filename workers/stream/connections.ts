@@ -16,9 +16,11 @@
  *       expiry.
  *   V3  A running transfer keeps its connection as long as its client reads.
  */
+
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
+import { resetSocket } from "../../src/base/reset.ts";
 import type { TcpLimits } from "../../src/io/threads.ts";
 import {
   COUNTER_TCP_ACCEPTED,
@@ -128,7 +130,7 @@ export function createConnections(
       connection.counted = state.admission.enter(client, family);
       if (!connection.counted) {
         count(COUNTER_TCP_REFUSED);
-        connection.socket.resetAndDestroy();
+        resetSocket(connection.socket, connection.stream);
         return false;
       }
       count(COUNTER_TCP_ACCEPTED);
@@ -251,7 +253,7 @@ function expire(state: State): void {
 function end(state: State, connection: TrackedConnection): void {
   const { socket, stream } = connection;
   leave(state, connection);
-  if (stream.writableLength > 0) socket.resetAndDestroy();
+  if (stream.writableLength > 0) resetSocket(socket, stream);
   else if (stream === socket) socket.destroy();
   else {
     // TLS says that it ends, and nobody waits for an answer to that.

@@ -11,9 +11,11 @@
  * connection would use one of few slots while its client waits, but a disconnected client tries the
  * next server of the zone.
  */
+
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { createFramer, pushChunk } from "../../src/answer/stream.ts";
+import { resetSocket } from "../../src/base/reset.ts";
 import type { SlowLink } from "../../src/io/slow-link.ts";
 import type { TcpLimits } from "../../src/io/threads.ts";
 import { COUNTER_TCP_MALFORMED } from "../../src/layout/gen/counters.ts";
@@ -153,7 +155,7 @@ function handOver(
       lost: () => {
         done();
         // Half of a transfer must not look like a whole one.
-        connection.socket.resetAndDestroy();
+        resetSocket(connection.socket, stream);
       },
     },
   );

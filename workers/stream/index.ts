@@ -8,8 +8,10 @@
  *   accept ─► connections: may it come? ─► (PROXY header) ─► (TLS) ─► frames or HTTP ─► kernel
  *                                                                          └─► slow path
  */
+
 import { createServer, type Server, type Socket } from "node:net";
 import { parentPort } from "node:worker_threads";
+import { resetSocket } from "../../src/base/reset.ts";
 import { writeAddress } from "../../src/io/address.ts";
 import { datagramDescriptor, serverDescriptor } from "../../src/io/descriptors.ts";
 import { addDurations } from "../../src/io/durations.ts";
@@ -103,7 +105,7 @@ function accept(socket: Socket, transport: number, serve: (connection: Connectio
   if (!time.may({ client, family })) {
     count(COUNTER_TCP_LIMITED);
     socket.on("error", () => {});
-    socket.resetAndDestroy();
+    resetSocket(socket);
     return;
   }
   const connection = connections.open(socket, transport);

@@ -9,8 +9,10 @@
  *   H2  A header comes first and once. Without one, or with a malformed one, there is no answer.
  *   H3  An answer goes back to the load balancer, without a header.
  */
+
 import type { RemoteInfo, Socket as UdpSocket } from "node:dgram";
 import type { Socket } from "node:net";
+import { resetSocket } from "../../src/base/reset.ts";
 import { contains, type Prefix } from "../../src/geo/prefix.ts";
 import { writeAddress } from "../../src/io/address.ts";
 import { replyWith } from "../../src/io/slow-link.ts";
@@ -45,7 +47,7 @@ export function acceptProxy(context: DnsContext, allow: readonly Prefix[], socke
   if (from === "" || !isAllowed(allow, from)) {
     count(COUNTER_PROXY_REFUSED);
     socket.on("error", () => {});
-    socket.resetAndDestroy();
+    resetSocket(socket);
     return;
   }
   const connection = connections.open(socket, TRANSPORT_TCP);
