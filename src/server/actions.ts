@@ -28,7 +28,7 @@ import { createLog } from "../telemetry/log.ts";
 import { logLine, writeStderr } from "../telemetry/stderr.ts";
 import { untilReleased } from "./claim.ts";
 import { type Early } from "./early.ts";
-import { threadEntries } from "./entries.ts";
+import { isAlive, threadEntries } from "./entries.ts";
 import { guessFolder } from "./guess.ts";
 import type { Predecessor } from "./handover.ts";
 import { findLastGood } from "./last-good.ts";
@@ -187,6 +187,8 @@ async function serve(configFile: string, early: Early | null): Promise<number> {
   });
   if ((await Promise.race([stopAsked, handedOver])) === "stop") await manager?.stopping();
   await daemon.stop();
+  // Even process.exit would wait for a thread that cannot be ended.
+  if ([...daemon.threads.values()].some(isAlive)) process.kill(process.pid, "SIGKILL");
   return 0;
 }
 

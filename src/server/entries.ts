@@ -78,7 +78,7 @@ export function createSpares({ control, udp, stream }: Entries): Spares {
   };
 }
 
-/** Whether a spare thread can be given work: it may have died of what it imported. */
+/** False when the thread has ended. A spare thread may have died of what it imported. */
 export function isAlive(worker: Worker): boolean {
   return worker.threadId >= 0;
 }

@@ -14,6 +14,8 @@ const RESTART_MS_MAX = 5000;
 /** A thread that lived so long is sound again. Milliseconds. */
 const SOUND_MS = 10_000;
 const STOP_MS_MAX = 5000;
+/** A thread that is blocked outside JavaScript cannot be terminated; then nobody waits longer for it. */
+const TERMINATE_MS_MAX = 10_000;
 /** The same where another process waits for what a thread saves at its end. */
 const HOLD_MS_MAX = 30_000;
 /** How long it may go on with requests of clients that it has taken. */
@@ -110,14 +112,14 @@ export function createSupervisedThreads(
     },
     finish: async (order, limitMs) => {
       state.stopping = true;
-      await Promise.all([...supervised.values()].map((one) => stopOne(one, limitMs, order)));
+      await Promise.all([...supervised.values()].map((one) => stopOne(log, one, limitMs, order)));
     },
     async stop(first) {
       state.stopping = true;
       const isFirst = ({ name }: SupervisedThread): boolean => first.includes(name);
       const all = [...supervised.values()];
-      await Promise.all(all.filter(isFirst).map((one) => stopOne(one)));
-      await Promise.all(all.filter((one) => !isFirst(one)).map((one) => stopOne(one)));
+      await Promise.all(all.filter(isFirst).map((one) => stopOne(log, one)));
+      await Promise.all(all.filter((one) => !isFirst(one)).map((one) => stopOne(log, one)));
     },
     throwIfStopping() {
       if (state.stopping) throw new Error("the server is ending");
@@ -176,7 +178,7 @@ async function hold(state: State, names: readonly string[]): Promise<void> {
   // All at first: one may end with another.
   for (const post of held) post.isHeld = true;
   const order = { kind: "stop", finishMs: FINISH_MS_MAX };
-  for (const post of held) await stopOne(post, HOLD_MS_MAX, order);
+  for (const post of held) await stopOne(state.log, post, HOLD_MS_MAX, order);
 }
 
 function release(state: State): void {
@@ -197,20 +199,27 @@ function release(state: State): void {
 
 /** Asks a thread to stop; if it does not within the limit, it is ended. */
 async function stopOne(
-  { worker }: SupervisedThread,
+  log: Log,
+  { name, worker }: SupervisedThread,
   limitMs = STOP_MS_MAX,
   order: object = { kind: "stop" },
 ): Promise<void> {
   // One that has ended already will not say so again.
   if (worker === null) return;
-  const ended = new Promise<void>((resolve) => {
-    worker.once("exit", () => resolve());
-    worker.on("message", ({ kind }: { readonly kind?: string }) => {
-      if (kind === "left") resolve();
-    });
+  const { promise: ended, resolve } = Promise.withResolvers<void>();
+  worker.once("exit", () => resolve());
+  worker.on("message", ({ kind }: { readonly kind?: string }) => {
+    if (kind === "left") resolve();
   });
   worker.postMessage(order);
-  const timer = setTimeout(() => void worker.terminate(), limitMs);
+  const giveUp = (): void => {
+    log.error({ thread: name }, "thread cannot be ended");
+    resolve();
+  };
+  let timer = setTimeout(() => {
+    void worker.terminate();
+    timer = setTimeout(giveUp, TERMINATE_MS_MAX);
+  }, limitMs);
   await ended;
   clearTimeout(timer);
 }

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { open } from "node:fs/promises";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import type { ThreadReport } from "../../../src/io/threads.ts";
 import { createSupervisedThreads, firstMessage } from "../../../src/server/supervised-threads.ts";
 import { createLog } from "../../../src/telemetry/log.ts";
-import { until } from "../../support/daemon.ts";
+import { createSite, until } from "../../support/daemon.ts";
 
 /** Says a word, ends when it is told to `stop`, dies when it is told anything else. */
 const CODE = `
@@ -118,4 +121,16 @@ test("a restart that throws is tried again, and ends nothing else", async () => 
   await until("it runs again", () => starts === 3 && post.worker !== null);
   assert.ok(lines.some((line) => line.includes("thread could not be started")));
   await supervised.stop([]);
+});
+
+test("a stop does not wait forever for a thread that cannot be terminated", async (t) => {
+  const pipe = createSite(t, {}).path("pipe");
+  execFileSync("mkfifo", [pipe]);
+  const { supervised, lines } = posting();
+  const code = `require("node:fs").readFileSync(${JSON.stringify(pipe)})`;
+  const worker = supervised.run(supervised.add("blocked", () => new Worker(code, { eval: true })));
+  const writer = await open(pipe, "w");
+  await supervised.finish({ kind: "stop" }, 1000);
+  assert.match(lines.join(""), /"thread":"blocked".*thread cannot be ended/);
+  await Promise.all([once(worker, "exit"), writer.close()]);
 });
