@@ -5,10 +5,15 @@
  * Everything is in this one process, on loopback, with nothing but npm. Orders come as lines in this
  * terminal (`stop fra`) or from another one by HTTP (`curl -X POST http://127.0.0.1:8084/stop/fra`).
  */
+import { rmSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { loadConfig } from "../src/config/load.ts";
 import { defaultCountryFile } from "../src/io/default-country.ts";
+import { HEALTH_FILE_NAME } from "../src/io/health-file.ts";
+import { LEARNED_FILE_NAME } from "../src/io/learned-file.ts";
+import { SAVED_TABLE_NAME } from "../src/io/saved-name.ts";
 import { start } from "../src/server/main.ts";
 import { type Machines, startMachines } from "./machines.ts";
 
@@ -29,6 +34,10 @@ export async function runExample({ configFile, controlPort, welcome }: Example):
   if (value === null) fail(new Error(`\`azimuth check ${configFile}\` lists the errors`));
   const machines = await startMachines(value.state).catch(fail);
   await listen(machines, controlPort).catch(fail);
+  // The machines are new, so what the last run knew of their health and load is wrong.
+  for (const name of [HEALTH_FILE_NAME, LEARNED_FILE_NAME, SAVED_TABLE_NAME]) {
+    rmSync(join(value.node.stateFolder, name), { force: true });
+  }
   const daemon = await start(configFile).catch(fail);
   await daemon.serving;
   process.stdout.write(welcome);

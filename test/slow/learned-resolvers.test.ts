@@ -37,7 +37,9 @@ test("in a namespace of its own, a browser shows what its resolver is", { skip }
   assert.equal(code, 0, text);
 });
 
-test("clients of a resolver go to the POP of its users", { skip: !isAlone }, async (t) => {
+test("clients of a resolver go to the POP of its users", {
+  skip: !isAlone && "runs inside the test above",
+}, async (t) => {
   const site = createSite(t, {
     node: { listen: ["127.0.0.1:5300"], reportAgent: "who.example.org" },
     pops: { fra: { latitude: 50, longitude: 8 }, iad: { latitude: 39, longitude: -77 } },
