@@ -36,6 +36,19 @@ export function isCompiling(core: ControlCore): boolean {
   return core.zones.compiling.size > 0 || mapsCompiling(core);
 }
 
+/** Something is compiled, or waits to be published. */
+export function isBusy(core: ControlCore): boolean {
+  // `called`: a publication is due, which may end an earlier refusal.
+  if (core.zones.compiling.size > 0 || core.called) return true;
+  for (const { zone } of core.zones.waiting.values()) {
+    const held = core.steeringDirty && !mapsComplete(core) && zone.steered.length > 0;
+    if (core.refusal.length === 0 && !held) return true;
+  }
+  for (const map of core.maps.values()) if (map.compiling) return true;
+  if (core.refusal.length > 0) return false;
+  return areZonesOthers(core) || (core.steeringDirty && mapsComplete(core));
+}
+
 /** The table has zones or data that it should not have, or lacks a placeholder. */
 export function areZonesOthers({ zonesDirty, removed }: ControlCore): boolean {
   return zonesDirty || removed.size > 0;

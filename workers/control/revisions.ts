@@ -15,6 +15,7 @@ import { sameValue } from "../../src/base/same-value.ts";
 import { isStagedId } from "../../src/base/staged-id.ts";
 import { sharedCredentialFiles } from "../../src/config/load.ts";
 import { localForcedOf } from "../../src/control/forced.ts";
+import { isBusy } from "../../src/control/publication.ts";
 import type { ControlCore } from "../../src/control/state.ts";
 import type { ServerReport } from "../../src/fleet/served.ts";
 import type { ClusterNews, RevisionLoaded } from "../../src/server/messages.ts";
@@ -24,7 +25,6 @@ import type { ClusterCertificates } from "./cluster-certificates.ts";
 import type { ConfigurationState } from "./configuration.ts";
 import type { Loop } from "./loop.ts";
 import { createServedDigester } from "./served-digest.ts";
-import { isBusy } from "./settled.ts";
 import type { Strategies } from "./strategies.ts";
 import { faultLine } from "./view.ts";
 

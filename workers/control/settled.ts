@@ -3,8 +3,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { type Fault, severityOf } from "../../src/base/faults.ts";
 import type { ReloadResult } from "../../src/control/documents.ts";
-import { mapsComplete } from "../../src/control/plan.ts";
-import { areZonesOthers, isCompiling } from "../../src/control/publication.ts";
+import { isBusy, isCompiling } from "../../src/control/publication.ts";
 import type { ControlCore } from "../../src/control/state.ts";
 import type { ChangedFiles } from "./changed-files.ts";
 import { type Configuration, NEEDS_RESTART } from "./configuration.ts";
@@ -21,19 +20,6 @@ export async function isSettled(core: ControlCore, hasJobs = () => false): Promi
   const deadline = performance.now() + ORDER_WAIT_MS;
   while (performance.now() < deadline && isWaiting()) await pause(LOOK_MS);
   return !isWaiting();
-}
-
-/** Something is compiled, or waits to be published. */
-export function isBusy(core: ControlCore): boolean {
-  // `called`: a publication is due, which may end an earlier refusal.
-  if (core.zones.compiling.size > 0 || core.called) return true;
-  for (const { zone } of core.zones.waiting.values()) {
-    const held = core.steeringDirty && !mapsComplete(core) && zone.steered.length > 0;
-    if (core.refusal.length === 0 && !held) return true;
-  }
-  for (const map of core.maps.values()) if (map.compiling) return true;
-  if (core.refusal.length > 0) return false;
-  return areZonesOthers(core) || (core.steeringDirty && mapsComplete(core));
 }
 
 interface Reloading {

@@ -86,8 +86,9 @@ import { type RefusedFiles, refusedFileWarnings } from "./refused-files.ts";
 import type { ResolverService } from "./resolvers.ts";
 import { rememberSelections } from "./selections.ts";
 import type { ControlTransfer } from "./transfer.ts";
-import { NO_REVISION, ONLY_SAVED, refusedText } from "./unserved-text.ts";
+import { ONLY_SAVED, refusedText } from "./unserved-text.ts";
 import { xdpDocument, xdpWarnings } from "./xdp-status.ts";
+import { createZoneReadiness } from "./zone-readiness.ts";
 
 export interface ViewInput {
   readonly name: string;
@@ -169,6 +170,8 @@ function measuredBy({ latencies, resolvers }: Pick<ViewInput, "latencies" | "res
 export function createView(input: ViewInput) {
   const { loop, memory, explainer } = input;
   const seen: Seen = { epochs: new Map(), queries: new Map(), epochAtLook: 0 };
+  const whyUnserved = createZoneReadiness(input);
+  const ready = (): Condition => readiness(input, whyUnserved());
   const counting = countingReaders(input).map(({ reader }) => reader);
   const overview = createOverview({
     core: loop.core,
@@ -182,7 +185,7 @@ export function createView(input: ViewInput) {
     metrics: (): string => exposition(metrics(input, servedFacts(input))),
     families: (): readonly Family[] => metrics(input, servedFacts(input)),
     live: (): Condition => live(input),
-    ready: (): Condition => ready(input),
+    ready,
     status: (): Status => {
       look(input, seen);
       return status(input, seen);
@@ -191,6 +194,8 @@ export function createView(input: ViewInput) {
     look: (): void => {
       look(input, seen);
       overview.sample(Date.now());
+      // The start ends also if nobody asks.
+      whyUnserved();
     },
     zones: (): readonly ZoneStatus[] => zones(input),
     endpoints: (): readonly EndpointStatus[] => endpoints(input),
@@ -210,7 +215,7 @@ export function createView(input: ViewInput) {
     reportLoad: input.reportLoad,
     reportAnycast(report: AnycastReport): AnycastOrder | null {
       const order = input.anycast.report(report);
-      return order === null ? null : { ...order, ready: ready(input) };
+      return order === null ? null : { ...order, ready: ready() };
     },
     latencies: () => input.latencies.latencies(),
     measured: measuredBy(input),
@@ -275,15 +280,9 @@ function live(input: ViewInput): Condition {
 /** How many epochs an awake reader may be behind before the node takes no more traffic. */
 const EPOCH_LAG_MAX = 8;
 
-function ready(input: ViewInput): Condition {
+function readiness(input: ViewInput, unserved: string | null): Condition {
   const { memory, readers } = input;
-  const reasons: string[] = [];
-  const wanted = input.loop.core.zones.size;
-  if (currentRoot(memory.control) === 0) reasons.push("no table is in force");
-  else if (input.awaitsRevision() && servedZones(input) === 0) reasons.push(NO_REVISION);
-  else if (wanted > 0 && zoneCounts(input.loop).served === 0) {
-    reasons.push(`none of the ${wanted} zones could be loaded`);
-  }
+  const reasons = unserved === null ? [] : [unserved];
   const epoch = currentEpoch(memory.control);
   for (const { name, reader } of readers) {
     if (readerState(memory, reader) !== READER_STATE_SERVING)
