@@ -172,14 +172,7 @@ export function createView(input: ViewInput) {
   const seen: Seen = { epochs: new Map(), queries: new Map(), epochAtLook: 0 };
   const whyUnserved = createZoneReadiness(input);
   const ready = (): Condition => readiness(input, whyUnserved());
-  const counting = countingReaders(input).map(({ reader }) => reader);
-  const overview = createOverview({
-    core: loop.core,
-    queries: () => counting.reduce((sum, reader) => sum + queriesOf(memory, reader), 0),
-    durations: () => allAnswerTimes(input),
-    answers: () => answersByPop(loop.publisher.tallies, readersEnd(input)),
-    points: input.points ?? null,
-  });
+  const overview = overviewOf(input);
   return {
     ...overview,
     metrics: (): string => exposition(metrics(input, servedFacts(input))),
@@ -240,6 +233,18 @@ export function createView(input: ViewInput) {
     fleet: input.fleet,
     core: loop.core,
   };
+}
+
+function overviewOf(input: ViewInput) {
+  const { loop, memory } = input;
+  const counting = countingReaders(input).map(({ reader }) => reader);
+  return createOverview({
+    core: loop.core,
+    queries: () => counting.reduce((sum, reader) => sum + queriesOf(memory, reader), 0),
+    durations: () => allAnswerTimes(input),
+    answers: () => answersByPop(loop.publisher.tallies, readersEnd(input)),
+    points: input.points ?? null,
+  });
 }
 
 function databasesOf({ databases }: Pick<ViewInput, "databases">) {
