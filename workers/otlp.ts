@@ -11,10 +11,10 @@
  */
 import { createAuthorities } from "../src/io/authorities.ts";
 import { exchangeJson } from "../src/io/post.ts";
-import type { OtlpSettings } from "../src/io/threads.ts";
 import { createTokens } from "../src/io/token-file.ts";
 import type { Log } from "../src/telemetry/log.ts";
 import type { Family } from "../src/telemetry/metrics.ts";
+import type { OtlpSettings } from "../src/telemetry/otlp.ts";
 import { otlpMetrics, otlpSpans, type Span } from "../src/telemetry/otlp.ts";
 import { type OtlpRefusal, otlpRefusal } from "../src/telemetry/otlp-reply.ts";
 

@@ -6,13 +6,12 @@
 import { RCODES, typeText } from "../src/dns/iana.ts";
 import { nameSize, nameToText } from "../src/dns/names.ts";
 import { printAddress } from "../src/geo/prefix.ts";
-import type { OtlpSettings } from "../src/io/threads.ts";
 import type { TimedSample } from "../src/io/timed-tap.ts";
 import { HEADER_SIZE } from "../src/layout/limits.ts";
 import { transports } from "../src/layout/slab.ts";
 import { createLog } from "../src/telemetry/log.ts";
 import type { Labels } from "../src/telemetry/metrics.ts";
-import type { Span } from "../src/telemetry/otlp.ts";
+import type { OtlpSettings, Span } from "../src/telemetry/otlp.ts";
 import { contextIn } from "../src/telemetry/tracer.ts";
 import { createOtlpSender } from "./otlp.ts";
 

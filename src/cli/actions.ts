@@ -45,7 +45,7 @@ import type {
 import type { FileDigest } from "../fleet/revision.ts";
 import type { ApiAddress } from "./client.ts";
 import type { OpenRemote } from "./remote.ts";
-import type { ImportSource } from "./verbs.ts";
+import type { ImportSource } from "./verb-rows.ts";
 
 export type {
   DatabaseOutcome,

@@ -8,7 +8,7 @@
 import type { RevisionFiles } from "../fleet/documents.ts";
 import { SHARED_CONFIG_NAME } from "../fleet/revision.ts";
 import type { LossWish } from "./actions.ts";
-import { request, type ServerContext } from "./run-server.ts";
+import { request, type ServerContext } from "./request.ts";
 import { printable } from "./table.ts";
 
 export interface GuardOptions {

@@ -6,7 +6,8 @@
  * shell completes file names.
  */
 import type { OptionRow } from "./verb-rows.ts";
-import { completionShells, importSources, verbGroups, verbs } from "./verbs.ts";
+import { completionShells, importSources } from "./verb-rows.ts";
+import { verbGroups, verbs } from "./verbs.ts";
 
 export type Shell = (typeof completionShells)[number];
 

@@ -4,7 +4,7 @@ import { Breach } from "../base/assert.ts";
 import { reasonOf } from "../base/reason.ts";
 import { printable } from "./table.ts";
 import type { Terminal } from "./terminal.ts";
-import { exitCodes } from "./verbs.ts";
+import { exitCodes } from "./verb-rows.ts";
 
 /**
  * An error of the system, such as a folder without write permission, is one line. Anything else is a

@@ -20,9 +20,11 @@ import { valueLast } from "./acme-verbs.ts";
 import type { Actions } from "./actions.ts";
 import { completionScript, type Shell } from "./completion.ts";
 import { chooseConfig } from "./config-path.ts";
+import { jsonText, type VerbContext } from "./context.ts";
 import type { databaseVerbs } from "./database-verbs.ts";
 import { reportFailure } from "./failure.ts";
 import { chooseRemote } from "./remote.ts";
+import { type ServerContext } from "./request.ts";
 import { runAcmeAdd, runAcmeList, runAcmeRemove } from "./run-acme.ts";
 import {
   type ClusterOptions,
@@ -30,14 +32,7 @@ import {
   runOnCluster,
   stagesWish,
 } from "./run-cluster.ts";
-import {
-  jsonText,
-  runCheck,
-  runCompile,
-  runExplainOffline,
-  runImport,
-  type VerbContext,
-} from "./run-config.ts";
+import { runCheck, runCompile, runExplainOffline, runImport } from "./run-config.ts";
 import {
   changeDatabaseOf,
   databaseWish,
@@ -56,7 +51,6 @@ import {
   runStop,
   runTransitions,
   runZones,
-  type ServerContext,
 } from "./run-server.ts";
 import { runTop } from "./run-top.ts";
 import { runTest, runWhatIf } from "./run-trial.ts";
@@ -71,11 +65,10 @@ import {
 import { printable } from "./table.ts";
 import { type ColourWish, processTerminal, type Terminal } from "./terminal.ts";
 import type { ExampleRow, OptionRow, VerbRow } from "./verb-rows.ts";
+import { exitCodes, importSources } from "./verb-rows.ts";
 import {
-  exitCodes,
   exitRows,
   helpHeadings,
-  importSources,
   programExamples,
   type VerbName,
   verbGroups,

@@ -2,7 +2,7 @@
 /** Implements `azimuth acme`. */
 import { challengeName } from "../control/challenge-name.ts";
 import type { ChallengeStatus } from "../control/documents.ts";
-import { ask, type ServerContext } from "./run-server.ts";
+import { ask, type ServerContext } from "./request.ts";
 import { cell, printable, tableText } from "./table.ts";
 
 const PATH = "/api/v1/acme";

@@ -6,9 +6,10 @@
 import { unreachable } from "../base/assert.ts";
 import { parseDuration } from "../control/forced-order.ts";
 import type { MoveWish, RolloutDocument, StagesWish } from "../fleet/documents.ts";
+import { jsonText } from "./context.ts";
 import type { fleetVerbs } from "./fleet-verbs.ts";
+import type { ServerContext } from "./request.ts";
 import { rolloutText } from "./rollout-text.ts";
-import { jsonText } from "./run-config.ts";
 import {
   ask,
   type ChangeOptions,
@@ -22,9 +23,8 @@ import {
   watch,
   watchStage,
 } from "./run-fleet.ts";
-import type { ServerContext } from "./run-server.ts";
 import { isColoured } from "./terminal.ts";
-import { exitCodes } from "./verbs.ts";
+import { exitCodes } from "./verb-rows.ts";
 import { parseStages } from "./words.ts";
 
 export type FleetVerbName = (typeof fleetVerbs)[number]["name"];

@@ -5,22 +5,16 @@
  * Each resolves with the exit code. Results go to stdout and all other messages to stderr, so the
  * output can always be piped.
  */
+
 import { type Fault, hasError } from "../base/faults.ts";
 import type { ExplainDocument } from "../control/documents.ts";
-import type { Actions, CheckReport, Refusal } from "./actions.ts";
+import type { CheckReport, Refusal } from "./actions.ts";
+import { jsonText, tellFaults, type VerbContext } from "./context.ts";
 import { explainText } from "./explain-text.ts";
 import { faultsDocument, reportFaults } from "./report.ts";
 import { printable } from "./table.ts";
-import { type ColourWish, isColoured, type Terminal } from "./terminal.ts";
-import { exitCodes, type ImportSource } from "./verbs.ts";
-
-/** What a verb gets from the command line. */
-export interface VerbContext {
-  readonly actions: Actions;
-  readonly terminal: Terminal;
-  readonly json: boolean;
-  readonly color: ColourWish;
-}
+import { isColoured } from "./terminal.ts";
+import { exitCodes, type ImportSource } from "./verb-rows.ts";
 
 export async function runCheck(context: VerbContext, config: string): Promise<number> {
   const { terminal } = context;
@@ -100,17 +94,6 @@ export async function runImport(
     return exitCodes.NEGATIVE;
   }
   return wish.strict && notes.length > 0 ? exitCodes.NEGATIVE : exitCodes.GOOD;
-}
-
-/** JSON as all verbs print it. */
-export function jsonText(document: unknown): string {
-  return `${JSON.stringify(document, null, 2)}\n`;
-}
-
-/** Faults that are not what the verb was asked for, on stderr. */
-export function tellFaults({ terminal, color }: VerbContext, faults: readonly Fault[]): void {
-  const colour = isColoured(terminal, "err", color);
-  terminal.err(reportFaults(faults, { colour, folder: terminal.folder }));
 }
 
 /** `Read 3 zones, 2 policies.`, and what the absence of faults means. */

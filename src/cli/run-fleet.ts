@@ -20,15 +20,15 @@ import type { FileDigest } from "../fleet/revision.ts";
 import { busyText } from "../fleet/rollout.ts";
 import { diffTexts } from "../fleet/text-diff.ts";
 import { type GuardOptions, guardAddresses } from "./address-guard.ts";
+import { jsonText, tellFaults } from "./context.ts";
 import { askFleetRemote } from "./fleet-remote.ts";
 import { diffText, fleetText, historyText } from "./fleet-text.ts";
+import type { ServerContext } from "./request.ts";
 import { NOT_STAGED, rolloutText } from "./rollout-text.ts";
-import { jsonText, tellFaults } from "./run-config.ts";
-import type { ServerContext } from "./run-server.ts";
 import { differenceLines, inForceLines, obstacleLines } from "./served-text.ts";
 import { printable } from "./table.ts";
 import { isColoured } from "./terminal.ts";
-import { exitCodes } from "./verbs.ts";
+import { exitCodes } from "./verb-rows.ts";
 
 export interface ChangeOptions extends GuardOptions {
   readonly yes?: true;

@@ -4,12 +4,12 @@ import { plainId } from "../base/staged-id.ts";
 import type { EndpointStatus } from "../control/documents.ts";
 import { type ForcedSubject, subjectText } from "../control/forced.ts";
 import { type ForcedAction, findSubject } from "../control/forced-order.ts";
+import { jsonText } from "./context.ts";
 import { endpointsListText, forcedResultText, summaryText } from "./forced-text.ts";
-import { jsonText } from "./run-config.ts";
-import { ask, fetchDocument, type ServerContext, tellForeign } from "./run-server.ts";
+import { ask, fetchDocument, type ServerContext, tellForeign } from "./request.ts";
 import { printable } from "./table.ts";
 import { isColoured } from "./terminal.ts";
-import { exitCodes } from "./verbs.ts";
+import { exitCodes } from "./verb-rows.ts";
 
 /** A summary; with `all` or the name of something a list. */
 export async function runEndpoints(

@@ -6,45 +6,16 @@
  * Each resolves with the exit code. A server of another version may send a document that this
  * program cannot print; with `--json` the document is printed unchanged.
  */
+
 import type { ExplainQuery, ZoneStatus } from "../control/documents.ts";
-import type { Reader, Readers } from "./actions.ts";
-import {
-  type ApiAddress,
-  askRemote,
-  askServer,
-  type Method,
-  type RemoteServer,
-  type ServerReply,
-} from "./client.ts";
+import { jsonText } from "./context.ts";
 import { explainText } from "./explain-text.ts";
 import { forcedLines } from "./forced-text.ts";
-import { jsonText, type VerbContext } from "./run-config.ts";
+import { ask, fetchDocument, type ServerContext, zonePath } from "./request.ts";
 import { auditText, statusText, transitionsText, zonesText } from "./status-text.ts";
 import { printable } from "./table.ts";
-import { isColoured } from "./terminal.ts";
-import { exitCodes } from "./verbs.ts";
+import { exitCodes } from "./verb-rows.ts";
 import { zoneText } from "./zone-text.ts";
-
-/** A verb's context, and the control socket of the server it asks. */
-export interface ServerContext extends VerbContext {
-  readonly socketPath: string;
-  /** Where else it may listen. */
-  readonly apiAddress?: ApiAddress | null;
-  /** Asked instead of one on this machine. */
-  readonly remote?: RemoteServer | null;
-}
-
-export interface Question<T> {
-  readonly method?: Method;
-  readonly path: string;
-  /** Sent as JSON, or as it is. */
-  readonly body?: object | Uint8Array;
-  /** Chooses what checks the document. */
-  readonly read: (readers: Readers) => Reader<T>;
-  readonly print: (document: T, colour: boolean) => string;
-  /** Exit code of a document; good unless given. */
-  readonly code?: (document: T) => number;
-}
 
 export function runStatus(context: ServerContext): Promise<number> {
   return ask(context, {
@@ -86,10 +57,6 @@ export function runZones(
     print: (document, colour) => zoneText(document, Date.now(), colour),
     code: (document) => codeOf([document]),
   });
-}
-
-export function zonePath(zone: string): string {
-  return `/api/v1/zones/${encodeURIComponent(zone)}`;
 }
 
 export function runTransitions(context: ServerContext, limit: number): Promise<number> {
@@ -161,66 +128,4 @@ export async function runStop(context: ServerContext): Promise<number> {
   if (context.json) terminal.out(jsonText({ ended }));
   else terminal.out(ended ? "The server has stopped.\n" : "The server has not stopped yet.\n");
   return ended ? exitCodes.GOOD : exitCodes.NEGATIVE;
-}
-
-export async function ask<T>(context: ServerContext, question: Question<T>): Promise<number> {
-  const { terminal } = context;
-  const said = await fetchDocument(context, question.path, question.method, question.body);
-  if ("code" in said) return said.code;
-  const document = question.read(await context.actions.readers())(said.document);
-  if (context.json) {
-    terminal.out(jsonText(said.document));
-    if (question.code === undefined) return exitCodes.GOOD;
-    if (document !== null) return question.code(document);
-  }
-  if (document === null) return tellForeign(context);
-  terminal.out(question.print(document, isColoured(terminal, "out", context.color)));
-  return question.code?.(document) ?? exitCodes.GOOD;
-}
-
-/** What the server sends; or, when people have been told why it sends nothing, the exit code. */
-export async function fetchDocument(
-  context: ServerContext,
-  path: string,
-  method: Method = "GET",
-  body?: object | Uint8Array,
-): Promise<{ readonly document: unknown } | { readonly code: number }> {
-  const said = await request(context, path, method, body);
-  return said.kind === "document" ? said : { code: tellRefusal(context, said) };
-}
-
-/** What the server sends. */
-export function request(
-  { terminal, socketPath, apiAddress, remote = null }: ServerContext,
-  path: string,
-  method: Method = "GET",
-  body?: object | Uint8Array,
-): Promise<ServerReply> {
-  const user = method === "GET" ? "" : terminal.user();
-  return remote === null
-    ? askServer(socketPath, method, path, apiAddress, user, body)
-    : askRemote(remote, method, path, user, body);
-}
-
-/** Tells people why there is no document; gives the exit code. */
-export function tellRefusal(
-  { terminal, socketPath, remote = null }: ServerContext,
-  said: Exclude<ServerReply, { readonly kind: "document" }>,
-): number {
-  if (said.kind === "unreachable") {
-    const at = remote?.url ?? socketPath;
-    terminal.err(`azimuth: no server answers at ${printable(at)}: ${printable(said.reason)}\n`);
-    return exitCodes.UNREACHABLE;
-  }
-  const lines = [said.detail, ...said.reasons.map((reason) => `  ${reason}`)];
-  terminal.err(`azimuth: ${lines.map(printable).join("\n")}\n`);
-  return exitCodes.NEGATIVE;
-}
-
-/** For a document that this program cannot read. */
-export function tellForeign({ terminal }: ServerContext): number {
-  terminal.err(
-    "azimuth: the server has another version, and its reply cannot be shown; --json prints it unchanged\n",
-  );
-  return exitCodes.NEGATIVE;
 }

@@ -9,12 +9,12 @@
 import { hasError } from "../base/faults.ts";
 import type { ZoneAction, ZoneStatus } from "../control/documents.ts";
 import type { ZoneDiffReport } from "./actions.ts";
+import { jsonText, tellFaults, type VerbContext } from "./context.ts";
 import { faultsDocument, reportFaults } from "./report.ts";
-import { jsonText, tellFaults, type VerbContext } from "./run-config.ts";
-import { ask, fetchDocument, type ServerContext, tellForeign, zonePath } from "./run-server.ts";
+import { ask, fetchDocument, type ServerContext, tellForeign, zonePath } from "./request.ts";
 import { paint, printable } from "./table.ts";
 import { isColoured } from "./terminal.ts";
-import { exitCodes } from "./verbs.ts";
+import { exitCodes } from "./verb-rows.ts";
 import { steeredText } from "./zone-text.ts";
 
 /** A zone, and a file that may be its text; the path is absolute. */

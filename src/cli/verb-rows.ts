@@ -80,3 +80,21 @@ export const remote: readonly OptionRow[] = [
 ];
 /** What every verb takes that asks a server. */
 export const ofServer = [socket, config, ...remote, json, color] as const;
+
+/** Exit codes of all verbs. 70 is EX_SOFTWARE of sysexits.h. */
+export const exitCodes = {
+  GOOD: 0,
+  NEGATIVE: 1,
+  USAGE: 2,
+  UNREACHABLE: 3,
+  UNABLE: 4,
+  BREACH: 70,
+} as const;
+
+/** Whose configuration can be taken over. */
+export const importSources = ["bind", "gdnsd", "knot", "nsd"] as const;
+
+export type ImportSource = (typeof importSources)[number];
+
+/** Shells that the command line can be completed in. */
+export const completionShells = ["bash", "zsh", "fish"] as const;

@@ -3,6 +3,7 @@
  * The table of all commands, one row each. The parser, its help and the page
  * docs/reference/gen/cli.md are generated from it. Those for one zone are in `zone-verbs.ts`.
  */
+
 import { UPGRADE_WAIT_SECS } from "../control/documents.ts";
 import { acmeGroup, acmeVerbs } from "./acme-verbs.ts";
 import { databaseGroup, databaseVerbs } from "./database-verbs.ts";
@@ -14,21 +15,12 @@ import {
   config,
   configArgument,
   type ExampleRow,
+  exitCodes,
   json,
   ofServer,
   type VerbRow,
 } from "./verb-rows.ts";
 import { zoneGroup, zonesRow, zoneVerbs } from "./zone-verbs.ts";
-
-/** Exit codes of all verbs. 70 is EX_SOFTWARE of sysexits.h. */
-export const exitCodes = {
-  GOOD: 0,
-  NEGATIVE: 1,
-  USAGE: 2,
-  UNREACHABLE: 3,
-  UNABLE: 4,
-  BREACH: 70,
-} as const;
 
 export const exitRows: readonly (readonly [number, string])[] = [
   [exitCodes.GOOD, "Success."],
@@ -41,13 +33,6 @@ export const exitRows: readonly (readonly [number, string])[] = [
   [exitCodes.UNABLE, "The running server has an older version, which cannot do this."],
   [exitCodes.BREACH, "Internal error. Please report the output."],
 ];
-
-/** Whose configuration can be taken over. */
-export const importSources = ["bind", "gdnsd", "knot", "nsd"] as const;
-export type ImportSource = (typeof importSources)[number];
-
-/** Shells that the command line can be completed in. */
-export const completionShells = ["bash", "zsh", "fish"] as const;
 
 /** Headings of `azimuth --help`, with the first words of the commands below each. */
 export const helpHeadings: readonly (readonly [heading: string, commands: readonly string[]])[] = [

@@ -16,7 +16,7 @@ import { nameFromText } from "../dns/names.ts";
 import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../fleet/rollout.ts";
 import { parseAddress, parsePrefix } from "../geo/prefix.ts";
 import { parseMoment } from "../resource/moment.ts";
-import { completionShells, importSources } from "./verbs.ts";
+import { completionShells, importSources } from "./verb-rows.ts";
 
 /** What a word of the command line must be, by the name of the argument or option. */
 export const checks: Readonly<Record<string, (text: string) => string>> = {

@@ -5,7 +5,6 @@
  * Why not the strict reader of src/geo/prefix.ts: this runs for every packet, on text that the
  * runtime itself made, and must not allocate. It trusts its input, which no operator can write.
  */
-import type { BoundAddress } from "./threads.ts";
 
 /**
  * Writes the address as 4 or 16 octets at `at` of `out`; gives its family, 4 or 6. An IPv4-mapped
@@ -80,4 +79,10 @@ export function includesAddress(
   { host, port }: BoundAddress,
 ): boolean {
   return list.some((one) => one.host === host && one.port === port);
+}
+
+/** A bound socket. */
+export interface BoundAddress {
+  readonly host: string;
+  readonly port: number;
 }

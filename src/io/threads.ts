@@ -4,6 +4,8 @@
 import type { MessagePort } from "node:worker_threads";
 import type { Prefix } from "../geo/prefix.ts";
 import type { ImageHeader } from "../table/image.ts";
+import { type OtlpSettings } from "../telemetry/otlp.ts";
+import { type BoundAddress } from "./address.ts";
 import type { SharedMemory } from "./memory.ts";
 import type { TableRead } from "./saved.ts";
 import type { DnstapSettings } from "./tap.ts";
@@ -83,20 +85,6 @@ export interface UdpSettings {
   readonly spinMicros: number;
 }
 
-/** A collector of OpenTelemetry. */
-export interface OtlpSettings {
-  readonly url: string;
-  /** Absolute path, or "". */
-  readonly tokenFile: string;
-  /** From one report of all metrics to the next. */
-  readonly intervalMs: number;
-  /** One query in so many becomes a span; 0 for none. */
-  readonly every: number;
-  readonly logLevel?: "trace" | "debug" | "info" | "warn" | "error" | "silent";
-  /** Who speaks: the name of the node, and its version. */
-  readonly source: { readonly instance: string; readonly version: string };
-}
-
 /** What a data-plane thread is started with. */
 export interface ReaderData {
   readonly memory: SharedMemory;
@@ -116,12 +104,6 @@ export interface ReaderData {
   /** Who gets samples of queries; nobody if it is missing. */
   readonly dnstap?: DnstapSettings | null;
   readonly otlp?: OtlpSettings | null;
-}
-
-/** A bound socket. */
-export interface BoundAddress {
-  readonly host: string;
-  readonly port: number;
 }
 
 /** Main → a reader that was started without data: to be read before its data comes. */

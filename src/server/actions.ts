@@ -13,7 +13,7 @@ import { Breach } from "../base/assert.ts";
 import type { Fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import type { Actions } from "../cli/actions.ts";
-import { exitCodes } from "../cli/verbs.ts";
+import { exitCodes } from "../cli/verb-rows.ts";
 import { isLoopback, listenText } from "../config/listen.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { UpgradeStatus } from "../control/documents.ts";

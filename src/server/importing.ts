@@ -4,7 +4,7 @@ import { isUtf8 } from "node:buffer";
 import { resolve } from "node:path";
 import { encodingOf, textOf } from "../base/text.ts";
 import type { ImportReport } from "../cli/actions.ts";
-import type { ImportSource } from "../cli/verbs.ts";
+import type { ImportSource } from "../cli/verb-rows.ts";
 import { importBind } from "../config/import-bind.ts";
 import type { Imported, ReadText } from "../config/import-draft.ts";
 import { importGdnsd } from "../config/import-gdnsd.ts";

@@ -10,6 +10,7 @@
  *   N1  Secrets are read here and written only into the settings, never into a message.
  *   N2  If a file with secrets cannot be read, the secrets in force stay.
  */
+
 import { createHash, randomBytes } from "node:crypto";
 import { reasonOf } from "../base/reason.ts";
 import { createFilter } from "../base/sorted-list.ts";
@@ -25,7 +26,9 @@ import { COOKIE_SECRET_SIZE, IDENTITY_SIZE_MAX } from "../layout/limits.ts";
 import { identityMarks, limitModes, requestActions, settingsFlags } from "../layout/settings.ts";
 import { apexOf } from "../resource/changes.ts";
 import type { Zone } from "../resource/types.ts";
+import type { OtlpSettings } from "../telemetry/otlp.ts";
 import { cookieSecrets } from "./keyring.ts";
+import { version } from "./version.ts";
 
 export interface NodeSettings {
   /**
@@ -149,4 +152,12 @@ function identityOf(text: string): Uint8Array {
     (place) => MARKS[place as keyof typeof MARKS],
   );
   return new TextEncoder().encode(marked).slice(0, IDENTITY_SIZE_MAX);
+}
+
+export function otlpOf({
+  otlp = null,
+  name,
+  logLevel,
+}: Pick<NodeConfig, "otlp" | "name" | "logLevel">): OtlpSettings | null {
+  return otlp && { ...otlp, logLevel, source: { instance: name, version } };
 }

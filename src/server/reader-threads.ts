@@ -7,6 +7,7 @@
  * its program takes far longer than binding its sockets, so a thread may be started in advance
  * (`spare`), and waits for its data.
  */
+
 import { Worker } from "node:worker_threads";
 import type { NodeConfig } from "../config/node.ts";
 import { includesAddress } from "../io/address.ts";
@@ -15,7 +16,6 @@ import type {
   DataPlane,
   ListenAddress,
   OpenSocket,
-  OtlpSettings,
   ReaderData,
   ReaderInfo,
   ReaderMessage,
@@ -30,6 +30,7 @@ import { READER_STATE_ABSENT, READER_STATE_STARTING } from "../layout/gen/enums.
 import { goOffline } from "../table/publish.ts";
 import { isAlive } from "./entries.ts";
 import type { Inheritance } from "./inheritance.ts";
+import { otlpOf } from "./node-settings.ts";
 import { firstMessage, type SupervisedThreads } from "./supervised-threads.ts";
 import type { TransferThread } from "./transfer-thread.ts";
 import { version } from "./version.ts";
@@ -232,14 +233,6 @@ function shared(
 function setState(memory: Memory, reader: number, state: number): void {
   const at = (CONTROL_BLOCK_SIZE + reader * READER_SIZE + READER_STATE) >> 2;
   Atomics.store(memory.control, at, state);
-}
-
-export function otlpOf({
-  otlp = null,
-  name,
-  logLevel,
-}: Pick<NodeConfig, "otlp" | "name" | "logLevel">): OtlpSettings | null {
-  return otlp && { ...otlp, logLevel, source: { instance: name, version } };
 }
 
 /** `stream` is the number of the TCP thread, whose share of the node's connections it gets. */

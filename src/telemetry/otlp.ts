@@ -120,3 +120,17 @@ function histogramsOf(samples: readonly Sample[]) {
 function nanos(ms: number): string {
   return String(BigInt(Math.round(ms * 1000)) * 1000n);
 }
+
+/** A collector of OpenTelemetry. */
+export interface OtlpSettings {
+  readonly url: string;
+  /** Absolute path, or "". */
+  readonly tokenFile: string;
+  /** From one report of all metrics to the next. */
+  readonly intervalMs: number;
+  /** One query in so many becomes a span; 0 for none. */
+  readonly every: number;
+  readonly logLevel?: "trace" | "debug" | "info" | "warn" | "error" | "silent";
+  /** Who speaks: the name of the node, and its version. */
+  readonly source: { readonly instance: string; readonly version: string };
+}

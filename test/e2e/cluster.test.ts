@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import type { FleetDocument } from "../../src/fleet/documents.ts";
-import type { BoundAddress } from "../../src/io/threads.ts";
+import type { BoundAddress } from "../../src/io/address.ts";
 import { createSite, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { portInUse, runScript } from "../support/example.ts";

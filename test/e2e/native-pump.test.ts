@@ -10,9 +10,10 @@ import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { Worker } from "node:worker_threads";
 import { composeQuery } from "../../src/dns/compose.ts";
+import type { BoundAddress } from "../../src/io/address.ts";
 import { counterBlock } from "../../src/io/memory.ts";
 import { publish } from "../../src/io/publisher.ts";
-import type { BoundAddress, ReaderData, ReaderReady } from "../../src/io/threads.ts";
+import type { ReaderData, ReaderReady } from "../../src/io/threads.ts";
 import {
   COUNTER_BLOCK_WORDS,
   COUNTER_COUNT,

@@ -8,13 +8,13 @@ import { createLimiter } from "../../src/answer/limit.ts";
 import { chargeTime } from "../../src/answer/limit-time.ts";
 import { createSettings, observeSettings } from "../../src/answer/settings.ts";
 import { parsePrefix } from "../../src/geo/prefix.ts";
+import type { BoundAddress } from "../../src/io/address.ts";
 import { writeAddress } from "../../src/io/address.ts";
 import { monotonicMs } from "../../src/io/clock.ts";
 import { counterBlock } from "../../src/io/memory.ts";
 import { type LimitValues, limitsOff, settingsOff, writeSettings } from "../../src/io/settings.ts";
 import type { SlowAsk, SlowRequest } from "../../src/io/slow.ts";
 import type {
-  BoundAddress,
   BoundStreams,
   ListenAddress,
   ReaderReady,

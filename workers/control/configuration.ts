@@ -24,7 +24,7 @@ import type { TransitionRing } from "../../src/telemetry/transitions.ts";
 import type { Catalogs } from "./catalogs.ts";
 import { AS_SERVED, createConfigReader } from "./config-reader.ts";
 import type { Members } from "./folder-events.ts";
-import { faultLine } from "./view.ts";
+import { faultLine } from "./unserved-text.ts";
 
 export interface ConfigurationState {
   /** In force; without any good one, what stands for it while the saved table serves. */

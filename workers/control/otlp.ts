@@ -4,10 +4,10 @@
  * work.
  */
 import type { NodeConfig } from "../../src/config/node.ts";
-import type { OtlpSettings } from "../../src/io/threads.ts";
-import { otlpOf } from "../../src/server/reader-threads.ts";
+import { otlpOf } from "../../src/server/node-settings.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import { counter, type Family } from "../../src/telemetry/metrics.ts";
+import type { OtlpSettings } from "../../src/telemetry/otlp.ts";
 import { createTracer, type Tracer } from "../../src/telemetry/tracer.ts";
 import { createOtlpSender } from "../otlp.ts";
 import type { Configuration } from "./configuration.ts";

@@ -26,7 +26,7 @@ import type { ConfigurationState } from "./configuration.ts";
 import type { Loop } from "./loop.ts";
 import { createServedDigester } from "./served-digest.ts";
 import type { Strategies } from "./strategies.ts";
-import { faultLine } from "./view.ts";
+import { faultLine } from "./unserved-text.ts";
 
 /** Servers send each other their reports every second, so these must be short. */
 const REASONS_MAX = 10;

@@ -7,8 +7,7 @@ import { isBusy, isCompiling } from "../../src/control/publication.ts";
 import type { ControlCore } from "../../src/control/state.ts";
 import type { ChangedFiles } from "./changed-files.ts";
 import { type Configuration, NEEDS_RESTART } from "./configuration.ts";
-import { ONLY_SAVED, STILL_COMPILING } from "./unserved-text.ts";
-import { faultLine } from "./view.ts";
+import { faultLine, ONLY_SAVED, STILL_COMPILING } from "./unserved-text.ts";
 
 /** How long an order may take before its asker hears that it is still under way. Milliseconds. */
 export const ORDER_WAIT_MS = 30_000;

@@ -32,7 +32,7 @@ import {
 } from "./configuration.ts";
 import { isSettled } from "./settled.ts";
 import { stagedLosses } from "./staged-losses.ts";
-import { faultLine } from "./view.ts";
+import { faultLine } from "./unserved-text.ts";
 
 interface StagedRevisionService {
   /** What is wanted, with the staged revision for its share of the clients. */

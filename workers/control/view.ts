@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents of the API, from the core, the publisher and the shared memories. */
-import { faults as catalogue, errorsFirst, type Fault, severityOf } from "../../src/base/faults.ts";
+
+import { errorsFirst, type Fault, severityOf } from "../../src/base/faults.ts";
 import type { DatabaseOffer, DatabaseWish } from "../../src/control/databases.ts";
 import type {
   AnycastOrder,
@@ -86,7 +87,7 @@ import { type RefusedFiles, refusedFileWarnings } from "./refused-files.ts";
 import type { ResolverService } from "./resolvers.ts";
 import { rememberSelections } from "./selections.ts";
 import type { ControlTransfer } from "./transfer.ts";
-import { ONLY_SAVED, refusedText } from "./unserved-text.ts";
+import { faultLine, ONLY_SAVED, refusedText } from "./unserved-text.ts";
 import { xdpDocument, xdpWarnings } from "./xdp-status.ts";
 import { createZoneReadiness } from "./zone-readiness.ts";
 
@@ -149,13 +150,6 @@ export interface ViewInput {
   readonly fleet: (question: FleetQuestion) => Promise<FleetReply>;
   /** UNIX time of a moment on the loop's clock. */
   readonly wallTime: (instant: number) => string;
-}
-
-/** `file:line:column severity CODE detail`, on one line. */
-export function faultLine({ key, place, detail }: Fault): string {
-  const { severity } = catalogue[key];
-  const at = place.line === 0 ? place.file : `${place.file}:${place.line}:${place.column}`;
-  return `${at} ${severity} ${key} ${detail}`.trim();
 }
 
 /** What a browser reports goes to those who learn from it. */

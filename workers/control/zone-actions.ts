@@ -7,8 +7,7 @@ import type { DesiredState, Zone } from "../../src/resource/types.ts";
 import type { Loop } from "./loop.ts";
 import { isSettled, ORDER_WAIT_MS } from "./settled.ts";
 import type { ControlTransfer } from "./transfer.ts";
-import { STILL_COMPILING } from "./unserved-text.ts";
-import { faultLine } from "./view.ts";
+import { faultLine, STILL_COMPILING } from "./unserved-text.ts";
 
 export interface ZoneActions {
   /** See ControlView.zoneAction. */

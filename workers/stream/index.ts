@@ -12,6 +12,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { parentPort } from "node:worker_threads";
 import { resetSocket } from "../../src/base/reset.ts";
+import type { BoundAddress } from "../../src/io/address.ts";
 import { writeAddress } from "../../src/io/address.ts";
 import { datagramDescriptor, serverDescriptor } from "../../src/io/descriptors.ts";
 import { addDurations } from "../../src/io/durations.ts";
@@ -20,7 +21,6 @@ import { reservePorts } from "../../src/io/reserve.ts";
 import { createSettingsMirror, type SettingsMirror } from "../../src/io/settings-mirror.ts";
 import { createSlowLink, SLOW_WAITING_MAX } from "../../src/io/slow-link.ts";
 import type {
-  BoundAddress,
   ListenAddress,
   ReaderOrder,
   StreamSettings,

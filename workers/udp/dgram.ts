@@ -14,12 +14,13 @@
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { UDP_SLOT_STRIDE } from "../../src/answer/kernel.ts";
+import type { BoundAddress } from "../../src/io/address.ts";
 import { writeAddress } from "../../src/io/address.ts";
 import { monotonicMs } from "../../src/io/clock.ts";
 import { datagramDescriptor } from "../../src/io/descriptors.ts";
 import { addDurations } from "../../src/io/durations.ts";
 import { questionOf, replyWith, type SlowLink } from "../../src/io/slow-link.ts";
-import type { BoundAddress, ListenAddress } from "../../src/io/threads.ts";
+import type { ListenAddress } from "../../src/io/threads.ts";
 import {
   COUNTER_DROPPED_PORT,
   COUNTER_DROPPED_SEND,

@@ -9,7 +9,7 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import type { NetworkInterfaceInfo } from "node:os";
-import type { BoundAddress } from "../../src/io/threads.ts";
+import type { BoundAddress } from "../../src/io/address.ts";
 import type { Door } from "../../src/io/xdp.ts";
 
 /** What the system says of an interface. */

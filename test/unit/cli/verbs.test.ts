@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { VerbRow } from "../../../src/cli/verb-rows.ts";
+import { exitCodes } from "../../../src/cli/verb-rows.ts";
 import {
-  exitCodes,
   exitRows,
   helpHeadings,
   programExamples,

@@ -11,8 +11,9 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { composeQuery } from "../../../../src/dns/compose.ts";
+import type { BoundAddress } from "../../../../src/io/address.ts";
 import type { LimitValues } from "../../../../src/io/settings.ts";
-import type { BoundAddress, StreamSettings } from "../../../../src/io/threads.ts";
+import type { StreamSettings } from "../../../../src/io/threads.ts";
 import {
   COUNTER_LIMITED_DRY,
   COUNTER_LIMITED_STREAM,
