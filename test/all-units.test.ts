@@ -13,6 +13,6 @@ import fc from "fast-check";
 fc.configureGlobal({ seed: Number(process.env["SEED"] ?? 20_261_219) });
 
 const found = globSync("unit/**/*.test.ts", { cwd: import.meta.dirname }).sort();
-// Those of the threads take as long as all others: all-workers.test.ts has them.
-const files = found.filter((file) => !file.startsWith("unit/workers/"));
+// These take as long as all others: all-workers.test.ts has them.
+const files = found.filter((file) => !/^unit\/(features|reload|workers)\//.test(file));
 for (const file of files) await import(pathToFileURL(join(import.meta.dirname, file)).href);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** All tests of `test/unit/workers` in one process, beside `all-units.test.ts`, which has the others. */
+/** The unit tests of features, reloads and threads in one process, beside `all-units.test.ts`, which has the others. */
 import { globSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -7,5 +7,5 @@ import fc from "fast-check";
 
 fc.configureGlobal({ seed: Number(process.env["SEED"] ?? 20_261_219) });
 
-const files = globSync("unit/workers/**/*.test.ts", { cwd: import.meta.dirname }).sort();
+const files = globSync("unit/{features,reload,workers}/**/*.test.ts", { cwd: import.meta.dirname }).sort();
 for (const file of files) await import(pathToFileURL(join(import.meta.dirname, file)).href);

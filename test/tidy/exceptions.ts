@@ -153,3 +153,11 @@ export const corePackages: Readonly<Record<string, readonly string[]>> = {
   // Shapes of resources, and through them the reference page and the editor's schema.
   resource: ["zod"],
 };
+
+/** The only features that import other features. */
+export const featureImports: Readonly<Record<string, readonly string[]>> = {
+  // A drain applies to all servers, and a staged revision runs its own strategies.
+  "features/cluster": ["features/drain", "features/strategies"],
+  // A new database is refused if it moves too many clients.
+  "features/databases": ["features/what-if"],
+};

@@ -2,7 +2,7 @@
 /** The direction of imports (ARCHITECTURE.md, "Direction of imports"), and what the pure core may not contain. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { corePackages } from "./exceptions.ts";
+import { corePackages, featureImports } from "./exceptions.ts";
 import {
   CORE_LAYER_MAX,
   codeOf,
@@ -37,7 +37,7 @@ test("imports point down", () => {
       // The shell may read package.json; test support and scripts are nobody's foundation.
       if (!isCore(i.from) && !/^(test|scripts|bench)\//.test(i.to)) continue;
       wrong.push(`${place(i)} imports ${i.to}, which lies in no room`);
-    } else if (from !== to && layerOf(to) >= layerOf(from)) {
+    } else if (from !== to && layerOf(to) >= layerOf(from) && !featureImports[from]?.includes(to)) {
       wrong.push(`${place(i)}: ${from} may not import ${to} (${i.to})`);
     }
   }
@@ -81,7 +81,7 @@ test("the data plane knows tables, not intentions", () => {
   const hot = sources().filter(
     (path) => roomOf(path) === "answer" || /^workers\/(udp|stream)\//.test(path),
   );
-  assertNeverReaches(hot, ["control", "compile", "resource", "zone", "api"]);
+  assertNeverReaches(hot, ["control", "compile", "resource", "zone", "http", "api"]);
 });
 
 test("the control plane is handed its plug-ins and does not fetch them", () => {

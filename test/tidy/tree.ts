@@ -9,14 +9,21 @@ export const ROOT = join(import.meta.dirname, "../..");
 export const LAYERS: readonly (readonly string[])[] = [
   ["base"],
   ["dns", "geo", "layout", "raft"],
-  ["zone", "resource", "health", "fleet"],
+  ["zone", "resource", "health", "revision"],
   ["steer"],
   ["table"],
   ["answer", "transfer", "forward"],
   ["control"],
   ["plugins"],
-  ["config", "telemetry", "io", "api", "cli", "agent"],
-  ["compile", "announce"],
+  ["system", "agent"],
+  ["net", "mmdb", "state"],
+  ["config", "telemetry"],
+  ["dataplane"],
+  ["compile", "threads"],
+  ["http", "terminal"],
+  ["reload"],
+  ["features"],
+  ["api", "cli"],
   ["server"],
   ["workers"],
 ];
@@ -26,13 +33,13 @@ export const CORE_LAYER_MAX = 6;
 
 /** Layer of a room, or -1 where nobody gave it one. */
 export function layerOf(room: string): number {
-  return LAYERS.findIndex((rooms) => rooms.includes(room));
+  return LAYERS.findIndex((rooms) => rooms.includes(room.split("/")[0]!));
 }
 
-/** Room of a path: `src/dns/names.ts` → `dns`, `workers/udp/index.ts` → `workers`, else null. */
+/** Room of a path: `src/dns/names.ts` → `dns`, `workers/udp/index.ts` → `workers`, else null. Each feature is a room. */
 export function roomOf(path: string): string | null {
   if (path.startsWith("workers/")) return "workers";
-  return /^src\/([^/]+)\//.exec(path)?.[1] ?? null;
+  return /^src\/((?:features\/)?[^/]+)\//.exec(path)?.[1] ?? null;
 }
 
 const NOT_OURS = new Set(["node_modules", ".git", "dist", "build", "state", "results"]);
@@ -44,7 +51,7 @@ export function filesIn(folder: string, ...endings: readonly string[]): readonly
     for (const entry of readdirSync(join(ROOT, path), { withFileTypes: true })) {
       const at = path === "." ? entry.name : `${path}/${entry.name}`;
       if (entry.isDirectory()) {
-        if (!NOT_OURS.has(entry.name)) walk(at);
+        if (!NOT_OURS.has(entry.name) || /^(src|test\/unit)\//.test(at)) walk(at);
       } else if (endings.length === 0 || endings.some((ending) => entry.name.endsWith(ending))) {
         found.push(at);
       }
