@@ -5,8 +5,8 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
-import type { FleetDocument } from "../../src/fleet/documents.ts";
 import { makeSelfSigned } from "../../src/io/self-signed.ts";
+import type { FleetDocument } from "../../src/revision/documents.ts";
 import { askFleet } from "../../src/server/fleet-client.ts";
 
 const HERE = import.meta.dirname;

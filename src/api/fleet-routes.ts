@@ -8,7 +8,8 @@
  */
 import * as z from "zod";
 import { AUTHOR_MAX, isPlainText, REASON_MAX } from "../control/forced-order.ts";
-import { CHANGE_SIZE_MAX } from "../fleet/changes.ts";
+import { idField } from "../resource/fields.ts";
+import { CHANGE_SIZE_MAX } from "../revision/changes.ts";
 import type {
   ChangeResult,
   FilePart,
@@ -19,9 +20,8 @@ import type {
   MoveWish,
   RevisionDocument,
   RevisionFiles,
-} from "../fleet/documents.ts";
-import { busyText, STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../fleet/rollout.ts";
-import { idField } from "../resource/fields.ts";
+} from "../revision/documents.ts";
+import { busyText, STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../revision/rollout.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "./problem.ts";
 import { list, noQuery, one, type RouteRow, route } from "./route.ts";
 import type { ControlView } from "./view.ts";

@@ -6,9 +6,9 @@ import type {
   FleetDocument,
   RevisionDocument,
   RolloutDocument,
-} from "../fleet/documents.ts";
-import { guardNames } from "../fleet/rollout-guard.ts";
-import { servedParts } from "../fleet/served.ts";
+} from "../revision/documents.ts";
+import { guardNames } from "../revision/rollout-guard.ts";
+import { servedParts } from "../revision/served.ts";
 
 const text = z.string();
 const count = z.int().nonnegative();

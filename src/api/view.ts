@@ -45,8 +45,8 @@ import type {
   ZoneStatus,
 } from "../control/documents.ts";
 import type { ReportOutcome } from "../control/latencies.ts";
-import type { FleetQuestion, FleetReply } from "../fleet/documents.ts";
 import type { LoadFigures } from "../health/types.ts";
+import type { FleetQuestion, FleetReply } from "../revision/documents.ts";
 import type { RRset } from "../zone/records.ts";
 
 export type {

@@ -41,8 +41,8 @@ import type {
   RevisionDocument,
   RevisionFiles,
   RolloutDocument,
-} from "../fleet/documents.ts";
-import type { FileDigest } from "../fleet/revision.ts";
+} from "../revision/documents.ts";
+import type { FileDigest } from "../revision/revision.ts";
 import type { ApiAddress } from "./client.ts";
 import type { OpenRemote } from "./remote.ts";
 import type { ImportSource } from "./verb-rows.ts";

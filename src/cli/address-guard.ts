@@ -5,8 +5,8 @@
  * To remove a name is an ordinary change, and scripts do it with `--yes`. So a loss stops the command
  * only where the operator has asked for care: with `--keep-addresses`, or in a staged rollout.
  */
-import type { RevisionFiles } from "../fleet/documents.ts";
-import { SHARED_CONFIG_NAME } from "../fleet/revision.ts";
+import type { RevisionFiles } from "../revision/documents.ts";
+import { SHARED_CONFIG_NAME } from "../revision/revision.ts";
 import type { LossWish } from "./actions.ts";
 import { request, type ServerContext } from "./request.ts";
 import { printable } from "./table.ts";

@@ -5,7 +5,7 @@
  */
 import { hash } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { PART_MAX } from "../fleet/changes.ts";
+import { PART_MAX } from "../revision/changes.ts";
 import {
   type ChangeResult,
   type FleetQuestion,
@@ -13,8 +13,8 @@ import {
   type HistoryRow,
   type RevisionDocument,
   type RevisionFiles,
-} from "../fleet/documents.ts";
-import type { FileDigest, Revision } from "../fleet/revision.ts";
+} from "../revision/documents.ts";
+import type { FileDigest, Revision } from "../revision/revision.ts";
 import type { Readers } from "./actions.ts";
 import { askRemote, type Method, type RemoteServer, type ServerReply } from "./client.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Documents of a cluster as text for people. */
-import type { FleetDocument, FleetMember, HistoryRow } from "../fleet/documents.ts";
-import type { DiffLine } from "../fleet/text-diff.ts";
+import type { FleetDocument, FleetMember, HistoryRow } from "../revision/documents.ts";
+import type { DiffLine } from "../revision/text-diff.ts";
 import { followingText, subscribersText } from "./follow-text.ts";
 import { differenceLines, localForcedLines, warningLines } from "./served-text.ts";
 import { type Cell, cell, paint, type Style, tableText } from "./table.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Servers that follow a cluster, as text for people. */
-import type { FleetDocument } from "../fleet/documents.ts";
-import { progressOf } from "../fleet/progress.ts";
-import type { FollowingDocument, SubscriberDocument } from "../fleet/subscribers.ts";
+import type { FleetDocument } from "../revision/documents.ts";
+import { progressOf } from "../revision/progress.ts";
+import type { FollowingDocument, SubscriberDocument } from "../revision/subscribers.ts";
 import { type Cell, cell, tableText } from "./table.ts";
 
 /** Rows that are shown; JSON has all. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A rollout as text for people. */
-import type { RolloutDocument } from "../fleet/documents.ts";
+import type { RolloutDocument } from "../revision/documents.ts";
 import { timeText } from "./fleet-text.ts";
 import { type Cell, cell, paint, printable, tableText } from "./table.ts";
 

@@ -5,7 +5,7 @@
  */
 import { unreachable } from "../base/assert.ts";
 import { parseDuration } from "../control/forced-order.ts";
-import type { MoveWish, RolloutDocument, StagesWish } from "../fleet/documents.ts";
+import type { MoveWish, RolloutDocument, StagesWish } from "../revision/documents.ts";
 import { jsonText } from "./context.ts";
 import type { fleetVerbs } from "./fleet-verbs.ts";
 import type { ServerContext } from "./request.ts";

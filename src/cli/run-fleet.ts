@@ -14,11 +14,11 @@ import type {
   RevisionFiles,
   RolloutDocument,
   StagesWish,
-} from "../fleet/documents.ts";
-import { conditionOf, progressOf } from "../fleet/progress.ts";
-import type { FileDigest } from "../fleet/revision.ts";
-import { busyText } from "../fleet/rollout.ts";
-import { diffTexts } from "../fleet/text-diff.ts";
+} from "../revision/documents.ts";
+import { conditionOf, progressOf } from "../revision/progress.ts";
+import type { FileDigest } from "../revision/revision.ts";
+import { busyText } from "../revision/rollout.ts";
+import { diffTexts } from "../revision/text-diff.ts";
 import { type GuardOptions, guardAddresses } from "./address-guard.ts";
 import { jsonText, tellFaults } from "./context.ts";
 import { askFleetRemote } from "./fleet-remote.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the servers of a cluster serve, as text for people. */
-import type { FleetDocument } from "../fleet/documents.ts";
-import { progressOf } from "../fleet/progress.ts";
-import type { ServedPart } from "../fleet/served.ts";
+import type { FleetDocument } from "../revision/documents.ts";
+import { progressOf } from "../revision/progress.ts";
+import type { ServedPart } from "../revision/served.ts";
 
 /** Servers that are named in one line, and lines of one kind; JSON has all. */
 const NAMED_MAX = 10;

@@ -13,9 +13,9 @@ import {
 } from "../control/forced-order.ts";
 import { typeNumber } from "../dns/iana.ts";
 import { nameFromText } from "../dns/names.ts";
-import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../fleet/rollout.ts";
 import { parseAddress, parsePrefix } from "../geo/prefix.ts";
 import { parseMoment } from "../resource/moment.ts";
+import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../revision/rollout.ts";
 import { completionShells, importSources } from "./verb-rows.ts";
 
 /** What a word of the command line must be, by the name of the argument or option. */

@@ -17,6 +17,7 @@ import { isAbsolute, join, relative } from "node:path";
 import { type Fault, fault, hasError } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
+import type { PlaceOf } from "../resource/place.ts";
 import {
   FILES_FOLDER,
   JOINED_FILE,
@@ -25,8 +26,7 @@ import {
   SHARED_FOLDER,
   SHARED_LOADED,
   type Tree,
-} from "../fleet/revision.ts";
-import type { PlaceOf } from "../resource/place.ts";
+} from "../revision/revision.ts";
 import { octetsDigest } from "./text-digest.ts";
 import { parseYaml } from "./yaml.ts";
 

@@ -8,7 +8,7 @@
  * Invariants
  *   W1  No status expires without news. Only loads are forgotten, since an old load is worse than
  *       none: after LOADS_KEPT_MS they lose weight until they are gone.
- *   W2  A table that takes out too much of a pool (src/fleet/guard.ts) changes nothing in the
+ *   W2  A table that takes out too much of a pool (src/revision/guard.ts) changes nothing in the
  *       targets concerned. This server probes them by itself until the table is right again or its
  *       own probes agree with it.
  *   W3  A change of the configuration may take out any number of endpoints, and forced endpoints
@@ -19,12 +19,13 @@
  *   W6  A firewall may keep this server from all endpoints. So in W5 failures count only after a
  *       probe of the same address family has passed, or if there is no other target to compare with.
  */
-import { doubtTargets, type GuardedWay } from "../fleet/guard.ts";
+
 import { type AgreedTrack, listTargets, type TargetList, targetList } from "../health/agree.ts";
 import { type Beliefs, unpackLoads } from "../health/beliefs.ts";
 import type { PlaceStatuses } from "../health/speakers.ts";
 import type { Track } from "../health/track.ts";
 import type { Outcome, ProbeTarget } from "../health/types.ts";
+import { doubtTargets, type GuardedWay } from "../revision/guard.ts";
 import type { ControlEffect, TransitionNote } from "./effect.ts";
 import { forcedFor, forcedTable } from "./forced.ts";
 import { type ControlCore, served } from "./state.ts";

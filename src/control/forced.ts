@@ -29,9 +29,9 @@
 
 import { isStagedId, plainId } from "../base/staged-id.ts";
 import { timeText } from "../dns/fields-dnssec.ts";
-import type { LocalForced } from "../fleet/changes.ts";
 import type { EndpointVerdict, ForcedState, Leaving } from "../health/verdict.ts";
 import type { DesiredState } from "../resource/types.ts";
+import type { LocalForced } from "../revision/changes.ts";
 import type { EndpointIndex, IndexedEndpoint } from "../steer/endpoints.ts";
 import type { TransitionNote } from "./effect.ts";
 import type { Judged } from "./state.ts";

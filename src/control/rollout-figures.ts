@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Measures what the guards of a rollout compare (src/fleet/rollout-guard.ts): probes of endpoints that
+ * Measures what the guards of a rollout compare (src/revision/rollout-guard.ts): probes of endpoints that
  * only the staged revision has beside those of all others, SERVFAIL, and load.
  *
  * Everything is of the last five minutes, so a guard notices a failure as soon at the end of a long
@@ -9,10 +9,10 @@
  */
 
 import { isStagedId, plainId } from "../base/staged-id.ts";
-import type { ProbeCounts, StageFigures } from "../fleet/rollout-guard.ts";
 import type { LoadFact } from "../health/load.ts";
 import type { Outcome } from "../health/types.ts";
 import type { DesiredState } from "../resource/types.ts";
+import type { ProbeCounts, StageFigures } from "../revision/rollout-guard.ts";
 import type { ControlCore } from "./state.ts";
 
 /** Totals since the start of the server. */

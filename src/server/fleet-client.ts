@@ -13,17 +13,17 @@ import { loadConfig } from "../config/load.ts";
 import { readConfig } from "../config/read-text.ts";
 import { withoutNode } from "../config/shared.ts";
 import { parseYaml } from "../config/yaml.ts";
-import { CHANGE_SIZE_MAX } from "../fleet/changes.ts";
-import type { FleetQuestion, FleetReply } from "../fleet/documents.ts";
+import { defaultCountryFile } from "../io/default-country.ts";
+import { readRegular } from "../io/file.ts";
+import { receiveFrames, sendFrame } from "../io/frames.ts";
+import { CHANGE_SIZE_MAX } from "../revision/changes.ts";
+import type { FleetQuestion, FleetReply } from "../revision/documents.ts";
 import {
   CLUSTER_FAILURE_NAME,
   CLUSTER_SOCKET_NAME,
   isInside,
   SHARED_CONFIG_NAME,
-} from "../fleet/revision.ts";
-import { defaultCountryFile } from "../io/default-country.ts";
-import { readRegular } from "../io/file.ts";
-import { receiveFrames, sendFrame } from "../io/frames.ts";
+} from "../revision/revision.ts";
 import { lookAhead } from "../zone/ahead.ts";
 import { serverIn } from "./claim.ts";
 

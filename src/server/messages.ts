@@ -13,14 +13,14 @@ import type { NodeConfig } from "../config/node.ts";
 import type { ClusterConfig } from "../config/node-cluster.ts";
 import type { UpgradeStatus, UpgradeWish } from "../control/documents.ts";
 import type { Followed } from "../control/following.ts";
-import type { AgreedForced } from "../fleet/documents.ts";
-import type { StageFigures } from "../fleet/rollout-guard.ts";
-import type { ServerReport } from "../fleet/served.ts";
 import type { VantageReport, Vantages } from "../health/agree.ts";
 import type { Beliefs } from "../health/beliefs.ts";
 import type { ForcedState } from "../health/verdict.ts";
 import type { SharedMemory } from "../io/memory.ts";
 import type { DataPlane, ReaderInfo, ThreadReport, XdpStatus } from "../io/threads.ts";
+import type { AgreedForced } from "../revision/documents.ts";
+import type { StageFigures } from "../revision/rollout-guard.ts";
+import type { ServerReport } from "../revision/served.ts";
 
 /** A configuration that was in force; without what cannot pass between threads. */
 export interface LastGood extends Omit<Loaded, "placeOf"> {

@@ -10,7 +10,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { NodeConfig } from "../config/node.ts";
-import { CLUSTER_FAILURE_NAME, JOINED_FILE } from "../fleet/revision.ts";
+import { CLUSTER_FAILURE_NAME, JOINED_FILE } from "../revision/revision.ts";
 import type { ClusterNews, ControlCommand, RaftCommand, RaftData, RaftReport } from "./messages.ts";
 import type { SupervisedThread, SupervisedThreads } from "./supervised-threads.ts";
 

@@ -25,13 +25,13 @@ import {
 } from "../control/lost-addresses.ts";
 import { Type } from "../dns/iana.ts";
 import { nameFromText } from "../dns/names.ts";
-import { isInside, SHARED_CONFIG_NAME } from "../fleet/revision.ts";
 import { addressWithPort } from "../health/targets.ts";
 import type { ForcedState, JudgedStatus } from "../health/verdict.ts";
 import { checkState } from "../resource/check.ts";
 import { decodeState } from "../resource/decode.ts";
 import { applyPeriods } from "../resource/periods.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
+import { isInside, SHARED_CONFIG_NAME } from "../revision/revision.ts";
 import { lookAhead } from "../zone/ahead.ts";
 import { findRRset } from "../zone/owner-index.ts";
 

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { FleetDocument } from "../../src/fleet/documents.ts";
+import type { FleetDocument } from "../../src/revision/documents.ts";
 import { skipTls } from "../support/certificates.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, httpRequest, parseMetrics, until, zoneText } from "../support/daemon.ts";

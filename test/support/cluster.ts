@@ -6,8 +6,8 @@ import { hash } from "node:crypto";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import type { FleetAnswers, FleetDocument, FleetQuestion } from "../../src/fleet/documents.ts";
 import { makeSelfSigned } from "../../src/io/self-signed.ts";
+import type { FleetAnswers, FleetDocument, FleetQuestion } from "../../src/revision/documents.ts";
 import { askFleet } from "../../src/server/fleet-client.ts";
 import { freePort } from "./ports.ts";
 

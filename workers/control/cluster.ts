@@ -9,7 +9,6 @@ import type { NodeConfig } from "../../src/config/node.ts";
 import type { ForcedReply, ForcedWish } from "../../src/control/documents.ts";
 import { type AnswerTotals, createRolloutMeter } from "../../src/control/rollout-figures.ts";
 import type { ControlCore } from "../../src/control/state.ts";
-import type { FleetQuestion, FleetReply } from "../../src/fleet/documents.ts";
 import { reportOf, targetList } from "../../src/health/agree.ts";
 import type { Outcome } from "../../src/health/types.ts";
 import { counterBlock } from "../../src/io/memory.ts";
@@ -23,6 +22,7 @@ import {
   COUNTER_SERVFAIL,
   COUNTER_YXDOMAIN,
 } from "../../src/layout/gen/counters.ts";
+import type { FleetQuestion, FleetReply } from "../../src/revision/documents.ts";
 import type {
   ClusterNews,
   ControlCommand,

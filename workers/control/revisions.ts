@@ -17,7 +17,7 @@ import { sharedCredentialFiles } from "../../src/config/load.ts";
 import { localForcedOf } from "../../src/control/forced.ts";
 import { isBusy } from "../../src/control/publication.ts";
 import type { ControlCore } from "../../src/control/state.ts";
-import type { ServerReport } from "../../src/fleet/served.ts";
+import type { ServerReport } from "../../src/revision/served.ts";
 import type { ClusterNews, RevisionLoaded } from "../../src/server/messages.ts";
 import { version } from "../../src/server/version.ts";
 import type { ClusterService } from "./cluster.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The digests by which `azimuth fleet` compares servers (src/fleet/served.ts). Zones and maps are read
+ * The digests by which `azimuth fleet` compares servers (src/revision/served.ts). Zones and maps are read
  * from the table, so the digests show what clients get, whatever the files say.
  *
  * Left out is what may differ between sound servers:
@@ -12,9 +12,9 @@ import { createHash, hash } from "node:crypto";
 import { subjectText } from "../../src/control/forced.ts";
 import { type ControlCore, type MapRecord, served } from "../../src/control/state.ts";
 import { nameToText } from "../../src/dns/names.ts";
-import type { ServedPart } from "../../src/fleet/served.ts";
 import { SEGMENT_SIZE } from "../../src/layout/gen/table.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
+import type { ServedPart } from "../../src/revision/served.ts";
 import { DIGEST_SIZE, digestText } from "../../src/table/digest.ts";
 import { segmentLength } from "../../src/table/reader.ts";
 import {

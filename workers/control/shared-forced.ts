@@ -21,15 +21,15 @@ import type { ForcedReply, ForcedWish } from "../../src/control/documents.ts";
 import { expireForced, SERVER, shiftForced, subjectText } from "../../src/control/forced.ts";
 import { parseSubject } from "../../src/control/forced-order.ts";
 import type { ControlCore } from "../../src/control/state.ts";
-import type { LocalForced } from "../../src/fleet/changes.ts";
+import type { ForcedState } from "../../src/health/verdict.ts";
+import type { LocalForced } from "../../src/revision/changes.ts";
 import type {
   AgreedForced,
   FleetAnswers,
   FleetDocument,
   FleetQuestion,
   FleetReply,
-} from "../../src/fleet/documents.ts";
-import type { ForcedState } from "../../src/health/verdict.ts";
+} from "../../src/revision/documents.ts";
 import { createTurns } from "../raft/news.ts";
 import type { ForcedPlan, ForcedService } from "./forced-states.ts";
 

@@ -35,7 +35,6 @@ import type { PopShare } from "../../src/control/shares.ts";
 import { type ControlCore, served, type ZoneRecord } from "../../src/control/state.ts";
 import type { UpstreamStatus } from "../../src/control/upstreams.ts";
 import { nameToText } from "../../src/dns/names.ts";
-import type { FleetQuestion, FleetReply } from "../../src/fleet/documents.ts";
 import { delayOf } from "../../src/health/delay.ts";
 import { addressWithPort } from "../../src/health/targets.ts";
 import type { LoadFigures } from "../../src/health/types.ts";
@@ -60,6 +59,7 @@ import {
 import { READER_STATE_SERVING } from "../../src/layout/gen/enums.ts";
 import { EPOCH_MAX } from "../../src/layout/limits.ts";
 import type { Zone } from "../../src/resource/types.ts";
+import type { FleetQuestion, FleetReply } from "../../src/revision/documents.ts";
 import type { Explainer } from "../../src/server/explainer.ts";
 import { digestText } from "../../src/table/digest.ts";
 import { currentEpoch, currentRoot, observedBy } from "../../src/table/publish.ts";

@@ -3,7 +3,7 @@
  * Remembers subscribers, so that one that has lost its connection is named, and does not just vanish from
  * the list. Subscribers are not registered anywhere: a restart of this server forgets them.
  */
-import type { AbsentSubscriber, SubscriberStatus } from "../../src/fleet/subscribers.ts";
+import type { AbsentSubscriber, SubscriberStatus } from "../../src/revision/subscribers.ts";
 
 /** After that it counts as removed for good. Milliseconds. */
 const REMEMBERED_MS = 24 * 3600 * 1000;

@@ -7,7 +7,7 @@
  *   A1  "Refused" means that nothing was sent. If something was sent and no result arrived, the
  *       error says that the change may still take effect.
  */
-import type { Command, Outcome } from "../../src/fleet/changes.ts";
+import type { Command, Outcome } from "../../src/revision/changes.ts";
 
 export interface Agreement {
   /**

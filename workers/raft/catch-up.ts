@@ -3,9 +3,10 @@
  * Tells when a server has applied all that the cluster has agreed on. Until then nothing is served of it:
  * resolvers would keep the answers of old revisions, also of those that were rolled back.
  */
-import type { SavedFleet } from "../../src/fleet/changes.ts";
+
 import type { Raft } from "../../src/raft/state.ts";
 import type { Entry, Message } from "../../src/raft/types.ts";
+import type { SavedFleet } from "../../src/revision/changes.ts";
 import type { RaftReport } from "../../src/server/messages.ts";
 import type { Known } from "./fleet-status.ts";
 import type { AskPeer } from "./peer-questions.ts";

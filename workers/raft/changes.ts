@@ -12,15 +12,15 @@ import {
   currentNumber,
   PART_MAX,
   type ServerChange,
-} from "../../src/fleet/changes.ts";
+} from "../../src/revision/changes.ts";
 import {
   type ChangeResult,
   type ChangeWish,
   type FleetQuestion,
   type RevisionFiles,
-} from "../../src/fleet/documents.ts";
-import { type FileDigest, parseTree, treeText } from "../../src/fleet/revision.ts";
-import { type RolloutMove, type RolloutPlan, stagesTrouble } from "../../src/fleet/rollout.ts";
+} from "../../src/revision/documents.ts";
+import { type FileDigest, parseTree, treeText } from "../../src/revision/revision.ts";
+import { type RolloutMove, type RolloutPlan, stagesTrouble } from "../../src/revision/rollout.ts";
 import type { Agreement } from "./agreement.ts";
 import { digestOf } from "./files.ts";
 import type { Store } from "./store.ts";

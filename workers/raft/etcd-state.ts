@@ -14,12 +14,13 @@
  *   S2  Files are only removed in a transaction that replaces the state. So a change that relied on
  *       one of them fails, and begins again.
  *   S3  A server never returns to an older state. If etcd lacks changes that this server has, because
- *       it was restored or replaced, the server writes them back at once (src/fleet/lineage.ts).
+ *       it was restored or replaced, the server writes them back at once (src/revision/lineage.ts).
  *   S4  No change is made while another server is known to have a later revision than etcd.
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
+import { type EtcdClient, EtcdError, type EtcdKey, type EtcdPut } from "../../src/io/etcd.ts";
 import {
   applyCommand,
   type Command,
@@ -29,10 +30,9 @@ import {
   type Outcome,
   type SavedFleet,
   savedOf,
-} from "../../src/fleet/changes.ts";
-import { laterState, marksAfter, mergeStates } from "../../src/fleet/lineage.ts";
-import type { FileDigest, Revision } from "../../src/fleet/revision.ts";
-import { type EtcdClient, EtcdError, type EtcdKey, type EtcdPut } from "../../src/io/etcd.ts";
+} from "../../src/revision/changes.ts";
+import { laterState, marksAfter, mergeStates } from "../../src/revision/lineage.ts";
+import type { FileDigest, Revision } from "../../src/revision/revision.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Agreement } from "./agreement.ts";
 import { diskReason, isDiskError } from "./disk.ts";

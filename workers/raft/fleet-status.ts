@@ -2,15 +2,15 @@
 /** The status that a server sends to the others, and the summary of all of them for operators. */
 
 import { listenText } from "../../src/config/listen.ts";
-import { currentNumber, type FleetState, stagedRevision } from "../../src/fleet/changes.ts";
-import type { FleetDocument, FleetMember } from "../../src/fleet/documents.ts";
-import type { StageStatus } from "../../src/fleet/rollout-progress.ts";
-import { compareServers, type ServerReport, type Standing } from "../../src/fleet/served.ts";
 import type { VantageReport } from "../../src/health/agree.ts";
 import { membersOf, termAt } from "../../src/raft/log.ts";
 import { serverOf } from "../../src/raft/members.ts";
 import type { Raft } from "../../src/raft/state.ts";
 import type { NodeId } from "../../src/raft/types.ts";
+import { currentNumber, type FleetState, stagedRevision } from "../../src/revision/changes.ts";
+import type { FleetDocument, FleetMember } from "../../src/revision/documents.ts";
+import type { StageStatus } from "../../src/revision/rollout-progress.ts";
+import { compareServers, type ServerReport, type Standing } from "../../src/revision/served.ts";
 import type { ClusterNews } from "../../src/server/messages.ts";
 import type { History } from "./history.ts";
 import type { Subscribers } from "./publishing.ts";

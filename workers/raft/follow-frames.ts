@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What subscribers and the servers that they follow send each other. */
-import type { SavedFleet } from "../../src/fleet/changes.ts";
-import type { Generation } from "../../src/fleet/generation.ts";
-import type { SubscriberStatus } from "../../src/fleet/subscribers.ts";
+
 import type { Beliefs } from "../../src/health/beliefs.ts";
+import type { SavedFleet } from "../../src/revision/changes.ts";
+import type { Generation } from "../../src/revision/generation.ts";
+import type { SubscriberStatus } from "../../src/revision/subscribers.ts";
 
 /** The first frame of a subscriber: what it has already. */
 export interface FollowHello {

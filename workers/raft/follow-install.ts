@@ -3,8 +3,8 @@
  * Takes over a revision that a server of the cluster has signed. Its files come from whoever is
  * connected, which need not be trusted: the digest of each one is in the signed list.
  */
-import type { SavedFleet } from "../../src/fleet/changes.ts";
-import type { FileDigest } from "../../src/fleet/revision.ts";
+import type { SavedFleet } from "../../src/revision/changes.ts";
+import type { FileDigest } from "../../src/revision/revision.ts";
 import { digestOf } from "./files.ts";
 import type { PieceQuestion } from "./follow-frames.ts";
 import { fetchFile } from "./install.ts";

@@ -11,12 +11,12 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { expireForced, shiftForced, subjectText } from "../../src/control/forced.ts";
-import { type Command, currentNumber } from "../../src/fleet/changes.ts";
-import type { FleetAnswers, FleetQuestion } from "../../src/fleet/documents.ts";
 import type { ForcedState } from "../../src/health/verdict.ts";
 import { peekForced } from "../../src/io/forced-file.ts";
 import { lastIndex } from "../../src/raft/log.ts";
 import type { Raft } from "../../src/raft/state.ts";
+import { type Command, currentNumber } from "../../src/revision/changes.ts";
+import type { FleetAnswers, FleetQuestion } from "../../src/revision/documents.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Agreement } from "./agreement.ts";
 import type { ClusterClock } from "./clock.ts";

@@ -14,7 +14,7 @@
  *       its new entries would be taken for those that the state has. If no other server sends them,
  *       the log goes on behind the state, and the others get that state as a snapshot.
  */
-import type { SavedFleet } from "../../src/fleet/changes.ts";
+
 import {
   lastIndex as lastIndexOf,
   lastTerm as lastTermOf,
@@ -24,6 +24,7 @@ import {
 import { serverOf } from "../../src/raft/members.ts";
 import type { Raft } from "../../src/raft/state.ts";
 import type { Message, NodeId, SnapshotMeta } from "../../src/raft/types.ts";
+import type { SavedFleet } from "../../src/revision/changes.ts";
 
 /** Part of the status that servers send each other. */
 export interface History {

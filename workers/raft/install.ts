@@ -3,8 +3,8 @@
  * Copies the state of another server if the own log is too old: first the list of revisions, then
  * each missing file in parts, so that heartbeats are not delayed.
  */
-import { CHANGE_SIZE_MAX, type SavedFleet } from "../../src/fleet/changes.ts";
-import type { FileDigest } from "../../src/fleet/revision.ts";
+import { CHANGE_SIZE_MAX, type SavedFleet } from "../../src/revision/changes.ts";
+import type { FileDigest } from "../../src/revision/revision.ts";
 import { hasDigest, type Piece } from "./files.ts";
 import type { PieceQuestion } from "./follow-frames.ts";
 import { inTurn, type Store } from "./store.ts";

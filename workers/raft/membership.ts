@@ -4,8 +4,9 @@
  * the actual ones (level, not edge). Commands of operators only change the list of intended
  * members.
  */
-import type { FleetAnswers, ServerWish } from "../../src/fleet/documents.ts";
+
 import { nextMembers } from "../../src/raft/members.ts";
+import type { FleetAnswers, ServerWish } from "../../src/revision/documents.ts";
 import type { ChangeService } from "./changes.ts";
 import type { Driver } from "./driver.ts";
 import { historyTrouble, type Known } from "./fleet-status.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Announces to the main thread what servers have agreed on. */
-import { currentNumber, type Outcome, type SavedFleet } from "../../src/fleet/changes.ts";
+import { currentNumber, type Outcome, type SavedFleet } from "../../src/revision/changes.ts";
 import type { RaftReport, RevisionLoaded, StagedRevision } from "../../src/server/messages.ts";
 import { isDiskError } from "./disk.ts";
 import type { Store } from "./store.ts";

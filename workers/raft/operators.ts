@@ -8,8 +8,8 @@
 import { once } from "node:events";
 import { chmodSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
-import { CHANGE_SIZE_MAX } from "../../src/fleet/changes.ts";
 import { receiveFrames, sendFrame } from "../../src/io/frames.ts";
+import { CHANGE_SIZE_MAX } from "../../src/revision/changes.ts";
 import { isDiskError } from "./disk.ts";
 
 const RETRY_MS = 5000;

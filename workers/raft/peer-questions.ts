@@ -2,9 +2,9 @@
 /** The requests between servers of a cluster, in addition to Raft messages. */
 import { setTimeout as pause } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
-import { type Command, type SavedFleet, savedOf } from "../../src/fleet/changes.ts";
 import { serverOf } from "../../src/raft/members.ts";
 import type { Entry } from "../../src/raft/types.ts";
+import { type Command, type SavedFleet, savedOf } from "../../src/revision/changes.ts";
 import type { Driver } from "./driver.ts";
 import { type DatedVantage, isOutsider, type Known, troubleOf } from "./fleet-status.ts";
 import type { StateTable } from "./follow-frames.ts";

@@ -8,8 +8,12 @@
  * to ask another server.
  */
 import { sameValue } from "../../src/base/same-value.ts";
-import { compareGenerations, type Generation, NO_GENERATION } from "../../src/fleet/generation.ts";
 import type { Beliefs } from "../../src/health/beliefs.ts";
+import {
+  compareGenerations,
+  type Generation,
+  NO_GENERATION,
+} from "../../src/revision/generation.ts";
 import type { StateTable } from "./follow-frames.ts";
 import { everySecond, PULSE_MS } from "./pulse.ts";
 

@@ -2,12 +2,12 @@
 /** Everything that a server of a cluster does for subscribers: the part of run.ts that is about them. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { EtcdCluster } from "../../src/config/node-cluster.ts";
-import { currentNumber } from "../../src/fleet/changes.ts";
-import type { FleetDocument } from "../../src/fleet/documents.ts";
-import { NO_REPORT } from "../../src/fleet/served.ts";
-import type { AbsentSubscriber, SubscriberStatus } from "../../src/fleet/subscribers.ts";
 import { leads } from "../../src/raft/raft.ts";
 import type { Raft } from "../../src/raft/state.ts";
+import { currentNumber } from "../../src/revision/changes.ts";
+import type { FleetDocument } from "../../src/revision/documents.ts";
+import { NO_REPORT } from "../../src/revision/served.ts";
+import type { AbsentSubscriber, SubscriberStatus } from "../../src/revision/subscribers.ts";
 import type { RaftReport } from "../../src/server/messages.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import { createAbsences } from "./absences.ts";

@@ -16,8 +16,8 @@
 import { decode } from "@msgpack/msgpack";
 import { reasonOf } from "../../src/base/reason.ts";
 import { sameValue } from "../../src/base/same-value.ts";
-import { currentNumber } from "../../src/fleet/changes.ts";
-import { compareGenerations, generationText } from "../../src/fleet/generation.ts";
+import { currentNumber } from "../../src/revision/changes.ts";
+import { compareGenerations, generationText } from "../../src/revision/generation.ts";
 import type { FollowedReport } from "../../src/server/messages.ts";
 import type { Published, PublisherFrame, Signed, StateTable } from "./follow-frames.ts";
 import type { KeptState } from "./follow-kept.ts";

@@ -9,8 +9,8 @@ import {
   NOTHING_SAVED,
   type SavedFleet,
   stagedRevision,
-} from "../../src/fleet/changes.ts";
-import type { FileDigest } from "../../src/fleet/revision.ts";
+} from "../../src/revision/changes.ts";
+import type { FileDigest } from "../../src/revision/revision.ts";
 import type { Published, Signed } from "./follow-frames.ts";
 import type { Store } from "./store.ts";
 import type { SubscriberBoard } from "./subscribers.ts";

@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Rolls a revision out in stages: reports what this server makes of it, and moves it on or withdraws
- * it if this is the server that decides (src/fleet/rollout-progress.ts).
+ * it if this is the server that decides (src/revision/rollout-progress.ts).
  *
  * With the servers' own log the leader decides. With an etcd it is the first server by name that is
- * there. Two that decide at the same time do no harm (O2 of src/fleet/rollout.ts).
+ * there. Two that decide at the same time do no harm (O2 of src/revision/rollout.ts).
  */
-import { type FleetState, type RolledOut, stagedRevision } from "../../src/fleet/changes.ts";
-import type { MoveWish, RolloutDocument } from "../../src/fleet/documents.ts";
-import type { Revision } from "../../src/fleet/revision.ts";
+import { type FleetState, type RolledOut, stagedRevision } from "../../src/revision/changes.ts";
+import type { MoveWish, RolloutDocument } from "../../src/revision/documents.ts";
+import type { Revision } from "../../src/revision/revision.ts";
 import {
   isRunning,
   nextStage,
   placeText,
   type Rollout,
   type RolloutMove,
-} from "../../src/fleet/rollout.ts";
-import type { StageFigures } from "../../src/fleet/rollout-guard.ts";
+} from "../../src/revision/rollout.ts";
+import type { StageFigures } from "../../src/revision/rollout-guard.ts";
 import {
   decideStage,
   guardsOf,
@@ -26,7 +26,7 @@ import {
   type StageServer,
   type StageStatus,
   type StageWatch,
-} from "../../src/fleet/rollout-progress.ts";
+} from "../../src/revision/rollout-progress.ts";
 import type { ClusterNews, RolloutMoved } from "../../src/server/messages.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { ServerStatus } from "./fleet-status.ts";

@@ -5,10 +5,10 @@
  */
 import { join } from "node:path";
 import type { EtcdCluster } from "../../src/config/node-cluster.ts";
-import { currentNumber } from "../../src/fleet/changes.ts";
-import type { FleetDocument, FleetQuestion, ServerWish } from "../../src/fleet/documents.ts";
-import { CLUSTER_SOCKET_NAME } from "../../src/fleet/revision.ts";
 import { createEtcdClient } from "../../src/io/etcd.ts";
+import { currentNumber } from "../../src/revision/changes.ts";
+import type { FleetDocument, FleetQuestion, ServerWish } from "../../src/revision/documents.ts";
+import { CLUSTER_SOCKET_NAME } from "../../src/revision/revision.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../src/server/messages.ts";
 import { createLog } from "../../src/telemetry/log.ts";
 import { type ChangeService, createChangeService } from "./changes.ts";

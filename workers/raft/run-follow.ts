@@ -8,12 +8,12 @@
  */
 import { join } from "node:path";
 import type { FollowCluster } from "../../src/config/node-follow.ts";
-import { currentNumber } from "../../src/fleet/changes.ts";
-import type { FleetDocument, FleetQuestion } from "../../src/fleet/documents.ts";
-import { generationText } from "../../src/fleet/generation.ts";
-import { CLUSTER_SOCKET_NAME } from "../../src/fleet/revision.ts";
-import { NO_REPORT } from "../../src/fleet/served.ts";
-import type { SubscriberStatus } from "../../src/fleet/subscribers.ts";
+import { currentNumber } from "../../src/revision/changes.ts";
+import type { FleetDocument, FleetQuestion } from "../../src/revision/documents.ts";
+import { generationText } from "../../src/revision/generation.ts";
+import { CLUSTER_SOCKET_NAME } from "../../src/revision/revision.ts";
+import { NO_REPORT } from "../../src/revision/served.ts";
+import type { SubscriberStatus } from "../../src/revision/subscribers.ts";
 import type {
   BeliefsReport,
   RaftCommand,

@@ -12,14 +12,14 @@
 import { join } from "node:path";
 import { decode } from "@msgpack/msgpack";
 import type { RaftCluster } from "../../src/config/node-cluster.ts";
-import { type Command, finishedIndex } from "../../src/fleet/changes.ts";
-import type { FleetQuestion } from "../../src/fleet/documents.ts";
-import { CLUSTER_SOCKET_NAME } from "../../src/fleet/revision.ts";
 import { lastIndex, membersOf, snapshotAt, termAt } from "../../src/raft/log.ts";
 import { serverOf } from "../../src/raft/members.ts";
 import { createRaft, leads } from "../../src/raft/raft.ts";
 import type { Raft } from "../../src/raft/state.ts";
 import type { Entry, Message, Timing } from "../../src/raft/types.ts";
+import { type Command, finishedIndex } from "../../src/revision/changes.ts";
+import type { FleetQuestion } from "../../src/revision/documents.ts";
+import { CLUSTER_SOCKET_NAME } from "../../src/revision/revision.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../src/server/messages.ts";
 import { createLog, type Log } from "../../src/telemetry/log.ts";
 import { type CatchUp, createCatchUp, createDrainFetcher, isBehind } from "./catch-up.ts";

@@ -8,11 +8,11 @@
  */
 import { listenText, parseListen } from "../../src/config/listen.ts";
 import type { RaftCluster } from "../../src/config/node-cluster.ts";
-import type { ServerChange } from "../../src/fleet/changes.ts";
-import type { ServerWish } from "../../src/fleet/documents.ts";
 import { membersOf } from "../../src/raft/log.ts";
 import { serverOf } from "../../src/raft/members.ts";
 import type { Raft } from "../../src/raft/state.ts";
+import type { ServerChange } from "../../src/revision/changes.ts";
+import type { ServerWish } from "../../src/revision/documents.ts";
 
 export type ClusterServer = RaftCluster["servers"][number];
 

@@ -33,6 +33,8 @@ import {
 import { dirname, join, relative } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
+import { makeFolder } from "../../src/io/folder.ts";
+import { syncFolder, writePieces } from "../../src/io/zone-file.ts";
 import {
   applyCommand,
   type Command,
@@ -44,7 +46,7 @@ import {
   type SavedFleet,
   savedOf,
   stagedRevision,
-} from "../../src/fleet/changes.ts";
+} from "../../src/revision/changes.ts";
 import {
   FILES_FOLDER,
   type FileDigest,
@@ -60,9 +62,7 @@ import {
   STAGED_LOADED,
   type Tree,
   treeText,
-} from "../../src/fleet/revision.ts";
-import { makeFolder } from "../../src/io/folder.ts";
-import { syncFolder, writePieces } from "../../src/io/zone-file.ts";
+} from "../../src/revision/revision.ts";
 import type { StagedRevision } from "../../src/server/messages.ts";
 import { isDiskError, type Persist } from "./disk.ts";
 import { type Files, openFiles, writeDurable } from "./files.ts";

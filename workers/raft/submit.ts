@@ -7,7 +7,7 @@ import {
   currentNumber,
   type FleetState,
   type Outcome,
-} from "../../src/fleet/changes.ts";
+} from "../../src/revision/changes.ts";
 import type { Agreement } from "./agreement.ts";
 
 /** Commands that are sent at once. */

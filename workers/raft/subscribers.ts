@@ -12,10 +12,10 @@
 import type { Duplex } from "node:stream";
 import { sameValue } from "../../src/base/same-value.ts";
 import { LOCAL_FORCED_MAX } from "../../src/control/forced.ts";
-import type { LocalForced } from "../../src/fleet/changes.ts";
-import type { ServerReport } from "../../src/fleet/served.ts";
-import type { SubscriberDocument, SubscriberStatus } from "../../src/fleet/subscribers.ts";
 import { encodeFrame, sendFrame } from "../../src/io/frames.ts";
+import type { LocalForced } from "../../src/revision/changes.ts";
+import type { ServerReport } from "../../src/revision/served.ts";
+import type { SubscriberDocument, SubscriberStatus } from "../../src/revision/subscribers.ts";
 import type { FollowHello, PublisherFrame, Signed, SubscriberFrame } from "./follow-frames.ts";
 import { PIECE_SIZE } from "./install.ts";
 import type { Store } from "./store.ts";

@@ -10,7 +10,7 @@ import type {
 } from "../../../src/api/view.ts";
 import type { DatabaseReply, DatabaseStatus } from "../../../src/control/databases.ts";
 import { type ChallengeStatus, noUpgrade, type RecordSet } from "../../../src/control/documents.ts";
-import type { FleetQuestion, RolloutDocument } from "../../../src/fleet/documents.ts";
+import type { FleetQuestion, RolloutDocument } from "../../../src/revision/documents.ts";
 
 export const zone: ZoneStatus = {
   zone: "example.org.",

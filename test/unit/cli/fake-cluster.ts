@@ -7,8 +7,8 @@ import type {
   FleetQuestion,
   FleetReply,
   RolloutDocument,
-} from "../../../src/fleet/documents.ts";
-import type { Revision } from "../../../src/fleet/revision.ts";
+} from "../../../src/revision/documents.ts";
+import type { Revision } from "../../../src/revision/revision.ts";
 
 const octets = (text: string): Uint8Array => new TextEncoder().encode(text);
 const member = (name: string, revision: number) => ({

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fleetText } from "../../../src/cli/fleet-text.ts";
-import type { SubscriberDocument } from "../../../src/fleet/subscribers.ts";
+import type { SubscriberDocument } from "../../../src/revision/subscribers.ts";
 
 const FLEET = { name: "ns1", leader: "ns1", term: 3, revision: 12, trouble: "", members: [] };
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rolloutText } from "../../../src/cli/rollout-text.ts";
-import type { RolloutDocument } from "../../../src/fleet/documents.ts";
+import type { RolloutDocument } from "../../../src/revision/documents.ts";
 
 const rollout: RolloutDocument = {
   ...{ revision: 13, author: "ada", reason: "more", at: "2026-12-20T09:10:11.000Z" },

@@ -2,7 +2,7 @@
 /** Revisions that are rolled out in stages; `run-fleet.test.ts` has the other commands. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RolloutDocument } from "../../../src/fleet/documents.ts";
+import type { RolloutDocument } from "../../../src/revision/documents.ts";
 import { run } from "./fake.ts";
 import { clusterOf, revisionOf } from "./fake-cluster.ts";
 

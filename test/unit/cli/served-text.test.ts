@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { differenceLines, warningLines } from "../../../src/cli/served-text.ts";
-import type { FleetDocument, FleetMember } from "../../../src/fleet/documents.ts";
-import { NO_REPORT } from "../../../src/fleet/served.ts";
+import type { FleetDocument, FleetMember } from "../../../src/revision/documents.ts";
+import { NO_REPORT } from "../../../src/revision/served.ts";
 
 const digest = { revision: 3, version: "0.3.0", zones: "", steering: "", maps: "", drains: "" };
 const report = { ...NO_REPORT, digest };

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadConfig } from "../../../src/config/load.ts";
 import { withoutNode } from "../../../src/config/shared.ts";
-import { loadedText } from "../../../src/fleet/revision.ts";
+import { loadedText } from "../../../src/revision/revision.ts";
 import { createFolder } from "../../support/control.ts";
 
 const NODE = `node:

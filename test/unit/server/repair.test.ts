@@ -4,7 +4,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { octetsDigest } from "../../../src/config/text-digest.ts";
-import { loadedText, treeText } from "../../../src/fleet/revision.ts";
+import { loadedText, treeText } from "../../../src/revision/revision.ts";
 import { repairShared } from "../../../src/server/repair.ts";
 import { createFolder } from "../../support/control.ts";
 

@@ -7,8 +7,8 @@ import { MessageChannel, Worker } from "node:worker_threads";
 import { createSelector } from "../../../../src/answer/select.ts";
 import { loadConfig } from "../../../../src/config/load.ts";
 import { addressFromText } from "../../../../src/dns/address.ts";
-import { STAGE_FILE } from "../../../../src/fleet/revision.ts";
 import { createMemory } from "../../../../src/io/memory.ts";
+import { STAGE_FILE } from "../../../../src/revision/revision.ts";
 import { kernelOver } from "../../../../src/server/explainer.ts";
 import type {
   ControlData,

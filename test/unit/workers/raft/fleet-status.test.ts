@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { progressOf } from "../../../../src/fleet/progress.ts";
+import { progressOf } from "../../../../src/revision/progress.ts";
 import { withDifferences } from "../../../../workers/raft/fleet-status.ts";
 
 test("the revision of an earlier cluster is not in force, even if it has the same number", () => {

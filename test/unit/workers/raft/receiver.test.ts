@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
 import { encode } from "@msgpack/msgpack";
-import { NOTHING_SAVED } from "../../../../src/fleet/changes.ts";
+import { NOTHING_SAVED } from "../../../../src/revision/changes.ts";
 import type { FollowedReport } from "../../../../src/server/messages.ts";
 import type { Published, Signed } from "../../../../workers/raft/follow-frames.ts";
 import { openKeptState } from "../../../../workers/raft/follow-kept.ts";

@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isAwaited } from "../../../../src/cli/run-fleet.ts";
-import type { Revision } from "../../../../src/fleet/revision.ts";
+import type { Revision } from "../../../../src/revision/revision.ts";
 import {
   beginRollout,
   moveRollout,
   type RolloutMove,
   type RolloutPlan,
-} from "../../../../src/fleet/rollout.ts";
+} from "../../../../src/revision/rollout.ts";
 import type { RolloutMoved } from "../../../../src/server/messages.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createRolloutService } from "../../../../workers/raft/rollout.ts";

@@ -5,7 +5,7 @@ import { hash } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { ChangeResult } from "../../../../src/fleet/documents.ts";
+import type { ChangeResult } from "../../../../src/revision/documents.ts";
 import { skipTls } from "../../../support/certificates.ts";
 import { until } from "../../../support/daemon.ts";
 import { skipEtcd, startEtcd } from "../../../support/etcd.ts";

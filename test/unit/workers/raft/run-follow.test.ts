@@ -5,7 +5,7 @@ import { hash } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { ChangeWish } from "../../../../src/fleet/documents.ts";
+import type { ChangeWish } from "../../../../src/revision/documents.ts";
 import type { RaftReport } from "../../../../src/server/messages.ts";
 import { newAuthority, skipTls } from "../../../support/certificates.ts";
 import { until } from "../../../support/daemon.ts";

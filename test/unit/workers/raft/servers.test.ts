@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { listenText } from "../../../../src/config/listen.ts";
-import type { ServerChange } from "../../../../src/fleet/changes.ts";
 import { found } from "../../../../src/raft/members.ts";
 import { createRaft, NO_SNAPSHOT } from "../../../../src/raft/raft.ts";
+import type { ServerChange } from "../../../../src/revision/changes.ts";
 import {
   type ClusterServer,
   checkServerWish,

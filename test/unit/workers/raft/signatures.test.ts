@@ -4,8 +4,8 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { NO_GENERATION } from "../../../../src/fleet/generation.ts";
 import { makeSelfSigned } from "../../../../src/io/self-signed.ts";
+import { NO_GENERATION } from "../../../../src/revision/generation.ts";
 import type { Published, Signed } from "../../../../workers/raft/follow-frames.ts";
 import {
   createSigner,

@@ -5,7 +5,7 @@ import {
   type GuardLimits,
   judgeFigures,
   type StageFigures,
-} from "../../../src/fleet/rollout-guard.ts";
+} from "../../../src/revision/rollout-guard.ts";
 
 const limits: GuardLimits = {
   ...{ successMinRatio: 0.9995, latencyMaxRatio: 1.5, servfailMaxRatio: 0.005, loadMaxRatio: 1 },

@@ -6,7 +6,7 @@ import {
   type Generation,
   generationText,
   NO_GENERATION,
-} from "../../../src/fleet/generation.ts";
+} from "../../../src/revision/generation.ts";
 
 const of = (revision: number, term: number, tick: number): Generation => ({ revision, term, tick });
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { diffTexts } from "../../../src/fleet/text-diff.ts";
+import { diffTexts } from "../../../src/revision/text-diff.ts";
 
 const signs = (before: string, after: string): readonly string[] =>
   diffTexts(before, after).map(({ sign, text }) => `${sign}${text}`);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isInside, parseTree, treeText } from "../../../src/fleet/revision.ts";
+import { isInside, parseTree, treeText } from "../../../src/revision/revision.ts";
 
 const digest = "0123456789abcdef".repeat(4);
 

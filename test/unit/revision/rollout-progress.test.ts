@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RolledOut } from "../../../src/fleet/changes.ts";
-import type { StageFigures } from "../../../src/fleet/rollout-guard.ts";
+import type { RolledOut } from "../../../src/revision/changes.ts";
+import type { StageFigures } from "../../../src/revision/rollout-guard.ts";
 import {
   decideStage,
   FAILING_MS,
   type StageStatus,
   type StageWatch,
-} from "../../../src/fleet/rollout-progress.ts";
+} from "../../../src/revision/rollout-progress.ts";
 
 const STAGE_MS = 600_000;
 const LOOK_MS = 500;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { conditionOf, progressOf } from "../../../src/fleet/progress.ts";
-import { NO_REPORT } from "../../../src/fleet/served.ts";
+import { conditionOf, progressOf } from "../../../src/revision/progress.ts";
+import { NO_REPORT } from "../../../src/revision/served.ts";
 
 test("reasons count only for the revision that they are about", () => {
   const of = (revision: number, refused: number) =>

@@ -7,8 +7,8 @@ import {
   NOTHING_SAVED,
   type SavedFleet,
   savedOf,
-} from "../../../src/fleet/changes.ts";
-import { laterState, marksAfter, mergeStates } from "../../../src/fleet/lineage.ts";
+} from "../../../src/revision/changes.ts";
+import { laterState, marksAfter, mergeStates } from "../../../src/revision/lineage.ts";
 
 let atMs = 0;
 

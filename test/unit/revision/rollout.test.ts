@@ -10,9 +10,9 @@ import {
   type FleetState,
   REVISIONS_MAX,
   stagedRevision,
-} from "../../../src/fleet/changes.ts";
-import { treeText } from "../../../src/fleet/revision.ts";
-import { nextStage, type RolloutPlan, stagesTrouble } from "../../../src/fleet/rollout.ts";
+} from "../../../src/revision/changes.ts";
+import { treeText } from "../../../src/revision/revision.ts";
+import { nextStage, type RolloutPlan, stagesTrouble } from "../../../src/revision/rollout.ts";
 
 const plan: RolloutPlan = {
   stages: [5, 30, 100],

@@ -10,8 +10,8 @@ import {
   currentNumber,
   type FleetState,
   finishedIndex,
-} from "../../../src/fleet/changes.ts";
-import { treeText } from "../../../src/fleet/revision.ts";
+} from "../../../src/revision/changes.ts";
+import { treeText } from "../../../src/revision/revision.ts";
 
 /** Entries that bring these files and make a revision of them. */
 function commandsFor(

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compareServers, NO_REPORT, type ServedDigest } from "../../../src/fleet/served.ts";
+import { compareServers, NO_REPORT, type ServedDigest } from "../../../src/revision/served.ts";
 
 const serving = (other: Partial<ServedDigest> = {}) => {
   const digest = {
