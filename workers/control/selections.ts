@@ -8,8 +8,9 @@
  *   C2  There are at most SELECTIONS_MAX entries. The one that was not used for the longest time is
  *       replaced.
  */
+
+import { createOrder, type Place, placeOf } from "../../src/base/order.ts";
 import type { SelectDocument } from "../../src/control/documents.ts";
-import { createOrder, type Place, placeOf } from "../order.ts";
 
 /** Clients of some pages that are busy at the same time; each takes about a kilobyte. */
 const SELECTIONS_MAX = 10_000;

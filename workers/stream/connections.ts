@@ -20,6 +20,7 @@
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
+import { createOrder, type Order, type Place, placeOf } from "../../src/base/order.ts";
 import { resetSocket } from "../../src/base/reset.ts";
 import type { TcpLimits } from "../../src/io/threads.ts";
 import {
@@ -30,7 +31,6 @@ import {
   COUNTER_TCP_STALLED,
   COUNTER_TCP_TIMED_OUT,
 } from "../../src/layout/gen/counters.ts";
-import { createOrder, type Order, type Place, placeOf } from "../order.ts";
 import { type Admission, createAdmission, type SecondaryLimit } from "./admission.ts";
 import type { Asker } from "./answer.ts";
 

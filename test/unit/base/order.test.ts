@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { createOrder, placeOf } from "../../../workers/order.ts";
+import { createOrder, placeOf } from "../../../src/base/order.ts";
 
 test("the first is who has waited longest, as in a list that is kept by hand", () => {
   const steps = fc.array(fc.record({ who: fc.nat(5), leaves: fc.boolean() }));
