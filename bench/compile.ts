@@ -5,7 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { compileMap } from "../src/compile/map.ts";
 import { loadConfig } from "../src/config/load.ts";
-import { defaultCountryFile } from "../src/io/default-country.ts";
+import { defaultCountryFile } from "../src/system/default-country.ts";
 import { type Bench, inFolder, median, type Report, round, type Skipped } from "./kit.ts";
 
 const CONFIG = `

@@ -10,7 +10,7 @@ import { closeSync, openSync, readFileSync, renameSync, writeFileSync, writeSync
 import { join } from "node:path";
 import { compileZone } from "../src/compile/zone.ts";
 import { createSources } from "../src/compile/zone-source.ts";
-import { sha256 } from "../src/io/digest.ts";
+import { sha256 } from "../src/system/digest.ts";
 import { createArena } from "../src/table/arena.ts";
 import { applyChange } from "../src/table/patch.ts";
 import { createImage, findZone, readZoneHeader } from "../src/table/table-image.ts";

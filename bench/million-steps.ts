@@ -2,7 +2,7 @@
 /** Steps of a large zone's way into the table, timed in a fresh process; JSON on stdout. */
 import { readFileSync } from "node:fs";
 import { nameFromText } from "../src/dns/names.ts";
-import { sha256 } from "../src/io/digest.ts";
+import { sha256 } from "../src/system/digest.ts";
 import { createArena } from "../src/table/arena.ts";
 import { buildZone } from "../src/table/build-zone.ts";
 import { applyChange } from "../src/table/patch.ts";

@@ -20,9 +20,9 @@ import {
   type ZoneResult,
 } from "../src/compile/zone.ts";
 import { doZonePart } from "../src/compile/zone-parts.ts";
-import { collectGarbage } from "../src/io/garbage.ts";
-import { giveWay, NICE_COMPILE } from "../src/io/priority.ts";
 import { FINGERPRINT } from "../src/layout/gen/enums.ts";
+import { collectGarbage } from "../src/system/garbage.ts";
+import { giveWay, NICE_COMPILE } from "../src/system/priority.ts";
 import { currentRoot } from "../src/table/publish.ts";
 import { guardThread } from "../src/telemetry/guard.ts";
 

@@ -7,8 +7,8 @@
  */
 import { parentPort } from "node:worker_threads";
 import { reasonOf } from "../src/base/reason.ts";
-import { includesAddress } from "../src/io/address.ts";
 import type { ListenAddress, OpenSocket, ReaderSockets, SocketRole } from "../src/io/threads.ts";
+import { includesAddress } from "../src/system/address.ts";
 import { logLine, writeStderr } from "../src/telemetry/stderr.ts";
 
 /** Of each role. */

@@ -4,9 +4,9 @@
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { mapMemory } from "../src/io/memory.ts";
-import { giveWay, NICE_COMPILE } from "../src/io/priority.ts";
 import type { VerifierData } from "../src/io/threads.ts";
 import { verifyTable } from "../src/io/verify-table.ts";
+import { giveWay, NICE_COMPILE } from "../src/system/priority.ts";
 
 giveWay(NICE_COMPILE);
 const { memory, header } = workerData as VerifierData;

@@ -4,8 +4,8 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { loadConfig } from "../../src/config/load.ts";
-import { defaultCountryFile } from "../../src/io/default-country.ts";
 import { start } from "../../src/server/main.ts";
+import { defaultCountryFile } from "../../src/system/default-country.ts";
 import { startClients } from "./clients.ts";
 
 const CONFIG = join(import.meta.dirname, "azimuth.yaml");

@@ -12,8 +12,8 @@ import { join } from "node:path";
 import { type Fault, fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
-import { readRegular } from "../io/file.ts";
 import { writePieces } from "../io/zone-file.ts";
+import { readRegular } from "../system/file.ts";
 import { type FileStamp, stampOf } from "./zone.ts";
 
 /** What was read of a list, and what was not. */

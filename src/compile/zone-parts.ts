@@ -12,7 +12,7 @@
  * written, and nothing is ever copied from thread to thread.
  */
 import type { Fault } from "../base/faults.ts";
-import { sha256 } from "../io/digest.ts";
+import { sha256 } from "../system/digest.ts";
 import { buildRange, roomFor, type ShardRange } from "../table/build-shard.ts";
 import { prepareZone } from "../table/build-zone.ts";
 import { type DealtNodes, dealNodes, type ZoneDraft } from "../table/zone-draft.ts";

@@ -12,9 +12,9 @@
  *   Z2  Only zones without any finding have a source; an edit that might make one is compiled whole.
  */
 import { closeSync, fstatSync, readSync } from "node:fs";
-import { sha256 } from "../io/digest.ts";
-import { openRegular } from "../io/file.ts";
 import type { SteeredName } from "../resource/types.ts";
+import { sha256 } from "../system/digest.ts";
+import { openRegular } from "../system/file.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
 import { editZone } from "../table/edit-zone.ts";
 import type { TableViews } from "../table/reader.ts";

@@ -15,8 +15,8 @@
  *   U3  A base is that of the last result; there is none once an update is on top of the file.
  */
 import { sameOctets } from "../base/octets.ts";
-import { sha256 } from "../io/digest.ts";
 import type { UpdateBase, ZoneUpdate } from "../io/transfer-link.ts";
+import { sha256 } from "../system/digest.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
 import type { Children } from "../table/edit-tree.ts";
 import { editZone } from "../table/edit-zone.ts";

@@ -9,7 +9,7 @@
 import { X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
 import type { SecureContext } from "node:tls";
-import { readRegular } from "./file.ts";
+import { readRegular } from "../system/file.ts";
 import { PEM_SIZE_MAX, tls } from "./tls-files.ts";
 
 /** Gives the context for a file, "" for the authorities of the system; a text says why not. */

@@ -11,8 +11,8 @@
  *   M1  An unreadable file is ignored. Then only the table is used.
  */
 import { join } from "node:path";
+import { readRegular } from "../system/file.ts";
 import type { CatalogMember, Membership } from "../transfer/catalog.ts";
-import { readRegular } from "./file.ts";
 import { writePieces } from "./zone-file.ts";
 
 /** The last good version of a catalog. */

@@ -9,7 +9,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";
 import { reasonOf } from "../base/reason.ts";
-import { readRegular } from "./file.ts";
+import { readRegular } from "../system/file.ts";
 import { writePieces } from "./zone-file.ts";
 
 const FILE_NAME = "challenges.json";

@@ -7,7 +7,7 @@
  */
 import { gunzipSync } from "node:zlib";
 import { reasonOf } from "../base/reason.ts";
-import { FILE_SIZE_MAX } from "./file.ts";
+import { FILE_SIZE_MAX } from "../system/file.ts";
 import { metadataStart } from "./mmdb-guard.ts";
 
 /** Where a tar archive has the word `ustar`. */

@@ -18,8 +18,8 @@
  */
 import type { IncomingMessage } from "node:http";
 import { reasonOf } from "../base/reason.ts";
+import { readRegular } from "../system/file.ts";
 import { createAuthorities } from "./authorities.ts";
-import { readRegular } from "./file.ts";
 
 /** As in `node.cluster.etcd`. */
 export interface EtcdSettings {

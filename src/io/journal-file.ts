@@ -27,6 +27,8 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { reasonOf } from "../base/reason.ts";
+import { sha256 } from "../system/digest.ts";
+import { makeFolder } from "../system/folder.ts";
 import {
   type Checksum,
   decodeEntry,
@@ -39,8 +41,6 @@ import {
 } from "../transfer/journal.ts";
 import type { TransferStep } from "../transfer/receive.ts";
 import { soaSerial } from "../zone/serial.ts";
-import { sha256 } from "./digest.ts";
-import { makeFolder } from "./folder.ts";
 
 export interface JournalBounds {
   /** Octets of one journal. */

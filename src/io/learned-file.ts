@@ -12,7 +12,7 @@ import { rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import type { Learned } from "../control/learned.ts";
-import { readRegular } from "./file.ts";
+import { readRegular } from "../system/file.ts";
 
 export const LEARNED_FILE_NAME = "steering.json";
 const VERSION = 1;

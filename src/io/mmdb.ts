@@ -20,7 +20,7 @@ import { reasonOf } from "../base/reason.ts";
 import { bad, good, type Result } from "../base/result.ts";
 import { cleanPart } from "../geo/location.ts";
 import type { GeoRecord, WalkedDatabase } from "../geo/types.ts";
-import { readRegular } from "./file.ts";
+import { readRegular } from "../system/file.ts";
 import { createFieldReader, type FieldReader } from "./mmdb-fields.ts";
 import { createGuard, type Guard, isSound, MARKER_SIZE, metadataStart } from "./mmdb-guard.ts";
 import { readRecord, recordPaths } from "./mmdb-record.ts";

@@ -23,6 +23,7 @@ import type {
 } from "../control/effect.ts";
 import { answerRule } from "../control/plan.ts";
 import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../layout/gen/control.ts";
+import { sha256 } from "../system/digest.ts";
 import { type ArenaUse, arenaUse, createArena, reclaim } from "../table/arena.ts";
 import type { BuiltSteering } from "../table/build-steering.ts";
 import { formGroup, type GroupForm, groupWords, setGroup, shapeGroup } from "../table/groups.ts";
@@ -42,7 +43,6 @@ import {
 } from "../table/plans.ts";
 import { currentEpoch, currentRoot, minObserved, publishRoot } from "../table/publish.ts";
 import { createImage, liveRows, restoreImage, type TableImage } from "../table/table-image.ts";
-import { sha256 } from "./digest.ts";
 import type { Memory } from "./memory.ts";
 import { writeStale } from "./settings.ts";
 import {

@@ -10,6 +10,7 @@ import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { join } from "node:path";
 import type { Fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
+import { sha256 } from "../system/digest.ts";
 import {
   checkImage,
   IMAGE_HEADER_SIZE,
@@ -26,7 +27,6 @@ import {
   incrementSize,
 } from "../table/increment.ts";
 import { EARLIER_LAYOUTS, migrateTable } from "../table/migrate.ts";
-import { sha256 } from "./digest.ts";
 import type { Memory } from "./memory.ts";
 import { clearTable, memoriesOf, partsOf, type TableRead } from "./saved.ts";
 import { SAVED_TABLE_NAME } from "./saved-name.ts";

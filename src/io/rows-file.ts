@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads files of the state folder that are a list of rows in JSON. */
 import { existsSync } from "node:fs";
-import { readRegular } from "./file.ts";
+import { readRegular } from "../system/file.ts";
 
 /** The list `name` of a file; a text says why it cannot be used, and null that there is no file. */
 export function readRows(

@@ -17,6 +17,7 @@ import { createHash } from "node:crypto";
 import type { BigIntStats } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
+import { sha256 } from "../system/digest.ts";
 import { DIGEST_SIZE } from "../table/digest.ts";
 import {
   buildImageHeader,
@@ -25,7 +26,6 @@ import {
   imageSize,
   outlineImage,
 } from "../table/image.ts";
-import { sha256 } from "./digest.ts";
 import { isHeld, type Publisher, planRuns, releaseHold, takeHold } from "./publisher.ts";
 import { replaceFile } from "./replace-file.ts";
 import { partsOf } from "./saved.ts";

@@ -3,9 +3,9 @@
 
 import type { MessagePort } from "node:worker_threads";
 import type { Prefix } from "../geo/prefix.ts";
+import { type BoundAddress } from "../system/address.ts";
 import type { ImageHeader } from "../table/image.ts";
 import { type OtlpSettings } from "../telemetry/otlp.ts";
-import { type BoundAddress } from "./address.ts";
 import type { SharedMemory } from "./memory.ts";
 import type { TableRead } from "./saved.ts";
 import type { DnstapSettings } from "./tap.ts";

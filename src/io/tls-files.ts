@@ -5,7 +5,7 @@
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import type { PeerCertificate, SecureContext, SecureContextOptions } from "node:tls";
-import { readRegular } from "./file.ts";
+import { readRegular } from "../system/file.ts";
 
 /** Node's own TLS. Only who uses it waits until it is loaded, and no start does. */
 export const tls = () => process.getBuiltinModule("node:tls");

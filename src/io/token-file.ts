@@ -4,7 +4,7 @@
  * its new content is not a token, the last good one stays in use.
  */
 import { statSync } from "node:fs";
-import { readRegular } from "./file.ts";
+import { readRegular } from "../system/file.ts";
 
 const TOKEN = /^[A-Za-z0-9._~+/-]+=*$/;
 /** Octets. */

@@ -26,12 +26,12 @@ import { dirname, join } from "node:path";
 import { isTransient, reasonOf } from "../base/reason.ts";
 import { hasOwnFile } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
+import { sha256 } from "../system/digest.ts";
 import { condense } from "../transfer/difference.ts";
 import { encodeEntry, MARK_SIZE } from "../transfer/journal.ts";
 import type { TransferStep } from "../transfer/receive.ts";
 import { encodeUpdatesHead, readUpdates, stepsAfter, type UpdateLog } from "../transfer/updates.ts";
 import { serialNewer, soaSerial } from "../zone/serial.ts";
-import { sha256 } from "./digest.ts";
 import { journalPath } from "./journal-file.ts";
 import { syncFolder, writePieces } from "./zone-file.ts";
 

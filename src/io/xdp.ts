@@ -9,7 +9,7 @@ import { getSystemErrorName } from "node:util";
 import { assert } from "../base/assert.ts";
 import { POLICY_TALLIES_AT } from "../layout/gen/counters.ts";
 import { UDP_PLAIN_SIZE_MAX } from "../layout/limits.ts";
-import { writeAddress } from "./address.ts";
+import { writeAddress } from "../system/address.ts";
 import type { MemoryMaps } from "./mapped.ts";
 import type { NativeAddon } from "./native.ts";
 

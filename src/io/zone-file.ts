@@ -22,8 +22,8 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 import { reasonOf } from "../base/reason.ts";
+import { makeFolder } from "../system/folder.ts";
 import type { SoaTimes } from "../transfer/secondary.ts";
-import { makeFolder } from "./folder.ts";
 
 /** A zone file while it is written. */
 export interface ZoneFileWriter {

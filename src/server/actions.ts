@@ -17,12 +17,13 @@ import { exitCodes } from "../cli/verb-rows.ts";
 import { isLoopback, listenText } from "../config/listen.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { UpgradeStatus } from "../control/documents.ts";
-import { defaultCountryFile } from "../io/default-country.ts";
-import { makeFolder } from "../io/folder.ts";
-import { collectAfterStart } from "../io/garbage.ts";
 import { loadCurrentNative } from "../io/native-sources.ts";
 import { hasSavedTable } from "../io/saved-name.ts";
 import { trimRegularly } from "../io/spare-memory.ts";
+import { defaultCountryFile } from "../system/default-country.ts";
+import { makeFolder } from "../system/folder.ts";
+import { collectAfterStart } from "../system/garbage.ts";
+import { version } from "../system/version.ts";
 import { guardThread } from "../telemetry/guard.ts";
 import { createLog } from "../telemetry/log.ts";
 import { logLine, writeStderr } from "../telemetry/stderr.ts";
@@ -35,7 +36,6 @@ import { findLastGood } from "./last-good.ts";
 import type { LastGood } from "./messages.ts";
 import { type Daemon, type DaemonOptions, startDaemon } from "./supervisor.ts";
 import type { ServiceManager } from "./systemd.ts";
-import { version } from "./version.ts";
 
 /** The longest that `azimuth stop` waits: a large table is saved before the end. Milliseconds. */
 const END_WAIT_MS = 60_000;

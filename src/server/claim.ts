@@ -17,8 +17,8 @@ import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../base/reason.ts";
-import { isRunning } from "../io/running.ts";
 import type { ListenAddress } from "../io/threads.ts";
+import { isRunning } from "../system/running.ts";
 
 /** Rejects with words for people, which name the address, if one of them cannot be had. */
 export async function claimAddresses(

@@ -14,14 +14,14 @@ import type { ControlEffect } from "../control/effect.ts";
 import type { ControlEvent } from "../control/event.ts";
 import { type ControlCore, isAwaited } from "../control/state.ts";
 import { nameFromText } from "../dns/names.ts";
-import { defaultCountryFile } from "../io/default-country.ts";
-import { sha256 } from "../io/digest.ts";
 import { createMemory, type Memory } from "../io/memory.ts";
 import { createPublisher, type Publisher, publish, writePlans } from "../io/publisher.ts";
 import { type UpdatesFinder, updatesFinder } from "../io/updates-file.ts";
 import { applyPeriods, plannedEnds } from "../resource/periods.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import type { GeoMap } from "../resource/types.ts";
+import { defaultCountryFile } from "../system/default-country.ts";
+import { sha256 } from "../system/digest.ts";
 import { buildSteering } from "../table/build-steering.ts";
 import { fileFaults } from "./certificates.ts";
 

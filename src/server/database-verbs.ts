@@ -9,8 +9,8 @@ import type { DatabaseOutcome, DatabaseStatus, DatabaseWish, Refusal } from "../
 import { loadConfig } from "../config/load.ts";
 import type { DatabaseConfig } from "../config/node-databases.ts";
 import { databaseStatus } from "../io/database-files.ts";
-import { defaultCountryFile } from "../io/default-country.ts";
-import { readRegular } from "../io/file.ts";
+import { defaultCountryFile } from "../system/default-country.ts";
+import { readRegular } from "../system/file.ts";
 import { putDatabase, rollbackDatabase, updateDatabase } from "./databases.ts";
 
 export async function listDatabases(config: string): Promise<readonly DatabaseStatus[] | Refusal> {

@@ -34,10 +34,10 @@ import {
   writeNote,
 } from "../io/database-files.ts";
 import { type Downloaded, type DownloadWish, download, type Version } from "../io/download.ts";
-import { FILE_SIZE_MAX } from "../io/file.ts";
 import { readMmdb } from "../io/mmdb.ts";
 import { readToken } from "../io/token-file.ts";
 import { beginZoneFile } from "../io/zone-file.ts";
+import { FILE_SIZE_MAX } from "../system/file.ts";
 import { whatIf } from "./what-if.ts";
 
 /** The largest databases have a gigabyte or two: minutes on a slow line. */

@@ -13,8 +13,6 @@ import { loadConfig } from "../config/load.ts";
 import { readConfig } from "../config/read-text.ts";
 import { withoutNode } from "../config/shared.ts";
 import { parseYaml } from "../config/yaml.ts";
-import { defaultCountryFile } from "../io/default-country.ts";
-import { readRegular } from "../io/file.ts";
 import { receiveFrames, sendFrame } from "../io/frames.ts";
 import { CHANGE_SIZE_MAX } from "../revision/changes.ts";
 import type { FleetQuestion, FleetReply } from "../revision/documents.ts";
@@ -24,6 +22,8 @@ import {
   isInside,
   SHARED_CONFIG_NAME,
 } from "../revision/revision.ts";
+import { defaultCountryFile } from "../system/default-country.ts";
+import { readRegular } from "../system/file.ts";
 import { lookAhead } from "../zone/ahead.ts";
 import { serverIn } from "./claim.ts";
 

@@ -11,8 +11,8 @@ import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { reasonOf } from "../base/reason.ts";
 import type { ImportedFile } from "../config/import-draft.ts";
-import { readRegular } from "../io/file.ts";
-import { makeFolder } from "../io/folder.ts";
+import { readRegular } from "../system/file.ts";
+import { makeFolder } from "../system/folder.ts";
 
 export interface FileRefusal {
   readonly file: string;

@@ -11,8 +11,8 @@ import { importGdnsd } from "../config/import-gdnsd.ts";
 import { importKnot } from "../config/import-knot.ts";
 import { importNsd } from "../config/import-nsd.ts";
 import type { WalkedDatabase } from "../geo/types.ts";
-import { readRegular } from "../io/file.ts";
 import { readMmdb } from "../io/mmdb.ts";
+import { readRegular } from "../system/file.ts";
 import { writeImported } from "./import-files.ts";
 
 /** A list of a hundred thousand zones has some ten million octets. */

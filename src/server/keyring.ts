@@ -20,11 +20,11 @@ import {
   tsigSecretOf,
   webhookSecretOf,
 } from "../config/secret-text.ts";
-import { readRegular } from "../io/file.ts";
 import { readToken } from "../io/token-file.ts";
 import type { WantedKey } from "../io/transfer-link.ts";
 import { COOKIE_SECRETS_MAX } from "../layout/limits.ts";
 import type { DesiredState, TsigKey } from "../resource/types.ts";
+import { readRegular } from "../system/file.ts";
 
 /** Beyond it a file is none of secrets. Octets. */
 const FILE_SIZE_MAX = 4096;

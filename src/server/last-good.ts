@@ -21,9 +21,9 @@ import { deserialize, serialize } from "node:v8";
 import type { Fault } from "../base/faults.ts";
 import { readConfig } from "../config/read-text.ts";
 import { octetsDigest } from "../config/text-digest.ts";
-import { defaultCountryFile, movedCountryFile } from "../io/default-country.ts";
 import { writePieces } from "../io/zone-file.ts";
 import { changeState, type StateChanges, stateChanges } from "../resource/changes.ts";
+import { defaultCountryFile, movedCountryFile } from "../system/default-country.ts";
 import { guessFolder } from "./guess.ts";
 import type { LastGood, Packed } from "./messages.ts";
 

@@ -3,7 +3,7 @@
  * Follows the addresses of the machine while the server runs: has the threads bind new ones, and
  * reports what is served. It polls, because Node.js has no event for a change of addresses.
  */
-import type { BoundAddress } from "../io/address.ts";
+import type { BoundAddress } from "../system/address.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Listeners } from "./listeners.ts";
 import type { ListeningReport } from "./messages.ts";

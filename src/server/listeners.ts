@@ -16,9 +16,9 @@
  */
 import { listenText } from "../config/listen.ts";
 import type { NodeConfig } from "../config/node.ts";
-import type { BoundAddress } from "../io/address.ts";
 import { reservePorts } from "../io/reserve.ts";
 import type { ListenAddress, StreamSettings } from "../io/threads.ts";
+import type { BoundAddress } from "../system/address.ts";
 import { claimAddresses, refuseAddress, whyMissing } from "./claim.ts";
 import type { Inheritance } from "./inheritance.ts";
 import { type MachineAddress, machineAddresses } from "./machine-addresses.ts";

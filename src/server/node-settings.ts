@@ -26,9 +26,9 @@ import { COOKIE_SECRET_SIZE, IDENTITY_SIZE_MAX } from "../layout/limits.ts";
 import { identityMarks, limitModes, requestActions, settingsFlags } from "../layout/settings.ts";
 import { apexOf } from "../resource/changes.ts";
 import type { Zone } from "../resource/types.ts";
+import { version } from "../system/version.ts";
 import type { OtlpSettings } from "../telemetry/otlp.ts";
 import { cookieSecrets } from "./keyring.ts";
-import { version } from "./version.ts";
 
 export interface NodeSettings {
   /**

@@ -14,8 +14,8 @@ import type { Actions, Refusal, ZoneDiffReport, ZoneReport } from "../cli/action
 import { compileZone, readZone } from "../compile/zone.ts";
 import { loadConfig } from "../config/load.ts";
 import { lowerName, nameFromText, nameToText } from "../dns/names.ts";
-import { defaultCountryFile } from "../io/default-country.ts";
 import type { SteeredName } from "../resource/types.ts";
+import { defaultCountryFile } from "../system/default-country.ts";
 import { diffZones } from "../zone/diff.ts";
 import { diffLines } from "../zone/master.ts";
 import { scanZone } from "../zone/scan.ts";

@@ -7,7 +7,7 @@
  */
 import { textOf } from "../base/text.ts";
 import { type Address, parseLogged, parsePrefix } from "../geo/prefix.ts";
-import { readRegular } from "../io/file.ts";
+import { readRegular } from "../system/file.ts";
 import { capturedClients, isCapture } from "./capture.ts";
 import type { SampleClient } from "./samples.ts";
 

@@ -10,7 +10,6 @@
 
 import { Worker } from "node:worker_threads";
 import type { NodeConfig } from "../config/node.ts";
-import { includesAddress } from "../io/address.ts";
 import { counterBlock, type Memory } from "../io/memory.ts";
 import type {
   DataPlane,
@@ -27,13 +26,14 @@ import type {
 } from "../io/threads.ts";
 import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../layout/gen/control.ts";
 import { READER_STATE_ABSENT, READER_STATE_STARTING } from "../layout/gen/enums.ts";
+import { includesAddress } from "../system/address.ts";
+import { version } from "../system/version.ts";
 import { goOffline } from "../table/publish.ts";
 import { isAlive } from "./entries.ts";
 import type { Inheritance } from "./inheritance.ts";
 import { otlpOf } from "./node-settings.ts";
 import { firstMessage, type SupervisedThreads } from "./supervised-threads.ts";
 import type { TransferThread } from "./transfer-thread.ts";
-import { version } from "./version.ts";
 
 /** By the role of the UDP sockets, where a role has both transports. */
 export type Wanted = Readonly<Record<"udp" | "tls" | "https" | "proxy", readonly ListenAddress[]>>;

@@ -7,9 +7,9 @@
  */
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import type { Worker } from "node:worker_threads";
-import type { BoundAddress } from "../io/address.ts";
 import { reservePorts } from "../io/reserve.ts";
 import { publishTable, type TableRead } from "../io/saved.ts";
+import type { BoundAddress } from "../system/address.ts";
 import { spareThread } from "./entries.ts";
 import type { Inheritance } from "./inheritance.ts";
 import type { Listeners } from "./listeners.ts";

@@ -22,16 +22,17 @@ import { CONTROL_SOCKET_NAME } from "../api/socket.ts";
 import { TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { UpgradeStatus } from "../control/documents.ts";
-import type { BoundAddress } from "../io/address.ts";
 import type { Memory } from "../io/memory.ts";
 import type { LoadedNative } from "../io/native.ts";
 import { loadCurrentNative } from "../io/native-sources.ts";
-import { engineGivesWay } from "../io/priority.ts";
 import { sweepSaved } from "../io/saved.ts";
 import { hasSavedTable } from "../io/saved-name.ts";
 import type { TlsReport } from "../io/threads.ts";
 import { needsTransfer } from "../io/transfer-link.ts";
 import { CONTROL_BLOCK_STOP } from "../layout/gen/control.ts";
+import type { BoundAddress } from "../system/address.ts";
+import { engineGivesWay } from "../system/priority.ts";
+import { version } from "../system/version.ts";
 import type { Log } from "../telemetry/log.ts";
 import { claimFolder, Unwritable } from "./claim.ts";
 import { type ControlThread, createControlThread } from "./control-thread.ts";
@@ -53,7 +54,6 @@ import { createSupervisedThreads } from "./supervised-threads.ts";
 import { createTransferThread } from "./transfer-thread.ts";
 import type { Upgrader } from "./upgrade.ts";
 import { refuseSystem } from "./usable.ts";
-import { version } from "./version.ts";
 import { createXdpThread, prepareXdp, type XdpGround } from "./xdp-thread.ts";
 
 export interface Daemon {

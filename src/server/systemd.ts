@@ -15,9 +15,9 @@ import { execFile } from "node:child_process";
 import { getSystemErrorMessage } from "node:util";
 import type { UpgradeStatus } from "../control/documents.ts";
 import { composeQuery } from "../dns/compose.ts";
-import type { BoundAddress } from "../io/address.ts";
 import { askUdp } from "../io/ask-udp.ts";
 import { loadNative, type NativeAddon } from "../io/native.ts";
+import type { BoundAddress } from "../system/address.ts";
 
 export interface ServiceManager {
   /**

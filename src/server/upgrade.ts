@@ -16,6 +16,7 @@ import { noUpgrade, UPGRADE_WAIT_SECS, type UpgradeStatus } from "../control/doc
 import { addCounters, readCounters } from "../io/counter-values.ts";
 import { counterBlock, type Memory } from "../io/memory.ts";
 import { COUNTER_BLOCK_WORDS } from "../layout/gen/counters.ts";
+import { findVersion, version } from "../system/version.ts";
 import { requireRoom, serverIn, untilReleased } from "./claim.ts";
 import type { ControlThread } from "./control-thread.ts";
 import type { Counts, Offer } from "./handover.ts";
@@ -24,7 +25,6 @@ import type { ReaderThreads } from "./reader-threads.ts";
 import { renumbered, type Successor, startSuccessor } from "./successor.ts";
 import type { SupervisedThreads } from "./supervised-threads.ts";
 import type { Claim, DaemonOptions } from "./supervisor.ts";
-import { findVersion, version } from "./version.ts";
 
 /** Threads that write into the state folder, or need what does, in the order in which they end. */
 const WRITERS = ["transfer", "raft", "control", "prober", "xdp"] as const;

@@ -9,7 +9,7 @@ import { mkdirSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import type { Message } from "../../src/dns/message.ts";
-import type { BoundAddress } from "../../src/io/address.ts";
+import type { BoundAddress } from "../../src/system/address.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { askUdp, frame, openStream } from "../support/daemon-client.ts";
 import { nativeForTests } from "../support/native.ts";

@@ -5,7 +5,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { createServer } from "node:http";
 import { type TestContext, test } from "node:test";
 import { recordToText } from "../../src/dns/text.ts";
-import type { BoundAddress } from "../../src/io/address.ts";
+import type { BoundAddress } from "../../src/system/address.ts";
 import { createSite, type Site, until } from "../support/daemon.ts";
 import { ask, askUdp } from "../support/daemon-client.ts";
 import {

@@ -10,7 +10,6 @@ import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { Worker } from "node:worker_threads";
 import { composeQuery } from "../../src/dns/compose.ts";
-import type { BoundAddress } from "../../src/io/address.ts";
 import { counterBlock } from "../../src/io/memory.ts";
 import { publish } from "../../src/io/publisher.ts";
 import type { ReaderData, ReaderReady } from "../../src/io/threads.ts";
@@ -24,6 +23,7 @@ import {
   HISTOGRAM_WORDS,
 } from "../../src/layout/gen/counters.ts";
 import { EPOCH_MAX } from "../../src/layout/limits.ts";
+import type { BoundAddress } from "../../src/system/address.ts";
 import { minObserved, observedBy } from "../../src/table/publish.ts";
 import { until } from "../support/daemon.ts";
 import { ask, askUdp, exchange, rdataOf, startLoad } from "../support/daemon-client.ts";

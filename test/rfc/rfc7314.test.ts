@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { type Message } from "../../src/dns/message.ts";
-import { type BoundAddress } from "../../src/io/address.ts";
+import { type BoundAddress } from "../../src/system/address.ts";
 import {
   createSite,
   type Site,

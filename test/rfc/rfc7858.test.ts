@@ -9,7 +9,6 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { promisify } from "node:util";
-import type { BoundAddress } from "../../src/io/address.ts";
 import type { TcpLimits } from "../../src/io/threads.ts";
 import {
   COUNTER_QUERIES_TCP,
@@ -17,6 +16,7 @@ import {
   COUNTER_TLS_ACCEPTED,
   COUNTER_TLS_FAILED,
 } from "../../src/layout/gen/counters.ts";
+import type { BoundAddress } from "../../src/system/address.ts";
 import { newCertificate, type Pem, skipTls as skip } from "../support/certificates.ts";
 import { until } from "../support/daemon.ts";
 import { collect, frame, framed } from "../support/daemon-client.ts";

@@ -12,7 +12,7 @@ import {
   readMessage,
 } from "../../src/dns/message.ts";
 import { recordToText } from "../../src/dns/text.ts";
-import type { BoundAddress } from "../../src/io/address.ts";
+import type { BoundAddress } from "../../src/system/address.ts";
 import { PATIENCE_MS } from "./daemon.ts";
 
 export interface Reply {

@@ -16,8 +16,8 @@ import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { stringify } from "yaml";
-import type { BoundAddress } from "../../src/io/address.ts";
 import type { Daemon } from "../../src/server/supervisor.ts";
+import type { BoundAddress } from "../../src/system/address.ts";
 import { type MmdbValue, writeMmdb } from "./mmdb-writer.ts";
 import { LAUNCHER, start } from "./program.ts";
 

@@ -6,7 +6,7 @@ import { composeMessage, composeQuery } from "../../src/dns/compose.ts";
 import { Opcode } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { signRequest, type TsigKey } from "../../src/dns/tsig.ts";
-import type { BoundAddress } from "../../src/io/address.ts";
+import type { BoundAddress } from "../../src/system/address.ts";
 import { tsigCrypto } from "../../workers/transfer/tsig.ts";
 import { createSite, type Site, until } from "./daemon.ts";
 import { ask, askUdp, framed, parse } from "./daemon-client.ts";

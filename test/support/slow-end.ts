@@ -6,10 +6,10 @@ import { MessageChannel } from "node:worker_threads";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { EdnsOption, Opcode, Rcode } from "../../src/dns/iana.ts";
 import type { Edns, Message } from "../../src/dns/message.ts";
-import type { BoundAddress } from "../../src/io/address.ts";
 import { settingsOff, writeSettings } from "../../src/io/settings.ts";
 import type { SlowAsk, SlowReply, SlowRequest } from "../../src/io/slow.ts";
 import { createSlowLink, type SlowLink } from "../../src/io/slow-link.ts";
+import type { BoundAddress } from "../../src/system/address.ts";
 import { exchange, parse } from "./daemon-client.ts";
 
 export interface SlowEnd {

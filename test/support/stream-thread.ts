@@ -8,9 +8,6 @@ import { createLimiter } from "../../src/answer/limit.ts";
 import { chargeTime } from "../../src/answer/limit-time.ts";
 import { createSettings, observeSettings } from "../../src/answer/settings.ts";
 import { parsePrefix } from "../../src/geo/prefix.ts";
-import type { BoundAddress } from "../../src/io/address.ts";
-import { writeAddress } from "../../src/io/address.ts";
-import { monotonicMs } from "../../src/io/clock.ts";
 import { counterBlock } from "../../src/io/memory.ts";
 import { type LimitValues, limitsOff, settingsOff, writeSettings } from "../../src/io/settings.ts";
 import type { SlowAsk, SlowRequest } from "../../src/io/slow.ts";
@@ -21,6 +18,9 @@ import type {
   StreamSettings,
   TcpLimits,
 } from "../../src/io/threads.ts";
+import type { BoundAddress } from "../../src/system/address.ts";
+import { writeAddress } from "../../src/system/address.ts";
+import { monotonicMs } from "../../src/system/clock.ts";
 import { workerEntry } from "./program.ts";
 import { readerData } from "./readers.ts";
 import { createWorld } from "./world.ts";

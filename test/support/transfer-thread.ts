@@ -15,7 +15,6 @@ import { Class, Type } from "../../src/dns/iana.ts";
 import type { Edns } from "../../src/dns/message.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { recordToText } from "../../src/dns/text.ts";
-import { writeAddress } from "../../src/io/address.ts";
 import { createMemory, type Memory } from "../../src/io/memory.ts";
 import { createPublisher, type Publisher, publish, reclaimAll } from "../../src/io/publisher.ts";
 import type { SlowAsk, SlowReply } from "../../src/io/slow.ts";
@@ -28,6 +27,7 @@ import type {
 import { TRANSPORT_TCP } from "../../src/layout/gen/enums.ts";
 import type { ZoneTransfer } from "../../src/resource/types.ts";
 import type { TransferData } from "../../src/server/messages.ts";
+import { writeAddress } from "../../src/system/address.ts";
 import type { BuiltZone } from "../../src/table/build-zone.ts";
 import { parse } from "./daemon-client.ts";
 import { NO_TRANSFER } from "./no-transfer.ts";

@@ -20,7 +20,6 @@ import { foldMap } from "../../src/geo/build.ts";
 import { readResolvers } from "../../src/geo/resolvers.ts";
 import type { FoldedMap, WalkedDatabase } from "../../src/geo/types.ts";
 import type { EndpointVerdict } from "../../src/health/verdict.ts";
-import { sha256 } from "../../src/io/digest.ts";
 import { counterBlock, type Memory, mapMemory, READER_WORDS } from "../../src/io/memory.ts";
 import {
   createPublisher,
@@ -42,6 +41,7 @@ import { createGroups, type GroupTable } from "../../src/steer/groups.ts";
 import type { PolicyStructure } from "../../src/steer/lines.ts";
 import { planRegion } from "../../src/steer/plans.ts";
 import { strengthOf } from "../../src/steer/strength.ts";
+import { sha256 } from "../../src/system/digest.ts";
 import { buildMap } from "../../src/table/build-map.ts";
 import { buildSteering } from "../../src/table/build-steering.ts";
 import { type BuiltZone, buildZone } from "../../src/table/build-zone.ts";

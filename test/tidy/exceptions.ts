@@ -52,7 +52,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/cli/fleet-text.ts": "test/unit/cli/run-fleet.test.ts prints all of them",
   "src/cli/fleet-verbs.ts": "rows; test/unit/cli/verbs.test.ts checks those of all verbs",
   "src/config/schema-cluster.ts": "rows; test/unit/config/node-cluster.test.ts reads them",
-  "src/io/descriptors.ts": "test/e2e/upgrade.test.ts hands sockets of both kinds over",
+  "src/system/descriptors.ts": "test/e2e/upgrade.test.ts hands sockets of both kinds over",
   "src/server/upgrade.ts": "test/e2e/upgrade.test.ts has one program take over and one fail",
   "workers/raft/follow-install.ts": "test/unit/workers/raft/run-follow.test.ts installs revisions",
   "workers/raft/follow-kept.ts": "test/unit/workers/raft/receiver.test.ts starts from it",
@@ -145,7 +145,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/api/page/lists.ts": "test/e2e/api-page.test.ts reads and searches them, in a browser",
   "src/api/page/main.ts": "test/e2e/api-page.test.ts opens the whole page in a browser",
   "src/api/page/world-map.ts": "test/e2e/api-page.test.ts chooses POPs on it, in a browser",
-  "src/server/version.ts": "reads package.json; test/unit/cli shows what --version prints",
+  "src/system/version.ts": "reads package.json; test/unit/cli shows what --version prints",
 };
 
 /** Packages that the core may import: they are pure functions of their arguments. */

@@ -30,7 +30,6 @@ import {
   offeredTo,
   readNote,
 } from "../../src/io/database-files.ts";
-import { receiveFile } from "../../src/io/receive-file.ts";
 import type { GeoMap } from "../../src/resource/types.ts";
 import {
   type DatabaseOrder,
@@ -38,6 +37,7 @@ import {
   startDatabaseThread,
 } from "../../src/server/database-thread.ts";
 import type { LastGood } from "../../src/server/messages.ts";
+import { receiveFile } from "../../src/system/receive-file.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Family } from "../../src/telemetry/metrics.ts";
 import type { TransitionRing } from "../../src/telemetry/transitions.ts";

@@ -11,15 +11,15 @@ import { join } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { HELPER_SIZE_MIN, isOneBatch } from "../../src/compile/batches.ts";
 import { beginPool } from "../../src/compile/pool.ts";
-import { collectAfterStart } from "../../src/io/garbage.ts";
 import { KNOWN_ZONES_NAME } from "../../src/io/known-zones.ts";
-import { giveWay, NICE_CONTROL } from "../../src/io/priority.ts";
 import type {
   ConfigurationOrder,
   ControlCommand,
   ControlData,
   LastGood,
 } from "../../src/server/messages.ts";
+import { collectAfterStart } from "../../src/system/garbage.ts";
+import { giveWay, NICE_CONTROL } from "../../src/system/priority.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 

@@ -4,12 +4,12 @@ import { runStart } from "../../src/base/runs.ts";
 import { nameToText } from "../../src/dns/names.ts";
 import { counterBlock } from "../../src/io/memory.ts";
 import { tableUse } from "../../src/io/publisher.ts";
-import { socketDrops } from "../../src/io/socket-drops.ts";
 import { answersByPart, answersByPop } from "../../src/io/tallies.ts";
 import type { ReaderInfo } from "../../src/io/threads.ts";
 import { answersByZone } from "../../src/io/zone-tallies.ts";
 import { histograms } from "../../src/layout/counters.ts";
 import { HISTOGRAM_ANSWER_TIME, HISTOGRAM_WORDS } from "../../src/layout/gen/counters.ts";
+import { socketDrops } from "../../src/system/socket-drops.ts";
 import { currentEpoch } from "../../src/table/publish.ts";
 import {
   counterFamilies,

@@ -19,7 +19,7 @@ import { isBusy } from "../../src/control/publication.ts";
 import type { ControlCore } from "../../src/control/state.ts";
 import type { ServerReport } from "../../src/revision/served.ts";
 import type { ClusterNews, RevisionLoaded } from "../../src/server/messages.ts";
-import { version } from "../../src/server/version.ts";
+import { version } from "../../src/system/version.ts";
 import type { ClusterService } from "./cluster.ts";
 import type { ClusterCertificates } from "./cluster-certificates.ts";
 import type { ConfigurationState } from "./configuration.ts";

@@ -18,9 +18,7 @@ import {
 import { type UpstreamStatus, upstreamStatuses } from "../../src/control/upstreams.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import type { LoadFigures } from "../../src/health/types.ts";
-import { makeFolder } from "../../src/io/folder.ts";
 import { mapMemory } from "../../src/io/memory.ts";
-import { giveWay, NICE_CONTROL } from "../../src/io/priority.ts";
 import { createPublisher, type Publisher } from "../../src/io/publisher.ts";
 import type { ThreadReport, XdpStatus } from "../../src/io/threads.ts";
 import type { SecondaryStatus } from "../../src/io/transfer-link.ts";
@@ -35,7 +33,9 @@ import type {
   Packed,
 } from "../../src/server/messages.ts";
 import { createNodeSettings, createZoneKinds } from "../../src/server/node-settings.ts";
-import { version } from "../../src/server/version.ts";
+import { makeFolder } from "../../src/system/folder.ts";
+import { giveWay, NICE_CONTROL } from "../../src/system/priority.ts";
+import { version } from "../../src/system/version.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 import { findZone, readZoneHeader, type TableImage } from "../../src/table/table-image.ts";
 import { createLog, type Log } from "../../src/telemetry/log.ts";

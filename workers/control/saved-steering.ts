@@ -8,11 +8,11 @@
  */
 import type { SavedSteering } from "../../src/control/state.ts";
 import type { Region } from "../../src/geo/types.ts";
-import { sha256 } from "../../src/io/digest.ts";
 import type { Publisher } from "../../src/io/publisher.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
 import { readLastGood } from "../../src/server/last-good.ts";
 import type { ControlData } from "../../src/server/messages.ts";
+import { sha256 } from "../../src/system/digest.ts";
 import { buildSteering } from "../../src/table/build-steering.ts";
 import { equalDigests } from "../../src/table/digest.ts";
 import { regionsOf } from "../../src/table/map-regions.ts";

@@ -17,12 +17,12 @@ import { reasonOf } from "../../src/base/reason.ts";
 import { isStagedId } from "../../src/base/staged-id.ts";
 import { loadConfig } from "../../src/config/load.ts";
 import type { ControlCore } from "../../src/control/state.ts";
-import { defaultCountryFile } from "../../src/io/default-country.ts";
 import { writePieces } from "../../src/io/zone-file.ts";
 import { type Staged, type WithStaged, withStaged } from "../../src/resource/staged.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
 import { STAGE_FILE } from "../../src/revision/revision.ts";
 import type { ClusterNews, ControlData, StagedRevision } from "../../src/server/messages.ts";
+import { defaultCountryFile } from "../../src/system/default-country.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Catalogs } from "./catalogs.ts";
 import {

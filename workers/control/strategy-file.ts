@@ -16,9 +16,9 @@ import { basename } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { reasonOf } from "../../src/base/reason.ts";
 import type { StrategyQuestion } from "../../src/control/strategies.ts";
-import { readRegular } from "../../src/io/file.ts";
 import type { StrategyAnswer } from "../../src/plugins/strategy.ts";
 import { type StrategyReport, startStrategyThread } from "../../src/server/strategy-thread.ts";
+import { readRegular } from "../../src/system/file.ts";
 
 /** G3: the first wait and the longest. Milliseconds. */
 const RETRY_MS = 5000;

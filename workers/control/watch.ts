@@ -30,7 +30,7 @@
 import { closeSync, type FSWatcher, fstatSync, lstatSync, readSync, watch } from "node:fs";
 import { basename, dirname, join, sep } from "node:path";
 import { type FileStamp, stampOf } from "../../src/compile/zone.ts";
-import { openRegular } from "../../src/io/file.ts";
+import { openRegular } from "../../src/system/file.ts";
 import { createFolderEvents, type FolderEvents, type Members } from "./folder-events.ts";
 
 export type OnChange = (files: readonly string[], members: Members) => void;

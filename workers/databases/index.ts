@@ -2,10 +2,10 @@
 /** Thread database: does one job with one geographic database, reports the result, and ends. */
 import { parentPort, workerData } from "node:worker_threads";
 import type { DatabaseOutcome } from "../../src/control/databases.ts";
-import { readRegular } from "../../src/io/file.ts";
-import { giveWay, NICE_COMPILE } from "../../src/io/priority.ts";
 import type { DatabaseJob } from "../../src/server/database-thread.ts";
 import { putDatabase, rollbackDatabase, updateDatabase } from "../../src/server/databases.ts";
+import { readRegular } from "../../src/system/file.ts";
+import { giveWay, NICE_COMPILE } from "../../src/system/priority.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 
 guardThread("database");

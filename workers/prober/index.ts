@@ -14,9 +14,9 @@ import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { hasTls } from "../../src/health/targets.ts";
 import type { ControlTarget } from "../../src/health/types.ts";
 import { createAuthorities } from "../../src/io/authorities.ts";
-import { collectAfterStart } from "../../src/io/garbage.ts";
 import { createTokens } from "../../src/io/token-file.ts";
 import { startProbes } from "../../src/plugins/registry.ts";
+import { collectAfterStart } from "../../src/system/garbage.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import { createProber, type ProberCommand } from "./rounds.ts";
 

@@ -5,8 +5,8 @@
  * vote.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import { collectAfterStart } from "../../src/io/garbage.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../src/server/messages.ts";
+import { collectAfterStart } from "../../src/system/garbage.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import { runRaft } from "./run.ts";
 

@@ -7,8 +7,8 @@
  */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { makeFolder } from "../../src/io/folder.ts";
 import { writePieces } from "../../src/io/zone-file.ts";
+import { makeFolder } from "../../src/system/folder.ts";
 import { isDiskError } from "./disk.ts";
 
 export interface LogOrigin {

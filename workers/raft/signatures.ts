@@ -12,8 +12,8 @@
  */
 import { createPrivateKey, type KeyObject, sign, verify, X509Certificate } from "node:crypto";
 import { encode } from "@msgpack/msgpack";
-import { readRegular } from "../../src/io/file.ts";
 import { isCertificateFor, isValidNow, PEM_SIZE_MAX } from "../../src/io/tls-files.ts";
+import { readRegular } from "../../src/system/file.ts";
 import type { Published, Signed } from "./follow-frames.ts";
 
 /** Nothing else that is signed with this key begins like this. */

@@ -6,11 +6,12 @@
  * Between `begin` and `end` the reader holds the table, so nothing may wait there. The result of
  * `answer` is valid only until the next message.
  */
-import { monotonicMs } from "../../src/io/clock.ts";
+
 import { putQuestion, questionOf, type SlowQuestion } from "../../src/io/slow-link.ts";
 import { TRANSPORT_UDP, VERDICT_SLOW } from "../../src/layout/gen/enums.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { TCP_SIZE_MAX, UDP_SIZE_MAX } from "../../src/layout/limits.ts";
+import { monotonicMs } from "../../src/system/clock.ts";
 import { goOffline, observeRoot } from "../../src/table/publish.ts";
 import { tableViews } from "../../src/table/reader.ts";
 import { countTurn, type Reader } from "../boot.ts";

@@ -12,11 +12,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { parentPort } from "node:worker_threads";
 import { resetSocket } from "../../src/base/reset.ts";
-import type { BoundAddress } from "../../src/io/address.ts";
-import { writeAddress } from "../../src/io/address.ts";
-import { datagramDescriptor, serverDescriptor } from "../../src/io/descriptors.ts";
 import { addDurations } from "../../src/io/durations.ts";
-import { collectAfterStart } from "../../src/io/garbage.ts";
 import { reservePorts } from "../../src/io/reserve.ts";
 import { createSettingsMirror, type SettingsMirror } from "../../src/io/settings-mirror.ts";
 import { createSlowLink, SLOW_WAITING_MAX } from "../../src/io/slow-link.ts";
@@ -34,6 +30,10 @@ import {
   TRANSPORT_TCP,
   TRANSPORT_TLS,
 } from "../../src/layout/gen/enums.ts";
+import type { BoundAddress } from "../../src/system/address.ts";
+import { writeAddress } from "../../src/system/address.ts";
+import { datagramDescriptor, serverDescriptor } from "../../src/system/descriptors.ts";
+import { collectAfterStart } from "../../src/system/garbage.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import { addCounts, askForTransfer, bootReader, openSockets, setReaderState } from "../boot.ts";
 import { createSocketSet, type HeldSocket } from "../sockets.ts";

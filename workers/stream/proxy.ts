@@ -14,7 +14,6 @@ import type { RemoteInfo, Socket as UdpSocket } from "node:dgram";
 import type { Socket } from "node:net";
 import { resetSocket } from "../../src/base/reset.ts";
 import { contains, type Prefix } from "../../src/geo/prefix.ts";
-import { writeAddress } from "../../src/io/address.ts";
 import { replyWith } from "../../src/io/slow-link.ts";
 import type { ListenAddress } from "../../src/io/threads.ts";
 import {
@@ -25,6 +24,7 @@ import {
 } from "../../src/layout/gen/counters.ts";
 import { TRANSPORT_TCP, TRANSPORT_UDP } from "../../src/layout/gen/enums.ts";
 import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
+import { writeAddress } from "../../src/system/address.ts";
 import { bind } from "../udp/dgram.ts";
 import { type DnsContext, serveFrames } from "./dns.ts";
 import { PROXY_HEADER_SIZE_MAX, type ProxyClient, readProxyHeader } from "./proxy-header.ts";

@@ -21,8 +21,8 @@
 import { createLimiter, PASS } from "../../src/answer/limit.ts";
 import { chargeTime, isTimeLimited, limitTime } from "../../src/answer/limit-time.ts";
 import { createSettings, observeSettings } from "../../src/answer/settings.ts";
-import { monotonicMs } from "../../src/io/clock.ts";
 import { COUNTER_STREAM_MICROS } from "../../src/layout/gen/counters.ts";
+import { monotonicMs } from "../../src/system/clock.ts";
 
 /** Whose work it is, as in a slot. */
 export interface Payer {

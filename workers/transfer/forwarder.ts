@@ -16,7 +16,6 @@ import type { Message } from "../../src/dns/message.ts";
 import { lowerName, nameToText } from "../../src/dns/names.ts";
 import { type AnswerCache, type Cached, createAnswerCache } from "../../src/forward/cache.ts";
 import { type KeptAnswer, keepAnswer, writeAnswer } from "../../src/forward/reply.ts";
-import { monotonicMs } from "../../src/io/clock.ts";
 import type { WantedZone } from "../../src/io/transfer-link.ts";
 import {
   COUNTER_FORWARD_ASKED,
@@ -25,6 +24,7 @@ import {
   COUNTER_FORWARD_REFUSED,
   COUNTER_FORWARD_STALE,
 } from "../../src/layout/gen/counters.ts";
+import { monotonicMs } from "../../src/system/clock.ts";
 import { mayAsk } from "./asker.ts";
 import type { TransferContext } from "./context.ts";
 import type { Asked, Handler } from "./requests.ts";

@@ -4,9 +4,9 @@
  * workers/transfer/run.ts.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import { collectAfterStart } from "../../src/io/garbage.ts";
-import { giveWay, NICE_CONTROL } from "../../src/io/priority.ts";
 import type { TransferData } from "../../src/server/messages.ts";
+import { collectAfterStart } from "../../src/system/garbage.ts";
+import { giveWay, NICE_CONTROL } from "../../src/system/priority.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import { runTransfer } from "./run.ts";
 

@@ -17,13 +17,13 @@ import {
 } from "../../src/dns/message.ts";
 import { lowerName, nameToText } from "../../src/dns/names.ts";
 import { createAnswerer } from "../../src/io/answerer.ts";
-import { monotonicMs } from "../../src/io/clock.ts";
 import { type Memory, planRowsOf } from "../../src/io/memory.ts";
 import { createSettingsMirror } from "../../src/io/settings-mirror.ts";
 import { putQuestion } from "../../src/io/slow-link.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { TCP_SIZE_MAX } from "../../src/layout/limits.ts";
 import { settingsFlags } from "../../src/layout/settings.ts";
+import { monotonicMs } from "../../src/system/clock.ts";
 import { tableViews } from "../../src/table/reader.ts";
 import { type Handler, replyTo } from "./requests.ts";
 import type { TableWatch } from "./table-watch.ts";

@@ -24,7 +24,6 @@ import { sameOctets } from "../../src/base/octets.ts";
 import { reasonOf } from "../../src/base/reason.ts";
 import { compileZone, stampOf, type ZoneResult } from "../../src/compile/zone.ts";
 import { Type } from "../../src/dns/iana.ts";
-import { sha256 } from "../../src/io/digest.ts";
 import type { UpdateBase, WantedZone } from "../../src/io/transfer-link.ts";
 import { openUpdates, type UpdatesFile, updatesPath } from "../../src/io/updates-file.ts";
 import { beginZoneFile } from "../../src/io/zone-file.ts";
@@ -34,6 +33,7 @@ import {
   COUNTER_UPDATE_FLUSHED,
   COUNTER_UPDATE_FOLDED,
 } from "../../src/layout/gen/counters.ts";
+import { sha256 } from "../../src/system/digest.ts";
 import type { TableViews } from "../../src/table/reader.ts";
 import type { ZoneHeader } from "../../src/table/table-image.ts";
 import { zoneNode, zoneRRsets } from "../../src/table/zone-records.ts";

@@ -3,10 +3,10 @@
 import { Rcode } from "../../src/dns/iana.ts";
 import type { Message } from "../../src/dns/message.ts";
 import { choose } from "../../src/forward/breaker.ts";
-import { monotonicMs } from "../../src/io/clock.ts";
 import type { TransferWanted } from "../../src/io/transfer-link.ts";
 import { printServer } from "../../src/resource/server-address.ts";
 import type { Forwarding } from "../../src/resource/types.ts";
+import { monotonicMs } from "../../src/system/clock.ts";
 import type { TransferContext } from "./context.ts";
 import { createUpstream, type Upstream, type UpstreamQuery } from "./upstream.ts";
 

@@ -25,10 +25,10 @@ import { equalName, lowerName } from "../../src/dns/names.ts";
 import { get32 } from "../../src/dns/sink.ts";
 import { createVerifier, signRequest, type TsigKey } from "../../src/dns/tsig.ts";
 import { systemAuthorities } from "../../src/io/authorities.ts";
-import { readRegular } from "../../src/io/file.ts";
 import { PEM_SIZE_MAX } from "../../src/io/tls-files.ts";
 import type { ServerAddress } from "../../src/resource/server-address.ts";
 import type { Remote } from "../../src/resource/types.ts";
+import { readRegular } from "../../src/system/file.ts";
 import {
   createReceiver,
   type Receipt,

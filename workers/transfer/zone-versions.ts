@@ -13,7 +13,6 @@
 import { join } from "node:path";
 import { sameOctets } from "../../src/base/octets.ts";
 import { nameFromText, nameToText } from "../../src/dns/names.ts";
-import { sha256 } from "../../src/io/digest.ts";
 import {
   type JournalBounds,
   journalPath,
@@ -28,6 +27,7 @@ import {
   COUNTER_JOURNAL_RESTARTED,
 } from "../../src/layout/gen/counters.ts";
 import { apexOf } from "../../src/resource/changes.ts";
+import { sha256 } from "../../src/system/digest.ts";
 import { changedZones, findZoneHeader } from "../../src/table/find-zone.ts";
 import { readZoneHeader, type ZoneHeader } from "../../src/table/table-image.ts";
 import { differenceOf } from "../../src/transfer/difference.ts";

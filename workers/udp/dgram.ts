@@ -14,10 +14,6 @@
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { UDP_SLOT_STRIDE } from "../../src/answer/kernel.ts";
-import type { BoundAddress } from "../../src/io/address.ts";
-import { writeAddress } from "../../src/io/address.ts";
-import { monotonicMs } from "../../src/io/clock.ts";
-import { datagramDescriptor } from "../../src/io/descriptors.ts";
 import { addDurations } from "../../src/io/durations.ts";
 import { questionOf, replyWith, type SlowLink } from "../../src/io/slow-link.ts";
 import type { ListenAddress } from "../../src/io/threads.ts";
@@ -29,6 +25,10 @@ import {
 import { TRANSPORT_UDP, VERDICT_SLOW } from "../../src/layout/gen/enums.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
+import type { BoundAddress } from "../../src/system/address.ts";
+import { writeAddress } from "../../src/system/address.ts";
+import { monotonicMs } from "../../src/system/clock.ts";
+import { datagramDescriptor } from "../../src/system/descriptors.ts";
 import { goOffline, observeRoot } from "../../src/table/publish.ts";
 import { type TableViews, tableViews } from "../../src/table/reader.ts";
 import { countTurn, type Reader } from "../boot.ts";

@@ -9,8 +9,8 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import type { NetworkInterfaceInfo } from "node:os";
-import type { BoundAddress } from "../../src/io/address.ts";
 import type { Door } from "../../src/io/xdp.ts";
+import type { BoundAddress } from "../../src/system/address.ts";
 
 /** What the system says of an interface. */
 export interface Interface {

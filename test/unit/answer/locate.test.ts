@@ -7,7 +7,7 @@ import type { Client } from "../../../src/answer/scratch.ts";
 import { addressFromText } from "../../../src/dns/address.ts";
 import { foldMap } from "../../../src/geo/build.ts";
 import type { FoldedMap } from "../../../src/geo/types.ts";
-import { sha256 } from "../../../src/io/digest.ts";
+import { sha256 } from "../../../src/system/digest.ts";
 import { buildMap } from "../../../src/table/build-map.ts";
 import { tableViews } from "../../../src/table/reader.ts";
 import { findEmbedded } from "../../support/embedded.ts";

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { HELPER_SIZE_MIN } from "../../../src/compile/batches.ts";
 import { createWorkLinks, type WorkLink } from "../../../src/compile/shared-work.ts";
 import { compileZone, stampOf, type ZoneJob } from "../../../src/compile/zone.ts";
-import { sha256 } from "../../../src/io/digest.ts";
+import { sha256 } from "../../../src/system/digest.ts";
 import { createFolder } from "../../support/control.ts";
 import { zoneText } from "../../support/daemon.ts";
 

@@ -11,7 +11,7 @@ import {
   restorePrevious,
   writeNote,
 } from "../../../src/io/database-files.ts";
-import { defaultCountryFile } from "../../../src/io/default-country.ts";
+import { defaultCountryFile } from "../../../src/system/default-country.ts";
 import { createFolder } from "../../support/control.ts";
 
 test("the previous version is kept, and two rollbacks are none", (t) => {

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore } from "../../../src/control/core.ts";
-import { sha256 } from "../../../src/io/digest.ts";
 import { createMemory, type Memory } from "../../../src/io/memory.ts";
 import {
   createPublisher,
@@ -16,6 +15,7 @@ import {
   writePlans,
 } from "../../../src/io/publisher.ts";
 import { pickers } from "../../../src/layout/plan.ts";
+import { sha256 } from "../../../src/system/digest.ts";
 import { buildSteering } from "../../../src/table/build-steering.ts";
 import { readPlan } from "../../../src/table/plans.ts";
 import { currentEpoch, currentRoot, goOffline, observeRoot } from "../../../src/table/publish.ts";

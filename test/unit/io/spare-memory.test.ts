@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { collectGarbage } from "../../../src/io/garbage.ts";
 import { loadNative } from "../../../src/io/native.ts";
 import { trimRegularly } from "../../../src/io/spare-memory.ts";
+import { collectGarbage } from "../../../src/system/garbage.ts";
 import { until } from "../../support/daemon.ts";
 
 const { addon } = loadNative();

@@ -6,7 +6,6 @@ import { type TestContext, test } from "node:test";
 import { compileZone } from "../../../src/compile/zone.ts";
 import { createCore } from "../../../src/control/core.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
-import { sha256 } from "../../../src/io/digest.ts";
 import { createMemory, type Memory } from "../../../src/io/memory.ts";
 import {
   createPublisher,
@@ -20,6 +19,7 @@ import { readTable, readTableFile } from "../../../src/io/read-table.ts";
 import { memoriesOf } from "../../../src/io/saved.ts";
 import { SAVED_TABLE_NAME } from "../../../src/io/saved-name.ts";
 import { createTableFile } from "../../../src/io/table-file.ts";
+import { sha256 } from "../../../src/system/digest.ts";
 import { buildSteering } from "../../../src/table/build-steering.ts";
 import { PLAN_ROW_SIZE } from "../../../src/table/plans.ts";
 import { currentRoot } from "../../../src/table/publish.ts";

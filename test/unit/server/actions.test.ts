@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createActions, start } from "../../../src/server/actions.ts";
-import { version } from "../../../src/server/version.ts";
+import { version } from "../../../src/system/version.ts";
 import { CONFIG, createFolder } from "../../support/control.ts";
 
 test("verbs that need no server do their work", async (t) => {

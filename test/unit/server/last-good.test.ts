@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { deserialize, serialize } from "node:v8";
 import { loadConfig } from "../../../src/config/load.ts";
-import { defaultCountryFile } from "../../../src/io/default-country.ts";
 import { changeState } from "../../../src/resource/changes.ts";
 import {
   createLastGoodWriter,
@@ -19,6 +18,7 @@ import {
   readUnchanged,
   writeLastGood,
 } from "../../../src/server/last-good.ts";
+import { defaultCountryFile } from "../../../src/system/default-country.ts";
 import { CONFIG, createFolder } from "../../support/control.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 import { ask } from "../../support/daemon-client.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sha256 } from "../../../src/io/digest.ts";
+import { sha256 } from "../../../src/system/digest.ts";
 import { DIGEST_SIZE } from "../../../src/table/digest.ts";
 import {
   applyIncrement,

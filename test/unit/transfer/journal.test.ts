@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { Type } from "../../../src/dns/iana.ts";
 import { concat } from "../../../src/dns/message.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
-import { sha256 } from "../../../src/io/digest.ts";
+import { sha256 } from "../../../src/system/digest.ts";
 import {
   decodeEntry,
   encodeEntry,

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Type } from "../../../src/dns/iana.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
-import { sha256 } from "../../../src/io/digest.ts";
+import { sha256 } from "../../../src/system/digest.ts";
 import { encodeEntry } from "../../../src/transfer/journal.ts";
 import type { TransferRecord, TransferStep } from "../../../src/transfer/receive.ts";
 import {

@@ -11,7 +11,6 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { composeQuery } from "../../../../src/dns/compose.ts";
-import type { BoundAddress } from "../../../../src/io/address.ts";
 import type { LimitValues } from "../../../../src/io/settings.ts";
 import type { StreamSettings } from "../../../../src/io/threads.ts";
 import {
@@ -25,6 +24,7 @@ import {
   COUNTER_TLS_ACCEPTED,
   COUNTER_TLS_FAILED,
 } from "../../../../src/layout/gen/counters.ts";
+import type { BoundAddress } from "../../../../src/system/address.ts";
 import { newCertificate, type Pem, skipTls as skip } from "../../../support/certificates.ts";
 import { until } from "../../../support/daemon.ts";
 import { collect, frame, framed, openStream } from "../../../support/daemon-client.ts";

@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { getPriority } from "node:os";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import { NICE_CONTROL } from "../../../src/io/priority.ts";
+import { NICE_CONTROL } from "../../../src/system/priority.ts";
 
 /** By name of the thread. */
 function niceness() {
@@ -19,7 +19,7 @@ function niceness() {
 test("a thread gives way by itself, and no other with it", {
   skip: process.platform !== "linux" && "only Linux has niceness by thread",
 }, async (t) => {
-  const module = new URL("../../../src/io/priority.ts", import.meta.url).href;
+  const module = new URL("../../../src/system/priority.ts", import.meta.url).href;
   const program = `
     import { parentPort } from "node:worker_threads";
     import { giveWay, NICE_CONTROL } from ${JSON.stringify(module)};

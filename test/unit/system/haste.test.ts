@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { inHaste } from "../../../src/io/haste.ts";
+import { inHaste } from "../../../src/system/haste.ts";
 import { until } from "../../support/daemon.ts";
 
 /** The engine's own word on a function: bit 6 says that Turbofan has compiled it. */

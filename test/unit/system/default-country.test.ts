@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { defaultCountryFile } from "../../../src/io/default-country.ts";
 import { readMmdb } from "../../../src/io/mmdb.ts";
+import { defaultCountryFile } from "../../../src/system/default-country.ts";
 
 test("the country database that is installed can be read", () => {
   const { value, faults } = readMmdb(defaultCountryFile());

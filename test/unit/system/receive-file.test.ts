@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { receiveFile } from "../../../src/io/receive-file.ts";
+import { receiveFile } from "../../../src/system/receive-file.ts";
 import { createFolder } from "../../support/control.ts";
 
 const octets = (text: string): Uint8Array => new TextEncoder().encode(text);

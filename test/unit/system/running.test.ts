@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isRunning } from "../../../src/io/running.ts";
+import { isRunning } from "../../../src/system/running.ts";
 
 test("processes that are there, and one that cannot be", () => {
   assert.ok(isRunning(process.pid) && isRunning(process.ppid));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { collectGarbage } from "../../../src/io/garbage.ts";
+import { collectGarbage } from "../../../src/system/garbage.ts";
 
 test("memory that nobody holds any more is given back", () => {
   const size = 64 * 1024 * 1024;

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { makeFolder } from "../../../src/io/folder.ts";
+import { makeFolder } from "../../../src/system/folder.ts";
 
 test("a folder and those above it; twice is as good as once", (t) => {
   const root = mkdtempSync(join(tmpdir(), "azimuth-folder-"));

@@ -4,14 +4,14 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import { monotonicMs } from "../../../src/io/clock.ts";
+import { monotonicMs } from "../../../src/system/clock.ts";
 import { codeOf, read, sources } from "../../tidy/tree.ts";
 
 /** Whether `b` is not before `a`, though the count may have begun again. */
 const inOrder = (a: number, b: number): boolean => ((b - a) | 0) >= 0;
 
 test("all threads go by one clock, whenever they were started", async () => {
-  const module = new URL("../../../src/io/clock.ts", import.meta.url).href;
+  const module = new URL("../../../src/system/clock.ts", import.meta.url).href;
   const text = `
     const { parentPort } = require("node:worker_threads");
     import(${JSON.stringify(module)}).then((c) => parentPort.postMessage(c.monotonicMs()));`;

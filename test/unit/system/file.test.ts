@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { truncateSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { FILE_SIZE_MAX, openRegular, readRegular } from "../../../src/io/file.ts";
+import { FILE_SIZE_MAX, openRegular, readRegular } from "../../../src/system/file.ts";
 import { createFolder } from "../../support/control.ts";
 
 test("a regular file is read whole, an empty one and one without a size, too", (t) => {

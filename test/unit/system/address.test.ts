@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { addressFromText } from "../../../src/dns/address.ts";
-import { writeAddress } from "../../../src/io/address.ts";
+import { writeAddress } from "../../../src/system/address.ts";
 
 function octetsOf(text: string): { family: number; octets: number[] } {
   const out = new Uint8Array(24).fill(0xee);
