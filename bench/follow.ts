@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { decode } from "@msgpack/msgpack";
-import { createAuthorities } from "../src/io/authorities.ts";
+import { createAuthorities } from "../src/net/authorities.ts";
 import { type Cluster, changeFiles, createCluster } from "../test/support/cluster.ts";
 import { zoneText } from "../test/support/daemon.ts";
 import { ask } from "../test/support/daemon-client.ts";

@@ -9,9 +9,9 @@
  *   O2  It never keeps a thread alive.
  *   O3  Spans are sent again only if the protocol allows it, so one bad batch never blocks the next.
  */
-import { createAuthorities } from "../src/io/authorities.ts";
-import { exchangeJson } from "../src/io/post.ts";
-import { createTokens } from "../src/io/token-file.ts";
+import { createAuthorities } from "../src/net/authorities.ts";
+import { exchangeJson } from "../src/net/post.ts";
+import { createTokens } from "../src/net/token-file.ts";
 import type { Log } from "../src/telemetry/log.ts";
 import type { Family } from "../src/telemetry/metrics.ts";
 import type { OtlpSettings } from "../src/telemetry/otlp.ts";

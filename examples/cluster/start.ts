@@ -5,7 +5,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
-import { makeSelfSigned } from "../../src/io/self-signed.ts";
+import { makeSelfSigned } from "../../src/net/self-signed.ts";
 import type { FleetDocument } from "../../src/revision/documents.ts";
 import { askFleet } from "../../src/server/fleet-client.ts";
 

@@ -11,7 +11,7 @@ import { composeQuery } from "../dns/compose.ts";
 import { EdnsOption, Rcode, rcodeText } from "../dns/iana.ts";
 import { isMessage, readMessage } from "../dns/message.ts";
 import { contains, parseAddress, parsePrefix } from "../geo/prefix.ts";
-import { askUdp } from "../io/ask-udp.ts";
+import { askUdp } from "../net/ask-udp.ts";
 import type { Finding } from "./decide.ts";
 import { interfaceAddresses, isLocalAddress } from "./local-address.ts";
 

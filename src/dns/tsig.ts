@@ -5,7 +5,7 @@
  * It works on the raw octets and not on a parsed message, because the MAC covers the message as it
  * was sent, with its compression and case. The record is found by a walk over the sections and cut
  * off. Count and id are then corrected in a copy of the header. The hash function, the comparison
- * in constant time (workers/transfer/tsig.ts) and the clock are arguments.
+ * in constant time (src/net/tsig.ts) and the clock are arguments.
  *
  * Invariants
  *   G1  A MAC is compared before the time is checked, and in constant time (§5.2.3).

@@ -27,9 +27,9 @@ import {
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { DatabaseStatus } from "../control/databases.ts";
+import type { Version } from "../net/download.ts";
 import { openRegular } from "../system/file.ts";
 import { isRunning } from "../system/running.ts";
-import type { Version } from "./download.ts";
 import { metadataStart } from "./mmdb-guard.ts";
 import { syncFolder, writePieces } from "./zone-file.ts";
 

@@ -18,8 +18,8 @@
  */
 import type { IncomingMessage } from "node:http";
 import { reasonOf } from "../base/reason.ts";
+import { createAuthorities } from "../net/authorities.ts";
 import { readRegular } from "../system/file.ts";
-import { createAuthorities } from "./authorities.ts";
 
 /** As in `node.cluster.etcd`. */
 export interface EtcdSettings {

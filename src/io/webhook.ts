@@ -4,7 +4,7 @@
  * `id.timestamp.body`. Libraries that check such signatures exist for most languages.
  */
 import { createHmac } from "node:crypto";
-import { type JsonPost, postJson } from "./post.ts";
+import { type JsonPost, postJson } from "../net/post.ts";
 
 export interface WebhookRequest extends Omit<JsonPost, "headers" | "body"> {
   /** The same for each try. */

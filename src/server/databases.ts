@@ -20,7 +20,6 @@ import { hasError, severityOf } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import type { DatabaseOutcome, WhatIfReport } from "../cli/actions.ts";
 import type { DatabaseConfig } from "../config/node-databases.ts";
-import { createAuthorities } from "../io/authorities.ts";
 import { databaseIn } from "../io/database-archive.ts";
 import {
   candidateOf,
@@ -33,10 +32,11 @@ import {
   restorePrevious,
   writeNote,
 } from "../io/database-files.ts";
-import { type Downloaded, type DownloadWish, download, type Version } from "../io/download.ts";
 import { readMmdb } from "../io/mmdb.ts";
-import { readToken } from "../io/token-file.ts";
 import { beginZoneFile } from "../io/zone-file.ts";
+import { createAuthorities } from "../net/authorities.ts";
+import { type Downloaded, type DownloadWish, download, type Version } from "../net/download.ts";
+import { readToken } from "../net/token-file.ts";
 import { FILE_SIZE_MAX } from "../system/file.ts";
 import { whatIf } from "./what-if.ts";
 

@@ -13,7 +13,7 @@ import { loadConfig } from "../config/load.ts";
 import { readConfig } from "../config/read-text.ts";
 import { withoutNode } from "../config/shared.ts";
 import { parseYaml } from "../config/yaml.ts";
-import { receiveFrames, sendFrame } from "../io/frames.ts";
+import { receiveFrames, sendFrame } from "../net/frames.ts";
 import { CHANGE_SIZE_MAX } from "../revision/changes.ts";
 import type { FleetQuestion, FleetReply } from "../revision/documents.ts";
 import {

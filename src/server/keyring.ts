@@ -20,9 +20,9 @@ import {
   tsigSecretOf,
   webhookSecretOf,
 } from "../config/secret-text.ts";
-import { readToken } from "../io/token-file.ts";
 import type { WantedKey } from "../io/transfer-link.ts";
 import { COOKIE_SECRETS_MAX } from "../layout/limits.ts";
+import { readToken } from "../net/token-file.ts";
 import type { DesiredState, TsigKey } from "../resource/types.ts";
 import { readRegular } from "../system/file.ts";
 

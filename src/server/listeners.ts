@@ -137,7 +137,7 @@ function streamsOf(
 async function createTlsCheck({ tls }: ListenerOptions["node"]): Promise<() => string | null> {
   const { files } = tls;
   if (files === null || tls.listen.length + tls.listenHttps.length === 0) return () => null;
-  const { loadTls } = await import("../io/tls-files.ts");
+  const { loadTls } = await import("../net/tls-files.ts");
   return () => {
     const loaded = loadTls(files);
     return typeof loaded === "string" ? loaded : null;

@@ -3,9 +3,9 @@
 import { X509Certificate } from "node:crypto";
 import type { RemoteServer } from "../cli/client.ts";
 import type { RemoteWish } from "../cli/remote.ts";
-import { systemAuthorities } from "../io/authorities.ts";
-import { PEM_SIZE_MAX } from "../io/tls-files.ts";
-import { readToken } from "../io/token-file.ts";
+import { systemAuthorities } from "../net/authorities.ts";
+import { PEM_SIZE_MAX } from "../net/tls-files.ts";
+import { readToken } from "../net/token-file.ts";
 import { readRegular } from "../system/file.ts";
 
 /** A text says which file cannot be used, and holds nothing of it. */

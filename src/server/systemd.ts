@@ -15,8 +15,8 @@ import { execFile } from "node:child_process";
 import { getSystemErrorMessage } from "node:util";
 import type { UpgradeStatus } from "../control/documents.ts";
 import { composeQuery } from "../dns/compose.ts";
-import { askUdp } from "../io/ask-udp.ts";
 import { loadNative, type NativeAddon } from "../io/native.ts";
+import { askUdp } from "../net/ask-udp.ts";
 import type { BoundAddress } from "../system/address.ts";
 
 export interface ServiceManager {

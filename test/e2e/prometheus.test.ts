@@ -13,7 +13,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { parse } from "yaml";
 import { statusText } from "../../src/cli/status-text.ts";
-import { makeSelfSigned } from "../../src/io/self-signed.ts";
+import { makeSelfSigned } from "../../src/net/self-signed.ts";
 import { createSite, httpRequest, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { freePort } from "../support/ports.ts";

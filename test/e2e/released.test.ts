@@ -11,7 +11,7 @@ import { nameFromText, nameToText } from "../../src/dns/names.ts";
 import { rdataFromText } from "../../src/dns/rdata-text.ts";
 import { createMemory } from "../../src/io/memory.ts";
 import { readTable } from "../../src/io/read-table.ts";
-import { makeSelfSigned } from "../../src/io/self-signed.ts";
+import { makeSelfSigned } from "../../src/net/self-signed.ts";
 import { verifyImage } from "../../src/table/open-image.ts";
 import {
   createSite,

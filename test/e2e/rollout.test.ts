@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { type TestContext, test } from "node:test";
-import { makeSelfSigned } from "../../src/io/self-signed.ts";
+import { makeSelfSigned } from "../../src/net/self-signed.ts";
 import type { RolloutDocument } from "../../src/revision/documents.ts";
 import { skipTls } from "../support/certificates.ts";
 import { createSite, type Site, startTestDaemon, until, zoneText } from "../support/daemon.ts";

@@ -10,7 +10,7 @@ import { readMessage } from "../../src/dns/message.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { rdatasFromText } from "../../src/dns/rdata-text.ts";
 import { controlOf } from "../../src/io/frame-stream.ts";
-import { encodeFrame, receiveFrames } from "../../src/io/frames.ts";
+import { encodeFrame, receiveFrames } from "../../src/net/frames.ts";
 import { decodeResponse } from "../../src/plugins/probe-grpc/message.ts";
 import { capturedClients, isCapture } from "../../src/server/capture.ts";
 import { decodeEntry, encodeEntry, JOURNAL_HEAD, readJournal } from "../../src/transfer/journal.ts";

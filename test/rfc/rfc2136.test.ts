@@ -17,10 +17,10 @@ import { type Publication, publish } from "../../src/io/publisher.ts";
 import { SAVED_TABLE_NAME } from "../../src/io/saved-name.ts";
 import type { WantedZone } from "../../src/io/transfer-link.ts";
 import { openUpdates, updatesPath } from "../../src/io/updates-file.ts";
+import { tsigCrypto } from "../../src/net/tsig.ts";
 import { findZone, readZoneHeader } from "../../src/table/table-image.ts";
 import type { TransferRecord } from "../../src/transfer/receive.ts";
 import { linesOf } from "../../src/zone/master.ts";
-import { tsigCrypto } from "../../workers/transfer/tsig.ts";
 import {
   createSite,
   type Site,

@@ -6,7 +6,7 @@ import { EdnsOption, Opcode, Rcode } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { signRequest, type TsigKey } from "../../src/dns/tsig.ts";
 import { TRANSPORT_TCP, TRANSPORT_TLS } from "../../src/layout/gen/enums.ts";
-import { tsigCrypto } from "../../workers/transfer/tsig.ts";
+import { tsigCrypto } from "../../src/net/tsig.ts";
 import { parse } from "../support/daemon-client.ts";
 import { runScript } from "../support/script.ts";
 import { apexText, builtZone } from "../support/tables.ts";

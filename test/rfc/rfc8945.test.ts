@@ -24,7 +24,7 @@ import {
   verifyRequest,
 } from "../../src/dns/tsig.ts";
 import { tsigName } from "../../src/dns/tsig-record.ts";
-import { tsigCrypto } from "../../workers/transfer/tsig.ts";
+import { tsigCrypto } from "../../src/net/tsig.ts";
 
 const NOW = 1_800_000_000;
 const secret = new Uint8Array(32).map((_, i) => i * 7);

@@ -12,7 +12,7 @@ import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { isMessage, readMessage } from "../../src/dns/message.ts";
-import { askUdp } from "../../src/io/ask-udp.ts";
+import { askUdp } from "../../src/net/ask-udp.ts";
 import { openBrowser, skipBrowser } from "../support/browser.ts";
 import {
   createSite,

@@ -6,7 +6,7 @@ import { hash } from "node:crypto";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { makeSelfSigned } from "../../src/io/self-signed.ts";
+import { makeSelfSigned } from "../../src/net/self-signed.ts";
 import type { FleetAnswers, FleetDocument, FleetQuestion } from "../../src/revision/documents.ts";
 import { askFleet } from "../../src/server/fleet-client.ts";
 import { freePort } from "./ports.ts";

@@ -5,7 +5,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { Rcode } from "../../src/dns/iana.ts";
-import { askUdp } from "../../src/io/ask-udp.ts";
+import { askUdp } from "../../src/net/ask-udp.ts";
 import { until } from "./daemon.ts";
 import { findDaemon, stopDaemon } from "./peers.ts";
 

@@ -5,7 +5,7 @@
  */
 import { X509Certificate } from "node:crypto";
 import type { NodeConfig } from "../../src/config/node.ts";
-import { PEM_SIZE_MAX } from "../../src/io/tls-files.ts";
+import { PEM_SIZE_MAX } from "../../src/net/tls-files.ts";
 import { readRegular } from "../../src/system/file.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Family } from "../../src/telemetry/metrics.ts";

@@ -4,8 +4,8 @@
  * their queue. Nothing waits for a receiver, so a slow or missing one causes no delay.
  */
 import type { WebhookConfig } from "../../src/config/node-telemetry.ts";
-import { createAuthorities } from "../../src/io/authorities.ts";
 import { postWebhook } from "../../src/io/webhook.ts";
+import { createAuthorities } from "../../src/net/authorities.ts";
 import { readWebhookSecret } from "../../src/server/keyring.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Family } from "../../src/telemetry/metrics.ts";

@@ -4,7 +4,7 @@
  * ends.
  */
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
-import { encodeFrame, receiveFrames, sendFrame } from "../../src/io/frames.ts";
+import { encodeFrame, receiveFrames, sendFrame } from "../../src/net/frames.ts";
 import type { Message } from "../../src/raft/types.ts";
 import type { FollowHello } from "./follow-frames.ts";
 import { everySecond } from "./pulse.ts";

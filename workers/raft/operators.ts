@@ -8,7 +8,7 @@
 import { once } from "node:events";
 import { chmodSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
-import { receiveFrames, sendFrame } from "../../src/io/frames.ts";
+import { receiveFrames, sendFrame } from "../../src/net/frames.ts";
 import { CHANGE_SIZE_MAX } from "../../src/revision/changes.ts";
 import { isDiskError } from "./disk.ts";
 

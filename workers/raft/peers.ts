@@ -16,8 +16,8 @@
  */
 import { checkServerIdentity, createServer, type SecureContext, type TLSSocket } from "node:tls";
 import type { RaftCluster } from "../../src/config/node-cluster.ts";
-import { createAuthorities } from "../../src/io/authorities.ts";
-import { receiveFrames, sendFrame } from "../../src/io/frames.ts";
+import { createAuthorities } from "../../src/net/authorities.ts";
+import { receiveFrames, sendFrame } from "../../src/net/frames.ts";
 import type { Message } from "../../src/raft/types.ts";
 import { refuseAddress } from "../../src/server/claim.ts";
 import type { SubscriberFrame } from "./follow-frames.ts";

@@ -12,7 +12,7 @@
  */
 import { createPrivateKey, type KeyObject, sign, verify, X509Certificate } from "node:crypto";
 import { encode } from "@msgpack/msgpack";
-import { isCertificateFor, isValidNow, PEM_SIZE_MAX } from "../../src/io/tls-files.ts";
+import { isCertificateFor, isValidNow, PEM_SIZE_MAX } from "../../src/net/tls-files.ts";
 import { readRegular } from "../../src/system/file.ts";
 import type { Published, Signed } from "./follow-frames.ts";
 

@@ -5,7 +5,7 @@
  */
 import type { SecureContext } from "node:tls";
 import type { ListenAddress } from "../../src/config/listen.ts";
-import { createAuthorities } from "../../src/io/authorities.ts";
+import { createAuthorities } from "../../src/net/authorities.ts";
 import { listen } from "./peers.ts";
 import type { SubscriberBoard } from "./subscribers.ts";
 

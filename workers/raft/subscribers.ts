@@ -12,7 +12,7 @@
 import type { Duplex } from "node:stream";
 import { sameValue } from "../../src/base/same-value.ts";
 import { LOCAL_FORCED_MAX } from "../../src/control/forced.ts";
-import { encodeFrame, sendFrame } from "../../src/io/frames.ts";
+import { encodeFrame, sendFrame } from "../../src/net/frames.ts";
 import type { LocalForced } from "../../src/revision/changes.ts";
 import type { ServerReport } from "../../src/revision/served.ts";
 import type { SubscriberDocument, SubscriberStatus } from "../../src/revision/subscribers.ts";

@@ -6,8 +6,8 @@
  * certificate that cannot be used changes nothing (law 7).
  */
 import { TLSSocket } from "node:tls";
-import { type LoadedTls, loadTls, type TlsFiles } from "../../src/io/tls-files.ts";
 import { COUNTER_TLS_ACCEPTED, COUNTER_TLS_FAILED } from "../../src/layout/gen/counters.ts";
+import { type LoadedTls, loadTls, type TlsFiles } from "../../src/net/tls-files.ts";
 import { isHelloWhole } from "./client-hello.ts";
 import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";

@@ -21,10 +21,10 @@ import {
   COUNTER_NOTIFY_REFUSED,
   COUNTER_NOTIFY_SENT,
 } from "../../src/layout/gen/counters.ts";
+import { tsigCrypto } from "../../src/net/tsig.ts";
 import type { Remote } from "../../src/resource/types.ts";
 import { createNotifyPlan, type NotifyTask } from "../../src/transfer/notify.ts";
 import type { TransferContext, WantedChanges } from "./context.ts";
-import { tsigCrypto } from "./tsig.ts";
 
 /** For each server. */
 const IN_FLIGHT_MAX = 64;

@@ -26,9 +26,9 @@ import {
 } from "../../src/dns/tsig.ts";
 import { TRANSPORT_UDP } from "../../src/layout/gen/enums.ts";
 import { TCP_SIZE_MAX, UDP_PLAIN_SIZE_MAX } from "../../src/layout/limits.ts";
+import { tsigCrypto } from "../../src/net/tsig.ts";
 import { padded, type ReplyEdns, wantsPadding } from "./reply-edns.ts";
 import type { SlowHandler, SlowJob } from "./slow-jobs.ts";
-import { tsigCrypto } from "./tsig.ts";
 
 /** A request that was read, and whose signature is good if it has one. */
 export interface Asked {

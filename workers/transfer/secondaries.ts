@@ -23,6 +23,7 @@ import { reasonOf } from "../../src/base/reason.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import type { TsigKey } from "../../src/dns/tsig.ts";
 import type { SecondaryStatus, WantedZone } from "../../src/io/transfer-link.ts";
+import { askSoa, type ZoneServer } from "../../src/net/zone-client.ts";
 import { apexOf } from "../../src/resource/changes.ts";
 import { isSecondary } from "../../src/resource/roles.ts";
 import type { TransferRecord } from "../../src/transfer/receive.ts";
@@ -42,7 +43,6 @@ import { createPlaces, type Places } from "./places.ts";
 import { type Primary, primariesOf } from "./primaries.ts";
 import { soaInForce } from "./served-soa.ts";
 import { type TransferEnd, timesOf, transferIn } from "./transfer-in.ts";
-import { askSoa, type ZoneServer } from "./zone-client.ts";
 
 /** S3. BIND sends ten transfers at a time, to all its clients together. */
 const PLACES_PER_PRIMARY = 8;

@@ -15,6 +15,7 @@ import { Type } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { get32 } from "../../src/dns/sink.ts";
 import type { WantedZone } from "../../src/io/transfer-link.ts";
+import { CLIENT_LIMITS, fetchZone, type ZoneServer } from "../../src/net/zone-client.ts";
 import { servedZone, zoneRRsets } from "../../src/table/zone-records.ts";
 import type { TransferRecord, TransferStep } from "../../src/transfer/receive.ts";
 import type { SecondaryNews, SoaTimes } from "../../src/transfer/secondary.ts";
@@ -24,7 +25,6 @@ import { lineOfReceived, masterFile } from "../../src/zone/master.ts";
 import { soaSerial } from "../../src/zone/serial.ts";
 import type { TransferContext } from "./context.ts";
 import { checkReceived } from "./received.ts";
-import { CLIENT_LIMITS, fetchZone, type ZoneServer } from "./zone-client.ts";
 import { DiskError, draftInMemory, draftOnDisk, type ZoneDraft } from "./zone-draft.ts";
 
 export interface IncomingTransfer {

@@ -25,10 +25,10 @@ import {
 } from "../../src/dns/message.ts";
 import { type Breaker, createBreaker, noteAnswer, noteFailure } from "../../src/forward/breaker.ts";
 import { mismatch, truncatedHead } from "../../src/forward/reply.ts";
-import { askUdp } from "../../src/io/ask-udp.ts";
+import { askUdp } from "../../src/net/ask-udp.ts";
+import { exchange } from "../../src/net/zone-client.ts";
 import { printServer, type ServerAddress } from "../../src/resource/server-address.ts";
 import type { Log } from "../../src/telemetry/log.ts";
-import { exchange } from "./zone-client.ts";
 
 const TIMEOUT_MS = 3000;
 const AGAIN_MS = 1000;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { createPages, type DoorOptions, openDoor } from "../../../src/agent/server.ts";
 import type { LoadQuery } from "../../../src/health/types.ts";
-import { createAuthorities } from "../../../src/io/authorities.ts";
+import { createAuthorities } from "../../../src/net/authorities.ts";
 import { startLoadRequests } from "../../../src/plugins/load-http/run.ts";
 import { newCertificate, skipTls as skip } from "../../support/certificates.ts";
 import { target } from "../plugins/servers.ts";

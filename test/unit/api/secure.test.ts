@@ -9,7 +9,7 @@ import { type AddressInfo, connect } from "node:net";
 import { type TestContext, test } from "node:test";
 import { connect as connectTls, type TlsOptions } from "node:tls";
 import { acceptTls } from "../../../src/api/secure.ts";
-import { makeSelfSigned } from "../../../src/io/self-signed.ts";
+import { makeSelfSigned } from "../../../src/net/self-signed.ts";
 
 const optionsFor = (name: string): TlsOptions => {
   const { certificate, key } = makeSelfSigned([name]);

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { Access } from "../../../src/api/app.ts";
 import { startApi } from "../../../src/api/server.ts";
 import type { Actions } from "../../../src/cli/actions.ts";
-import { makeSelfSigned } from "../../../src/io/self-signed.ts";
+import { makeSelfSigned } from "../../../src/net/self-signed.ts";
 import type { FleetQuestion, FleetReply } from "../../../src/revision/documents.ts";
 import { NO_REPORT } from "../../../src/revision/served.ts";
 import { logOf, view } from "../api/sample.ts";

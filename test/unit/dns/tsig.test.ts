@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { composeQuery } from "../../../src/dns/compose.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
 import { signRequest, type TsigKey, tsigAlgorithms, verifyRequest } from "../../../src/dns/tsig.ts";
-import { tsigCrypto } from "../../../workers/transfer/tsig.ts";
+import { tsigCrypto } from "../../../src/net/tsig.ts";
 
 const key = (algorithm: TsigKey["algorithm"], secret: Uint8Array): TsigKey => ({
   ...{ name: nameFromText("k.")!, algorithm, secret },

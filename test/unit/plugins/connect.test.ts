@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createAuthorities } from "../../../src/io/authorities.ts";
+import { createAuthorities } from "../../../src/net/authorities.ts";
 import { authorityOf, certificateName, openConnection } from "../../../src/plugins/connect.ts";
 import { attempt } from "../../../src/plugins/probe.ts";
 import { serveSilence, target } from "./servers.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
-import { createAuthorities } from "../../../src/io/authorities.ts";
+import { createAuthorities } from "../../../src/net/authorities.ts";
 import { probePluginOf, probePlugins, startProbes } from "../../../src/plugins/registry.ts";
 import { deadPort, serveHttp, serveSilence, target } from "./servers.ts";
 

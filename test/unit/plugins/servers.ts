@@ -7,7 +7,7 @@ import { type AddressInfo, createServer, type Server } from "node:net";
 import type { TestContext } from "node:test";
 import { targetKey } from "../../../src/health/targets.ts";
 import type { ProbeSettings, ProbeTarget } from "../../../src/health/types.ts";
-import { createAuthorities } from "../../../src/io/authorities.ts";
+import { createAuthorities } from "../../../src/net/authorities.ts";
 import type { ProbePlugin, ProbeRunner } from "../../../src/plugins/probe.ts";
 import type { Pem } from "../../support/certificates.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { type TestContext, test } from "node:test";
 import { loadConfig } from "../../../src/config/load.ts";
-import { makeSelfSigned } from "../../../src/io/self-signed.ts";
+import { makeSelfSigned } from "../../../src/net/self-signed.ts";
 import { isAbsent, openListeners } from "../../../src/server/listeners.ts";
 import { createFolder } from "../../support/control.ts";
 

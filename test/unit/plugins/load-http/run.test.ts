@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { RequestListener } from "node:http";
 import { type TestContext, test } from "node:test";
 import type { LoadQuery } from "../../../../src/health/types.ts";
-import { createAuthorities } from "../../../../src/io/authorities.ts";
+import { createAuthorities } from "../../../../src/net/authorities.ts";
 import { PAGE_SIZE_MAX, startLoadRequests } from "../../../../src/plugins/load-http/run.ts";
 import { deadPort, SELDOM, serveHttp, serveSilence, target } from "../servers.ts";
 

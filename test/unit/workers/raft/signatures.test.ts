@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { makeSelfSigned } from "../../../../src/io/self-signed.ts";
+import { makeSelfSigned } from "../../../../src/net/self-signed.ts";
 import { NO_GENERATION } from "../../../../src/revision/generation.ts";
 import type { Published, Signed } from "../../../../workers/raft/follow-frames.ts";
 import {

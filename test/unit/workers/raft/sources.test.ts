@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { NamedAddress } from "../../../../src/config/node-cluster.ts";
-import { createAuthorities } from "../../../../src/io/authorities.ts";
+import { createAuthorities } from "../../../../src/net/authorities.ts";
 import type { Signed } from "../../../../workers/raft/follow-frames.ts";
 import { listen } from "../../../../workers/raft/peers.ts";
 import { openSources } from "../../../../workers/raft/sources.ts";

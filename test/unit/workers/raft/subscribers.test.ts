@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { Duplex } from "node:stream";
 import { test } from "node:test";
-import { receiveFrames } from "../../../../src/io/frames.ts";
+import { receiveFrames } from "../../../../src/net/frames.ts";
 import type { PublisherFrame, Signed } from "../../../../workers/raft/follow-frames.ts";
 import { createSubscriberBoard, subscriberDocument } from "../../../../workers/raft/subscribers.ts";
 import { until } from "../../../support/daemon.ts";

@@ -15,8 +15,8 @@ import {
 } from "../../../../src/dns/tsig.ts";
 import { TRANSPORT_UDP } from "../../../../src/layout/gen/enums.ts";
 import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
+import { tsigCrypto } from "../../../../src/net/tsig.ts";
 import { observedBy } from "../../../../src/table/publish.ts";
-import { tsigCrypto } from "../../../../workers/transfer/tsig.ts";
 import { parse } from "../../../support/daemon-client.ts";
 import { apexText, builtZone } from "../../../support/tables.ts";
 import { rcodeOf, startTransferThread, wantedZone } from "../../../support/transfer-thread.ts";

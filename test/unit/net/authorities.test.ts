@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import tls from "node:tls";
 import { promisify } from "node:util";
-import { createAuthorities, loadAuthorities, readSystem } from "../../../src/io/authorities.ts";
+import { createAuthorities, loadAuthorities, readSystem } from "../../../src/net/authorities.ts";
 import { newCertificate, skipTls as skip } from "../../support/certificates.ts";
 import { createFolder } from "../../support/control.ts";
 

@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { askUdp } from "../../../src/io/ask-udp.ts";
+import { askUdp } from "../../../src/net/ask-udp.ts";
 
 test("the first answer comes back; without one, and from a closed port, there is none", async () => {
   const server = createSocket("udp4").bind(0, "127.0.0.1");

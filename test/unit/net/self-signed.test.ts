@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { test } from "node:test";
-import { makeSelfSigned } from "../../../src/io/self-signed.ts";
-import { loadPem } from "../../../src/io/tls-files.ts";
+import { makeSelfSigned } from "../../../src/net/self-signed.ts";
+import { loadPem } from "../../../src/net/tls-files.ts";
 
 test("it is a certificate for its names, signed by its own key", () => {
   const { certificate, key } = makeSelfSigned(["ns1.example.org", "192.0.2.1", "2001:db8::1"]);

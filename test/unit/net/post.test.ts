@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { postJson } from "../../../src/io/post.ts";
+import { postJson } from "../../../src/net/post.ts";
 import { startReceiver } from "../../support/receiver.ts";
 
 const body = new TextEncoder().encode("{}");

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What TSIG needs of the runtime's crypto library: HMAC, and a comparison in constant time. */
 import { createHmac, timingSafeEqual } from "node:crypto";
-import type { TsigAlgorithm, TsigCrypto } from "../../src/dns/tsig.ts";
+import type { TsigAlgorithm, TsigCrypto } from "../dns/tsig.ts";
 
 const HASHES: Readonly<Record<TsigAlgorithm, string>> = {
   "hmac-sha256": "sha256",

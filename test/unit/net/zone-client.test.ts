@@ -4,19 +4,14 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { composeMessage } from "../../../../src/dns/compose.ts";
-import { Rcode, Type } from "../../../../src/dns/iana.ts";
-import { isMessage, type Message, readMessage } from "../../../../src/dns/message.ts";
-import { nameFromText } from "../../../../src/dns/names.ts";
-import type { TsigKey } from "../../../../src/dns/tsig.ts";
-import {
-  askSoa,
-  CLIENT_LIMITS,
-  fetchZone,
-  type ZoneServer,
-} from "../../../../workers/transfer/zone-client.ts";
-import { framed } from "../../../support/daemon-client.ts";
-import { APEX, recordOf, soaLine } from "../../../support/transfers.ts";
+import { composeMessage } from "../../../src/dns/compose.ts";
+import { Rcode, Type } from "../../../src/dns/iana.ts";
+import { isMessage, type Message, readMessage } from "../../../src/dns/message.ts";
+import { nameFromText } from "../../../src/dns/names.ts";
+import type { TsigKey } from "../../../src/dns/tsig.ts";
+import { askSoa, CLIENT_LIMITS, fetchZone, type ZoneServer } from "../../../src/net/zone-client.ts";
+import { framed } from "../../support/daemon-client.ts";
+import { APEX, recordOf, soaLine } from "../../support/transfers.ts";
 
 type Answer = (query: Message, socket: Socket) => void;
 

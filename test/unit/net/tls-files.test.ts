@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import { test } from "node:test";
-import { isCertificateFor, loadTls } from "../../../src/io/tls-files.ts";
+import { isCertificateFor, loadTls } from "../../../src/net/tls-files.ts";
 import { newCertificate, skipTls as skip } from "../../support/certificates.ts";
 import { createFolder } from "../../support/control.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { tsigCrypto } from "../../../../workers/transfer/tsig.ts";
+import { tsigCrypto } from "../../../src/net/tsig.ts";
 
 /** RFC 4231 §4.2, test case 1. */
 const VECTORS = {

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createTokens, readToken } from "../../../src/io/token-file.ts";
+import { createTokens, readToken } from "../../../src/net/token-file.ts";
 
 test("a token is read again when its file changes, and a broken file keeps the last good one", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-unit-"));

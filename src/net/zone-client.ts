@@ -16,26 +16,26 @@ import { randomInt } from "node:crypto";
 import { connect, type Socket } from "node:net";
 import { addAbortSignal } from "node:stream";
 import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
-import { createFramer, pushChunk } from "../../src/answer/stream.ts";
-import { reasonOf } from "../../src/base/reason.ts";
-import { composeMessage, composeQuery } from "../../src/dns/compose.ts";
-import { Class, EdnsOption, Rcode, rcodeText, Type } from "../../src/dns/iana.ts";
-import { type Edns, isMessage, type Message, readMessage } from "../../src/dns/message.ts";
-import { equalName, lowerName } from "../../src/dns/names.ts";
-import { get32 } from "../../src/dns/sink.ts";
-import { createVerifier, signRequest, type TsigKey } from "../../src/dns/tsig.ts";
-import { systemAuthorities } from "../../src/io/authorities.ts";
-import { PEM_SIZE_MAX } from "../../src/io/tls-files.ts";
-import type { ServerAddress } from "../../src/resource/server-address.ts";
-import type { Remote } from "../../src/resource/types.ts";
-import { readRegular } from "../../src/system/file.ts";
+import { createFramer, pushChunk } from "../answer/stream.ts";
+import { reasonOf } from "../base/reason.ts";
+import { composeMessage, composeQuery } from "../dns/compose.ts";
+import { Class, EdnsOption, Rcode, rcodeText, Type } from "../dns/iana.ts";
+import { type Edns, isMessage, type Message, readMessage } from "../dns/message.ts";
+import { equalName, lowerName } from "../dns/names.ts";
+import { get32 } from "../dns/sink.ts";
+import { createVerifier, signRequest, type TsigKey } from "../dns/tsig.ts";
+import type { ServerAddress } from "../resource/server-address.ts";
+import type { Remote } from "../resource/types.ts";
+import { readRegular } from "../system/file.ts";
 import {
   createReceiver,
   type Receipt,
   type TransferRecord,
   takeMessage,
-} from "../../src/transfer/receive.ts";
-import { soaSerial } from "../../src/zone/serial.ts";
+} from "../transfer/receive.ts";
+import { soaSerial } from "../zone/serial.ts";
+import { systemAuthorities } from "./authorities.ts";
+import { PEM_SIZE_MAX } from "./tls-files.ts";
 import { tsigCrypto } from "./tsig.ts";
 
 /** A server, with the key that it is asked with. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
-import { encodeFrame, receiveFrames, sendFrame } from "../../../src/io/frames.ts";
+import { encodeFrame, receiveFrames, sendFrame } from "../../../src/net/frames.ts";
 
 test("values arrive whole and in order, however the octets are cut", async () => {
   const values = [{ a: 1 }, new Uint8Array(70_000).fill(7), "", [null, true]];
