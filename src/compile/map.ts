@@ -7,7 +7,7 @@ import { type Latency, readLatencies, SAMPLES_MIN } from "../geo/latency.ts";
 import { doubtOf, problemOf, type ResolverList, readResolvers } from "../geo/resolvers.ts";
 import { withSizes } from "../geo/sizes.ts";
 import type { Region, WalkedDatabase } from "../geo/types.ts";
-import { readMmdb } from "../io/mmdb.ts";
+import { readMmdb } from "../mmdb/mmdb.ts";
 import type { GeoMap, Pop } from "../resource/types.ts";
 import { sha256 } from "../system/digest.ts";
 import { type BuiltMap, buildMap } from "../table/build-map.ts";

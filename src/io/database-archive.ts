@@ -7,8 +7,8 @@
  */
 import { gunzipSync } from "node:zlib";
 import { reasonOf } from "../base/reason.ts";
+import { metadataStart } from "../mmdb/guard.ts";
 import { FILE_SIZE_MAX } from "../system/file.ts";
-import { metadataStart } from "./mmdb-guard.ts";
 
 /** Where a tar archive has the word `ustar`. */
 const MAGIC_AT = 257;

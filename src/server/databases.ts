@@ -32,8 +32,8 @@ import {
   restorePrevious,
   writeNote,
 } from "../io/database-files.ts";
-import { readMmdb } from "../io/mmdb.ts";
 import { beginZoneFile } from "../io/zone-file.ts";
+import { readMmdb } from "../mmdb/mmdb.ts";
 import { createAuthorities } from "../net/authorities.ts";
 import { type Downloaded, type DownloadWish, download, type Version } from "../net/download.ts";
 import { readToken } from "../net/token-file.ts";

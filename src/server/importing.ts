@@ -11,7 +11,7 @@ import { importGdnsd } from "../config/import-gdnsd.ts";
 import { importKnot } from "../config/import-knot.ts";
 import { importNsd } from "../config/import-nsd.ts";
 import type { WalkedDatabase } from "../geo/types.ts";
-import { readMmdb } from "../io/mmdb.ts";
+import { readMmdb } from "../mmdb/mmdb.ts";
 import { readRegular } from "../system/file.ts";
 import { writeImported } from "./import-files.ts";
 

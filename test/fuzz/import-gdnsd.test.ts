@@ -18,7 +18,7 @@ import { distanceKm } from "../../src/geo/distance.ts";
 import { matchLocation } from "../../src/geo/location.ts";
 import { keyHigh, keyLow, parseAddress } from "../../src/geo/prefix.ts";
 import type { FoldedMap, Region } from "../../src/geo/types.ts";
-import { readMmdb } from "../../src/io/mmdb.ts";
+import { readMmdb } from "../../src/mmdb/mmdb.ts";
 import type { Policy, Pop } from "../../src/resource/types.ts";
 import { importConfig } from "../../src/server/importing.ts";
 import { assertBounded } from "../support/fuzz.ts";

@@ -13,7 +13,7 @@ import fc from "fast-check";
 import { severityOf } from "../../src/base/faults.ts";
 import { foldMap } from "../../src/geo/build.ts";
 import type { WalkedDatabase } from "../../src/geo/types.ts";
-import { walkMmdb } from "../../src/io/mmdb.ts";
+import { walkMmdb } from "../../src/mmdb/mmdb.ts";
 import { assertBounded } from "../support/fuzz.ts";
 import { checkPartition, mapRules, networksOf } from "../support/geo.ts";
 import { asnSpec, citySpec, countrySpec } from "../support/mmdb-files.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes small MaxMind databases for tests: the counterpart of src/io/mmdb.ts.
+ * Writes small MaxMind databases for tests: the counterpart of src/mmdb/mmdb.ts.
  *
  * Networks are put into a binary tree in the order given; a later one writes over an earlier one
  * that it covers and cuts a hole into one that covers it. Not for real databases: the tree is made

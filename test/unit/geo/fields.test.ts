@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { foldMap } from "../../../src/geo/build.ts";
 import { matchLocation } from "../../../src/geo/location.ts";
 import type { MapRules } from "../../../src/geo/types.ts";
-import { walkMmdb } from "../../../src/io/mmdb.ts";
+import { walkMmdb } from "../../../src/mmdb/mmdb.ts";
 import { asnRule, mapRules } from "../../support/geo.ts";
 import { writeMmdb } from "../../support/mmdb-writer.ts";
 

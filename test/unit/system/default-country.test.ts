@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readMmdb } from "../../../src/io/mmdb.ts";
+import { readMmdb } from "../../../src/mmdb/mmdb.ts";
 import { defaultCountryFile } from "../../../src/system/default-country.ts";
 
 test("the country database that is installed can be read", () => {

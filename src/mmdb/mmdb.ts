@@ -4,8 +4,8 @@
  *
  * The library `maxmind` finds and decodes the metadata. The walk of the tree is our own, because
  * the library looks up one address at a time and we need all networks. So is the reading of records
- * (mmdb-fields.ts). The library trusts its file, but a record of a few octets may expand to
- * gigabytes. So mmdb-guard.ts checks all data and counts its cost before the library gets it.
+ * (fields.ts). The library trusts its file, but a record of a few octets may expand to
+ * gigabytes. So guard.ts checks all data and counts its cost before the library gets it.
  *
  * Invariants
  *   M1  Any input gives a complete database or a fault, never an exception or a hang. The work is
@@ -21,10 +21,10 @@ import { bad, good, type Result } from "../base/result.ts";
 import { cleanPart } from "../geo/location.ts";
 import type { GeoRecord, WalkedDatabase } from "../geo/types.ts";
 import { readRegular } from "../system/file.ts";
-import { createFieldReader, type FieldReader } from "./mmdb-fields.ts";
-import { createGuard, type Guard, isSound, MARKER_SIZE, metadataStart } from "./mmdb-guard.ts";
-import { readRecord, recordPaths } from "./mmdb-record.ts";
-import { Corruption, type Tree, type WalkedTree, walkTree } from "./mmdb-tree.ts";
+import { createFieldReader, type FieldReader } from "./fields.ts";
+import { createGuard, type Guard, isSound, MARKER_SIZE, metadataStart } from "./guard.ts";
+import { readRecord, recordPaths } from "./record.ts";
+import { Corruption, type Tree, type WalkedTree, walkTree } from "./tree.ts";
 
 /** Zeros between the tree and the data section. */
 const SEPARATOR_SIZE = 16;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Corruption, type Tree, walkTree } from "../../../src/io/mmdb-tree.ts";
+import { Corruption, type Tree, walkTree } from "../../../src/mmdb/tree.ts";
 
 /** A tree of 32-bit records from pairs of branches; a negative branch −n is the data offset n − 1. */
 function tree(nodes: readonly (readonly [number, number])[], ipVersion = 4): Tree {

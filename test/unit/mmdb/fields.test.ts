@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createFieldReader } from "../../../src/io/mmdb-fields.ts";
+import { createFieldReader } from "../../../src/mmdb/fields.ts";
 import { double, encode, type MmdbValue, uint16 } from "../../support/mmdb-writer.ts";
 
 const PATHS = [["city", "names", "en"], ["city"], ["parts", 1, "code"], ["size"], ["point", "lat"]];

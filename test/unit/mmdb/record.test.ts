@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { readRecord } from "../../../src/io/mmdb-record.ts";
+import { readRecord } from "../../../src/mmdb/record.ts";
 
 const nothing = {
   continent: "",

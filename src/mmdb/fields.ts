@@ -7,14 +7,14 @@
  * building a map.
  *
  * Invariants
- *   F1  Only values that mmdb-guard.ts has checked are read here, so they lie within the file.
+ *   F1  Only values that guard.ts has checked are read here, so they lie within the file.
  *   F2  Pointers are followed on the paths of used fields only. So a value costs no more than its
  *       own octets, however often its parts refer to each other.
  *
  * MaxMind DB file format 2.0, "Data Section".
  */
 import type { FieldPath } from "../geo/fields.ts";
-import { isContainer, pointerTarget, readUint, types } from "./mmdb-guard.ts";
+import { isContainer, pointerTarget, readUint, types } from "./guard.ts";
 
 /** Keys that are wanted, each with what is wanted below it. Indices of arrays are keys as text. */
 type Wanted = ReadonlyMap<string, Wanted>;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createGuard, isSound, metadataStart } from "../../../src/io/mmdb-guard.ts";
+import { createGuard, isSound, metadataStart } from "../../../src/mmdb/guard.ts";
 import { encode, type MmdbValue, putPointer } from "../../support/mmdb-writer.ts";
 
 const sound = (octets: readonly number[], at = 0) =>
