@@ -11,9 +11,9 @@
  *   M1  An unreadable file is ignored. Then only the table is used.
  */
 import { join } from "node:path";
+import { writePieces } from "../state/zone-file.ts";
 import { readRegular } from "../system/file.ts";
 import type { CatalogMember, Membership } from "../transfer/catalog.ts";
-import { writePieces } from "./zone-file.ts";
 
 /** The last good version of a catalog. */
 export interface CatalogList {

@@ -8,8 +8,8 @@
  */
 import { join } from "node:path";
 import { type Delay, delayPhases, delayWays, type EndpointDelays } from "../health/delay.ts";
-import { readRows } from "./rows-file.ts";
-import { writePieces } from "./zone-file.ts";
+import { readRows } from "../state/rows-file.ts";
+import { writePieces } from "../state/zone-file.ts";
 
 export const DELAYS_FILE_NAME = "delays.json";
 const VERSION = 1;

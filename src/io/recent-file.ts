@@ -11,8 +11,8 @@ import { join } from "node:path";
 import * as z from "zod";
 import { reasonOf } from "../base/reason.ts";
 import type { HistoryPoints, HistorySpan, TransitionDocument } from "../control/documents.ts";
+import { replaceFile } from "../state/replace-file.ts";
 import { readRegular } from "../system/file.ts";
-import { replaceFile } from "./replace-file.ts";
 
 export const RECENT_FILE_NAME = "recent.json";
 const VERSION = 1;

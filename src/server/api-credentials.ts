@@ -19,10 +19,10 @@ import type { Access } from "../api/app.ts";
 import { reasonOf } from "../base/reason.ts";
 import { type ApiAccess, hasReporter, NO_ACCESS } from "../config/node-api.ts";
 import type { ApiCertificate } from "../control/documents.ts";
-import { writePieces } from "../io/zone-file.ts";
 import { makeSelfSigned } from "../net/self-signed.ts";
 import { type LoadedTls, loadPem, loadTls, PEM_SIZE_MAX } from "../net/tls-files.ts";
 import { createTokens } from "../net/token-file.ts";
+import { writePieces } from "../state/zone-file.ts";
 import { readRegular } from "../system/file.ts";
 
 /** Names in the state folder. */

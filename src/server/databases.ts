@@ -32,11 +32,11 @@ import {
   restorePrevious,
   writeNote,
 } from "../io/database-files.ts";
-import { beginZoneFile } from "../io/zone-file.ts";
 import { readMmdb } from "../mmdb/mmdb.ts";
 import { createAuthorities } from "../net/authorities.ts";
 import { type Downloaded, type DownloadWish, download, type Version } from "../net/download.ts";
 import { readToken } from "../net/token-file.ts";
+import { beginZoneFile } from "../state/zone-file.ts";
 import { FILE_SIZE_MAX } from "../system/file.ts";
 import { whatIf } from "./what-if.ts";
 

@@ -11,7 +11,6 @@ import { dirname, join } from "node:path";
 import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
 import { octetsDigest } from "../config/text-digest.ts";
-import { writePieces } from "../io/zone-file.ts";
 import {
   FILES_FOLDER,
   loadedTree,
@@ -21,6 +20,7 @@ import {
   STAGED_FOLDER,
   STAGED_LOADED,
 } from "../revision/revision.ts";
+import { writePieces } from "../state/zone-file.ts";
 import { readRegular } from "../system/file.ts";
 
 /** Gives a line for the log about each damaged file. Does nothing in a folder without a revision. */

@@ -15,7 +15,7 @@ import {
 } from "node:fs";
 import { test } from "node:test";
 import { Rcode } from "../../src/dns/iana.ts";
-import { updatesPath } from "../../src/io/updates-file.ts";
+import { updatesPath } from "../../src/state/updates-file.ts";
 import { type Site, startProcess, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { dynamicSite, dynamicZone } from "../support/dynamic-zone.ts";
 import { rounds } from "../support/long.ts";

@@ -94,7 +94,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "workers/transfer/notify-in.ts":
     "test/rfc/rfc1996.test.ts asks the thread with every kind of sender",
   "src/resource/roles.ts":
-    "test/unit/io/updates-file.test.ts and control/core.test.ts change roles",
+    "test/unit/state/updates-file.test.ts and control/core.test.ts change roles",
   "src/table/overflow.ts":
     "test/rfc/rfc5936.test.ts and test/unit/table/edit-zone.test.ts read it back",
   "workers/transfer/primaries.ts": "test/unit/workers/transfer/secondaries.test.ts has several",

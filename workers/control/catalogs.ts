@@ -28,7 +28,6 @@ import { createFilter } from "../../src/base/sorted-list.ts";
 import { massRemoval } from "../../src/control/removals.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { type CatalogList, readCatalogs, writeCatalogs } from "../../src/io/catalog-file.ts";
-import { removeKept } from "../../src/io/zone-file.ts";
 import { apexOf, zoneAt } from "../../src/resource/changes.ts";
 import { keptFile } from "../../src/resource/decode-zones.ts";
 import type {
@@ -37,6 +36,7 @@ import type {
   MemberTemplate,
   Zone,
 } from "../../src/resource/types.ts";
+import { removeKept } from "../../src/state/zone-file.ts";
 import { findZoneHeader } from "../../src/table/find-zone.ts";
 import type { TableViews } from "../../src/table/reader.ts";
 import { servedZone, zoneRRsets } from "../../src/table/zone-records.ts";

@@ -4,10 +4,11 @@
  * after a time with a file of its own, that copy would replace the newer data in service, or have
  * expired, until a primary answers.
  */
-import { removeKept } from "../../src/io/zone-file.ts";
+
 import { zoneAt, zoneChanges } from "../../src/resource/changes.ts";
 import { hasOwnFile, isSecondary } from "../../src/resource/roles.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
+import { removeKept } from "../../src/state/zone-file.ts";
 
 type Zones = Pick<DesiredState, "zones">;
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Finds zones of the saved table that need no compilation at a start, because their files have not
- * changed (src/io/known-zones.ts).
+ * changed (src/state/known-zones.ts).
  *
  * Large zones are compiled anyway, because their text must be in memory for quick edits.
  */
@@ -16,14 +16,14 @@ import { SOURCE_SIZE_MIN, steeringKey } from "../../src/compile/zone-source.ts";
 import type { ZoneRecord } from "../../src/control/state.ts";
 import { takeTouched } from "../../src/control/zone-table.ts";
 import { nameFromText } from "../../src/dns/names.ts";
+import type { Zone } from "../../src/resource/types.ts";
 import {
   appendKnownZones,
   type KnownZone,
   readKnownZones,
   writeKnownZones,
-} from "../../src/io/known-zones.ts";
-import { updatesFinder } from "../../src/io/updates-file.ts";
-import type { Zone } from "../../src/resource/types.ts";
+} from "../../src/state/known-zones.ts";
+import { updatesFinder } from "../../src/state/updates-file.ts";
 import { findZone, type TableImage } from "../../src/table/table-image.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Loop } from "./loop.ts";

@@ -17,7 +17,7 @@ import {
 import { parseLocation } from "../../src/geo/location.ts";
 import { printPrefix } from "../../src/geo/prefix.ts";
 import { networkAround } from "../../src/geo/resolvers.ts";
-import { writePieces } from "../../src/io/zone-file.ts";
+import { writePieces } from "../../src/state/zone-file.ts";
 import { readRegular } from "../../src/system/file.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Loop } from "./loop.ts";

@@ -7,10 +7,10 @@ import { hash, subtle } from "node:crypto";
 import { readdirSync, rmSync } from "node:fs";
 import { mkdir, open, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { replaceFile } from "../../src/io/replace-file.ts";
 import { CHANGE_SIZE_MAX } from "../../src/revision/changes.ts";
 import type { FilePart } from "../../src/revision/documents.ts";
 import type { FileDigest } from "../../src/revision/revision.ts";
+import { replaceFile } from "../../src/state/replace-file.ts";
 import { makeFolder } from "../../src/system/folder.ts";
 
 export interface Files {

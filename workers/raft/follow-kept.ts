@@ -17,8 +17,8 @@ import { join } from "node:path";
 import { decode, encode } from "@msgpack/msgpack";
 import { reasonOf } from "../../src/base/reason.ts";
 import type { OwnBeliefs } from "../../src/control/following.ts";
-import { writePieces } from "../../src/io/zone-file.ts";
 import { type Generation, NO_GENERATION } from "../../src/revision/generation.ts";
+import { writePieces } from "../../src/state/zone-file.ts";
 import type { Signed } from "./follow-frames.ts";
 
 /** What must not be followed by anything older. */

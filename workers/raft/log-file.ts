@@ -21,9 +21,9 @@ import { type FileHandle, open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 import { decode, encode } from "@msgpack/msgpack";
-import { writePieces } from "../../src/io/zone-file.ts";
 import { NO_SNAPSHOT } from "../../src/raft/raft.ts";
 import type { Entry, HardState, Ready, SnapshotMeta } from "../../src/raft/types.ts";
+import { writePieces } from "../../src/state/zone-file.ts";
 import { makeFolder } from "../../src/system/folder.ts";
 import { isDiskError, type Persist } from "./disk.ts";
 

@@ -7,7 +7,7 @@
  */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { writePieces } from "../../src/io/zone-file.ts";
+import { writePieces } from "../../src/state/zone-file.ts";
 import { makeFolder } from "../../src/system/folder.ts";
 import { isDiskError } from "./disk.ts";
 

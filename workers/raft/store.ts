@@ -33,7 +33,6 @@ import {
 import { dirname, join, relative } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
-import { syncFolder, writePieces } from "../../src/io/zone-file.ts";
 import {
   applyCommand,
   type Command,
@@ -63,6 +62,7 @@ import {
   treeText,
 } from "../../src/revision/revision.ts";
 import type { StagedRevision } from "../../src/server/messages.ts";
+import { syncFolder, writePieces } from "../../src/state/zone-file.ts";
 import { makeFolder } from "../../src/system/folder.ts";
 import { isDiskError, type Persist } from "./disk.ts";
 import { type Files, openFiles, writeDurable } from "./files.ts";

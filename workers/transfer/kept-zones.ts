@@ -16,7 +16,7 @@ import {
   removeKept,
   writeKept,
   writePieces,
-} from "../../src/io/zone-file.ts";
+} from "../../src/state/zone-file.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 
 /** From a failed write to the next attempt. */

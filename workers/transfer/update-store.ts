@@ -25,14 +25,14 @@ import { reasonOf } from "../../src/base/reason.ts";
 import { compileZone, stampOf, type ZoneResult } from "../../src/compile/zone.ts";
 import { Type } from "../../src/dns/iana.ts";
 import type { UpdateBase, WantedZone } from "../../src/io/transfer-link.ts";
-import { openUpdates, type UpdatesFile, updatesPath } from "../../src/io/updates-file.ts";
-import { beginZoneFile } from "../../src/io/zone-file.ts";
 import {
   COUNTER_UPDATE_APPENDED,
   COUNTER_UPDATE_FAILED,
   COUNTER_UPDATE_FLUSHED,
   COUNTER_UPDATE_FOLDED,
 } from "../../src/layout/gen/counters.ts";
+import { openUpdates, type UpdatesFile, updatesPath } from "../../src/state/updates-file.ts";
+import { beginZoneFile } from "../../src/state/zone-file.ts";
 import { sha256 } from "../../src/system/digest.ts";
 import type { TableViews } from "../../src/table/reader.ts";
 import type { ZoneHeader } from "../../src/table/table-image.ts";

@@ -2,7 +2,7 @@
 /** The text of a zone while it is received: in a file beside that of the zone, or in memory. */
 import { reasonOf } from "../../src/base/reason.ts";
 import type { ReceivedText } from "../../src/io/transfer-link.ts";
-import { beginZoneFile, type ZoneFileWriter } from "../../src/io/zone-file.ts";
+import { beginZoneFile, type ZoneFileWriter } from "../../src/state/zone-file.ts";
 import { FILE_SIZE_MAX } from "../../src/system/file.ts";
 
 export interface ZoneDraft {

@@ -13,13 +13,6 @@
 import { join } from "node:path";
 import { sameOctets } from "../../src/base/octets.ts";
 import { nameFromText, nameToText } from "../../src/dns/names.ts";
-import {
-  type JournalBounds,
-  journalPath,
-  openJournal,
-  sweepJournals,
-  type ZoneJournal,
-} from "../../src/io/journal-file.ts";
 import { JOURNAL_FOLDER, type WantedZone } from "../../src/io/transfer-link.ts";
 import {
   COUNTER_JOURNAL_APPENDED,
@@ -27,6 +20,13 @@ import {
   COUNTER_JOURNAL_RESTARTED,
 } from "../../src/layout/gen/counters.ts";
 import { apexOf } from "../../src/resource/changes.ts";
+import {
+  type JournalBounds,
+  journalPath,
+  openJournal,
+  sweepJournals,
+  type ZoneJournal,
+} from "../../src/state/journal-file.ts";
 import { sha256 } from "../../src/system/digest.ts";
 import { changedZones, findZoneHeader } from "../../src/table/find-zone.ts";
 import { readZoneHeader, type ZoneHeader } from "../../src/table/table-image.ts";

@@ -4,11 +4,11 @@ import { mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { NOTHING_DESIRED } from "../../../../src/control/core.ts";
-import { KNOWN_ZONES_NAME } from "../../../../src/io/known-zones.ts";
 import { createMemory } from "../../../../src/io/memory.ts";
 import { createPublisher } from "../../../../src/io/publisher.ts";
-import { updatesPath } from "../../../../src/io/updates-file.ts";
 import type { Zone } from "../../../../src/resource/types.ts";
+import { KNOWN_ZONES_NAME } from "../../../../src/state/known-zones.ts";
+import { updatesPath } from "../../../../src/state/updates-file.ts";
 import { currentRoot } from "../../../../src/table/publish.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";

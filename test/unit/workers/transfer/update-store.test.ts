@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { compileZone } from "../../../../src/compile/zone.ts";
 import type { UpdateBase } from "../../../../src/io/transfer-link.ts";
-import { updatesPath } from "../../../../src/io/updates-file.ts";
+import { updatesPath } from "../../../../src/state/updates-file.ts";
 import { findZone, readZoneHeader } from "../../../../src/table/table-image.ts";
 import type { TransferContext } from "../../../../workers/transfer/context.ts";
 import { createUpdateStore } from "../../../../workers/transfer/update-store.ts";

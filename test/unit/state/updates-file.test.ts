@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Type } from "../../../src/dns/iana.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
-import { openUpdates, updatesFinder, updatesPath } from "../../../src/io/updates-file.ts";
+import { openUpdates, updatesFinder, updatesPath } from "../../../src/state/updates-file.ts";
 import { sha256 } from "../../../src/system/digest.ts";
 import type { TransferRecord, TransferStep } from "../../../src/transfer/receive.ts";
 import { soaSerial } from "../../../src/zone/serial.ts";

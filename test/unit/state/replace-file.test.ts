@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { replaceFile } from "../../../src/io/replace-file.ts";
+import { replaceFile } from "../../../src/state/replace-file.ts";
 import { createFolder } from "../../support/control.ts";
 
 test("the old file stays until the new one is whole, and nothing is left of one that fails", async (t) => {

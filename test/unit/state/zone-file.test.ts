@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { beginZoneFile, readKept, writeKept } from "../../../src/io/zone-file.ts";
+import { beginZoneFile, readKept, writeKept } from "../../../src/state/zone-file.ts";
 
 function folder(t: TestContext): string {
   const made = mkdtempSync(join(tmpdir(), "azimuth-zone-file-"));

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readRows } from "../../../src/io/rows-file.ts";
+import { readRows } from "../../../src/state/rows-file.ts";
 import { createFolder } from "../../support/control.ts";
 
 test("rows are read, and a file without them says why", (t) => {

@@ -8,7 +8,7 @@ import {
   type KnownZone,
   readKnownZones,
   writeKnownZones,
-} from "../../../src/io/known-zones.ts";
+} from "../../../src/state/known-zones.ts";
 import { createFolder } from "../../support/control.ts";
 
 test("what was written is read; what another program or a broken disk has left says nothing", async (t) => {

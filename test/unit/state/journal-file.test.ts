@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Type } from "../../../src/dns/iana.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
-import { journalPath, openJournal, sweepJournals } from "../../../src/io/journal-file.ts";
+import { journalPath, openJournal, sweepJournals } from "../../../src/state/journal-file.ts";
 import type { TransferRecord, TransferStep } from "../../../src/transfer/receive.ts";
 import { createFolder } from "../../support/control.ts";
 
