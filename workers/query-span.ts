@@ -12,8 +12,8 @@ import { transports } from "../src/layout/slab.ts";
 import { createLog } from "../src/telemetry/log.ts";
 import type { Labels } from "../src/telemetry/metrics.ts";
 import type { OtlpSettings, Span } from "../src/telemetry/otlp.ts";
+import { createOtlpSender } from "../src/telemetry/otlp-exporter.ts";
 import { contextIn } from "../src/telemetry/tracer.ts";
-import { createOtlpSender } from "./otlp.ts";
 
 const TRANSPORTS: ReadonlyMap<number, string> = new Map(
   Object.entries(transports).map(([name, number]) => [number, name.toLowerCase()]),

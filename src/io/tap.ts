@@ -10,14 +10,14 @@
 import { COUNTER_DNSTAP_DROPPED, COUNTER_DNSTAP_SENT } from "../layout/gen/counters.ts";
 import * as slot from "../layout/gen/slab.ts";
 import type { TableViews } from "../table/reader.ts";
-import type { Answerer } from "./answerer.ts";
 import {
   DNSTAP_CONTENT_TYPE,
   type DnstapSource,
   dnstapMessages,
   type QuerySample,
-} from "./dnstap.ts";
-import { openFrameStream } from "./frame-stream.ts";
+} from "../telemetry/dnstap.ts";
+import { openFrameStream } from "../telemetry/frame-stream.ts";
+import type { Answerer } from "./answerer.ts";
 
 export interface DnstapSettings extends DnstapSource {
   /** Of a Unix socket, or "". */

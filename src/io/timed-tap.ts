@@ -7,8 +7,8 @@
  * the clock.
  */
 import { STAGE_FOUND, STAGE_PICKED, STAGES } from "../answer/scratch.ts";
+import type { QuerySample } from "../telemetry/dnstap.ts";
 import type { Answerer, TimedAnswerer } from "./answerer.ts";
-import type { QuerySample } from "./dnstap.ts";
 import { keepRequest, unixMs, withAnswer } from "./tap.ts";
 
 /** All times are UNIX time in milliseconds, with fractions. */

@@ -8,8 +8,8 @@ import { otlpOf } from "../../src/server/node-settings.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import { counter, type Family } from "../../src/telemetry/metrics.ts";
 import type { OtlpSettings } from "../../src/telemetry/otlp.ts";
+import { createOtlpSender } from "../../src/telemetry/otlp-exporter.ts";
 import { createTracer, type Tracer } from "../../src/telemetry/tracer.ts";
-import { createOtlpSender } from "../otlp.ts";
 import type { Configuration } from "./configuration.ts";
 
 export interface OtlpService {

@@ -4,12 +4,12 @@
  * their queue. Nothing waits for a receiver, so a slow or missing one causes no delay.
  */
 import type { WebhookConfig } from "../../src/config/node-telemetry.ts";
-import { postWebhook } from "../../src/io/webhook.ts";
 import { createAuthorities } from "../../src/net/authorities.ts";
 import { readWebhookSecret } from "../../src/server/keyring.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Family } from "../../src/telemetry/metrics.ts";
 import type { Transition } from "../../src/telemetry/transitions.ts";
+import { postWebhook } from "../../src/telemetry/webhook.ts";
 import {
   createWebhookQueue,
   isWanted,

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Answerer } from "../../../src/io/answerer.ts";
-import type { QuerySample } from "../../../src/io/dnstap.ts";
 import { tapAnswerer } from "../../../src/io/tap.ts";
 import * as slot from "../../../src/layout/gen/slab.ts";
 import { tableViews } from "../../../src/table/reader.ts";
+import type { QuerySample } from "../../../src/telemetry/dnstap.ts";
 
 const STRIDE = 128;
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { dnstapMessages, type QuerySample } from "../../../src/io/dnstap.ts";
 import { TRANSPORT_TLS, TRANSPORT_UDP } from "../../../src/layout/gen/enums.ts";
+import { dnstapMessages, type QuerySample } from "../../../src/telemetry/dnstap.ts";
 
 const source = { identity: "n", version: "1" };
 const sample: QuerySample = {

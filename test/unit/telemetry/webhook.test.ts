@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { test } from "node:test";
-import { postWebhook } from "../../../src/io/webhook.ts";
+import { postWebhook } from "../../../src/telemetry/webhook.ts";
 import { startReceiver } from "../../support/receiver.ts";
 
 const secret = Buffer.from("0123456789abcdef0123");

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { openFrameStream, UNREAD_MAX } from "../../../src/io/frame-stream.ts";
+import { openFrameStream, UNREAD_MAX } from "../../../src/telemetry/frame-stream.ts";
 import { createFolder } from "../../support/control.ts";
 import { until } from "../../support/daemon.ts";
 

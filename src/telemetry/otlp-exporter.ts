@@ -9,14 +9,14 @@
  *   O2  It never keeps a thread alive.
  *   O3  Spans are sent again only if the protocol allows it, so one bad batch never blocks the next.
  */
-import { createAuthorities } from "../src/net/authorities.ts";
-import { exchangeJson } from "../src/net/post.ts";
-import { createTokens } from "../src/net/token-file.ts";
-import type { Log } from "../src/telemetry/log.ts";
-import type { Family } from "../src/telemetry/metrics.ts";
-import type { OtlpSettings } from "../src/telemetry/otlp.ts";
-import { otlpMetrics, otlpSpans, type Span } from "../src/telemetry/otlp.ts";
-import { type OtlpRefusal, otlpRefusal } from "../src/telemetry/otlp-reply.ts";
+import { createAuthorities } from "../net/authorities.ts";
+import { exchangeJson } from "../net/post.ts";
+import { createTokens } from "../net/token-file.ts";
+import type { Log } from "./log.ts";
+import type { Family } from "./metrics.ts";
+import type { OtlpSettings } from "./otlp.ts";
+import { otlpMetrics, otlpSpans, type Span } from "./otlp.ts";
+import { type OtlpRefusal, otlpRefusal } from "./otlp-reply.ts";
 
 export const WAITING_MAX = 4096;
 const FLUSH_MS = 2000;
