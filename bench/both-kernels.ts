@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Both kernels over one world, and how long one answer takes them: for kernel-native.ts, signed.ts. */
 import { answerBatch, UDP_SLOT_STRIDE } from "../src/answer/kernel.ts";
-import { loadNative } from "../src/io/native.ts";
-import { createNativeKernel } from "../src/io/native-kernel.ts";
+import { loadNative } from "../src/dataplane/native.ts";
+import { createNativeKernel } from "../src/dataplane/native-kernel.ts";
 import { COUNTER_BLOCK_WORDS } from "../src/layout/gen/counters.ts";
 import { BATCH_MAX } from "../src/layout/limits.ts";
 import { PLAN_ROW_WORDS } from "../src/table/plans.ts";

@@ -16,8 +16,8 @@
 import Benchmark from "benchmark";
 import { answerBatch, UDP_SLOT_STRIDE } from "../src/answer/kernel.ts";
 import { mixHash } from "../src/base/hash.ts";
+import { settingsOff, writeSettings } from "../src/dataplane/settings.ts";
 import type { QueryOptions } from "../src/dns/compose.ts";
-import { settingsOff, writeSettings } from "../src/io/settings.ts";
 import { BATCH_MAX } from "../src/layout/limits.ts";
 import { readMmdb } from "../src/mmdb/mmdb.ts";
 import { defaultCountryFile } from "../src/system/default-country.ts";

@@ -7,7 +7,12 @@
  *   node bench/limits.ts            stored in bench/results/
  *   ROUNDS=3 MS=100 node bench/limits.ts dry    not stored
  */
-import { type LimitValues, limitsOff, settingsOff, writeSettings } from "../src/io/settings.ts";
+import {
+  type LimitValues,
+  limitsOff,
+  settingsOff,
+  writeSettings,
+} from "../src/dataplane/settings.ts";
 import { BATCH_MAX } from "../src/layout/limits.ts";
 import { createTraffic } from "../test/support/traffic.ts";
 import type { World } from "../test/support/world.ts";

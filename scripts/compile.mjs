@@ -19,7 +19,7 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 /** What is started or imported by its path: the program, the threads, the loader of the addon. */
 const ENTRIES = [
   "src/server/main.ts",
-  "src/io/native.ts",
+  "src/dataplane/native.ts",
   ...["control", "databases", "prober", "raft", "strategy", "stream", "transfer", "udp", "xdp"].map(
     (one) => `workers/${one}/index.ts`,
   ),

@@ -107,7 +107,7 @@ async function tryImage(image: Image, withAddon: boolean): Promise<void> {
   const { root, cwd, env, user } = image;
   assert.notEqual(user, "root", "the image runs as a user without rights");
   const container = { root, cwd, user, env: { ...env, HOME: `/home/${user}` }, confined: true };
-  const loads = `import("/azimuth/dist/src/io/native.js").then(({ loadNative }) =>
+  const loads = `import("/azimuth/dist/src/dataplane/native.js").then(({ loadNative }) =>
     console.log(loadNative().file ?? "none"))`;
   const addon = runIn({ ...container, command: ["node", "--eval", loads] });
   const expected = withAddon ? "/azimuth/native/prebuilt/azimuth.node" : "none";

@@ -5,8 +5,8 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { parentPort, workerData } from "node:worker_threads";
-import { type Answerer, createAnswerer, type TimedAnswerer } from "../src/io/answerer.ts";
-import { counterBlock, type Memory, mapMemory, planRowsOf } from "../src/io/memory.ts";
+import { type Answerer, createAnswerer, type TimedAnswerer } from "../src/dataplane/answerer.ts";
+import { counterBlock, type Memory, mapMemory, planRowsOf } from "../src/dataplane/memory.ts";
 import type {
   OpenSocket,
   ReaderData,
@@ -15,7 +15,7 @@ import type {
   ReadOrder,
   ReadReply,
   SlowNeeded,
-} from "../src/io/threads.ts";
+} from "../src/dataplane/threads.ts";
 import {
   CONTROL_BLOCK_SIZE,
   CONTROL_BLOCK_STOP,
@@ -68,12 +68,12 @@ async function tapped(
 ): Promise<Answerer> {
   let outer: Answerer = answerer;
   if (otlp !== null && otlp.every > 0) {
-    const { timeAnswerer } = await import("../src/io/timed-tap.ts");
-    const { sendQuerySpans } = await import("./query-span.ts");
+    const { timeAnswerer } = await import("../src/dataplane/timed-tap.ts");
+    const { sendQuerySpans } = await import("../src/dataplane/query-span.ts");
     outer = timeAnswerer(answerer, otlp.every, sendQuerySpans(otlp));
   }
   if (dnstap !== null) {
-    const { sendDnstap, tapAnswerer } = await import("../src/io/tap.ts");
+    const { sendDnstap, tapAnswerer } = await import("../src/dataplane/tap.ts");
     outer = tapAnswerer(outer, dnstap.every, sendDnstap(dnstap, counters));
   }
   return outer;

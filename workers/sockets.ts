@@ -7,7 +7,12 @@
  */
 import { parentPort } from "node:worker_threads";
 import { reasonOf } from "../src/base/reason.ts";
-import type { ListenAddress, OpenSocket, ReaderSockets, SocketRole } from "../src/io/threads.ts";
+import type {
+  ListenAddress,
+  OpenSocket,
+  ReaderSockets,
+  SocketRole,
+} from "../src/dataplane/threads.ts";
 import { includesAddress } from "../src/system/address.ts";
 import { logLine, writeStderr } from "../src/telemetry/stderr.ts";
 

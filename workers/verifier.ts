@@ -3,8 +3,8 @@
  * Thread verifier: verifies the saved table, which is already in service, reports errors, and ends.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import { mapMemory } from "../src/io/memory.ts";
-import type { VerifierData } from "../src/io/threads.ts";
+import { mapMemory } from "../src/dataplane/memory.ts";
+import type { VerifierData } from "../src/dataplane/threads.ts";
 import { verifyTable } from "../src/io/verify-table.ts";
 import { giveWay, NICE_COMPILE } from "../src/system/priority.ts";
 

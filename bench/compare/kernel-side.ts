@@ -50,11 +50,11 @@ async function nativeBatch(
   const from = (path: string): Promise<unknown> => import(pathToFileURL(join(tree, path)).href);
   try {
     const { loadNative } = (await from(
-      "src/io/native.ts",
-    )) as typeof import("../../src/io/native.ts");
+      "src/dataplane/native.ts",
+    )) as typeof import("../../src/dataplane/native.ts");
     const { createNativeKernel } = (await from(
-      "src/io/native-kernel.ts",
-    )) as typeof import("../../src/io/native-kernel.ts");
+      "src/dataplane/native-kernel.ts",
+    )) as typeof import("../../src/dataplane/native-kernel.ts");
     const { addon } = loadNative();
     if (addon === null) return null;
     const { table, plans, settings } = world.memory;

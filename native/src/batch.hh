@@ -39,7 +39,7 @@ inline void add_count(CounterWords counters, size_t offset, double by) noexcept 
 }
 
 // Puts `count` equal durations into the histogram whose first word is at `offset` in Counters. Twin:
-// src/io/durations.ts.
+// src/dataplane/durations.ts.
 inline void add_durations(CounterWords counters, size_t offset, uint64_t ns,
                           uint32_t count) noexcept {
   double* words = &counters[offset / sizeof(double)];

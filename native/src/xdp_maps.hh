@@ -4,7 +4,7 @@
 // are, and what stands in those that nobody else reads.
 //
 // Table, plans, control block, settings and the limiter's buckets are not copied: the pages of their maps lie under the
-// memories of the server (src/io/mapped.ts), so that the program sees what is published at the same
+// memories of the server (src/dataplane/mapped.ts), so that the program sees what is published at the same
 // moment as every other reader.
 #pragma once
 #include <cstddef>

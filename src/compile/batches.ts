@@ -6,7 +6,7 @@
  * Little is imported here: a start looks at its zones before it has read the rest of its program.
  */
 import { statSync } from "node:fs";
-import type { ReceivedText } from "../io/transfer-link.ts";
+import type { ReceivedText } from "../dataplane/transfer-link.ts";
 import type { Zone } from "../resource/types.ts";
 import type { ZoneResult } from "./zone.ts";
 

@@ -25,7 +25,7 @@ import { MessageChannel } from "node:worker_threads";
 import type { Piscina } from "piscina";
 import { Breach } from "../base/assert.ts";
 import { type Fault, fault } from "../base/faults.ts";
-import type { ReceivedText, UpdateBase, ZoneUpdate } from "../io/transfer-link.ts";
+import type { ReceivedText, UpdateBase, ZoneUpdate } from "../dataplane/transfer-link.ts";
 import { hasOwnFile } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
 import type { UpdatesFinder } from "../state/updates-file.ts";

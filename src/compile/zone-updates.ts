@@ -15,7 +15,7 @@
  *   U3  A base is that of the last result; there is none once an update is on top of the file.
  */
 import { sameOctets } from "../base/octets.ts";
-import type { UpdateBase, ZoneUpdate } from "../io/transfer-link.ts";
+import type { UpdateBase, ZoneUpdate } from "../dataplane/transfer-link.ts";
 import { sha256 } from "../system/digest.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
 import type { Children } from "../table/edit-tree.ts";

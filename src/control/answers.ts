@@ -12,7 +12,7 @@ import type { ControlCore } from "./state.ts";
 const KEPT = 0.92;
 
 export interface AnswerCounts {
-  /** Since the words were taken, by run of neighbouring regions (src/io/tallies.ts). Null after a restart. */
+  /** Since the words were taken, by run of neighbouring regions (src/dataplane/tallies.ts). Null after a restart. */
   readonly totals: Float64Array | null;
   readonly recent: Float64Array;
   /** Whether anything was asked of late. */

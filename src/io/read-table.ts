@@ -10,6 +10,7 @@ import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { join } from "node:path";
 import type { Fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
+import type { Memory } from "../dataplane/memory.ts";
 import { sha256 } from "../system/digest.ts";
 import {
   checkImage,
@@ -27,7 +28,6 @@ import {
   incrementSize,
 } from "../table/increment.ts";
 import { EARLIER_LAYOUTS, migrateTable } from "../table/migrate.ts";
-import type { Memory } from "./memory.ts";
 import { clearTable, memoriesOf, partsOf, type TableRead } from "./saved.ts";
 import { SAVED_TABLE_NAME } from "./saved-name.ts";
 

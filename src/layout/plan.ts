@@ -50,7 +50,7 @@ export const plan = struct({
     ),
     u32(
       "tally",
-      "Counter word of the first POP, for answers by policy and POP (src/io/tallies.ts); 0 counts nothing.",
+      "Counter word of the first POP, for answers by policy and POP (src/dataplane/tallies.ts); 0 counts nothing.",
     ),
   ],
 });

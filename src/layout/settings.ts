@@ -2,7 +2,7 @@
 /**
  * The settings of this node that both kernels need, and that may change while they run.
  *
- * There is one writer (src/io/settings.ts) and a sequence word. Each kernel checks the word when a
+ * There is one writer (src/dataplane/settings.ts) and a sequence word. Each kernel checks the word when a
  * batch begins, and if it changed, copies all settings into scratch memory of its own. So no query
  * sees half of a change, and none waits for one.
  *

@@ -12,8 +12,8 @@
  *       TypeScript kernel and node:dgram, and logs the reason once, not in every thread.
  */
 import type { NodeConfig } from "../config/node.ts";
-import type { LoadedNative } from "../io/native.ts";
-import type { DataPlane } from "../io/threads.ts";
+import type { LoadedNative } from "../dataplane/native.ts";
+import type { DataPlane } from "../dataplane/threads.ts";
 
 /** One line for the log. */
 export interface Note {

@@ -20,7 +20,7 @@ import {
   tsigSecretOf,
   webhookSecretOf,
 } from "../config/secret-text.ts";
-import type { WantedKey } from "../io/transfer-link.ts";
+import type { WantedKey } from "../dataplane/transfer-link.ts";
 import { COOKIE_SECRETS_MAX } from "../layout/limits.ts";
 import { readToken } from "../net/token-file.ts";
 import type { DesiredState, TsigKey } from "../resource/types.ts";

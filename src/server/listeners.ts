@@ -16,8 +16,8 @@
  */
 import { listenText } from "../config/listen.ts";
 import type { NodeConfig } from "../config/node.ts";
-import { reservePorts } from "../io/reserve.ts";
-import type { ListenAddress, StreamSettings } from "../io/threads.ts";
+import { reservePorts } from "../dataplane/reserve.ts";
+import type { ListenAddress, StreamSettings } from "../dataplane/threads.ts";
 import type { BoundAddress } from "../system/address.ts";
 import { claimAddresses, refuseAddress, whyMissing } from "./claim.ts";
 import type { Inheritance } from "./inheritance.ts";

@@ -13,11 +13,11 @@ import type { NodeConfig } from "../config/node.ts";
 import type { ClusterConfig } from "../config/node-cluster.ts";
 import type { UpgradeStatus, UpgradeWish } from "../control/documents.ts";
 import type { Followed } from "../control/following.ts";
+import type { SharedMemory } from "../dataplane/memory.ts";
+import type { DataPlane, ReaderInfo, ThreadReport, XdpStatus } from "../dataplane/threads.ts";
 import type { VantageReport, Vantages } from "../health/agree.ts";
 import type { Beliefs } from "../health/beliefs.ts";
 import type { ForcedState } from "../health/verdict.ts";
-import type { SharedMemory } from "../io/memory.ts";
-import type { DataPlane, ReaderInfo, ThreadReport, XdpStatus } from "../io/threads.ts";
 import type { AgreedForced } from "../revision/documents.ts";
 import type { StageFigures } from "../revision/rollout-guard.ts";
 import type { ServerReport } from "../revision/served.ts";
@@ -102,7 +102,7 @@ export type ControlCommand =
   | FollowedReport
   /** Metrics of the thread of the cluster, in shared memory. */
   | { readonly kind: "cluster-figures"; readonly figures: SharedArrayBuffer }
-  /** The end of a new channel to the transfer thread (src/io/transfer-link.ts). */
+  /** The end of a new channel to the transfer thread (src/dataplane/transfer-link.ts). */
   | { readonly kind: "transfer"; readonly port: MessagePort };
 
 /** Control → main. */

@@ -15,13 +15,13 @@ import { createHash, randomBytes } from "node:crypto";
 import { reasonOf } from "../base/reason.ts";
 import { createFilter } from "../base/sorted-list.ts";
 import type { EdnsConfig, NodeConfig } from "../config/node.ts";
-import { lowerName, nameFromText } from "../dns/names.ts";
 import {
   type LimitValues,
   type SettingsValues,
   settingsOff,
   writeSettings,
-} from "../io/settings.ts";
+} from "../dataplane/settings.ts";
+import { lowerName, nameFromText } from "../dns/names.ts";
 import { COOKIE_SECRET_SIZE, IDENTITY_SIZE_MAX } from "../layout/limits.ts";
 import { identityMarks, limitModes, requestActions, settingsFlags } from "../layout/settings.ts";
 import { apexOf } from "../resource/changes.ts";

@@ -10,7 +10,7 @@
 
 import { Worker } from "node:worker_threads";
 import type { NodeConfig } from "../config/node.ts";
-import { counterBlock, type Memory } from "../io/memory.ts";
+import { counterBlock, type Memory } from "../dataplane/memory.ts";
 import type {
   DataPlane,
   ListenAddress,
@@ -23,7 +23,7 @@ import type {
   ReadReply,
   StreamSettings,
   TlsReport,
-} from "../io/threads.ts";
+} from "../dataplane/threads.ts";
 import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../layout/gen/control.ts";
 import { READER_STATE_ABSENT, READER_STATE_STARTING } from "../layout/gen/enums.ts";
 import { includesAddress } from "../system/address.ts";

@@ -7,7 +7,7 @@
  */
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import type { Worker } from "node:worker_threads";
-import { reservePorts } from "../io/reserve.ts";
+import { reservePorts } from "../dataplane/reserve.ts";
 import { publishTable, type TableRead } from "../io/saved.ts";
 import type { BoundAddress } from "../system/address.ts";
 import { spareThread } from "./entries.ts";

@@ -8,8 +8,8 @@ import type { Duplex } from "node:stream";
 import { getSystemErrorName } from "node:util";
 import { reasonOf } from "../base/reason.ts";
 import type { UpgradeWish } from "../control/documents.ts";
-import { loadNative } from "../io/native.ts";
-import type { OpenSocket } from "../io/threads.ts";
+import { loadNative } from "../dataplane/native.ts";
+import type { OpenSocket } from "../dataplane/threads.ts";
 import {
   createLink,
   HANDOVER_VARIABLE,

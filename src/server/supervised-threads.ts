@@ -5,7 +5,7 @@
  * This file does not depend on what the threads do.
  */
 import type { Worker } from "node:worker_threads";
-import type { ThreadReport } from "../io/threads.ts";
+import type { ThreadReport } from "../dataplane/threads.ts";
 import type { Log } from "../telemetry/log.ts";
 
 /** Restarts wait this long at least and at most, milliseconds, doubling while a thread keeps dying. */

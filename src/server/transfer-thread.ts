@@ -6,15 +6,15 @@
  * The ends are passed on only when both threads run, so a channel always has a thread at the other
  * end. When a thread ends, its ports close, which the other thread notices.
  *
- * The thread starts only when it is needed (src/io/transfer-link.ts).
+ * The thread starts only when it is needed (src/dataplane/transfer-link.ts).
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import type { NodeConfig } from "../config/node.ts";
-import type { Memory } from "../io/memory.ts";
-import type { ReaderOrder } from "../io/threads.ts";
-import { JOURNAL_FOLDER } from "../io/transfer-link.ts";
+import type { Memory } from "../dataplane/memory.ts";
+import type { ReaderOrder } from "../dataplane/threads.ts";
+import { JOURNAL_FOLDER } from "../dataplane/transfer-link.ts";
 import { goOffline } from "../table/publish.ts";
 import type { TransferCommand, TransferData, TransferMessage } from "./messages.ts";
 import {

@@ -13,8 +13,8 @@
 import { randomUUID } from "node:crypto";
 import { reasonOf } from "../base/reason.ts";
 import { noUpgrade, UPGRADE_WAIT_SECS, type UpgradeStatus } from "../control/documents.ts";
-import { addCounters, readCounters } from "../io/counter-values.ts";
-import { counterBlock, type Memory } from "../io/memory.ts";
+import { addCounters, readCounters } from "../dataplane/counter-values.ts";
+import { counterBlock, type Memory } from "../dataplane/memory.ts";
 import { COUNTER_BLOCK_WORDS } from "../layout/gen/counters.ts";
 import { findVersion, version } from "../system/version.ts";
 import { requireRoom, serverIn, untilReleased } from "./claim.ts";

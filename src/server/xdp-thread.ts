@@ -6,11 +6,11 @@
  */
 import { Worker } from "node:worker_threads";
 import type { NodeConfig } from "../config/node.ts";
-import { createSeenMemory } from "../io/mapped.ts";
-import type { Memory, SharedMemory } from "../io/memory.ts";
-import type { LoadedNative } from "../io/native.ts";
-import type { XdpData, XdpReport, XdpStatus } from "../io/threads.ts";
-import { XDP_OUTCOME_WORDS } from "../io/xdp.ts";
+import { createSeenMemory } from "../dataplane/mapped.ts";
+import type { Memory, SharedMemory } from "../dataplane/memory.ts";
+import type { LoadedNative } from "../dataplane/native.ts";
+import type { XdpData, XdpReport, XdpStatus } from "../dataplane/threads.ts";
+import { XDP_OUTCOME_WORDS } from "../dataplane/xdp.ts";
 import type { BoundAddress } from "../system/address.ts";
 import { goOffline } from "../table/publish.ts";
 import type { Log } from "../telemetry/log.ts";

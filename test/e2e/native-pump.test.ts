@@ -9,10 +9,10 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { Worker } from "node:worker_threads";
+import { counterBlock } from "../../src/dataplane/memory.ts";
+import { publish } from "../../src/dataplane/publisher.ts";
+import type { ReaderData, ReaderReady } from "../../src/dataplane/threads.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
-import { counterBlock } from "../../src/io/memory.ts";
-import { publish } from "../../src/io/publisher.ts";
-import type { ReaderData, ReaderReady } from "../../src/io/threads.ts";
 import {
   COUNTER_BLOCK_WORDS,
   COUNTER_COUNT,

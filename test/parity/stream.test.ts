@@ -13,7 +13,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseArgs } from "node:util";
 import { UDP_SLOT_STRIDE } from "../../src/answer/kernel.ts";
-import type { NativeAddon } from "../../src/io/native.ts";
+import type { NativeAddon } from "../../src/dataplane/native.ts";
 import { counters } from "../../src/layout/counters.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import {

@@ -9,8 +9,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseArgs } from "node:util";
+import { limitsOff, settingsOff, writeSettings, writeStale } from "../../src/dataplane/settings.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
-import { limitsOff, settingsOff, writeSettings, writeStale } from "../../src/io/settings.ts";
 import { counters } from "../../src/layout/counters.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";

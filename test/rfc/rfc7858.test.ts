@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { promisify } from "node:util";
-import type { TcpLimits } from "../../src/io/threads.ts";
+import type { TcpLimits } from "../../src/dataplane/threads.ts";
 import {
   COUNTER_QUERIES_TCP,
   COUNTER_QUERIES_TLS,

@@ -182,7 +182,7 @@ const { addon, reason } = nativeForTests();
 const exported = addon as unknown as Readonly<Record<string, unknown>> | null;
 
 test("the addon opens images", { skip: reason }, (t) => {
-  // The names that src/io/native.ts hands on may not hold it, so the file is asked.
+  // The names that src/dataplane/native.ts hands on may not hold it, so the file is asked.
   const file = process.env["AZIMUTH_NATIVE"] || join(ROOT, "native/build/azimuth.node");
   const verify = createRequire(import.meta.url)(file).verifyImage ?? exported?.["verifyImage"];
   if (typeof verify !== "function") {

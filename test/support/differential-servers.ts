@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { UDP_SLOT_STRIDE } from "../../src/answer/kernel.ts";
 import { refuseSlow } from "../../src/answer/slow.ts";
-import type { NativeAddon } from "../../src/io/native.ts";
+import type { NativeAddon } from "../../src/dataplane/native.ts";
 import { VERDICT_SLOW } from "../../src/layout/gen/enums.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";

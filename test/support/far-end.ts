@@ -11,9 +11,9 @@
 import { createSocket, type RemoteInfo } from "node:dgram";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
+import { loadNative } from "../../src/dataplane/native.ts";
+import { loadXdp } from "../../src/dataplane/xdp.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
-import { loadNative } from "../../src/io/native.ts";
-import { loadXdp } from "../../src/io/xdp.ts";
 import { readInterface } from "../../workers/xdp/doors.ts";
 import { seenMemory } from "./xdp.ts";
 

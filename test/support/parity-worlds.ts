@@ -4,11 +4,11 @@
  * picker and rule, and plans that are rewritten while they are used.
  */
 
+import type { Memory } from "../../src/dataplane/memory.ts";
+import { limitsOff, writeSettings, writeStale } from "../../src/dataplane/settings.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { healthStatuses } from "../../src/health/types.ts";
 import type { EndpointVerdict } from "../../src/health/verdict.ts";
-import type { Memory } from "../../src/io/memory.ts";
-import { limitsOff, writeSettings, writeStale } from "../../src/io/settings.ts";
 import { PLAN_SETTINGS, PLAN_TTL } from "../../src/layout/gen/plan.ts";
 import { HINTS_MAX, IDENTITY_SIZE_MAX } from "../../src/layout/limits.ts";
 import { allDownRules, pickers } from "../../src/layout/plan.ts";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Data-plane threads for tests: what they are started with, and a reader without a thread. */
 
-import { createAnswerer } from "../../src/io/answerer.ts";
-import { counterBlock, type Memory } from "../../src/io/memory.ts";
-import type { ReaderData } from "../../src/io/threads.ts";
+import { createAnswerer } from "../../src/dataplane/answerer.ts";
+import { counterBlock, type Memory } from "../../src/dataplane/memory.ts";
+import type { ReaderData } from "../../src/dataplane/threads.ts";
 import { PLAN_ROW_WORDS } from "../../src/table/plans.ts";
 import type { Reader } from "../../workers/boot.ts";
 

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { compileZone } from "../../src/compile/zone.ts";
-import { createMemory, type Memory } from "../../src/io/memory.ts";
-import { createPublisher, type Publisher, publish } from "../../src/io/publisher.ts";
+import { createMemory, type Memory } from "../../src/dataplane/memory.ts";
+import { createPublisher, type Publisher, publish } from "../../src/dataplane/publisher.ts";
 import { readTable } from "../../src/io/read-table.ts";
 import { saveTable } from "../../src/io/save-table.ts";
 import { publishTable } from "../../src/io/saved.ts";

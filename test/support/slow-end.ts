@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { MessageChannel } from "node:worker_threads";
+import { settingsOff, writeSettings } from "../../src/dataplane/settings.ts";
+import type { SlowAsk, SlowReply, SlowRequest } from "../../src/dataplane/slow.ts";
+import { createSlowLink, type SlowLink } from "../../src/dataplane/slow-link.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
 import { EdnsOption, Opcode, Rcode } from "../../src/dns/iana.ts";
 import type { Edns, Message } from "../../src/dns/message.ts";
-import { settingsOff, writeSettings } from "../../src/io/settings.ts";
-import type { SlowAsk, SlowReply, SlowRequest } from "../../src/io/slow.ts";
-import { createSlowLink, type SlowLink } from "../../src/io/slow-link.ts";
 import type { BoundAddress } from "../../src/system/address.ts";
 import { exchange, parse } from "./daemon-client.ts";
 

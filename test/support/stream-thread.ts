@@ -7,17 +7,22 @@ import { MessageChannel, Worker } from "node:worker_threads";
 import { createLimiter } from "../../src/answer/limit.ts";
 import { chargeTime } from "../../src/answer/limit-time.ts";
 import { createSettings, observeSettings } from "../../src/answer/settings.ts";
-import { parsePrefix } from "../../src/geo/prefix.ts";
-import { counterBlock } from "../../src/io/memory.ts";
-import { type LimitValues, limitsOff, settingsOff, writeSettings } from "../../src/io/settings.ts";
-import type { SlowAsk, SlowRequest } from "../../src/io/slow.ts";
+import { counterBlock } from "../../src/dataplane/memory.ts";
+import {
+  type LimitValues,
+  limitsOff,
+  settingsOff,
+  writeSettings,
+} from "../../src/dataplane/settings.ts";
+import type { SlowAsk, SlowRequest } from "../../src/dataplane/slow.ts";
 import type {
   BoundStreams,
   ListenAddress,
   ReaderReady,
   StreamSettings,
   TcpLimits,
-} from "../../src/io/threads.ts";
+} from "../../src/dataplane/threads.ts";
+import { parsePrefix } from "../../src/geo/prefix.ts";
 import type { BoundAddress } from "../../src/system/address.ts";
 import { writeAddress } from "../../src/system/address.ts";
 import { monotonicMs } from "../../src/system/clock.ts";

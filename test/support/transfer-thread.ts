@@ -10,20 +10,25 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
 import type { Fault } from "../../src/base/faults.ts";
-import { composeMessage, composeQuery } from "../../src/dns/compose.ts";
-import { Class, Type } from "../../src/dns/iana.ts";
-import type { Edns } from "../../src/dns/message.ts";
-import { nameFromText } from "../../src/dns/names.ts";
-import { recordToText } from "../../src/dns/text.ts";
-import { createMemory, type Memory } from "../../src/io/memory.ts";
-import { createPublisher, type Publisher, publish, reclaimAll } from "../../src/io/publisher.ts";
-import type { SlowAsk, SlowReply } from "../../src/io/slow.ts";
+import { createMemory, type Memory } from "../../src/dataplane/memory.ts";
+import {
+  createPublisher,
+  type Publisher,
+  publish,
+  reclaimAll,
+} from "../../src/dataplane/publisher.ts";
+import type { SlowAsk, SlowReply } from "../../src/dataplane/slow.ts";
 import type {
   TransferOrder,
   TransferReport,
   TransferWanted,
   WantedZone,
-} from "../../src/io/transfer-link.ts";
+} from "../../src/dataplane/transfer-link.ts";
+import { composeMessage, composeQuery } from "../../src/dns/compose.ts";
+import { Class, Type } from "../../src/dns/iana.ts";
+import type { Edns } from "../../src/dns/message.ts";
+import { nameFromText } from "../../src/dns/names.ts";
+import { recordToText } from "../../src/dns/text.ts";
 import { TRANSPORT_TCP } from "../../src/layout/gen/enums.ts";
 import type { ZoneTransfer } from "../../src/resource/types.ts";
 import type { TransferData } from "../../src/server/messages.ts";

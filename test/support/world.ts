@@ -12,6 +12,14 @@ import { createKernel, type Kernel } from "../../src/answer/scratch.ts";
 import { observeSettings } from "../../src/answer/settings.ts";
 import { type Fault, hasError } from "../../src/base/faults.ts";
 import { groupContents, policyPlans } from "../../src/control/plan.ts";
+import { counterBlock, type Memory, mapMemory, READER_WORDS } from "../../src/dataplane/memory.ts";
+import {
+  createPublisher,
+  type PlansChange,
+  type Publisher,
+  publish,
+  writePlans,
+} from "../../src/dataplane/publisher.ts";
 import { addressFromText } from "../../src/dns/address.ts";
 import { typeNumber } from "../../src/dns/iana.ts";
 import { isMessage, type Message, readMessage } from "../../src/dns/message.ts";
@@ -20,14 +28,6 @@ import { foldMap } from "../../src/geo/build.ts";
 import { readResolvers } from "../../src/geo/resolvers.ts";
 import type { FoldedMap, WalkedDatabase } from "../../src/geo/types.ts";
 import type { EndpointVerdict } from "../../src/health/verdict.ts";
-import { counterBlock, type Memory, mapMemory, READER_WORDS } from "../../src/io/memory.ts";
-import {
-  createPublisher,
-  type PlansChange,
-  type Publisher,
-  publish,
-  writePlans,
-} from "../../src/io/publisher.ts";
 import { type CounterName, counters as counterRows } from "../../src/layout/counters.ts";
 import { COUNTER_BLOCK_WORDS } from "../../src/layout/gen/counters.ts";
 import { SETTINGS_SIZE } from "../../src/layout/gen/settings.ts";

@@ -9,9 +9,9 @@
  * Writes `ready`, and when standard input ends the number of the last version.
  */
 import { setImmediate as turn } from "node:timers/promises";
-import { loadNative } from "../../src/io/native.ts";
-import { publish, reclaimAll } from "../../src/io/publisher.ts";
-import { loadXdp, XDP_OUTCOME_WORDS } from "../../src/io/xdp.ts";
+import { loadNative } from "../../src/dataplane/native.ts";
+import { publish, reclaimAll } from "../../src/dataplane/publisher.ts";
+import { loadXdp, XDP_OUTCOME_WORDS } from "../../src/dataplane/xdp.ts";
 import { POLICY_TALLIES_AT } from "../../src/layout/gen/counters.ts";
 import { currentRoot, observedBy } from "../../src/table/publish.ts";
 import { restoreImage } from "../../src/table/table-image.ts";

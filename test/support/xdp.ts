@@ -5,11 +5,16 @@
  */
 import { closeSync } from "node:fs";
 import { mixHash } from "../../src/base/hash.ts";
-import { createSeenMemory, type MemoryMaps } from "../../src/io/mapped.ts";
-import { createMemory, type Memory, planRowsOf } from "../../src/io/memory.ts";
-import type { NativeAddon } from "../../src/io/native.ts";
-import { createNativeKernel, type NativeKernel } from "../../src/io/native-kernel.ts";
-import { loadXdp, XDP_OUTCOME_WORDS, XDP_OUTCOMES, type XdpProgram } from "../../src/io/xdp.ts";
+import { createSeenMemory, type MemoryMaps } from "../../src/dataplane/mapped.ts";
+import { createMemory, type Memory, planRowsOf } from "../../src/dataplane/memory.ts";
+import type { NativeAddon } from "../../src/dataplane/native.ts";
+import { createNativeKernel, type NativeKernel } from "../../src/dataplane/native-kernel.ts";
+import {
+  loadXdp,
+  XDP_OUTCOME_WORDS,
+  XDP_OUTCOMES,
+  type XdpProgram,
+} from "../../src/dataplane/xdp.ts";
 import { counters as counterRows } from "../../src/layout/counters.ts";
 import { COUNTER_BLOCK_WORDS, POLICY_TALLIES_AT } from "../../src/layout/gen/counters.ts";
 import * as slot from "../../src/layout/gen/slab.ts";

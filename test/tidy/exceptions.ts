@@ -80,7 +80,8 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/raft/election.ts": "test/unit/raft/raft.test.ts: clusters, scenarios and wrong variants",
   "src/raft/replication.ts": "test/unit/raft/raft.test.ts, as election.ts",
   "src/raft/state.ts": "test/unit/raft/raft.test.ts, as election.ts",
-  "src/io/native-packer.ts": "test/unit/transfer/pack-shard.test.ts compares it with its twin",
+  "src/dataplane/native-packer.ts":
+    "test/unit/transfer/pack-shard.test.ts compares it with its twin",
   "src/layout/transfer.ts": "test/unit/transfer/pack-shard.test.ts: both languages go on from it",
   "workers/transfer/notifier.ts": "test/rfc/rfc1996.test.ts hears what it sends, and answers",
   "workers/transfer/out.ts": "test/rfc/rfc5936.test.ts and rfc1995.test.ts ask it by section",

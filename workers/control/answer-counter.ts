@@ -11,8 +11,8 @@ import {
   type ShareWatch,
   watchShares,
 } from "../../src/control/shares.ts";
-import { counterBlock } from "../../src/io/memory.ts";
-import { answersByCell, answersByPart } from "../../src/io/tallies.ts";
+import { counterBlock } from "../../src/dataplane/memory.ts";
+import { answersByCell, answersByPart } from "../../src/dataplane/tallies.ts";
 import { COUNTER_DROPPED_LATE } from "../../src/layout/gen/counters.ts";
 import type { ControlData } from "../../src/server/messages.ts";
 import type { Family } from "../../src/telemetry/metrics.ts";

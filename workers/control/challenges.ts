@@ -20,6 +20,7 @@ import type {
   ChallengeStatus,
   ChallengeWish,
 } from "../../src/control/documents.ts";
+import type { Memory } from "../../src/dataplane/memory.ts";
 import { Class, Type } from "../../src/dns/iana.ts";
 import type { ResourceRecord } from "../../src/dns/message.ts";
 import { isSubdomain, nameFromText, nameToText, parentName } from "../../src/dns/names.ts";
@@ -29,7 +30,6 @@ import {
   readChallenges,
   writeChallenges,
 } from "../../src/io/challenge-file.ts";
-import type { Memory } from "../../src/io/memory.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { RRset } from "../../src/zone/records.ts";

@@ -9,10 +9,10 @@ import type { NodeConfig } from "../../src/config/node.ts";
 import type { ForcedReply, ForcedWish } from "../../src/control/documents.ts";
 import { type AnswerTotals, createRolloutMeter } from "../../src/control/rollout-figures.ts";
 import type { ControlCore } from "../../src/control/state.ts";
+import { counterBlock } from "../../src/dataplane/memory.ts";
+import type { ReaderInfo } from "../../src/dataplane/threads.ts";
 import { reportOf, targetList } from "../../src/health/agree.ts";
 import type { Outcome } from "../../src/health/types.ts";
-import { counterBlock } from "../../src/io/memory.ts";
-import type { ReaderInfo } from "../../src/io/threads.ts";
 import {
   COUNTER_FORMERR,
   COUNTER_NAME_ERROR,

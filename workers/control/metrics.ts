@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** All metrics of a server, collected for each scrape. */
 import { runStart } from "../../src/base/runs.ts";
+import { counterBlock } from "../../src/dataplane/memory.ts";
+import { tableUse } from "../../src/dataplane/publisher.ts";
+import { answersByPart, answersByPop } from "../../src/dataplane/tallies.ts";
+import type { ReaderInfo } from "../../src/dataplane/threads.ts";
+import { answersByZone } from "../../src/dataplane/zone-tallies.ts";
 import { nameToText } from "../../src/dns/names.ts";
-import { counterBlock } from "../../src/io/memory.ts";
-import { tableUse } from "../../src/io/publisher.ts";
-import { answersByPart, answersByPop } from "../../src/io/tallies.ts";
-import type { ReaderInfo } from "../../src/io/threads.ts";
-import { answersByZone } from "../../src/io/zone-tallies.ts";
 import { histograms } from "../../src/layout/counters.ts";
 import { HISTOGRAM_ANSWER_TIME, HISTOGRAM_WORDS } from "../../src/layout/gen/counters.ts";
 import { socketDrops } from "../../src/system/socket-drops.ts";

@@ -8,10 +8,10 @@
  * shards, the order changes, and an old cursor starts from the beginning.
  */
 import type { RecordPart, RecordSet, RecordsQuery } from "../../src/control/documents.ts";
+import type { Memory } from "../../src/dataplane/memory.ts";
 import { typeText } from "../../src/dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
 import { rdataToText } from "../../src/dns/rdata.ts";
-import type { Memory } from "../../src/io/memory.ts";
 import type { SteeredName } from "../../src/resource/types.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 import { readShard } from "../../src/table/shard-nodes.ts";

@@ -16,12 +16,12 @@ import {
   type UpgradeWish,
 } from "../../src/control/documents.ts";
 import { type UpstreamStatus, upstreamStatuses } from "../../src/control/upstreams.ts";
+import { mapMemory } from "../../src/dataplane/memory.ts";
+import { createPublisher, type Publisher } from "../../src/dataplane/publisher.ts";
+import type { ThreadReport, XdpStatus } from "../../src/dataplane/threads.ts";
+import type { SecondaryStatus } from "../../src/dataplane/transfer-link.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import type { LoadFigures } from "../../src/health/types.ts";
-import { mapMemory } from "../../src/io/memory.ts";
-import { createPublisher, type Publisher } from "../../src/io/publisher.ts";
-import type { ThreadReport, XdpStatus } from "../../src/io/threads.ts";
-import type { SecondaryStatus } from "../../src/io/transfer-link.ts";
 import { plannedEnds } from "../../src/resource/periods.ts";
 import { createExplainer } from "../../src/server/explainer.ts";
 import { createKeyring } from "../../src/server/keyring.ts";

@@ -7,8 +7,8 @@
  * configuration from which it was made: the present one, or the last good one before it.
  */
 import type { SavedSteering } from "../../src/control/state.ts";
+import type { Publisher } from "../../src/dataplane/publisher.ts";
 import type { Region } from "../../src/geo/types.ts";
-import type { Publisher } from "../../src/io/publisher.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
 import { readLastGood } from "../../src/server/last-good.ts";
 import type { ControlData } from "../../src/server/messages.ts";

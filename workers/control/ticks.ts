@@ -3,7 +3,7 @@
  * The tick of the control thread. It also measures the load of the thread: how long the work of a
  * tick takes, and how late it begins because the thread was busy.
  */
-import { addDurations } from "../../src/io/durations.ts";
+import { addDurations } from "../../src/dataplane/durations.ts";
 import { HISTOGRAM_WORDS } from "../../src/layout/gen/counters.ts";
 import { durationFamily, type Family } from "../../src/telemetry/metrics.ts";
 

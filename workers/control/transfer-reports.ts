@@ -2,7 +2,7 @@
 /** What the control thread does with the reports and questions of the transfer thread. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { UpstreamStatus } from "../../src/control/upstreams.ts";
-import type { SecondaryStatus } from "../../src/io/transfer-link.ts";
+import type { SecondaryStatus } from "../../src/dataplane/transfer-link.ts";
 import type { Loop } from "./loop.ts";
 import type { ResolverService } from "./resolvers.ts";
 import type { TransferHandlers } from "./transfer.ts";

@@ -17,7 +17,7 @@ import {
   type UpdateBase,
   type WantedZone,
   type ZoneChange,
-} from "../../src/io/transfer-link.ts";
+} from "../../src/dataplane/transfer-link.ts";
 import { apexOf } from "../../src/resource/changes.ts";
 
 export interface ControlTransfer {

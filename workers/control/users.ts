@@ -6,8 +6,8 @@
 import { randomInt } from "node:crypto";
 import { locate, setClient } from "../../src/answer/locate.ts";
 import { mixHash } from "../../src/base/hash.ts";
+import type { Publisher } from "../../src/dataplane/publisher.ts";
 import { addressFromText } from "../../src/dns/address.ts";
-import type { Publisher } from "../../src/io/publisher.ts";
 import { regionName } from "../../src/table/map-regions.ts";
 
 export interface User {

@@ -34,16 +34,21 @@ import { downForOf, placeWarnings } from "../../src/control/places.ts";
 import type { PopShare } from "../../src/control/shares.ts";
 import { type ControlCore, served, type ZoneRecord } from "../../src/control/state.ts";
 import type { UpstreamStatus } from "../../src/control/upstreams.ts";
+import { counterBlock, type Memory } from "../../src/dataplane/memory.ts";
+import { tableUse } from "../../src/dataplane/publisher.ts";
+import { answersByPop } from "../../src/dataplane/tallies.ts";
+import type {
+  DataPlane,
+  ReaderInfo,
+  ThreadReport,
+  XdpStatus,
+} from "../../src/dataplane/threads.ts";
+import type { SecondaryStatus, ZoneChange } from "../../src/dataplane/transfer-link.ts";
+import { answersByZone } from "../../src/dataplane/zone-tallies.ts";
 import { nameToText } from "../../src/dns/names.ts";
 import { delayOf } from "../../src/health/delay.ts";
 import { addressWithPort } from "../../src/health/targets.ts";
 import type { LoadFigures } from "../../src/health/types.ts";
-import { counterBlock, type Memory } from "../../src/io/memory.ts";
-import { tableUse } from "../../src/io/publisher.ts";
-import { answersByPop } from "../../src/io/tallies.ts";
-import type { DataPlane, ReaderInfo, ThreadReport, XdpStatus } from "../../src/io/threads.ts";
-import type { SecondaryStatus, ZoneChange } from "../../src/io/transfer-link.ts";
-import { answersByZone } from "../../src/io/zone-tallies.ts";
 import {
   CONTROL_BLOCK_SIZE,
   CONTROL_BLOCK_STALE_SINCE_SECS,

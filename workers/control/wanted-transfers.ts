@@ -5,10 +5,10 @@
  */
 import { sameValue } from "../../src/base/same-value.ts";
 import { createFilter, withChanges } from "../../src/base/sorted-list.ts";
+import type { TransferWanted, WantedKey, WantedZone } from "../../src/dataplane/transfer-link.ts";
 import { typeNumber } from "../../src/dns/iana.ts";
 import { lowerName, nameFromText } from "../../src/dns/names.ts";
 import { rdatasFromText } from "../../src/dns/rdata-text.ts";
-import type { TransferWanted, WantedKey, WantedZone } from "../../src/io/transfer-link.ts";
 import { reachOf } from "../../src/resource/chain.ts";
 import { apexOf, stateChanges } from "../../src/resource/changes.ts";
 import type { DesiredState, Endpoint, Policy, Zone } from "../../src/resource/types.ts";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The status of the XDP program: its interfaces and its counters. */
 import type { XdpDocument } from "../../src/control/documents.ts";
-import { counterBlock, type Memory } from "../../src/io/memory.ts";
-import type { XdpStatus } from "../../src/io/threads.ts";
-import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../src/io/xdp.ts";
+import { counterBlock, type Memory } from "../../src/dataplane/memory.ts";
+import type { XdpStatus } from "../../src/dataplane/threads.ts";
+import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../src/dataplane/xdp.ts";
 import { counters } from "../../src/layout/counters.ts";
 import { COUNTER_XDP_ANSWERS } from "../../src/layout/gen/counters.ts";
 import type { Family } from "../../src/telemetry/metrics.ts";

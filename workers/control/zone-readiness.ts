@@ -5,7 +5,7 @@
  */
 import { isBusy } from "../../src/control/publication.ts";
 import type { ControlCore } from "../../src/control/state.ts";
-import type { Memory } from "../../src/io/memory.ts";
+import type { Memory } from "../../src/dataplane/memory.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 import { readZoneHeader, type TableImage, type ZoneEntry } from "../../src/table/table-image.ts";
 import { NO_REVISION } from "./unserved-text.ts";

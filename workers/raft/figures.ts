@@ -3,7 +3,7 @@
  * Metrics of the cluster thread. It writes them into shared memory, and the control thread reads
  * them for each scrape, so without scrapes they cost nothing.
  */
-import { addDurations } from "../../src/io/durations.ts";
+import { addDurations } from "../../src/dataplane/durations.ts";
 import { HISTOGRAM_WORDS } from "../../src/layout/gen/counters.ts";
 import { durationFamily, type Family } from "../../src/telemetry/metrics.ts";
 

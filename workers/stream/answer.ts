@@ -7,7 +7,7 @@
  * `answer` is valid only until the next message.
  */
 
-import { putQuestion, questionOf, type SlowQuestion } from "../../src/io/slow-link.ts";
+import { putQuestion, questionOf, type SlowQuestion } from "../../src/dataplane/slow-link.ts";
 import { TRANSPORT_UDP, VERDICT_SLOW } from "../../src/layout/gen/enums.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { TCP_SIZE_MAX, UDP_SIZE_MAX } from "../../src/layout/limits.ts";

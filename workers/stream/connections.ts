@@ -22,7 +22,7 @@ import type { Duplex } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
 import { createOrder, type Order, type Place, placeOf } from "../../src/base/order.ts";
 import { resetSocket } from "../../src/base/reset.ts";
-import type { TcpLimits } from "../../src/io/threads.ts";
+import type { TcpLimits } from "../../src/dataplane/threads.ts";
 import {
   COUNTER_TCP_ACCEPTED,
   COUNTER_TCP_EVICTED,

@@ -12,16 +12,16 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { parentPort } from "node:worker_threads";
 import { resetSocket } from "../../src/base/reset.ts";
-import { addDurations } from "../../src/io/durations.ts";
-import { reservePorts } from "../../src/io/reserve.ts";
-import { createSettingsMirror, type SettingsMirror } from "../../src/io/settings-mirror.ts";
-import { createSlowLink, SLOW_WAITING_MAX } from "../../src/io/slow-link.ts";
+import { addDurations } from "../../src/dataplane/durations.ts";
+import { reservePorts } from "../../src/dataplane/reserve.ts";
+import { createSettingsMirror, type SettingsMirror } from "../../src/dataplane/settings-mirror.ts";
+import { createSlowLink, SLOW_WAITING_MAX } from "../../src/dataplane/slow-link.ts";
 import type {
   ListenAddress,
   ReaderOrder,
   StreamSettings,
   TlsReport,
-} from "../../src/io/threads.ts";
+} from "../../src/dataplane/threads.ts";
 import { COUNTER_TCP_LIMITED, HISTOGRAM_ANSWER_TIME } from "../../src/layout/gen/counters.ts";
 import {
   READER_STATE_SERVING,

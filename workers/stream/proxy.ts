@@ -13,9 +13,9 @@
 import type { RemoteInfo, Socket as UdpSocket } from "node:dgram";
 import type { Socket } from "node:net";
 import { resetSocket } from "../../src/base/reset.ts";
+import { replyWith } from "../../src/dataplane/slow-link.ts";
+import type { ListenAddress } from "../../src/dataplane/threads.ts";
 import { contains, type Prefix } from "../../src/geo/prefix.ts";
-import { replyWith } from "../../src/io/slow-link.ts";
-import type { ListenAddress } from "../../src/io/threads.ts";
 import {
   COUNTER_DROPPED_PORT,
   COUNTER_PROXY_ACCEPTED,

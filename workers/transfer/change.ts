@@ -13,6 +13,7 @@
 import { severityOf } from "../../src/base/faults.ts";
 import { steeredOwner } from "../../src/compile/zone.ts";
 import type { ChangeResult } from "../../src/control/documents.ts";
+import type { WantedZone, ZoneChange } from "../../src/dataplane/transfer-link.ts";
 import { Class, Rcode, rcodeText, Type, typeText } from "../../src/dns/iana.ts";
 import type { ResourceRecord } from "../../src/dns/message.ts";
 import {
@@ -24,7 +25,6 @@ import {
   parentName,
 } from "../../src/dns/names.ts";
 import { equalRdata } from "../../src/dns/rdata.ts";
-import type { WantedZone, ZoneChange } from "../../src/io/transfer-link.ts";
 import { findZoneHeader } from "../../src/table/find-zone.ts";
 import { readNames } from "../../src/table/shard-nodes.ts";
 import type { ZoneHeader } from "../../src/table/table-image.ts";

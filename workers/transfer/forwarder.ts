@@ -11,12 +11,13 @@
  *   F3  At most WAITING_MAX clients wait. Those above that get an old answer, or SERVFAIL.
  *       Dead resolvers soon hold all these places, so there is a reserve for zones with other ones.
  */
+
+import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
 import { Rcode, Type } from "../../src/dns/iana.ts";
 import type { Message } from "../../src/dns/message.ts";
 import { lowerName, nameToText } from "../../src/dns/names.ts";
 import { type AnswerCache, type Cached, createAnswerCache } from "../../src/forward/cache.ts";
 import { type KeptAnswer, keepAnswer, writeAnswer } from "../../src/forward/reply.ts";
-import type { WantedZone } from "../../src/io/transfer-link.ts";
 import {
   COUNTER_FORWARD_ASKED,
   COUNTER_FORWARD_CACHED,

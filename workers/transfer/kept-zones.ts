@@ -9,7 +9,7 @@
  */
 import { existsSync } from "node:fs";
 import { reasonOf } from "../../src/base/reason.ts";
-import type { WantedZone } from "../../src/io/transfer-link.ts";
+import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
 import {
   type KeptZone,
   readKept,

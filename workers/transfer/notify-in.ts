@@ -6,11 +6,12 @@
  * Every NOTIFY is answered, so an unlisted primary gets an error at once instead of after five
  * attempts.
  */
+
+import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
 import { composeMessage } from "../../src/dns/compose.ts";
 import { Rcode, Type } from "../../src/dns/iana.ts";
 import type { Message } from "../../src/dns/message.ts";
 import { lowerName, nameToText } from "../../src/dns/names.ts";
-import type { WantedZone } from "../../src/io/transfer-link.ts";
 import { soaSerial } from "../../src/zone/serial.ts";
 import { addressOf, askerOf, mayAsk } from "./asker.ts";
 import type { TransferContext } from "./context.ts";

@@ -17,12 +17,13 @@
  *   O3  A transfer that is not read gives up its place until it is read again, because several
  *       secondaries may share an address.
  */
+
+import { nativePacker } from "../../src/dataplane/native-packer.ts";
+import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
 import { EdnsOption, Rcode, Type } from "../../src/dns/iana.ts";
 import type { Message, ResourceRecord } from "../../src/dns/message.ts";
 import { equalName, lowerName, nameToText } from "../../src/dns/names.ts";
 import { get32 } from "../../src/dns/sink.ts";
-import { nativePacker } from "../../src/io/native-packer.ts";
-import type { WantedZone } from "../../src/io/transfer-link.ts";
 import {
   COUNTER_TRANSFER_ABORTED,
   COUNTER_TRANSFER_AXFR,

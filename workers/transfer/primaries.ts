@@ -3,7 +3,7 @@
  * The servers from which a secondary zone is fetched. Each address of a remote is one of them,
  * because the addresses may be different machines with different versions.
  */
-import type { WantedZone } from "../../src/io/transfer-link.ts";
+import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
 import type { ServerAddress } from "../../src/resource/server-address.ts";
 import type { TransferContext } from "./context.ts";
 

@@ -7,7 +7,7 @@ import type {
   TransferOrder,
   TransferReport,
   UpdateBase,
-} from "../../src/io/transfer-link.ts";
+} from "../../src/dataplane/transfer-link.ts";
 
 /** Each resolves with null if there is no control thread, or it ends before it answers. */
 export interface Asked {

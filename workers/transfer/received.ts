@@ -9,7 +9,7 @@
  */
 import { type Fault, severityOf } from "../../src/base/faults.ts";
 import { compileZone } from "../../src/compile/zone.ts";
-import type { ReceivedText, WantedZone } from "../../src/io/transfer-link.ts";
+import type { ReceivedText, WantedZone } from "../../src/dataplane/transfer-link.ts";
 import { COUNTER_RECEIVED_UNSOUND } from "../../src/layout/gen/counters.ts";
 import type { TransferContext } from "./context.ts";
 

@@ -11,6 +11,9 @@
 import { createKernel } from "../../src/answer/scratch.ts";
 import { observeSettings } from "../../src/answer/settings.ts";
 import { writeRefusal } from "../../src/answer/slow.ts";
+import type { Memory } from "../../src/dataplane/memory.ts";
+import type { SlowRequest } from "../../src/dataplane/slow.ts";
+import { putQuestion } from "../../src/dataplane/slow-link.ts";
 import { EdnsOption } from "../../src/dns/iana.ts";
 import {
   type Edns,
@@ -21,9 +24,6 @@ import {
   readMessage,
 } from "../../src/dns/message.ts";
 import { get16 } from "../../src/dns/sink.ts";
-import type { Memory } from "../../src/io/memory.ts";
-import type { SlowRequest } from "../../src/io/slow.ts";
-import { putQuestion } from "../../src/io/slow-link.ts";
 import { TRANSPORT_HTTPS, TRANSPORT_TLS } from "../../src/layout/gen/enums.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { PADDING_BLOCK_SIZE, TCP_SIZE_MAX } from "../../src/layout/limits.ts";

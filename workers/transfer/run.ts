@@ -12,16 +12,16 @@ import type { MessagePort } from "node:worker_threads";
 import { Breach } from "../../src/base/assert.ts";
 import { changesOf, withChanges } from "../../src/base/sorted-list.ts";
 import type { ChangeResult } from "../../src/control/documents.ts";
-import { Type } from "../../src/dns/iana.ts";
-import { lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
-import { TsigError, type TsigKey } from "../../src/dns/tsig.ts";
-import { counterBlock, mapMemory } from "../../src/io/memory.ts";
+import { counterBlock, mapMemory } from "../../src/dataplane/memory.ts";
 import type {
   TransferAction,
   TransferOrder,
   TransferWanted,
   WantedZone,
-} from "../../src/io/transfer-link.ts";
+} from "../../src/dataplane/transfer-link.ts";
+import { Type } from "../../src/dns/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
+import { TsigError, type TsigKey } from "../../src/dns/tsig.ts";
 import {
   COUNTER_TSIG_BAD_KEY,
   COUNTER_TSIG_BAD_SIG,

@@ -20,9 +20,9 @@
  *       expiry. Only stored and displayed times are UNIX time.
  */
 import { reasonOf } from "../../src/base/reason.ts";
+import type { SecondaryStatus, WantedZone } from "../../src/dataplane/transfer-link.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import type { TsigKey } from "../../src/dns/tsig.ts";
-import type { SecondaryStatus, WantedZone } from "../../src/io/transfer-link.ts";
 import { askSoa, type ZoneServer } from "../../src/net/zone-client.ts";
 import { apexOf } from "../../src/resource/changes.ts";
 import { isSecondary } from "../../src/resource/roles.ts";

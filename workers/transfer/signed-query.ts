@@ -7,6 +7,11 @@
  * Secondaries send signed queries for the SOA before a transfer. The answer must leave space for
  * the signature. If it does not fit then, it is sent empty with TC, as the kernel would do.
  */
+
+import { createAnswerer } from "../../src/dataplane/answerer.ts";
+import { type Memory, planRowsOf } from "../../src/dataplane/memory.ts";
+import { createSettingsMirror } from "../../src/dataplane/settings-mirror.ts";
+import { putQuestion } from "../../src/dataplane/slow-link.ts";
 import { EdnsOption, Type } from "../../src/dns/iana.ts";
 import {
   HEADER_SIZE,
@@ -16,10 +21,6 @@ import {
   readMessage,
 } from "../../src/dns/message.ts";
 import { lowerName, nameToText } from "../../src/dns/names.ts";
-import { createAnswerer } from "../../src/io/answerer.ts";
-import { type Memory, planRowsOf } from "../../src/io/memory.ts";
-import { createSettingsMirror } from "../../src/io/settings-mirror.ts";
-import { putQuestion } from "../../src/io/slow-link.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { TCP_SIZE_MAX } from "../../src/layout/limits.ts";
 import { settingsFlags } from "../../src/layout/settings.ts";

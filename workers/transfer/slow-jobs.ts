@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The transfer thread's ends of the channels to the readers (src/io/slow.ts): each request becomes
+ * The transfer thread's ends of the channels to the readers (src/dataplane/slow.ts): each request becomes
  * a job for a handler, which works as fast as its client reads.
  *
  * Invariants
@@ -10,7 +10,7 @@
  *       room for the next (slow.ts L2).
  */
 import type { MessagePort } from "node:worker_threads";
-import type { SlowAsk, SlowReply, SlowRequest } from "../../src/io/slow.ts";
+import type { SlowAsk, SlowReply, SlowRequest } from "../../src/dataplane/slow.ts";
 
 /** Replies of one request that may be on their way: a client's window is filled, no memory is. */
 const REPLIES_MAX = 4;

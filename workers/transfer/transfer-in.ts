@@ -11,10 +11,10 @@
  *   T3  If the disk does not take the text, the zone is fetched once more, into memory.
  */
 import { reasonOf } from "../../src/base/reason.ts";
+import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
 import { Type } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { get32 } from "../../src/dns/sink.ts";
-import type { WantedZone } from "../../src/io/transfer-link.ts";
 import { CLIENT_LIMITS, fetchZone, type ZoneServer } from "../../src/net/zone-client.ts";
 import { servedZone, zoneRRsets } from "../../src/table/zone-records.ts";
 import type { TransferRecord, TransferStep } from "../../src/transfer/receive.ts";

@@ -13,9 +13,9 @@
  *       gets SERVFAIL, and the update is served later. D2 and D3 are in change.ts.
  */
 import type { ChangeResult } from "../../src/control/documents.ts";
+import type { WantedZone, ZoneChange } from "../../src/dataplane/transfer-link.ts";
 import { Class, Rcode, Type } from "../../src/dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
-import type { WantedZone, ZoneChange } from "../../src/io/transfer-link.ts";
 import { apexOf } from "../../src/resource/changes.ts";
 import { hasOwnFile } from "../../src/resource/roles.ts";
 import { updatesFinder } from "../../src/state/updates-file.ts";

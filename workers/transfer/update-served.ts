@@ -11,7 +11,7 @@
  *       long or is impossible.
  *   S2  While the control thread has not answered, it is not asked again for the same version.
  */
-import type { WantedZone } from "../../src/io/transfer-link.ts";
+import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
 import type { ZoneHeader } from "../../src/table/table-image.ts";
 import { serialNewer } from "../../src/zone/serial.ts";
 import type { TransferContext } from "./context.ts";

@@ -23,8 +23,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { sameOctets } from "../../src/base/octets.ts";
 import { reasonOf } from "../../src/base/reason.ts";
 import { compileZone, stampOf, type ZoneResult } from "../../src/compile/zone.ts";
+import type { UpdateBase, WantedZone } from "../../src/dataplane/transfer-link.ts";
 import { Type } from "../../src/dns/iana.ts";
-import type { UpdateBase, WantedZone } from "../../src/io/transfer-link.ts";
 import {
   COUNTER_UPDATE_APPENDED,
   COUNTER_UPDATE_FAILED,

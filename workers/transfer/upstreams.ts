@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The upstream resolvers of all forwarded zones, and the choice among those of one. */
+
+import type { TransferWanted } from "../../src/dataplane/transfer-link.ts";
 import { Rcode } from "../../src/dns/iana.ts";
 import type { Message } from "../../src/dns/message.ts";
 import { choose } from "../../src/forward/breaker.ts";
-import type { TransferWanted } from "../../src/io/transfer-link.ts";
 import { printServer } from "../../src/resource/server-address.ts";
 import type { Forwarding } from "../../src/resource/types.ts";
 import { monotonicMs } from "../../src/system/clock.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The text of a zone while it is received: in a file beside that of the zone, or in memory. */
 import { reasonOf } from "../../src/base/reason.ts";
-import type { ReceivedText } from "../../src/io/transfer-link.ts";
+import type { ReceivedText } from "../../src/dataplane/transfer-link.ts";
 import { beginZoneFile, type ZoneFileWriter } from "../../src/state/zone-file.ts";
 import { FILE_SIZE_MAX } from "../../src/system/file.ts";
 

@@ -12,8 +12,8 @@
 
 import { join } from "node:path";
 import { sameOctets } from "../../src/base/octets.ts";
+import { JOURNAL_FOLDER, type WantedZone } from "../../src/dataplane/transfer-link.ts";
 import { nameFromText, nameToText } from "../../src/dns/names.ts";
-import { JOURNAL_FOLDER, type WantedZone } from "../../src/io/transfer-link.ts";
 import {
   COUNTER_JOURNAL_APPENDED,
   COUNTER_JOURNAL_DAMAGED,

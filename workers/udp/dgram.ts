@@ -14,9 +14,9 @@
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { UDP_SLOT_STRIDE } from "../../src/answer/kernel.ts";
-import { addDurations } from "../../src/io/durations.ts";
-import { questionOf, replyWith, type SlowLink } from "../../src/io/slow-link.ts";
-import type { ListenAddress } from "../../src/io/threads.ts";
+import { addDurations } from "../../src/dataplane/durations.ts";
+import { questionOf, replyWith, type SlowLink } from "../../src/dataplane/slow-link.ts";
+import type { ListenAddress } from "../../src/dataplane/threads.ts";
 import {
   COUNTER_DROPPED_PORT,
   COUNTER_DROPPED_SEND,

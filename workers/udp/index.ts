@@ -5,8 +5,8 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parentPort } from "node:worker_threads";
-import { createSlowLink, SLOW_WAITING_MAX } from "../../src/io/slow-link.ts";
-import type { ListenAddress, ReaderOrder, ReaderReady } from "../../src/io/threads.ts";
+import { createSlowLink, SLOW_WAITING_MAX } from "../../src/dataplane/slow-link.ts";
+import type { ListenAddress, ReaderOrder, ReaderReady } from "../../src/dataplane/threads.ts";
 import { READER_STATE_SERVING, READER_STATE_STOPPED } from "../../src/layout/gen/enums.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import {

@@ -23,8 +23,8 @@ import {
   type NativePump,
   type NativePumpOptions,
   openNativePump,
-} from "../../src/io/native.ts";
-import { questionOf, replyWith, type SlowLink } from "../../src/io/slow-link.ts";
+} from "../../src/dataplane/native.ts";
+import { questionOf, replyWith, type SlowLink } from "../../src/dataplane/slow-link.ts";
 import { VERDICT_SLOW } from "../../src/layout/gen/enums.ts";
 import { PACKET_SLOT_SIZE, PACKET_SLOT_VERDICT } from "../../src/layout/gen/slab.ts";
 import { type TableViews, tableViews } from "../../src/table/reader.ts";

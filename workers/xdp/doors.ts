@@ -9,7 +9,7 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import type { NetworkInterfaceInfo } from "node:os";
-import type { Door } from "../../src/io/xdp.ts";
+import type { Door } from "../../src/dataplane/xdp.ts";
 import type { BoundAddress } from "../../src/system/address.ts";
 
 /** What the system says of an interface. */

@@ -8,10 +8,10 @@
  */
 import { readFileSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
-import { counterBlock, mapMemory } from "../../src/io/memory.ts";
-import { loadNative } from "../../src/io/native.ts";
-import type { XdpData, XdpReport, XdpStatus } from "../../src/io/threads.ts";
-import { loadXdp, type XdpProgram } from "../../src/io/xdp.ts";
+import { counterBlock, mapMemory } from "../../src/dataplane/memory.ts";
+import { loadNative } from "../../src/dataplane/native.ts";
+import type { XdpData, XdpReport, XdpStatus } from "../../src/dataplane/threads.ts";
+import { loadXdp, type XdpProgram } from "../../src/dataplane/xdp.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import { startXdpReader, type XdpReader } from "./reader.ts";
 

@@ -18,8 +18,8 @@
  */
 import { networkInterfaces } from "node:os";
 import { isDeepStrictEqual } from "node:util";
-import type { XdpStatus } from "../../src/io/threads.ts";
-import type { Door, XdpProgram } from "../../src/io/xdp.ts";
+import type { XdpStatus } from "../../src/dataplane/threads.ts";
+import type { Door, XdpProgram } from "../../src/dataplane/xdp.ts";
 import { CONTROL_BLOCK_EPOCH } from "../../src/layout/gen/control.ts";
 import type { BoundAddress } from "../../src/system/address.ts";
 import { currentEpoch, goOffline, observeEpoch } from "../../src/table/publish.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { settingsOff, writeSettings } from "../../../src/dataplane/settings.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
-import { settingsOff, writeSettings } from "../../../src/io/settings.ts";
 import { type CounterName, counters } from "../../../src/layout/counters.ts";
 import { VERDICT_SLOW } from "../../../src/layout/gen/enums.ts";
 import * as slot from "../../../src/layout/gen/slab.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { settingsOff, writeSettings } from "../../../src/dataplane/settings.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
-import { settingsOff, writeSettings } from "../../../src/io/settings.ts";
 import { IDENTITY_SIZE_MAX } from "../../../src/layout/limits.ts";
 import { ask, createWorld } from "../../support/world.ts";
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { settingsOff, writeSettings, writeStale } from "../../../src/dataplane/settings.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
-import { settingsOff, writeSettings, writeStale } from "../../../src/io/settings.ts";
 import { settingsFlags } from "../../../src/layout/settings.ts";
 import { transports } from "../../../src/layout/slab.ts";
 import { ask, createWorld } from "../../support/world.ts";

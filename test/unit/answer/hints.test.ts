@@ -2,10 +2,10 @@
 /** What script tests (test/rfc/rfc9460.test.ts) do not reach: many clients, and bounds. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { publish } from "../../../src/dataplane/publisher.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
 import type { Message } from "../../../src/dns/message.ts";
 import { rdataToText } from "../../../src/dns/rdata.ts";
-import { publish } from "../../../src/io/publisher.ts";
 import { HINTS_MAX } from "../../../src/layout/limits.ts";
 import { currentRoot } from "../../../src/table/publish.ts";
 import { clientSubnetOf } from "../../support/client-subnet.ts";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { identitySize, putIdentity } from "../../../src/answer/identity.ts";
 import { createKernel } from "../../../src/answer/scratch.ts";
 import { observeSettings } from "../../../src/answer/settings.ts";
-import { settingsOff, writeSettings } from "../../../src/io/settings.ts";
+import { settingsOff, writeSettings } from "../../../src/dataplane/settings.ts";
 import { SETTINGS_NSID, SETTINGS_NSID_SIZE } from "../../../src/layout/gen/settings.ts";
 import { IDENTITY_SIZE_MAX } from "../../../src/layout/limits.ts";
 import { createWorld, createWorldKernel } from "../../support/world.ts";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { judge } from "../../../src/answer/judge.ts";
 import { BAD_COOKIE, BAD_KEEPALIVE, HAS_COOKIE } from "../../../src/answer/options.ts";
 import { observeSettings } from "../../../src/answer/settings.ts";
-import { settingsOff, writeSettings } from "../../../src/io/settings.ts";
+import { settingsOff, writeSettings } from "../../../src/dataplane/settings.ts";
 import { transports, verdicts as v } from "../../../src/layout/slab.ts";
 import { createWorld } from "../../support/world.ts";
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { limitAnswer, OVER, PASS } from "../../../src/answer/limit.ts";
 import { chargeTime, isTimeLimited, limitTime } from "../../../src/answer/limit-time.ts";
-import { type LimitValues, limitsOff } from "../../../src/io/settings.ts";
+import { type LimitValues, limitsOff } from "../../../src/dataplane/settings.ts";
 import { COUNTER_LIMITED_DRY, COUNTER_LIMITED_STREAM } from "../../../src/layout/gen/counters.ts";
 import { clientOf, limiterWith } from "./limiter.ts";
 

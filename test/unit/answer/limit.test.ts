@@ -10,7 +10,7 @@ import {
   OVER,
   PASS,
 } from "../../../src/answer/limit.ts";
-import { type LimitValues, limitsOff } from "../../../src/io/settings.ts";
+import { type LimitValues, limitsOff } from "../../../src/dataplane/settings.ts";
 import {
   COUNTER_LIMITED_ADDRESS,
   COUNTER_LIMITED_DENIAL,

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createSettings, observeSettings, SETTINGS_WORDS } from "../../../src/answer/settings.ts";
-import { settingsOff, writeSettings } from "../../../src/io/settings.ts";
+import { settingsOff, writeSettings } from "../../../src/dataplane/settings.ts";
 import * as at from "../../../src/layout/gen/settings.ts";
 
 test("S1, S2: a copy is renewed when the writer is done, and not before", () => {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { limitsOff, settingsOff, writeSettings } from "../../../src/dataplane/settings.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
-import { limitsOff, settingsOff, writeSettings } from "../../../src/io/settings.ts";
 import { ask, createWorld, type Sender, type World } from "../../support/world.ts";
 
 const ZONE = `

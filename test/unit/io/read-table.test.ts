@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { createMemory } from "../../../src/io/memory.ts";
-import { createPublisher } from "../../../src/io/publisher.ts";
+import { createMemory } from "../../../src/dataplane/memory.ts";
+import { createPublisher } from "../../../src/dataplane/publisher.ts";
 import { readTable } from "../../../src/io/read-table.ts";
 import { currentRoot } from "../../../src/table/publish.ts";
 import { createFolder } from "../../support/control.ts";

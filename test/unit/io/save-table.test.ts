@@ -5,8 +5,13 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { compileZone } from "../../../src/compile/zone.ts";
-import { createMemory } from "../../../src/io/memory.ts";
-import { createPublisher, publish, reclaimAll, tableUse } from "../../../src/io/publisher.ts";
+import { createMemory } from "../../../src/dataplane/memory.ts";
+import {
+  createPublisher,
+  publish,
+  reclaimAll,
+  tableUse,
+} from "../../../src/dataplane/publisher.ts";
 import { saveTable } from "../../../src/io/save-table.ts";
 import { SAVED_TABLE_NAME } from "../../../src/io/saved-name.ts";
 import { sha256 } from "../../../src/system/digest.ts";

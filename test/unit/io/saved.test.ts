@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
-import { createMemory } from "../../../src/io/memory.ts";
+import { createMemory } from "../../../src/dataplane/memory.ts";
 import { readTable } from "../../../src/io/read-table.ts";
 import { clearTable, publishTable, removeTable, sweepSaved } from "../../../src/io/saved.ts";
 import { SAVED_TABLE_NAME } from "../../../src/io/saved-name.ts";

@@ -5,8 +5,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { compileZone } from "../../../src/compile/zone.ts";
 import { createCore } from "../../../src/control/core.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
-import { createMemory, type Memory } from "../../../src/io/memory.ts";
+import { createMemory, type Memory } from "../../../src/dataplane/memory.ts";
 import {
   createPublisher,
   type Publication,
@@ -14,7 +13,8 @@ import {
   publish,
   reclaimAll,
   writePlans,
-} from "../../../src/io/publisher.ts";
+} from "../../../src/dataplane/publisher.ts";
+import { nameFromText } from "../../../src/dns/names.ts";
 import { readTable, readTableFile } from "../../../src/io/read-table.ts";
 import { memoriesOf } from "../../../src/io/saved.ts";
 import { SAVED_TABLE_NAME } from "../../../src/io/saved-name.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMemory } from "../../../src/io/memory.ts";
+import { createMemory } from "../../../src/dataplane/memory.ts";
 import { readTable } from "../../../src/io/read-table.ts";
 import { verifyTable } from "../../../src/io/verify-table.ts";
 import { DIRECTORY_ZONE_COUNT, SEGMENT_SIZE } from "../../../src/layout/gen/table.ts";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { loadConfig } from "../../../src/config/load.ts";
 import type { NodeConfig } from "../../../src/config/node.ts";
-import { createMemory } from "../../../src/io/memory.ts";
+import { createMemory } from "../../../src/dataplane/memory.ts";
 import { createControlThread } from "../../../src/server/control-thread.ts";
 import { spareThread } from "../../../src/server/entries.ts";
 import { createSupervisedThreads } from "../../../src/server/supervised-threads.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { LoadedNative, NativeAddon } from "../../../src/io/native.ts";
+import type { LoadedNative, NativeAddon } from "../../../src/dataplane/native.ts";
 import { chooseDataPlane } from "../../../src/server/data-plane.ts";
 
 const udp = {

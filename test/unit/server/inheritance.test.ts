@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { closeSync, openSync } from "node:fs";
 import { test } from "node:test";
-import type { ListenAddress, OpenSocket } from "../../../src/io/threads.ts";
+import type { ListenAddress, OpenSocket } from "../../../src/dataplane/threads.ts";
 import { createInheritance } from "../../../src/server/inheritance.ts";
 
 const V4: ListenAddress = { host: "192.0.2.1", port: 53, family: 4 };

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadConfig } from "../../../src/config/load.ts";
-import { createMemory } from "../../../src/io/memory.ts";
+import { createMemory } from "../../../src/dataplane/memory.ts";
 import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../../src/layout/gen/control.ts";
 import { READER_STATE_ABSENT, READER_STATE_SERVING } from "../../../src/layout/gen/enums.ts";
 import { spareThread, threadEntries } from "../../../src/server/entries.ts";

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { open } from "node:fs/promises";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import type { ThreadReport } from "../../../src/io/threads.ts";
+import type { ThreadReport } from "../../../src/dataplane/threads.ts";
 import { createSupervisedThreads, firstMessage } from "../../../src/server/supervised-threads.ts";
 import { createLog } from "../../../src/telemetry/log.ts";
 import { createSite, until } from "../../support/daemon.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { type MessagePort, Worker } from "node:worker_threads";
 import type { NodeConfig } from "../../../src/config/node.ts";
-import { createMemory } from "../../../src/io/memory.ts";
+import { createMemory } from "../../../src/dataplane/memory.ts";
 import { EPOCH_MAX } from "../../../src/layout/limits.ts";
 import { createSupervisedThreads } from "../../../src/server/supervised-threads.ts";
 import { createTransferThread } from "../../../src/server/transfer-thread.ts";

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NodeConfig } from "../../../src/config/node.ts";
-import { createMemory } from "../../../src/io/memory.ts";
-import type { NativeAddon } from "../../../src/io/native.ts";
-import type { XdpStatus } from "../../../src/io/threads.ts";
+import { createMemory } from "../../../src/dataplane/memory.ts";
+import type { NativeAddon } from "../../../src/dataplane/native.ts";
+import type { XdpStatus } from "../../../src/dataplane/threads.ts";
 import { EPOCH_MAX } from "../../../src/layout/limits.ts";
 import { createSupervisedThreads } from "../../../src/server/supervised-threads.ts";
 import { createXdpThread, prepareXdp } from "../../../src/server/xdp-thread.ts";

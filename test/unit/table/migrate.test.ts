@@ -5,7 +5,7 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createMemory } from "../../../src/io/memory.ts";
+import { createMemory } from "../../../src/dataplane/memory.ts";
 import { readTable } from "../../../src/io/read-table.ts";
 import { SAVED_TABLE_NAME } from "../../../src/io/saved-name.ts";
 import { TABLE_FINGERPRINT } from "../../../src/layout/gen/enums.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMemory } from "../../../src/io/memory.ts";
-import { createPublisher, publish } from "../../../src/io/publisher.ts";
+import { createMemory } from "../../../src/dataplane/memory.ts";
+import { createPublisher, publish } from "../../../src/dataplane/publisher.ts";
 import { findZoneHeader } from "../../../src/table/find-zone.ts";
 import { currentRoot } from "../../../src/table/publish.ts";
 import { copyZone } from "../../../src/table/zone-copy.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { Breach } from "../../../src/base/assert.ts";
-import { addDurations } from "../../../src/io/durations.ts";
+import { addDurations } from "../../../src/dataplane/durations.ts";
 import { counters } from "../../../src/layout/counters.ts";
 import {
   COUNTER_BLOCK_WORDS,

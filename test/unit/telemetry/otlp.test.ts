@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addDurations } from "../../../src/io/durations.ts";
+import { addDurations } from "../../../src/dataplane/durations.ts";
 import { HISTOGRAM_WORDS } from "../../../src/layout/gen/counters.ts";
 import { counter, durationFamily, gauge } from "../../../src/telemetry/metrics.ts";
 import { otlpMetrics, otlpSpans } from "../../../src/telemetry/otlp.ts";

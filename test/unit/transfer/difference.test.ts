@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { createMemory } from "../../../src/io/memory.ts";
-import { createPublisher, publish } from "../../../src/io/publisher.ts";
+import { createMemory } from "../../../src/dataplane/memory.ts";
+import { createPublisher, publish } from "../../../src/dataplane/publisher.ts";
 import { findZone, readZoneHeader, type ZoneHeader } from "../../../src/table/table-image.ts";
 import {
   condense,

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { createMemory } from "../../../src/dataplane/memory.ts";
+import { nativePacker } from "../../../src/dataplane/native-packer.ts";
+import { createPublisher, publish } from "../../../src/dataplane/publisher.ts";
 import { Type } from "../../../src/dns/iana.ts";
-import { createMemory } from "../../../src/io/memory.ts";
-import { nativePacker } from "../../../src/io/native-packer.ts";
-import { createPublisher, publish } from "../../../src/io/publisher.ts";
 import { findZone, readZoneHeader } from "../../../src/table/table-image.ts";
 import { zoneSoa } from "../../../src/table/zone-records.ts";
 import { createPacker } from "../../../src/transfer/pack.ts";

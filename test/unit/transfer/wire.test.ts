@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createMemory } from "../../../src/dataplane/memory.ts";
+import { createPublisher, publish } from "../../../src/dataplane/publisher.ts";
 import { Type } from "../../../src/dns/iana.ts";
 import { isMessage, readMessage } from "../../../src/dns/message.ts";
-import { createMemory } from "../../../src/io/memory.ts";
-import { createPublisher, publish } from "../../../src/io/publisher.ts";
 import { findZone, readZoneHeader } from "../../../src/table/table-image.ts";
 import { recordKey, records } from "../../../src/transfer/difference.ts";
 import { createPacker } from "../../../src/transfer/pack.ts";

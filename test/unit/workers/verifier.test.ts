@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import { createMemory } from "../../../src/io/memory.ts";
+import { createMemory } from "../../../src/dataplane/memory.ts";
+import type { VerifierData } from "../../../src/dataplane/threads.ts";
 import { readTable } from "../../../src/io/read-table.ts";
-import type { VerifierData } from "../../../src/io/threads.ts";
 import { createFolder } from "../../support/control.ts";
 import { workerEntry } from "../../support/program.ts";
 import { saved } from "../../support/saved.ts";

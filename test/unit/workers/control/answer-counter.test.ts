@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SHARE_STEP_MS } from "../../../../src/control/shares.ts";
-import { counterBlock } from "../../../../src/io/memory.ts";
+import { counterBlock } from "../../../../src/dataplane/memory.ts";
 import { COUNTER_DROPPED_LATE } from "../../../../src/layout/gen/counters.ts";
 import { compileAll } from "../../../../src/server/compiled.ts";
 import { createAnswerCounter } from "../../../../workers/control/answer-counter.ts";

@@ -4,8 +4,8 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { createMemory } from "../../../../src/io/memory.ts";
-import { createPublisher, type Publication, publish } from "../../../../src/io/publisher.ts";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
+import { createPublisher, type Publication, publish } from "../../../../src/dataplane/publisher.ts";
 import type {
   CatalogTemplates,
   DesiredState,

@@ -4,8 +4,8 @@ import { mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { NOTHING_DESIRED } from "../../../../src/control/core.ts";
-import { createMemory } from "../../../../src/io/memory.ts";
-import { createPublisher } from "../../../../src/io/publisher.ts";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
+import { createPublisher } from "../../../../src/dataplane/publisher.ts";
 import type { Zone } from "../../../../src/resource/types.ts";
 import { KNOWN_ZONES_NAME } from "../../../../src/state/known-zones.ts";
 import { updatesPath } from "../../../../src/state/updates-file.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMemory } from "../../../../src/io/memory.ts";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
 import { publishRoot } from "../../../../src/table/publish.ts";
 import { createLifeSign } from "../../../../workers/control/life-sign.ts";
 

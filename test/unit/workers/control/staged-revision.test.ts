@@ -6,8 +6,8 @@ import { type TestContext, test } from "node:test";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { createSelector } from "../../../../src/answer/select.ts";
 import { loadConfig } from "../../../../src/config/load.ts";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
 import { addressFromText } from "../../../../src/dns/address.ts";
-import { createMemory } from "../../../../src/io/memory.ts";
 import { STAGE_FILE } from "../../../../src/revision/revision.ts";
 import { kernelOver } from "../../../../src/server/explainer.ts";
 import type {

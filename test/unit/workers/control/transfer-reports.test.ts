@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { SecondaryStatus } from "../../../../src/io/transfer-link.ts";
+import type { SecondaryStatus } from "../../../../src/dataplane/transfer-link.ts";
 import { createTransferHandlers } from "../../../../workers/control/transfer-reports.ts";
 
 function create() {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MessageChannel } from "node:worker_threads";
-import type { TransferOrder, TransferReport } from "../../../../src/io/transfer-link.ts";
+import type { TransferOrder, TransferReport } from "../../../../src/dataplane/transfer-link.ts";
 import { createControlTransfer } from "../../../../workers/control/transfer.ts";
 import { until } from "../../../support/daemon.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMemory } from "../../../../src/io/memory.ts";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
 import { faultLine } from "../../../../workers/control/unserved-text.ts";
 import { createView, type ViewInput } from "../../../../workers/control/view.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../../support/daemon.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { counterBlock, createMemory } from "../../../../src/io/memory.ts";
-import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../../../src/io/xdp.ts";
+import { counterBlock, createMemory } from "../../../../src/dataplane/memory.ts";
+import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../../../src/dataplane/xdp.ts";
 import {
   COUNTER_XDP_ANSWERS,
   COUNTER_XDP_PASSED_NAME,

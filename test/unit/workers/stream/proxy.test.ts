@@ -2,8 +2,8 @@
 /** Behind a balancer, over real sockets: who is believed, and what of. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { SlowRequest } from "../../../../src/dataplane/slow.ts";
 import { composeQuery } from "../../../../src/dns/compose.ts";
-import type { SlowRequest } from "../../../../src/io/slow.ts";
 import {
   COUNTER_PROXY_ACCEPTED,
   COUNTER_PROXY_MALFORMED,

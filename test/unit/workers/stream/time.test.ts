@@ -10,9 +10,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import type { LimitValues } from "../../../../src/dataplane/settings.ts";
+import type { StreamSettings } from "../../../../src/dataplane/threads.ts";
 import { composeQuery } from "../../../../src/dns/compose.ts";
-import type { LimitValues } from "../../../../src/io/settings.ts";
-import type { StreamSettings } from "../../../../src/io/threads.ts";
 import {
   COUNTER_LIMITED_DRY,
   COUNTER_LIMITED_STREAM,

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import type { TransferWanted, WantedZone } from "../../../../src/dataplane/transfer-link.ts";
 import { composeQuery } from "../../../../src/dns/compose.ts";
 import type { Message } from "../../../../src/dns/message.ts";
-import type { TransferWanted, WantedZone } from "../../../../src/io/transfer-link.ts";
 import type { ServerAddress } from "../../../../src/resource/server-address.ts";
 import type { TransferContext } from "../../../../workers/transfer/context.ts";
 import { createForwarder } from "../../../../workers/transfer/forwarder.ts";

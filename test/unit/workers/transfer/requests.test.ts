@@ -2,9 +2,9 @@
 /** Which handler gets what, and what a refusal looks like; signatures are tried in test/unit/workers/transfer/index.test.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { SlowRequest } from "../../../../src/dataplane/slow.ts";
 import { composeQuery } from "../../../../src/dns/compose.ts";
 import { EdnsOption, Opcode, Rcode } from "../../../../src/dns/iana.ts";
-import type { SlowRequest } from "../../../../src/io/slow.ts";
 import { TRANSPORT_TCP, TRANSPORT_UDP } from "../../../../src/layout/gen/enums.ts";
 import {
   createRequestHandler,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TransferReport } from "../../../../src/io/transfer-link.ts";
+import type { TransferReport } from "../../../../src/dataplane/transfer-link.ts";
 import type { ZoneHeader } from "../../../../src/table/table-image.ts";
 import type { TransferContext } from "../../../../workers/transfer/context.ts";
 import { createServedUpdates } from "../../../../workers/transfer/update-served.ts";

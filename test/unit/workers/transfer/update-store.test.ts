@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { compileZone } from "../../../../src/compile/zone.ts";
-import type { UpdateBase } from "../../../../src/io/transfer-link.ts";
+import type { UpdateBase } from "../../../../src/dataplane/transfer-link.ts";
 import { updatesPath } from "../../../../src/state/updates-file.ts";
 import { findZone, readZoneHeader } from "../../../../src/table/table-image.ts";
 import type { TransferContext } from "../../../../workers/transfer/context.ts";

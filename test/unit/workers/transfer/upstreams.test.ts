@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { UpstreamStatus } from "../../../../src/control/upstreams.ts";
+import type { TransferReport, TransferWanted } from "../../../../src/dataplane/transfer-link.ts";
 import { Class, Type } from "../../../../src/dns/iana.ts";
 import { nameFromText } from "../../../../src/dns/names.ts";
-import type { TransferReport, TransferWanted } from "../../../../src/io/transfer-link.ts";
 import type { Log } from "../../../../src/telemetry/log.ts";
 import { createUpstreams, firstAnswer } from "../../../../workers/transfer/upstreams.ts";
 import { NO_TRANSFER } from "../../../support/no-transfer.ts";

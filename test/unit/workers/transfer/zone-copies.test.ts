@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createMemory } from "../../../../src/io/memory.ts";
-import { createPublisher, publish } from "../../../../src/io/publisher.ts";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
+import { createPublisher, publish } from "../../../../src/dataplane/publisher.ts";
 import { currentRoot } from "../../../../src/table/publish.ts";
 import { createCopies } from "../../../../workers/transfer/zone-copies.ts";
 import { until } from "../../../support/daemon.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Ref } from "../../../../src/base/units.ts";
-import type { Door, XdpProgram } from "../../../../src/io/xdp.ts";
+import type { Door, XdpProgram } from "../../../../src/dataplane/xdp.ts";
 import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
 import {
   CONTROL_MEMORY_SIZE,

@@ -75,13 +75,13 @@ export interface NativeAddon {
   ) => readonly [pid: number, link: number] | number;
   /** Sends one datagram to a Unix socket; 0 or an errno. */
   readonly sendNotice: (path: string, text: string) => number;
-  /** For src/io/native-packer.ts, which checks arguments. */
+  /** For src/dataplane/native-packer.ts, which checks arguments. */
   readonly packShard: (table: Uint8Array, message: Uint8Array, place: Uint32Array) => number;
-  /** The program at XDP and its ground, for src/io/xdp.ts and mapped.ts, which check arguments. */
+  /** The program at XDP and its ground, for src/dataplane/xdp.ts and mapped.ts, which check arguments. */
   readonly layMemory: (memory: Uint8Array, name: string, octets: number) => number;
   readonly waitForRuns: () => number;
   readonly Xdp: new () => NativeXdpHandle;
-  /** Made by createNativeKernel of src/io/native-kernel.ts, which checks its arguments. */
+  /** Made by createNativeKernel of src/dataplane/native-kernel.ts, which checks its arguments. */
   readonly Kernel: new (
     table: Uint8Array,
     plans: Int32Array,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadNative } from "../../../src/io/native.ts";
-import { trimRegularly } from "../../../src/io/spare-memory.ts";
+import { loadNative } from "../../../src/dataplane/native.ts";
+import { trimRegularly } from "../../../src/dataplane/spare-memory.ts";
 import { collectGarbage } from "../../../src/system/garbage.ts";
 import { until } from "../../support/daemon.ts";
 

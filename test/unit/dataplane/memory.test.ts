@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { counterBlock, createMemory, mapMemory, READER_WORDS } from "../../../src/io/memory.ts";
+import {
+  counterBlock,
+  createMemory,
+  mapMemory,
+  READER_WORDS,
+} from "../../../src/dataplane/memory.ts";
 import { TABLE_SIZE_MAX } from "../../../src/layout/limits.ts";
 import { currentEpoch, currentRoot } from "../../../src/table/publish.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addCounters, readCounters } from "../../../src/io/counter-values.ts";
+import { addCounters, readCounters } from "../../../src/dataplane/counter-values.ts";
 import {
   COUNTER_BLOCK_WORDS,
   COUNTER_DNSTAP_DROPPED,

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { STAGE_FOUND, STAGE_PICKED, STAGES } from "../../../src/answer/scratch.ts";
+import { createAnswerer } from "../../../src/dataplane/answerer.ts";
+import { counterBlock, type Memory } from "../../../src/dataplane/memory.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
 import { isMessage, readMessage } from "../../../src/dns/message.ts";
-import { createAnswerer } from "../../../src/io/answerer.ts";
-import { counterBlock, type Memory } from "../../../src/io/memory.ts";
 import { COUNTER_HIT } from "../../../src/layout/gen/counters.ts";
 import { TRANSPORT_UDP } from "../../../src/layout/gen/enums.ts";
 import * as slot from "../../../src/layout/gen/slab.ts";

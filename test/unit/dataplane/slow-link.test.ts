@@ -2,7 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MessageChannel } from "node:worker_threads";
-import { createSlowLink, type SlowAsker, type SlowQuestion } from "../../../src/io/slow-link.ts";
+import {
+  createSlowLink,
+  type SlowAsker,
+  type SlowQuestion,
+} from "../../../src/dataplane/slow-link.ts";
 import { until } from "../../support/daemon.ts";
 import { slowEnd } from "../../support/slow-end.ts";
 

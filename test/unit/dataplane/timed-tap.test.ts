@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { STAGE_FOUND } from "../../../src/answer/scratch.ts";
-import type { TimedAnswerer } from "../../../src/io/answerer.ts";
-import { type TimedSample, timeAnswerer } from "../../../src/io/timed-tap.ts";
+import type { TimedAnswerer } from "../../../src/dataplane/answerer.ts";
+import { type TimedSample, timeAnswerer } from "../../../src/dataplane/timed-tap.ts";
 import * as slot from "../../../src/layout/gen/slab.ts";
 import { type TableViews, tableViews } from "../../../src/table/reader.ts";
 

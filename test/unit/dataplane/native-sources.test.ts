@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { isOutdated, STAMP_NAME, sourcesDigest } from "../../../src/io/native-sources.ts";
+import { isOutdated, STAMP_NAME, sourcesDigest } from "../../../src/dataplane/native-sources.ts";
 
 function checkout(t: TestContext) {
   const top = mkdtempSync(join(tmpdir(), "azimuth-sources-"));

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Answerer } from "../../../src/io/answerer.ts";
-import { tapAnswerer } from "../../../src/io/tap.ts";
+import type { Answerer } from "../../../src/dataplane/answerer.ts";
+import { tapAnswerer } from "../../../src/dataplane/tap.ts";
 import * as slot from "../../../src/layout/gen/slab.ts";
 import { tableViews } from "../../../src/table/reader.ts";
 import type { QuerySample } from "../../../src/telemetry/dnstap.ts";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createSettings, observeSettings, SETTINGS_WORDS } from "../../../src/answer/settings.ts";
-import { settingsOff, writeSettings } from "../../../src/io/settings.ts";
-import { createSettingsMirror } from "../../../src/io/settings-mirror.ts";
+import { settingsOff, writeSettings } from "../../../src/dataplane/settings.ts";
+import { createSettingsMirror } from "../../../src/dataplane/settings-mirror.ts";
 import {
   SETTINGS_FLAGS,
   SETTINGS_KEEPALIVE_UNITS,

@@ -3,17 +3,17 @@
  * Records a sampled query as spans: one from its receipt until its answer is sent, with the
  * question and the result, and within it one for each stage.
  */
-import { RCODES, typeText } from "../src/dns/iana.ts";
-import { nameSize, nameToText } from "../src/dns/names.ts";
-import { printAddress } from "../src/geo/prefix.ts";
-import type { TimedSample } from "../src/io/timed-tap.ts";
-import { HEADER_SIZE } from "../src/layout/limits.ts";
-import { transports } from "../src/layout/slab.ts";
-import { createLog } from "../src/telemetry/log.ts";
-import type { Labels } from "../src/telemetry/metrics.ts";
-import type { OtlpSettings, Span } from "../src/telemetry/otlp.ts";
-import { createOtlpSender } from "../src/telemetry/otlp-exporter.ts";
-import { contextIn } from "../src/telemetry/tracer.ts";
+import { RCODES, typeText } from "../dns/iana.ts";
+import { nameSize, nameToText } from "../dns/names.ts";
+import { printAddress } from "../geo/prefix.ts";
+import { HEADER_SIZE } from "../layout/limits.ts";
+import { transports } from "../layout/slab.ts";
+import { createLog } from "../telemetry/log.ts";
+import type { Labels } from "../telemetry/metrics.ts";
+import type { OtlpSettings, Span } from "../telemetry/otlp.ts";
+import { createOtlpSender } from "../telemetry/otlp-exporter.ts";
+import { contextIn } from "../telemetry/tracer.ts";
+import type { TimedSample } from "./timed-tap.ts";
 
 const TRANSPORTS: ReadonlyMap<number, string> = new Map(
   Object.entries(transports).map(([name, number]) => [number, name.toLowerCase()]),

@@ -6,10 +6,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KernelMemory } from "../../../src/answer/scratch.ts";
+import type { NativeAddon } from "../../../src/dataplane/native.ts";
+import { createNativeKernel } from "../../../src/dataplane/native-kernel.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
 import { isMessage, readMessage } from "../../../src/dns/message.ts";
-import type { NativeAddon } from "../../../src/io/native.ts";
-import { createNativeKernel } from "../../../src/io/native-kernel.ts";
 import { counters as rows } from "../../../src/layout/counters.ts";
 import { COUNTER_BLOCK_WORDS } from "../../../src/layout/gen/counters.ts";
 import { SETTINGS_SIZE } from "../../../src/layout/gen/settings.ts";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { querySpans } from "../../../src/dataplane/query-span.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
 import { TRANSPORT_TCP } from "../../../src/layout/gen/enums.ts";
-import { querySpans } from "../../../workers/query-span.ts";
 
 const sample = {
   ...{ transport: TRANSPORT_TCP, family: 4, client: Uint8Array.of(192, 0, 2, 7, 0, 0), port: 9 },

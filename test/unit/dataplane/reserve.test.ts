@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { test } from "node:test";
-import { reservePorts } from "../../../src/io/reserve.ts";
+import { reservePorts } from "../../../src/dataplane/reserve.ts";
 
 const at = (host: string, port = 0) =>
   ({ host, port, family: host.includes(":") ? 6 : 4 }) as const;

@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { limitsOff, settingsOff, writeSettings, writeStale } from "../../../src/io/settings.ts";
+import {
+  limitsOff,
+  settingsOff,
+  writeSettings,
+  writeStale,
+} from "../../../src/dataplane/settings.ts";
 import * as at from "../../../src/layout/gen/settings.ts";
 import { LIMIT_WINDOW_MICROS_MAX } from "../../../src/layout/limits.ts";
 

@@ -17,8 +17,8 @@ import {
   type NativePumpMemory,
   openNativePump,
   PLATFORM_PACKAGE,
-} from "../../../src/io/native.ts";
-import type { ListenAddress } from "../../../src/io/threads.ts";
+} from "../../../src/dataplane/native.ts";
+import type { ListenAddress } from "../../../src/dataplane/threads.ts";
 import { COUNTER_BLOCK_WORDS, COUNTER_DROPPED_SEND } from "../../../src/layout/gen/counters.ts";
 import { FINGERPRINT } from "../../../src/layout/gen/enums.ts";
 import * as slot from "../../../src/layout/gen/slab.ts";
@@ -309,7 +309,7 @@ import(workerData.module).then(({ loadNative, openNativePump }) => {
 test("an idle thread hears messages at once, and can be stopped and terminated", {
   skip,
 }, async () => {
-  const module = new URL("../../../src/io/native.ts", import.meta.url).href;
+  const module = new URL("../../../src/dataplane/native.ts", import.meta.url).href;
   const start = (...listen: readonly ListenAddress[]) =>
     new Worker(SLEEPER, { eval: true, workerData: { module, memory: memories(), listen } });
   for (const listen of [[loopback(4)], [loopback(4), loopback(6)]]) {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore } from "../../../src/control/core.ts";
-import { createMemory, type Memory } from "../../../src/io/memory.ts";
+import { createMemory, type Memory } from "../../../src/dataplane/memory.ts";
 import {
   createPublisher,
   isHeld,
@@ -13,7 +13,7 @@ import {
   tableUse,
   takeHold,
   writePlans,
-} from "../../../src/io/publisher.ts";
+} from "../../../src/dataplane/publisher.ts";
 import { pickers } from "../../../src/layout/plan.ts";
 import { sha256 } from "../../../src/system/digest.ts";
 import { buildSteering } from "../../../src/table/build-steering.ts";

@@ -2,10 +2,10 @@
 /** Which frames the program at XDP takes at all, and that it stays within the verifier's patience. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
+import { settingsOff, writeSettings, writeStale } from "../../../src/dataplane/settings.ts";
+import type { XdpProgram } from "../../../src/dataplane/xdp.ts";
 import { addressFromText } from "../../../src/dns/address.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
-import { settingsOff, writeSettings, writeStale } from "../../../src/io/settings.ts";
-import type { XdpProgram } from "../../../src/io/xdp.ts";
 import { type CounterName, counters as counterRows } from "../../../src/layout/counters.ts";
 import { settingsFlags } from "../../../src/layout/settings.ts";
 import { queryFrame, readFrame, SERVER, SERVER_STATION } from "../../support/frames.ts";

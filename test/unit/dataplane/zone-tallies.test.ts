@@ -2,16 +2,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Epoch } from "../../../src/base/units.ts";
-import { composeQuery } from "../../../src/dns/compose.ts";
-import { nameFromText, nameToText } from "../../../src/dns/names.ts";
-import { publish, reclaimAll } from "../../../src/io/publisher.ts";
+import { publish, reclaimAll } from "../../../src/dataplane/publisher.ts";
 import {
   answersByZone,
   changeTallies,
   createZoneTallies,
   reclaimZoneTallies,
   type ZoneTallies,
-} from "../../../src/io/zone-tallies.ts";
+} from "../../../src/dataplane/zone-tallies.ts";
+import { composeQuery } from "../../../src/dns/compose.ts";
+import { nameFromText, nameToText } from "../../../src/dns/names.ts";
 import { ZONE_TALLIES_MAX } from "../../../src/layout/limits.ts";
 import { createWorld, replyOf } from "../../support/world.ts";
 

@@ -22,6 +22,7 @@ import type {
   RowContent,
 } from "../control/effect.ts";
 import { answerRule } from "../control/plan.ts";
+import { createUnsaved, noteRows, noteSegments, type Unsaved } from "../io/unsaved.ts";
 import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../layout/gen/control.ts";
 import { sha256 } from "../system/digest.ts";
 import { type ArenaUse, arenaUse, createArena, reclaim } from "../table/arena.ts";
@@ -56,7 +57,6 @@ import {
   tallyOf,
   tallyRunFor,
 } from "./tallies.ts";
-import { createUnsaved, noteRows, noteSegments, type Unsaved } from "./unsaved.ts";
 import {
   changeTallies,
   createZoneTallies,

@@ -2,8 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Epoch } from "../../../src/base/units.ts";
-import { composeQuery } from "../../../src/dns/compose.ts";
-import { counterBlock, createMemory } from "../../../src/io/memory.ts";
+import { counterBlock, createMemory } from "../../../src/dataplane/memory.ts";
 import {
   answersByPart,
   answersByPop,
@@ -15,7 +14,8 @@ import {
   type Tallies,
   tallyOf,
   tallyRunFor,
-} from "../../../src/io/tallies.ts";
+} from "../../../src/dataplane/tallies.ts";
+import { composeQuery } from "../../../src/dns/compose.ts";
 import { POLICY_TALLIES_AT } from "../../../src/layout/gen/counters.ts";
 import { TALLIES_MAX } from "../../../src/layout/limits.ts";
 import { createWorld, replyOf, setFacts } from "../../support/world.ts";

@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
-import { createSeenMemory } from "../../../src/io/mapped.ts";
-import { createMemory, planRowsOf } from "../../../src/io/memory.ts";
-import type { NativeAddon } from "../../../src/io/native.ts";
+import { createSeenMemory } from "../../../src/dataplane/mapped.ts";
+import { createMemory, planRowsOf } from "../../../src/dataplane/memory.ts";
+import type { NativeAddon } from "../../../src/dataplane/native.ts";
 import { nativeForTests } from "../../support/native.ts";
 import { closeMaps, seenMemory, xdpReason } from "../../support/xdp.ts";
 

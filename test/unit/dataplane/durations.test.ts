@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addDurations } from "../../../src/io/durations.ts";
+import { addDurations } from "../../../src/dataplane/durations.ts";
 import { DURATION_BOUNDS_MICROS } from "../../../src/layout/counters.ts";
 import { HISTOGRAM_WORDS } from "../../../src/layout/gen/counters.ts";
 
