@@ -10,9 +10,9 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { loadConfig } from "../src/config/load.ts";
+import { SAVED_TABLE_NAME } from "../src/dataplane/saved/saved-name.ts";
 import { HEALTH_FILE_NAME } from "../src/io/health-file.ts";
 import { LEARNED_FILE_NAME } from "../src/io/learned-file.ts";
-import { SAVED_TABLE_NAME } from "../src/io/saved-name.ts";
 import { start } from "../src/server/main.ts";
 import { defaultCountryFile } from "../src/system/default-country.ts";
 import { type Machines, startMachines } from "./machines.ts";

@@ -95,7 +95,7 @@ function dataToCome(): Promise<ReaderData> {
 }
 
 async function readSaved({ memory, folder }: ReadOrder): Promise<ReadReply> {
-  const { readTable } = await import("../src/io/read-table.ts");
+  const { readTable } = await import("../src/dataplane/saved/read-table.ts");
   return { kind: "read", read: readTable(mapMemory(memory), folder) };
 }
 

@@ -4,8 +4,8 @@
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { mapMemory } from "../src/dataplane/memory.ts";
+import { verifyTable } from "../src/dataplane/saved/verify-table.ts";
 import type { VerifierData } from "../src/dataplane/threads.ts";
-import { verifyTable } from "../src/io/verify-table.ts";
 import { giveWay, NICE_COMPILE } from "../src/system/priority.ts";
 
 giveWay(NICE_COMPILE);

@@ -22,7 +22,6 @@ import type {
   RowContent,
 } from "../control/effect.ts";
 import { answerRule } from "../control/plan.ts";
-import { createUnsaved, noteRows, noteSegments, type Unsaved } from "../io/unsaved.ts";
 import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../layout/gen/control.ts";
 import { sha256 } from "../system/digest.ts";
 import { type ArenaUse, arenaUse, createArena, reclaim } from "../table/arena.ts";
@@ -45,6 +44,7 @@ import {
 import { currentEpoch, currentRoot, minObserved, publishRoot } from "../table/publish.ts";
 import { createImage, liveRows, restoreImage, type TableImage } from "../table/table-image.ts";
 import type { Memory } from "./memory.ts";
+import { createUnsaved, noteRows, noteSegments, type Unsaved } from "./saved/unsaved.ts";
 import { writeStale } from "./settings.ts";
 import {
   createTallies,

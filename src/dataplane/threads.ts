@@ -3,12 +3,12 @@
 
 import type { MessagePort } from "node:worker_threads";
 import type { Prefix } from "../geo/prefix.ts";
-import type { TableRead } from "../io/saved.ts";
 import type { TlsFiles } from "../net/tls-files.ts";
 import { type BoundAddress } from "../system/address.ts";
 import type { ImageHeader } from "../table/image.ts";
 import { type OtlpSettings } from "../telemetry/otlp.ts";
 import type { SharedMemory } from "./memory.ts";
+import type { TableRead } from "./saved/saved.ts";
 import type { DnstapSettings } from "./tap.ts";
 
 /** One address to answer on. */

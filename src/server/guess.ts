@@ -10,7 +10,7 @@ import { textOf } from "../base/text.ts";
 import { CONFIG_PLACES } from "../cli/verb-rows.ts";
 import { nodeSection } from "../config/node-section.ts";
 import { readConfig } from "../config/read-text.ts";
-import { hasSavedTable } from "../io/saved-name.ts";
+import { hasSavedTable } from "../dataplane/saved/saved-name.ts";
 
 /** As in config/schema.ts, which is not imported here, since it takes long: a test compares. */
 const DEFAULTS = { state: "./state", tableMiB: 1024 } as const;

@@ -8,7 +8,7 @@
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import type { Worker } from "node:worker_threads";
 import { reservePorts } from "../dataplane/reserve.ts";
-import { publishTable, type TableRead } from "../io/saved.ts";
+import { publishTable, type TableRead } from "../dataplane/saved/saved.ts";
 import type { BoundAddress } from "../system/address.ts";
 import { spareThread } from "./entries.ts";
 import type { Inheritance } from "./inheritance.ts";

@@ -6,11 +6,11 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { parse as parseYaml } from "yaml";
 import { createMemory } from "../../src/dataplane/memory.ts";
+import { readTable } from "../../src/dataplane/saved/read-table.ts";
 import { composeMessage } from "../../src/dns/compose.ts";
 import { Class, Type } from "../../src/dns/iana.ts";
 import { nameFromText, nameToText } from "../../src/dns/names.ts";
 import { rdataFromText } from "../../src/dns/rdata-text.ts";
-import { readTable } from "../../src/io/read-table.ts";
 import { makeSelfSigned } from "../../src/net/self-signed.ts";
 import { verifyImage } from "../../src/table/open-image.ts";
 import {

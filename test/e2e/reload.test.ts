@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { appendFileSync, readdirSync, readFileSync, rmSync, utimesSync } from "node:fs";
 import { test } from "node:test";
-import { SAVED_TABLE_NAME } from "../../src/io/saved-name.ts";
+import { SAVED_TABLE_NAME } from "../../src/dataplane/saved/saved-name.ts";
 import { readLastGood } from "../../src/server/last-good.ts";
 import {
   countryMmdb,

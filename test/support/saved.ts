@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { compileZone } from "../../src/compile/zone.ts";
 import { createMemory, type Memory } from "../../src/dataplane/memory.ts";
 import { createPublisher, type Publisher, publish } from "../../src/dataplane/publisher.ts";
-import { readTable } from "../../src/io/read-table.ts";
-import { saveTable } from "../../src/io/save-table.ts";
-import { publishTable } from "../../src/io/saved.ts";
-import { SAVED_TABLE_NAME } from "../../src/io/saved-name.ts";
-import { verifyTable } from "../../src/io/verify-table.ts";
+import { readTable } from "../../src/dataplane/saved/read-table.ts";
+import { saveTable } from "../../src/dataplane/saved/save-table.ts";
+import { publishTable } from "../../src/dataplane/saved/saved.ts";
+import { SAVED_TABLE_NAME } from "../../src/dataplane/saved/saved-name.ts";
+import { verifyTable } from "../../src/dataplane/saved/verify-table.ts";
 
 /** A publisher of the zone example.org in `file`, at revision 9. */
 export function published(file: string, tableMiB = 16): Publisher {

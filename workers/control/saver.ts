@@ -16,9 +16,9 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../../src/base/reason.ts";
 import type { Publisher } from "../../src/dataplane/publisher.ts";
-import { keepTable } from "../../src/io/history.ts";
-import { SAVED_TABLE_NAME } from "../../src/io/saved-name.ts";
-import { createTableFile } from "../../src/io/table-file.ts";
+import { keepTable } from "../../src/dataplane/saved/history.ts";
+import { SAVED_TABLE_NAME } from "../../src/dataplane/saved/saved-name.ts";
+import { createTableFile } from "../../src/dataplane/saved/table-file.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 
 /** From a change to its save, at least. Milliseconds. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { publishTable } from "../../../src/io/saved.ts";
+import { publishTable } from "../../../src/dataplane/saved/saved.ts";
 import { DIRECTORY_ZONE_COUNT, SEGMENT_SIZE } from "../../../src/layout/gen/table.ts";
 import { spareThread, threadEntries } from "../../../src/server/entries.ts";
 import { beginLoading, verify, withdraw } from "../../../src/server/loading.ts";

@@ -4,7 +4,7 @@ import { chownSync, mkdirSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createMemory } from "../../../src/dataplane/memory.ts";
-import { readTable } from "../../../src/io/read-table.ts";
+import { readTable } from "../../../src/dataplane/saved/read-table.ts";
 import { compileConfig } from "../../../src/server/offline.ts";
 import { createFolder } from "../../support/control.ts";
 

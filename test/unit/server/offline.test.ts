@@ -6,9 +6,9 @@ import { test } from "node:test";
 import { faults as faultRows } from "../../../src/base/faults.ts";
 import { createMemory } from "../../../src/dataplane/memory.ts";
 import { createPublisher } from "../../../src/dataplane/publisher.ts";
-import { keepTable } from "../../../src/io/history.ts";
-import { readTable } from "../../../src/io/read-table.ts";
-import { verifyTable } from "../../../src/io/verify-table.ts";
+import { keepTable } from "../../../src/dataplane/saved/history.ts";
+import { readTable } from "../../../src/dataplane/saved/read-table.ts";
+import { verifyTable } from "../../../src/dataplane/saved/verify-table.ts";
 import { createExplainer } from "../../../src/server/explainer.ts";
 import {
   checkConfig,

@@ -17,17 +17,17 @@ import { createHash } from "node:crypto";
 import type { BigIntStats } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
-import { isHeld, type Publisher, planRuns, releaseHold, takeHold } from "../dataplane/publisher.ts";
-import { replaceFile } from "../state/replace-file.ts";
-import { sha256 } from "../system/digest.ts";
-import { DIGEST_SIZE } from "../table/digest.ts";
+import { replaceFile } from "../../state/replace-file.ts";
+import { sha256 } from "../../system/digest.ts";
+import { DIGEST_SIZE } from "../../table/digest.ts";
 import {
   buildImageHeader,
   IMAGE_HEADER_SIZE,
   type ImageOutline,
   imageSize,
   outlineImage,
-} from "../table/image.ts";
+} from "../../table/image.ts";
+import { isHeld, type Publisher, planRuns, releaseHold, takeHold } from "../publisher.ts";
 import { partsOf } from "./saved.ts";
 
 /** Octets that are copied, hashed and written at once: half a millisecond of the thread. */

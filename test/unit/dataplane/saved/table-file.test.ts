@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { copyFileSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { compileZone } from "../../../src/compile/zone.ts";
-import { createCore } from "../../../src/control/core.ts";
-import { createMemory, type Memory } from "../../../src/dataplane/memory.ts";
+import { compileZone } from "../../../../src/compile/zone.ts";
+import { createCore } from "../../../../src/control/core.ts";
+import { createMemory, type Memory } from "../../../../src/dataplane/memory.ts";
 import {
   createPublisher,
   type Publication,
@@ -13,21 +13,27 @@ import {
   publish,
   reclaimAll,
   writePlans,
-} from "../../../src/dataplane/publisher.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
-import { readTable, readTableFile } from "../../../src/io/read-table.ts";
-import { memoriesOf } from "../../../src/io/saved.ts";
-import { SAVED_TABLE_NAME } from "../../../src/io/saved-name.ts";
-import { createTableFile } from "../../../src/io/table-file.ts";
-import { sha256 } from "../../../src/system/digest.ts";
-import { buildSteering } from "../../../src/table/build-steering.ts";
-import { PLAN_ROW_SIZE } from "../../../src/table/plans.ts";
-import { currentRoot } from "../../../src/table/publish.ts";
-import { liveExtents } from "../../../src/table/table-image.ts";
-import { CONFIG, createFolder, desiredState, drive, publications } from "../../support/control.ts";
-import { zoneText } from "../../support/daemon.ts";
-import { createPrng, nextRandom } from "../../support/prng.ts";
-import { loaded } from "../../support/saved.ts";
+} from "../../../../src/dataplane/publisher.ts";
+import { readTable, readTableFile } from "../../../../src/dataplane/saved/read-table.ts";
+import { memoriesOf } from "../../../../src/dataplane/saved/saved.ts";
+import { SAVED_TABLE_NAME } from "../../../../src/dataplane/saved/saved-name.ts";
+import { createTableFile } from "../../../../src/dataplane/saved/table-file.ts";
+import { nameFromText } from "../../../../src/dns/names.ts";
+import { sha256 } from "../../../../src/system/digest.ts";
+import { buildSteering } from "../../../../src/table/build-steering.ts";
+import { PLAN_ROW_SIZE } from "../../../../src/table/plans.ts";
+import { currentRoot } from "../../../../src/table/publish.ts";
+import { liveExtents } from "../../../../src/table/table-image.ts";
+import {
+  CONFIG,
+  createFolder,
+  desiredState,
+  drive,
+  publications,
+} from "../../../support/control.ts";
+import { zoneText } from "../../../support/daemon.ts";
+import { createPrng, nextRandom } from "../../../support/prng.ts";
+import { loaded } from "../../../support/saved.ts";
 
 function setUp(t: TestContext) {
   const { folder, write } = createFolder(t);

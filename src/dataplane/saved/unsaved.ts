@@ -5,10 +5,10 @@
  *
  * Nothing is recorded before the first save, or when a change has grown too large for an increment.
  */
-import type { Extent } from "../table/arena.ts";
-import type { ImageOutline } from "../table/image.ts";
-import { INCREMENT_SIZE_MAX, type Increment, sizeOfIncrement } from "../table/increment.ts";
-import { PLAN_ROW_SIZE } from "../table/plans.ts";
+import type { Extent } from "../../table/arena.ts";
+import type { ImageOutline } from "../../table/image.ts";
+import { INCREMENT_SIZE_MAX, type Increment, sizeOfIncrement } from "../../table/increment.ts";
+import { PLAN_ROW_SIZE } from "../../table/plans.ts";
 
 export interface Unsaved {
   /** Too much is unsaved to list it. */

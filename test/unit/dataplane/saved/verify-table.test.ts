@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMemory } from "../../../src/dataplane/memory.ts";
-import { readTable } from "../../../src/io/read-table.ts";
-import { verifyTable } from "../../../src/io/verify-table.ts";
-import { DIRECTORY_ZONE_COUNT, SEGMENT_SIZE } from "../../../src/layout/gen/table.ts";
-import { createFolder } from "../../support/control.ts";
-import { saved } from "../../support/saved.ts";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
+import { readTable } from "../../../../src/dataplane/saved/read-table.ts";
+import { verifyTable } from "../../../../src/dataplane/saved/verify-table.ts";
+import { DIRECTORY_ZONE_COUNT, SEGMENT_SIZE } from "../../../../src/layout/gen/table.ts";
+import { createFolder } from "../../../support/control.ts";
+import { saved } from "../../../support/saved.ts";
 
 test("what a digest cannot know is found by the proof", async (t) => {
   const { folder } = createFolder(t);

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { createMemory } from "../../../src/dataplane/memory.ts";
-import { createPublisher } from "../../../src/dataplane/publisher.ts";
-import { readTable } from "../../../src/io/read-table.ts";
-import { currentRoot } from "../../../src/table/publish.ts";
-import { createFolder } from "../../support/control.ts";
-import { loaded, saved } from "../../support/saved.ts";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
+import { createPublisher } from "../../../../src/dataplane/publisher.ts";
+import { readTable } from "../../../../src/dataplane/saved/read-table.ts";
+import { currentRoot } from "../../../../src/table/publish.ts";
+import { createFolder } from "../../../support/control.ts";
+import { loaded, saved } from "../../../support/saved.ts";
 
 test("what was saved is in force after loading, with its zones", async (t) => {
   const { folder } = createFolder(t);

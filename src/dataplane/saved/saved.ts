@@ -7,13 +7,13 @@
  */
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Fault } from "../base/faults.ts";
-import type { Memory } from "../dataplane/memory.ts";
-import { writeStale } from "../dataplane/settings.ts";
-import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../layout/gen/control.ts";
-import { type ImageHeader, type ImageOutline, planOctets } from "../table/image.ts";
-import type { Memories } from "../table/increment.ts";
-import { publishRoot } from "../table/publish.ts";
+import type { Fault } from "../../base/faults.ts";
+import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../layout/gen/control.ts";
+import { type ImageHeader, type ImageOutline, planOctets } from "../../table/image.ts";
+import type { Memories } from "../../table/increment.ts";
+import { publishRoot } from "../../table/publish.ts";
+import type { Memory } from "../memory.ts";
+import { writeStale } from "../settings.ts";
 import { SAVED_TABLE_NAME } from "./saved-name.ts";
 
 /** What came of the saved table. */

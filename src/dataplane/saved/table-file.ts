@@ -11,11 +11,11 @@
  */
 import type { BigIntStats } from "node:fs";
 import { constants, open } from "node:fs/promises";
-import type { Publisher } from "../dataplane/publisher.ts";
-import { sha256 } from "../system/digest.ts";
-import { DIGEST_SIZE } from "../table/digest.ts";
-import type { ImageOutline } from "../table/image.ts";
-import { buildIncrement } from "../table/increment.ts";
+import { sha256 } from "../../system/digest.ts";
+import { DIGEST_SIZE } from "../../table/digest.ts";
+import type { ImageOutline } from "../../table/image.ts";
+import { buildIncrement } from "../../table/increment.ts";
+import type { Publisher } from "../publisher.ts";
 import { saveTable } from "./save-table.ts";
 import { memoriesOf } from "./saved.ts";
 import { createUnsaved, unsavedChange } from "./unsaved.ts";

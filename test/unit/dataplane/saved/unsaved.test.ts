@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createUnsaved, noteRows, noteSegments, unsavedChange } from "../../../src/io/unsaved.ts";
-import { INCREMENT_SIZE_MAX } from "../../../src/table/increment.ts";
-import { PLAN_ROW_SIZE } from "../../../src/table/plans.ts";
+import {
+  createUnsaved,
+  noteRows,
+  noteSegments,
+  unsavedChange,
+} from "../../../../src/dataplane/saved/unsaved.ts";
+import { INCREMENT_SIZE_MAX } from "../../../../src/table/increment.ts";
+import { PLAN_ROW_SIZE } from "../../../../src/table/plans.ts";
 
 const OUTLINE = { used: 200, planRows: 10 };
 

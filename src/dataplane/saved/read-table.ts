@@ -8,10 +8,9 @@
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { join } from "node:path";
-import type { Fault } from "../base/faults.ts";
-import { reasonOf } from "../base/reason.ts";
-import type { Memory } from "../dataplane/memory.ts";
-import { sha256 } from "../system/digest.ts";
+import type { Fault } from "../../base/faults.ts";
+import { reasonOf } from "../../base/reason.ts";
+import { sha256 } from "../../system/digest.ts";
 import {
   checkImage,
   IMAGE_HEADER_SIZE,
@@ -20,14 +19,15 @@ import {
   imageFits,
   imageSize,
   readImageHeader,
-} from "../table/image.ts";
+} from "../../table/image.ts";
 import {
   applyIncrement,
   headerAfter,
   INCREMENT_HEAD_SIZE,
   incrementSize,
-} from "../table/increment.ts";
-import { EARLIER_LAYOUTS, migrateTable } from "../table/migrate.ts";
+} from "../../table/increment.ts";
+import { EARLIER_LAYOUTS, migrateTable } from "../../table/migrate.ts";
+import type { Memory } from "../memory.ts";
 import { clearTable, memoriesOf, partsOf, type TableRead } from "./saved.ts";
 import { SAVED_TABLE_NAME } from "./saved-name.ts";
 

@@ -2,14 +2,19 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { test } from "node:test";
-import { createMemory } from "../../../src/dataplane/memory.ts";
-import { readTable } from "../../../src/io/read-table.ts";
-import { clearTable, publishTable, removeTable, sweepSaved } from "../../../src/io/saved.ts";
-import { SAVED_TABLE_NAME } from "../../../src/io/saved-name.ts";
-import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../../src/layout/gen/control.ts";
-import { currentEpoch, currentRoot } from "../../../src/table/publish.ts";
-import { createFolder } from "../../support/control.ts";
-import { saved } from "../../support/saved.ts";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
+import { readTable } from "../../../../src/dataplane/saved/read-table.ts";
+import {
+  clearTable,
+  publishTable,
+  removeTable,
+  sweepSaved,
+} from "../../../../src/dataplane/saved/saved.ts";
+import { SAVED_TABLE_NAME } from "../../../../src/dataplane/saved/saved-name.ts";
+import { CONTROL_BLOCK_STALE_SINCE_SECS } from "../../../../src/layout/gen/control.ts";
+import { currentEpoch, currentRoot } from "../../../../src/table/publish.ts";
+import { createFolder } from "../../../support/control.ts";
+import { saved } from "../../../support/saved.ts";
 
 test("what is read is in force when it is published, with its age; it can be taken back", async (t) => {
   const { folder } = createFolder(t);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hasSavedTable, SAVED_TABLE_NAME } from "../../../src/io/saved-name.ts";
-import { createFolder } from "../../support/control.ts";
+import { hasSavedTable, SAVED_TABLE_NAME } from "../../../../src/dataplane/saved/saved-name.ts";
+import { createFolder } from "../../../support/control.ts";
 
 test("a saved table is found by its name", (t) => {
   const { folder, write } = createFolder(t);

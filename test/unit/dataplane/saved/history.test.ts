@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { keepTable, keptTables, tableAt } from "../../../src/io/history.ts";
-import { createFolder } from "../../support/control.ts";
+import { keepTable, keptTables, tableAt } from "../../../../src/dataplane/saved/history.ts";
+import { createFolder } from "../../../support/control.ts";
 
 test("the table of a time is found, and the oldest go when there are too many", (t) => {
   const { folder, write } = createFolder(t);

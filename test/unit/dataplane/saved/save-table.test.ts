@@ -4,23 +4,23 @@ import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { compileZone } from "../../../src/compile/zone.ts";
-import { createMemory } from "../../../src/dataplane/memory.ts";
+import { compileZone } from "../../../../src/compile/zone.ts";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
 import {
   createPublisher,
   publish,
   reclaimAll,
   tableUse,
-} from "../../../src/dataplane/publisher.ts";
-import { saveTable } from "../../../src/io/save-table.ts";
-import { SAVED_TABLE_NAME } from "../../../src/io/saved-name.ts";
-import { sha256 } from "../../../src/system/digest.ts";
-import { digestText } from "../../../src/table/digest.ts";
-import { openTable } from "../../../src/table/open.ts";
-import { currentRoot } from "../../../src/table/publish.ts";
-import { createFolder } from "../../support/control.ts";
-import { zoneText } from "../../support/daemon.ts";
-import { loaded, published, saved } from "../../support/saved.ts";
+} from "../../../../src/dataplane/publisher.ts";
+import { saveTable } from "../../../../src/dataplane/saved/save-table.ts";
+import { SAVED_TABLE_NAME } from "../../../../src/dataplane/saved/saved-name.ts";
+import { sha256 } from "../../../../src/system/digest.ts";
+import { digestText } from "../../../../src/table/digest.ts";
+import { openTable } from "../../../../src/table/open.ts";
+import { currentRoot } from "../../../../src/table/publish.ts";
+import { createFolder } from "../../../support/control.ts";
+import { zoneText } from "../../../support/daemon.ts";
+import { loaded, published, saved } from "../../../support/saved.ts";
 
 test("a table is one file, complete; without a table there is none", async (t) => {
   const { folder } = createFolder(t);

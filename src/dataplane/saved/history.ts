@@ -6,7 +6,7 @@
  */
 import { linkSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { makeFolder } from "../system/folder.ts";
+import { makeFolder } from "../../system/folder.ts";
 
 const HISTORY_FOLDER = "history";
 const NAME = /^(\d{10,})\.azimuth$/;
