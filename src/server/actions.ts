@@ -259,8 +259,12 @@ export function createActions(early: Early | null): Actions {
       return withText(wish, (text) => diffZoneFile(wish, text));
     },
     importConfig: async (from, file, zonesFolder) => {
-      const report = (await import("./importing.ts")).importConfig(from, file, zonesFolder);
-      return (await import("./import-check.ts")).withErrors(report);
+      const report = (await import("../features/import/offline.ts")).importConfig(
+        from,
+        file,
+        zonesFolder,
+      );
+      return (await import("../features/import/check.ts")).withErrors(report);
     },
     askFleet: async (socket, question) => {
       return (await import("./fleet-client.ts")).askFleet(socket, question);

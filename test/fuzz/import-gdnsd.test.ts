@@ -10,9 +10,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { ReadText } from "../../src/config/import-draft.ts";
-import { importGdnsd } from "../../src/config/import-gdnsd.ts";
 import { loadConfig, loadConfigText } from "../../src/config/load.ts";
+import type { ReadText } from "../../src/features/import/draft.ts";
+import { importGdnsd } from "../../src/features/import/gdnsd/convert.ts";
+import { importConfig } from "../../src/features/import/offline.ts";
 import { foldMap } from "../../src/geo/build.ts";
 import { distanceKm } from "../../src/geo/distance.ts";
 import { matchLocation } from "../../src/geo/location.ts";
@@ -20,7 +21,6 @@ import { keyHigh, keyLow, parseAddress } from "../../src/geo/prefix.ts";
 import type { FoldedMap, Region } from "../../src/geo/types.ts";
 import { readMmdb } from "../../src/mmdb/mmdb.ts";
 import type { Policy, Pop } from "../../src/resource/types.ts";
-import { importConfig } from "../../src/server/importing.ts";
 import { assertBounded } from "../support/fuzz.ts";
 import {
   GDNSD_CENTERS,

@@ -8,10 +8,10 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
 import { parse } from "yaml";
-import { importBind } from "../../src/config/import-bind.ts";
-import type { Imported, ReadText } from "../../src/config/import-draft.ts";
-import { importKnot } from "../../src/config/import-knot.ts";
-import { importNsd } from "../../src/config/import-nsd.ts";
+import { importBind } from "../../src/features/import/bind/convert.ts";
+import type { Imported, ReadText } from "../../src/features/import/draft.ts";
+import { importKnot } from "../../src/features/import/knot/convert.ts";
+import { importNsd } from "../../src/features/import/nsd/convert.ts";
 import { assertBounded } from "../support/fuzz.ts";
 import "../support/seeded.ts";
 

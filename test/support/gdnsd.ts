@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import type { TestContext } from "node:test";
 import { parse } from "yaml";
-import { importConfig } from "../../src/server/importing.ts";
+import { importConfig } from "../../src/features/import/offline.ts";
 import { createFolder } from "./control.ts";
 
 /** Sets of addresses; `web` is up on 127.0.0.1 alone. */

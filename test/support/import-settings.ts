@@ -5,7 +5,7 @@ import { spawnSync } from "node:child_process";
 import type { TestContext } from "node:test";
 import { parse } from "yaml";
 import { loadConfig } from "../../src/config/load.ts";
-import { importConfig } from "../../src/server/importing.ts";
+import { importConfig } from "../../src/features/import/offline.ts";
 import { createFolder } from "./control.ts";
 import { findDaemon } from "./peers.ts";
 

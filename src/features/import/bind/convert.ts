@@ -1,0 +1,286 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * `azimuth import bind`: converts a named.conf to azimuth.yaml (the statements of BIND 9.18).
+ *
+ * An option is looked up first in the zone, then in the view, then in the global options, as in
+ * BIND. The files of PowerDNS's BIND backend are read too: there a zone of type `native` is a primary
+ * that sends no NOTIFY.
+ */
+import { resolve } from "node:path";
+import { nameFromText } from "../../../dns/names.ts";
+import {
+  addKey,
+  type Draft,
+  folderOf,
+  type Imported,
+  imported,
+  note,
+  putZone,
+  type ReadText,
+  wireName,
+  zoneRules,
+} from "../draft.ts";
+import { blackholeOf } from "./blackhole.ts";
+import { CLIENT_KEYS, isNo, queryLimit, viewOf } from "./clients.ts";
+import { fillListen } from "./listen.ts";
+import { type AccessLists, accessOf, type BindLists } from "./lists.ts";
+import { SOURCE_KEYS, serversOf, tellPeers } from "./servers.ts";
+import { fillSettings, SETTING_KEYS } from "./settings.ts";
+import { bindStatements, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
+
+export function importBind(file: string, read: ReadText): Imported {
+  return imported(file, (draft) => fill(draft, bindStatements(file, read), folderOf(file)));
+}
+
+/** Statements at the top that say nothing about answers. */
+const SERVER_LISTS = ["primaries", "masters", "remote-servers"];
+const SILENT_TOP = new Set(["key", "acl", ...SERVER_LISTS, "server", "options", "zone", "view"]);
+const SILENT_OPTIONS = new Set([
+  "port",
+  ...["directory", "listen-on", "listen-on-v6", "allow-transfer", "allow-notify", "allow-update"],
+  ...["also-notify", "notify", "catalog-zones", ...CLIENT_KEYS],
+  ...SETTING_KEYS,
+  ...SOURCE_KEYS,
+]);
+
+function fill(draft: Draft, statements: readonly Statement[], folder: string): void {
+  const named = (...names: string[]) =>
+    new Map(
+      statements
+        .filter((one) => names.includes(keyword(one)))
+        .map((one) => [wordOf(one.parts[1]).toLowerCase(), one] as const),
+    );
+  const options = statements.filter((one) => keyword(one) === "options").flatMap(blockOf);
+  const port = wordOf(find([options], "port")?.parts[1]) || "53";
+  const common = { acls: named("acl"), primaries: named(...SERVER_LISTS), port };
+  const inner = viewOf(draft, statements, { ...common, peers: [] });
+  // Those of a view stand for all others.
+  const peersOf = (some: readonly Statement[]) => some.filter((one) => keyword(one) === "server");
+  const peers = [inner, statements].map(peersOf).find((some) => some.length > 0) ?? [];
+  const blackhole = blackholeOf(draft, find([options], "blackhole"), { ...common, peers });
+  const lists: BindLists = { ...common, peers, blackhole };
+  tellPeers(draft, peers);
+  for (const one of statements) {
+    if (SILENT_TOP.has(keyword(one))) continue;
+    note(draft, one.at, `${keyword(one)} is not mapped`);
+  }
+  for (const one of options) {
+    if (SILENT_OPTIONS.has(keyword(one)) || isOurWay(one)) continue;
+    tellUnmapped(draft, "options", one);
+  }
+  for (const one of inner) {
+    const word = keyword(one);
+    if (SILENT_TOP.has(word) || SILENT_OPTIONS.has(word) || isOurWay(one)) continue;
+    tellUnmapped(draft, "view", one);
+  }
+  const all = [...statements, ...inner];
+  for (const one of all.filter((each) => keyword(each) === "key")) {
+    const block = blockOf(one);
+    const value = (name: string) => wordOf(find([block], name)?.parts[1]);
+    const [algorithm, secret] = [value("algorithm"), value("secret")];
+    addKey(draft, one.at, { name: wordOf(one.parts[1]), algorithm, secret });
+  }
+  fillListen(draft, options, lists);
+  fillSettings(draft, [inner, options], lists);
+  const directory = wordOf(find([options], "directory")?.parts[1]);
+  const base = directory === "" ? folder : resolve(folder, directory);
+  const zones = all.filter((one) => keyword(one) === "zone");
+  for (const zone of zones) addZone(draft, zone, [blockOf(zone), inner, options], { lists, base });
+  const listing = find([inner, options], "catalog-zones");
+  if (listing !== null) addCatalogs(draft, listing, [inner, options], lists);
+  tellDefaults(draft, zones, [inner, options]);
+}
+
+/** An authoritative server says `recursion no`: that is all there is here. */
+const isOurWay = (one: Statement): boolean =>
+  keyword(one) === "recursion" && isNo(wordOf(one.parts[1]));
+
+const SIGNING = new Set(["dnssec-policy", "inline-signing", "auto-dnssec"]);
+
+function tellUnmapped(draft: Draft, what: string, one: Statement): void {
+  const text = `${what}: ${keyword(one)} is not mapped`;
+  if (!SIGNING.has(keyword(one))) note(draft, one.at, text);
+  else if (!/^(?:none|off|no|false|0)$/i.test(wordOf(one.parts[1]))) {
+    const why = "Azimuth does not sign zones, it serves existing signatures";
+    const harm = "An unsigned file makes the zone fail validation while its parent has a DS record";
+    note(draft, one.at, `${text}: ${why}. ${harm}`);
+  }
+}
+
+/** What BIND does unasked and Azimuth does not. */
+function tellDefaults(
+  draft: Draft,
+  zones: readonly Statement[],
+  outer: readonly (readonly Statement[])[],
+): void {
+  const served = zones.filter(
+    (one) => draft.zones.has(wireName(wordOf(one.parts[1]))) && typeOf(blockOf(one)) !== NATIVE,
+  );
+  const open = served.find((one) => find([blockOf(one), ...outer], "allow-transfer") === null);
+  if (open !== undefined) {
+    const text = "without allow-transfer BIND allows transfers to everybody, Azimuth to nobody";
+    note(draft, open.at, text);
+  }
+  const telling = served.find((one) => {
+    const scopes = [blockOf(one), ...outer];
+    const said = wordOf(find(scopes, "notify")?.parts[1]).toLowerCase();
+    return said !== "explicit" && !isSilent(scopes, isSecondary(one));
+  });
+  if (telling === undefined) return;
+  const text =
+    "BIND sends NOTIFY to the servers in the NS records, Azimuth only to those in `notify`";
+  note(draft, telling.at, text);
+}
+
+/** Whether nobody is told of changes; `primary-only` is about the zones that have a file here. */
+function isSilent(scopes: readonly (readonly Statement[])[], secondary: boolean): boolean {
+  const said = wordOf(find(scopes, "notify")?.parts[1]);
+  return isNo(said) || (secondary && /^(?:primary|master)-only$/i.test(said));
+}
+
+/**
+ * `catalog-zones { zone "c.example" default-primaries { 192.0.2.1; }; };`. Members have the lists of
+ * the options around, and nothing of the catalog's own zone.
+ */
+function addCatalogs(
+  draft: Draft,
+  listing: Statement,
+  scopes: readonly (readonly Statement[])[],
+  lists: BindLists,
+): void {
+  for (const one of blockOf(listing)) {
+    const apex = wireName(wordOf(one.parts[1]));
+    const row = draft.zones.get(apex);
+    const what = `catalog ${apex}`;
+    const leave = (why: string): void => note(draft, one.at, `${what} is not mapped: ${why}`);
+    if (row === undefined) {
+      leave("there is no such zone");
+      continue;
+    }
+    const limit = queryLimit(scopes, lists);
+    if (limit !== null) {
+      leave(`${limit} restricts queries for its members, but Azimuth answers everybody`);
+      continue;
+    }
+    const from = one.parts.findIndex((part) =>
+      /^default-(?:primaries|masters)$/i.test(wordOf(part)),
+    );
+    const primaries =
+      from < 0
+        ? []
+        : serversOf(
+            { draft, lists, at: one.at, what, scopes },
+            { ...one, parts: one.parts.slice(from) },
+          );
+    if (primaries.length === 0) {
+      leave("it has no default-primaries, and the primaries of its members are not read");
+      continue;
+    }
+    const access = (name: string): AccessLists => {
+      const found = find(scopes, name);
+      if (found === null) return [];
+      return accessOf({ draft, lists, at: found.at, what: `${what}: ${name}` }, found);
+    };
+    const also = isSilent(scopes, true) ? null : find(scopes, "also-notify");
+    const notify =
+      also === null ? [] : serversOf({ draft, lists, at: also.at, what: apex, scopes }, also);
+    const members = {
+      primaries,
+      notify,
+      allowTransfer: access("allow-transfer"),
+      allowNotify: access("allow-notify"),
+    };
+    putZone(draft, one.at, apex, { ...row, catalog: { members } });
+  }
+}
+
+const NATIVE = "native";
+const PRIMARY = new Set(["primary", "master", NATIVE]);
+const SECONDARY = new Set(["secondary", "slave"]);
+const typeOf = (own: readonly Statement[]): string =>
+  wordOf(find([own], "type")?.parts[1]).toLowerCase();
+const isSecondary = (zone: Statement): boolean => SECONDARY.has(typeOf(blockOf(zone)));
+
+const ZONE_KEYS = new Set([
+  ...["type", "file", "primaries", "masters", "also-notify", "notify"],
+  ...["allow-transfer", "allow-notify", "allow-update", ...CLIENT_KEYS],
+  ...SOURCE_KEYS,
+]);
+
+/** Why a zone cannot be served here as it was there; null if it can. */
+function whyUnlike(
+  { parts }: Statement,
+  scopes: readonly (readonly Statement[])[],
+  lists: BindLists,
+): string | null {
+  const own = scopes[0]!;
+  const type = typeOf(own);
+  const dnsClass = wordOf(parts[2]).toLowerCase();
+  if (dnsClass !== "" && dnsClass !== "in") return `class ${dnsClass}`;
+  if (nameFromText(wireName(wordOf(parts[1]))) === null) return "not a domain name";
+  if (!PRIMARY.has(type) && !SECONDARY.has(type)) return `type ${type || "is not written"}`;
+  if (find([own], "template") !== null)
+    return "it uses a template, and templates are not supported";
+  const limit = queryLimit(scopes, lists);
+  return limit === null ? null : `${limit} restricts queries, but Azimuth answers everybody`;
+}
+
+function addZone(
+  draft: Draft,
+  zone: Statement,
+  scopes: readonly (readonly Statement[])[],
+  { lists, base }: { readonly lists: BindLists; readonly base: string },
+): void {
+  const apex = wireName(wordOf(zone.parts[1]));
+  const leave = (why: string): void => {
+    note(draft, zone.at, `zone ${apex} is left out: ${why}`);
+  };
+  const own = scopes[0]!;
+  const type = typeOf(own);
+  const refusal = whyUnlike(zone, scopes, lists);
+  if (refusal !== null) {
+    leave(refusal);
+    return;
+  }
+  for (const one of own) {
+    if (ZONE_KEYS.has(keyword(one))) continue;
+    tellUnmapped(draft, `zone ${apex}`, one);
+  }
+  const list = (name: string): AccessLists | null => {
+    const found = find(scopes, name);
+    if (found === null) return null;
+    return accessOf({ draft, lists, at: found.at, what: `zone ${apex}: ${name}` }, found);
+  };
+  const also =
+    type === NATIVE || isSilent(scopes, SECONDARY.has(type)) ? null : find(scopes, "also-notify");
+  const notify =
+    also === null ? [] : serversOf({ draft, lists, at: also.at, what: apex, scopes }, also);
+  const allowTransfer = list("allow-transfer") ?? [];
+  const allowNotify = SECONDARY.has(type) ? (list("allow-notify") ?? []) : [];
+  const rules = zoneRules({ notify, allowTransfer, allowNotify });
+  if (SECONDARY.has(type)) {
+    const from = find([own], "primaries", "masters");
+    const primaries =
+      from === null ? [] : serversOf({ draft, lists, at: from.at, what: apex, scopes }, from);
+    if (primaries.length === 0) {
+      leave("none of its primaries could be converted");
+      return;
+    }
+    putZone(draft, zone.at, apex, { primaries, ...rules });
+    return;
+  }
+  const file = wordOf(find([own], "file")?.parts[1]);
+  if (file === "") {
+    leave("it has no file");
+    return;
+  }
+  // With a policy of its own a zone does not look at the list.
+  const update = find([own], "update-policy") === null ? find(scopes, "allow-update") : null;
+  const keyed = (update === null ? [] : (list("allow-update") ?? [])).filter((row) => {
+    if (typeof row !== "string" && row.key !== undefined) return true;
+    note(draft, update!.at, `zone ${apex}: allow-update: a rule without a key is left out`);
+    return false;
+  });
+  const allowUpdate = keyed.length === 0 ? {} : { allowUpdate: keyed };
+  putZone(draft, zone.at, apex, { file: resolve(base, file), ...rules, ...allowUpdate });
+}

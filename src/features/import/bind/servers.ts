@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The other servers of a named.conf: primaries, and the servers that get NOTIFY.
+ *
+ * A server may have its key in a statement of its own, `server 192.0.2.1 { keys k; };`. Without the
+ * key, a zone would be accepted from any server at that address.
+ */
+import { contains, covers, parseAddress, parsePrefix } from "../../../geo/prefix.ts";
+import { type Draft, note, remoteId, sourceFor } from "../draft.ts";
+import type { ListContext } from "./lists.ts";
+import { mayEnter } from "./lists.ts";
+import { after, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
+
+/** Options with the local address of transfers and of NOTIFY. */
+export const SOURCE_KEYS: readonly string[] = ["transfer-source", "notify-source"].flatMap(
+  (key) => [key, `${key}-v6`],
+);
+
+export interface ServersContext extends ListContext {
+  /** In which the source address is looked for, the innermost first. */
+  readonly scopes: readonly (readonly Statement[])[];
+}
+
+/** `also-notify port 53 { 192.0.2.1 key "k"; };`: ids of the servers. */
+export function serversOf(context: ServersContext, statement: Statement): readonly string[] {
+  const option = keyword(statement) === "also-notify" ? "notify-source" : "transfer-source";
+  return serversAt({ ...context, option }, statement, null, []);
+}
+
+function serversAt(
+  context: ServersContext & { readonly option: string },
+  statement: Statement,
+  outerKey: string | null,
+  around: readonly Statement[],
+): readonly string[] {
+  const { draft, lists, at, what } = context;
+  const port = after(statement.parts, "port") ?? lists.port;
+  const ids = blockOf(statement).flatMap(({ parts }) => {
+    const host = typeof parts[0] === "string" ? parts[0] : "";
+    const key = after(parts, "key") ?? outerKey;
+    if (after(parts, "tls") !== null) {
+      const text = `${what}: server ${host} is left out: add tls by hand, with the name in its certificate`;
+      note(draft, at, text);
+      return [];
+    }
+    const list = lists.primaries.get(host.toLowerCase());
+    if (list !== undefined) {
+      return mayEnter(list, around) ? serversAt(context, list, key, [...around, list]) : [];
+    }
+    const address = parseAddress(host);
+    if (address && lists.blackhole?.networks.some((one) => contains(one, address.octets))) {
+      note(draft, at, `${what}: server ${host} is left out: it is in the blackhole`);
+      return [];
+    }
+    const peer = peerOf(lists.peers, host);
+    const source = sourceOf(context, statement, peer, host);
+    const server = { host, port: Number(after(parts, "port") ?? port), source };
+    return remoteId(draft, at, { ...server, key: key ?? keyOf(peer) }) ?? [];
+  });
+  return [...new Set(ids)];
+}
+
+/** `source` of the list (BIND 9.20) goes before the statement `server`, and that before the zone. */
+function sourceOf(
+  { draft, at, scopes, option }: ServersContext & { readonly option: string },
+  list: Statement,
+  peer: readonly Statement[],
+  host: string,
+): string | undefined {
+  const suffix = host.includes(":") ? "-v6" : "";
+  const own = after(list.parts, `source${suffix}`);
+  if (own !== null) return sourceFor(draft, at, host, [own]);
+  const found = find([peer, ...scopes], option + suffix);
+  if (found === null) return undefined;
+  const port = after(found.parts, "port") ?? "*";
+  if (port !== "*") note(draft, found.at, `${keyword(found)}: the port is not mapped`);
+  return sourceFor(draft, found.at, host, [wordOf(found.parts[1])]);
+}
+
+/** The block of the narrowest statement `server` that has the address. */
+function peerOf(peers: readonly Statement[], host: string): readonly Statement[] {
+  const address = parseAddress(host);
+  if (address === null) return [];
+  const whole = { ...address, length: address.octets.length * 8 };
+  const found = peers
+    .flatMap((peer) => {
+      const text = wordOf(peer.parts[1]);
+      const prefix = parsePrefix(
+        text.includes("/") ? text : `${text}/${text.includes(":") ? 128 : 32}`,
+      );
+      return typeof prefix !== "string" && covers(prefix, whole) ? [{ peer, prefix }] : [];
+    })
+    .sort((a, b) => b.prefix.length - a.prefix.length)[0];
+  return found === undefined ? [] : blockOf(found.peer);
+}
+
+function keyOf(peer: readonly Statement[]): string | null {
+  const keys = find([peer], "keys");
+  if (keys === null) return null;
+  return wordOf(keys.parts[1]) || wordOf(blockOf(keys)[0]?.parts[0]) || null;
+}
+
+/** What is said of a server beside its key and the source addresses. */
+export function tellPeers(draft: Draft, peers: readonly Statement[]): void {
+  for (const peer of peers) {
+    for (const one of blockOf(peer)) {
+      if (keyword(one) === "keys" || SOURCE_KEYS.includes(keyword(one))) continue;
+      note(draft, one.at, `server ${wordOf(peer.parts[1])}: ${keyword(one)} is not mapped`);
+    }
+  }
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks the result of an import as `azimuth check` will, so that an import never succeeds in vain. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type Fault, fault, severityOf } from "../../base/faults.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { ImportReport } from "../../cli/actions.ts";
+import { checkConfig } from "../../server/offline.ts";
+
+/** The name of the printed configuration in places of faults. */
+const OUTPUT = "(output)";
+const NO_ZONES = { file: OUTPUT, line: 0, text: "the configuration has no zones" };
+
+/** The report with the errors of its configuration. All paths in that are absolute. */
+export async function withErrors(report: ImportReport): Promise<ImportReport> {
+  if (report.yaml === null) return report;
+  let folder: string | null = null;
+  try {
+    // Only its owner can read this folder: the text has secrets.
+    folder = mkdtempSync(join(tmpdir(), "azimuth-import-"));
+    const file = join(folder, "azimuth.yaml");
+    writeFileSync(file, report.yaml);
+    const { faults, summary } = await checkConfig(file);
+    const renamed = (one: Fault): Fault =>
+      one.place.file === file ? { ...one, place: { ...one.place, file: OUTPUT } } : one;
+    const errors = faults.filter((one) => severityOf(one) === "error").map(renamed);
+    // An empty or wrong file converts without any other note.
+    const notes = summary["zones"] === 0 ? [...report.notes, NO_ZONES] : report.notes;
+    return { ...report, notes, errors };
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
+    const detail = `it cannot be checked: ${reasonOf(error)}`;
+    const place = { file: OUTPUT, line: 0, column: 0 };
+    return { ...report, errors: [fault("FILE_UNREADABLE", place, detail)] };
+  } finally {
+    if (folder !== null) rmSync(folder, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,437 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The data that an importer collects from the configuration of another server, and its output as
+ * YAML.
+ *
+ * A draft never allows more than the original: an access rule without an equivalent is left out
+ * with a note, so no client has more rights after a migration than before.
+ *
+ * Invariants
+ *   I1  References lead only to keys and servers in the draft: otherwise `keyId` returns null.
+ *   I2  No note contains a secret.
+ */
+import { globSync, statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { Document, isPair, isScalar, visit, type YAMLMap, type YAMLSeq } from "yaml";
+import { parseAddress, parsePrefix } from "../../geo/prefix.ts";
+import { LIST_MAX } from "../../resource/schema-transfer.ts";
+import { parseServer } from "../../resource/server-address.ts";
+
+/** Something that was not mapped. */
+export interface ImportNote {
+  readonly file: string;
+  readonly line: number;
+  readonly text: string;
+}
+
+/** A file that the new configuration needs beside itself. */
+export interface ImportedFile {
+  /** Absolute. */
+  readonly path: string;
+  readonly text: string;
+}
+
+export interface Imported {
+  /** An azimuth.yaml; null if the source could not be read. */
+  readonly yaml: string | null;
+  readonly files?: readonly ImportedFile[];
+  readonly notes: readonly ImportNote[];
+}
+
+/** Text of a file, or why there is none. */
+export type ReadText = (file: string) => { readonly text: string } | { readonly error: string };
+
+export interface Place {
+  readonly file: string;
+  readonly line: number;
+}
+
+export interface DraftAccess {
+  readonly prefix?: string;
+  readonly key?: string;
+  /** Over TLS alone. */
+  readonly tls?: true;
+}
+
+export interface DraftZone {
+  readonly file?: string;
+  readonly primaries?: readonly string[];
+  readonly notify?: readonly string[];
+  readonly allowTransfer?: readonly (string | DraftAccess)[];
+  readonly allowNotify?: readonly (string | DraftAccess)[];
+  readonly allowUpdate?: readonly (string | DraftAccess)[];
+  readonly catalog?: {
+    readonly members: DraftMembers;
+    readonly groups?: Readonly<Record<string, DraftMembers>>;
+  };
+  /** Policies by owner. */
+  readonly steer?: Readonly<Record<string, string | object>>;
+}
+
+/** Sections that steer clients, in the order of the print. */
+const STEERING = ["pops", "probes", "pools", "maps", "policies"] as const;
+type Steering = (typeof STEERING)[number];
+
+/** Settings of a catalog's members. What stands here is not taken from the catalog's row. */
+export type DraftMembers = Pick<
+  DraftZone,
+  "primaries" | "notify" | "allowTransfer" | "allowNotify"
+>;
+
+interface DraftKey {
+  readonly name?: string;
+  readonly algorithm: string;
+  readonly secret: string;
+}
+
+interface DraftRemote {
+  readonly addresses: readonly string[];
+  readonly key?: string;
+  readonly source?: string;
+}
+
+export interface Draft {
+  readonly listen: string[];
+  /** Options of the node beside `listen`. */
+  readonly node: Map<string, unknown>;
+  /** Rows by id. */
+  readonly steering: Readonly<Record<Steering, Map<string, object>>>;
+  readonly files: ImportedFile[];
+  /** By lower-case name on the wire, with the id. */
+  readonly keys: Map<string, { readonly id: string; readonly fields: DraftKey }>;
+  readonly remotes: Map<string, { readonly id: string; readonly fields: DraftRemote }>;
+  readonly zones: Map<string, DraftZone>;
+  readonly notes: ImportNote[];
+  /** Notes that are among `notes`: what zones share is told once. */
+  readonly told: Set<string>;
+}
+
+/** Why a text could not be read, and where. */
+export class ImportError extends Error {
+  readonly at: Place;
+  constructor(at: Place, message: string) {
+    super(message);
+    this.at = at;
+  }
+}
+
+/** What `fill` makes of a file; an ImportError that it throws becomes a note. */
+export function imported(file: string, fill: (draft: Draft) => void): Imported {
+  const draft = createDraft();
+  try {
+    fill(draft);
+    if (draft.listen.length === 0) listenHere(draft, file);
+  } catch (error) {
+    if (!(error instanceof ImportError)) throw error;
+    note(draft, error.at, error.message);
+    return { yaml: null, notes: draft.notes };
+  }
+  return { yaml: draftYaml(draft, file), files: draft.files, notes: draft.notes };
+}
+
+/** Without an address to listen on the server would choose; nobody but this machine is the least. */
+function listenHere(draft: Draft, file: string): void {
+  const text =
+    "no listen address could be converted, so only this machine gets answers: set node.listen";
+  note(draft, { file, line: 0 }, text);
+  draft.listen.push("127.0.0.1:53");
+}
+
+export function createDraft(): Draft {
+  return {
+    listen: [],
+    node: new Map(),
+    steering: {
+      pops: new Map(),
+      probes: new Map(),
+      pools: new Map(),
+      maps: new Map(),
+      policies: new Map(),
+    },
+    files: [],
+    keys: new Map(),
+    remotes: new Map(),
+    zones: new Map(),
+    notes: [],
+    told: new Set(),
+  };
+}
+
+export function note(draft: Draft, { file, line }: Place, text: string): void {
+  const key = `${file}:${line}:${text}`;
+  if (draft.told.has(key)) return;
+  draft.told.add(key);
+  draft.notes.push({ file, line, text });
+}
+
+const PLAIN_ID = /^[a-z0-9][a-z0-9._-]{0,62}$/;
+const ALGORITHMS = /^hmac-sha(?:256|384|512)$/;
+
+/** A key that others share with this server; one of an older HMAC is left out. */
+export function addKey(
+  draft: Draft,
+  at: Place,
+  key: { readonly name: string; readonly algorithm: string; readonly secret: string },
+): void {
+  const wire = wireName(key.name);
+  const algorithm = wireName(key.algorithm);
+  if (!ALGORITHMS.test(algorithm)) {
+    note(draft, at, `key ${wire} is left out: ${algorithm || "its algorithm"} is not supported`);
+    return;
+  }
+  if (key.secret === "") {
+    note(draft, at, `key ${wire} is left out: its secret is not in this file`);
+    return;
+  }
+  const taken = new Set([...draft.keys.values()].map((one) => one.id));
+  const plain = PLAIN_ID.test(wire) && !taken.has(wire);
+  let number = draft.keys.size + 1;
+  while (taken.has(`key-${number}`)) number += 1;
+  const id = plain ? wire : `key-${number}`;
+  const named = plain ? {} : { name: wire };
+  draft.keys.set(wire, { id, fields: { ...named, algorithm, secret: key.secret } });
+}
+
+/** Id of a key by its name on the wire; null if the draft has none (I1). */
+export function keyId(draft: Draft, name: string): string | null {
+  return draft.keys.get(wireName(name))?.id ?? null;
+}
+
+/** Id of another server, which is written once; null, with a note, if it cannot be said. */
+export function remoteId(
+  draft: Draft,
+  at: Place,
+  server: {
+    readonly host: string;
+    readonly port: number;
+    readonly key: string | null;
+    readonly source?: string | undefined;
+  },
+): string | null {
+  const { host, port, key, source } = server;
+  return serverId(draft, at, { name: null, addresses: [{ host, port }], key, source });
+}
+
+/**
+ * The local address for messages to `host`: the first of its family among `written`, which may have
+ * ports, as in `192.0.2.1@5300`. Undefined for any.
+ */
+export function sourceFor(
+  draft: Draft,
+  at: Place,
+  host: string,
+  written: readonly string[],
+): string | undefined {
+  const own = written.filter((one) => one.includes(":") === host.includes(":"));
+  const [source = "*", port = "0"] = own[0]?.split("@") ?? [];
+  if (port !== "0") note(draft, at, `the source port ${port} is not mapped: ports are random`);
+  if (own.length > 1)
+    note(draft, at, `of the source addresses ${own.join(", ")} the first is used`);
+  const address = parseAddress(source);
+  if (address === null && source !== "*") note(draft, at, `the source ${source} is not an address`);
+  return address?.octets.some((octet) => octet !== 0) ? source : undefined;
+}
+
+/** The same for a server that has a name, or several addresses that are tried in their order. */
+export function serverId(
+  draft: Draft,
+  at: Place,
+  server: {
+    readonly name: string | null;
+    readonly addresses: readonly { readonly host: string; readonly port: number }[];
+    readonly key: string | null;
+    readonly source?: string | undefined;
+  },
+): string | null {
+  const all = server.addresses.flatMap(({ host, port }) => {
+    const address = parseServer(host, port);
+    if (typeof address !== "string") return [addressText(address)];
+    note(draft, at, `server ${host} is left out: ${address}`);
+    return [];
+  });
+  const addresses = fitted(draft, at, `server ${server.name}: addresses`, all, LIST_MAX.addresses);
+  const key = server.key === null ? null : keyId(draft, server.key);
+  if (server.key !== null && key === null) {
+    const name = server.name ?? server.addresses[0]!.host;
+    note(draft, at, `server ${name} is left out: key ${server.key} does not exist`);
+    return null;
+  }
+  if (addresses.length === 0) return null;
+  const { source } = server;
+  const same = `${addresses.join()} ${key} ${source}`;
+  const known = draft.remotes.get(same);
+  if (known !== undefined) return known.id;
+  const id = freeId(draft, server.name);
+  const fields = key === null ? { addresses } : { addresses, key };
+  draft.remotes.set(same, { id, fields: source === undefined ? fields : { ...fields, source } });
+  return id;
+}
+
+/** Each entry once, and no more than `most`: a shorter list never allows more. */
+function fitted<T>(
+  draft: Draft,
+  at: Place,
+  what: string,
+  list: readonly T[],
+  most: number,
+): readonly T[] {
+  const unique = [...new Map(list.map((one) => [JSON.stringify(one), one])).values()];
+  if (unique.length > most) {
+    note(draft, at, `${what}: only the first ${most} of ${unique.length} entries are kept`);
+  }
+  return unique.slice(0, most);
+}
+
+const LISTS = [
+  ["primaries", LIST_MAX.primaries],
+  ["notify", LIST_MAX.notify],
+  ["allowTransfer", LIST_MAX.access],
+  ["allowNotify", LIST_MAX.access],
+  ["allowUpdate", LIST_MAX.access],
+] as const;
+
+/** Adds or replaces a zone. Its lists, and those of its members, are cut to the lengths that we allow. */
+export function putZone(draft: Draft, at: Place, apex: string, zone: DraftZone): void {
+  const fit = (row: DraftZone): DraftZone => {
+    const lists = LISTS.flatMap(([key, most]) => {
+      const list: readonly unknown[] | undefined = row[key];
+      return list === undefined
+        ? []
+        : [[key, fitted(draft, at, `zone ${apex}: ${key}`, list, most)]];
+    });
+    return { ...row, ...Object.fromEntries(lists) };
+  };
+  if (zone.catalog === undefined) {
+    draft.zones.set(apex, fit(zone));
+    return;
+  }
+  const members = fit(zone.catalog.members);
+  const groups = Object.entries(zone.catalog.groups ?? {}).map(([id, row]) => [id, fit(row)]);
+  const catalog =
+    groups.length === 0 ? { members } : { members, groups: Object.fromEntries(groups) };
+  draft.zones.set(apex, { ...fit(zone), catalog });
+}
+
+/** The name that a server has there, if it can be an id here. */
+function freeId({ remotes }: Draft, name: string | null): string {
+  const taken = new Set([...remotes.values()].map(({ id }) => id));
+  if (name !== null && PLAIN_ID.test(name) && !taken.has(name)) return name;
+  let number = remotes.size + 1;
+  while (taken.has(`server-${number}`)) number += 1;
+  return `server-${number}`;
+}
+
+function addressText({ host, port }: { readonly host: string; readonly port: number }): string {
+  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
+/** A row of an access list; null, with a note, if it cannot be said. */
+export function accessRow(
+  draft: Draft,
+  at: Place,
+  rule: { readonly prefix: string | null; readonly key: string | null; readonly tls?: boolean },
+): string | DraftAccess | null {
+  const key = rule.key === null ? null : keyId(draft, rule.key);
+  if (rule.key !== null && key === null) {
+    note(draft, at, `an access rule is left out: key ${rule.key} does not exist`);
+    return null;
+  }
+  const signed = key === null ? {} : { key };
+  const limits: DraftAccess = rule.tls === true ? { ...signed, tls: true } : signed;
+  const isShort = Object.keys(limits).length === 0;
+  if (rule.prefix === null) return isShort ? "any" : limits;
+  const whole = rule.prefix.includes("/");
+  const wrong = whole ? typeof parsePrefix(rule.prefix) === "string" : !isAddress(rule.prefix);
+  if (wrong) {
+    note(
+      draft,
+      at,
+      `the access rule ${rule.prefix} is left out: it is neither an address nor a network`,
+    );
+    return null;
+  }
+  return isShort ? rule.prefix : { prefix: network(rule.prefix), ...limits };
+}
+
+function isAddress(text: string): boolean {
+  return typeof parseServer(text, 53) !== "string" && !/^\[|\.\d+:\d+$/.test(text);
+}
+
+/** An address or a network as a network; null if it is neither. */
+export function networkOf(text: string): string | null {
+  return typeof parsePrefix(network(text)) === "string" ? null : network(text);
+}
+
+function network(prefix: string): string {
+  if (prefix.includes("/")) return prefix;
+  return prefix.includes(":") ? `${prefix}/128` : `${prefix}/32`;
+}
+
+/** The lists of a zone that have something in them. */
+export function zoneRules(
+  lists: Pick<DraftZone, "notify" | "allowTransfer" | "allowNotify">,
+): DraftZone {
+  return Object.fromEntries(
+    Object.entries(lists).filter(([, list]) => list !== undefined && list.length > 0),
+  );
+}
+
+/** Lower case, no final dot. */
+export function wireName(name: string): string {
+  return name.toLowerCase().replace(/(?<=.)\.$/, "");
+}
+
+/** The draft as azimuth.yaml. */
+export function draftYaml(draft: Draft, source: string): string {
+  const rows = <T>(map: ReadonlyMap<string, { readonly id: string; readonly fields: T }>) =>
+    Object.fromEntries([...map.values()].map(({ id, fields }) => [id, fields]));
+  const steering = STEERING.filter((name) => draft.steering[name].size > 0);
+  const document = {
+    node: { listen: [...new Set(draft.listen)], ...Object.fromEntries(draft.node) },
+    ...Object.fromEntries(steering.map((name) => [name, Object.fromEntries(draft.steering[name])])),
+    ...(draft.keys.size === 0 ? {} : { keys: rows(draft.keys) }),
+    ...(draft.remotes.size === 0 ? {} : { remotes: rows(draft.remotes) }),
+    zones: Object.fromEntries(draft.zones),
+  };
+  const tree = new Document(document, { aliasDuplicateObjects: false });
+  if (steering.length > 0) visit(tree, { Collection: (_, node) => shorten(node) });
+  return `# Made from ${JSON.stringify(source)}.\n${tree.toString({ lineWidth: 0 })}`;
+}
+
+/** Characters that a mapping or list may have to stand on one line. */
+const SHORT = 90;
+
+/** Thousands of endpoints are easier to read with one on each line. */
+function shorten(node: YAMLMap | YAMLSeq): void {
+  const isFlat = node.items.every((item) => isScalar(isPair(item) ? item.value : item));
+  if (isFlat && node.items.length <= 8) node.flow = JSON.stringify(node).length <= SHORT;
+}
+
+/**
+ * Files that an include names: itself, or what its pattern matches, sorted. Folders among the matches
+ * are passed over.
+ */
+export function includedFiles(pattern: string, folder: string): readonly string[] {
+  const path = resolve(folder, pattern);
+  return /[*?[{]/.test(path)
+    ? globSync(path)
+        .filter((one) => !isFolder(one))
+        .sort()
+    : [path];
+}
+
+export const isFolder = (path: string): boolean =>
+  statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+
+export const folderOf = (file: string): string => dirname(resolve(file));
+
+/** Includes inside includes: more are a circle. */
+export const INCLUDE_DEPTH_MAX = 16;
+
+/** The text of a file that `from` includes, `depth` files deep. Throws an ImportError. */
+export function readIncluded(file: string, read: ReadText, depth: number, from: Place): string {
+  if (depth > INCLUDE_DEPTH_MAX) throw new ImportError(from, "the file includes itself");
+  const got = read(file);
+  if ("error" in got) throw new ImportError(from, `${file}: ${got.error}`);
+  return got.text;
+}

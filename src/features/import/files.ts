@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Writes the additional files of an imported configuration.
+ *
+ * Operators repeat an import until its notes are resolved, so each import must replace the files of
+ * the last one. It must not replace other files, such as a zone that was edited since. So the first
+ * line of each file has a digest of the rest.
+ */
+import { createHash } from "node:crypto";
+import { existsSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { reasonOf } from "../../base/reason.ts";
+import { readRegular } from "../../system/file.ts";
+import { makeFolder } from "../../system/folder.ts";
+import type { ImportedFile } from "./draft.ts";
+
+export interface FileRefusal {
+  readonly file: string;
+  readonly text: string;
+}
+
+/** Writes all files, or none if one of them must not be replaced. */
+export function writeImported(files: readonly ImportedFile[]): readonly FileRefusal[] {
+  const refusals = files.flatMap(({ path }) => {
+    const text = refusalOf(path);
+    return text === null ? [] : [{ file: path, text }];
+  });
+  if (refusals.length > 0) return refusals;
+  for (const { path, text } of files) {
+    const aside = `${path}.new`;
+    try {
+      makeFolder(dirname(path));
+      writeFileSync(aside, `${markOf(text)}${text}`);
+      renameSync(aside, path);
+    } catch (error) {
+      if (existsSync(aside)) rmSync(aside, { force: true });
+      return [{ file: path, text: `it cannot be written: ${reasonOf(error)}` }];
+    }
+  }
+  return [];
+}
+
+const digestOf = (text: string | Uint8Array): string =>
+  createHash("sha256").update(text).digest("hex").slice(0, 16);
+
+const markOf = (text: string): string => `; azimuth import ${digestOf(text)}\n`;
+const MARK_SIZE = markOf("").length;
+
+/** Why a file must stay; null if it is missing, or as an import has left it. */
+function refusalOf(path: string): string | null {
+  if (!existsSync(path)) return null;
+  const octets = readRegular(path);
+  if (typeof octets === "string") return octets;
+  const mark = new TextDecoder().decode(octets.subarray(0, MARK_SIZE));
+  if (mark === `; azimuth import ${digestOf(octets.subarray(MARK_SIZE))}\n`) return null;
+  return "this file was not written by an import, or has been edited: move it, or use --zones";
+}

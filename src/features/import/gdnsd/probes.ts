@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Converts the hash `service_types` of gdnsd to probes.
+ *
+ * Checks by an external program or file have no equivalent here. Endpoints with only such a service
+ * type count as up, as in gdnsd before the first result.
+ */
+import type { Draft, Place } from "../draft.ts";
+import { ImportError, note } from "../draft.ts";
+import { type Hash, hashOf, integerOf, textOf, textsOf, type Value } from "./text.ts";
+
+/** What several service types together say of an address. */
+export interface Watch {
+  /** Ids of probes that have to pass. */
+  readonly probes: readonly string[];
+  /** It is down, whatever happens. */
+  readonly down: boolean;
+  /** gdnsd gives an answer no longer than a failure takes to be noticed; infinity without a probe. */
+  readonly ttlSecs: number;
+}
+
+/** Looks up what `service_types` of a resource names. */
+export type WatchOf = (names: readonly string[], at: Place) => Watch;
+
+const RISE_MAX = 100;
+const TIMEOUT_MAX_MS = 60_000;
+const ALWAYS_UP: Watch = { probes: [], down: false, ttlSecs: Number.POSITIVE_INFINITY };
+const ALWAYS_DOWN: Watch = { ...ALWAYS_UP, down: true };
+
+/** A probe is written when the first resource asks for it: of those that none uses there is a note. */
+export function watchesOf(
+  draft: Draft,
+  types: Hash,
+): { readonly watchOf: WatchOf; readonly noteUnused: () => void } {
+  const known = new Map<string, Watch>([
+    ["up", ALWAYS_UP],
+    ["down", ALWAYS_DOWN],
+    // Earlier versions had these.
+    ["none", ALWAYS_UP],
+    ["default", ALWAYS_UP],
+  ]);
+  const used = new Set<string>();
+  const one = (name: string, at: Place): Watch => {
+    const type = types.entries.get(name);
+    const before = type === undefined || used.has(name) ? known.get(name) : undefined;
+    if (before !== undefined) return before;
+    if (type === undefined) throw new ImportError(at, `service type ${name} does not exist`);
+    used.add(name);
+    const watch = watchOfType(draft, name, hashOf(type, `service type ${name}`));
+    known.set(name, watch);
+    return watch;
+  };
+  return {
+    watchOf: (names, at) => {
+      const watches = names.map((name) => one(name, at));
+      return {
+        probes: [...new Set(watches.flatMap(({ probes }) => probes))],
+        down: watches.some(({ down }) => down),
+        ttlSecs: Math.min(...watches.map(({ ttlSecs }) => ttlSecs), Number.POSITIVE_INFINITY),
+      };
+    },
+    noteUnused: () => {
+      for (const [name, { at }] of types.entries) {
+        if (!used.has(name)) note(draft, at, `service type ${name} is left out: nothing uses it`);
+      }
+    },
+  };
+}
+
+const COMMON = ["plugin", "up_thresh", "ok_thresh", "down_thresh", "interval", "timeout"];
+const KEYS: Readonly<Record<string, readonly string[]>> = {
+  tcp_connect: ["port"],
+  http_status: ["port", "url_path", "vhost", "ok_codes"],
+};
+
+function watchOfType(draft: Draft, name: string, type: Hash): Watch {
+  const plugin = type.entries.get("plugin");
+  if (plugin === undefined) throw new ImportError(type.at, `service type ${name} has no plugin`);
+  const kind = textOf(plugin, "plugin");
+  if (kind === "null") return ALWAYS_DOWN;
+  if (kind === "static") {
+    const state = type.entries.get("state");
+    return state === undefined || /^up$/i.test(textOf(state, "state")) ? ALWAYS_UP : ALWAYS_DOWN;
+  }
+  if (kind === "extmon" || kind === "extfile") {
+    const how = kind === "extmon" ? "runs no commands" : "reads no such files";
+    const text = `service type ${name} is not mapped: Azimuth ${how}, so it counts as up`;
+    note(draft, type.at, `${text}: write a probe, or call \`azimuth force\` from your monitoring`);
+    return ALWAYS_UP;
+  }
+  const keys = Object.hasOwn(KEYS, kind) ? KEYS[kind] : undefined;
+  if (keys === undefined) {
+    throw new ImportError(plugin.at, `service type ${name}: there is no plugin ${kind}`);
+  }
+  for (const [key, { at }] of type.entries) {
+    if (COMMON.includes(key) || keys.includes(key)) continue;
+    note(draft, at, `service type ${name}: ${key} is not mapped`);
+  }
+  const id = probeId(draft, name);
+  draft.steering.probes.set(id, { ...askOf(kind, name, type), ...timesOf(draft, name, type) });
+  const { interval, fall } = countsOf(type);
+  return { probes: [id], down: false, ttlSecs: interval * fall };
+}
+
+function countsOf({ entries }: Hash) {
+  const count = (key: string, otherwise: number) =>
+    integerOf(entries.get(key), key, [1, 65_535], otherwise);
+  return {
+    interval: integerOf(entries.get("interval"), "interval", [1, 255], 10),
+    rise: count("up_thresh", 20),
+    fall: count("down_thresh", 10),
+  };
+}
+
+function timesOf(draft: Draft, name: string, type: Hash): object {
+  const { interval, rise, fall } = countsOf(type);
+  const timeout = integerOf(type.entries.get("timeout"), "timeout", [1, 255], interval / 2);
+  const ok = type.entries.get("ok_thresh");
+  if (ok !== undefined) {
+    const text = "ok_thresh is not mapped: only failures in a row take an endpoint out of service";
+    note(draft, ok.at, `service type ${name}: ${text}`);
+  }
+  for (const key of ["up_thresh", "down_thresh"]) {
+    const value = type.entries.get(key);
+    if (value === undefined || integerOf(value, key, [1, 65_535], 0) <= RISE_MAX) continue;
+    note(draft, value.at, `service type ${name}: ${key} is ${RISE_MAX}, the most that is possible`);
+  }
+  return {
+    intervalMs: interval * 1000,
+    timeoutMs: Math.min(timeout * 1000, TIMEOUT_MAX_MS),
+    retries: 0,
+    rise: Math.min(rise, RISE_MAX),
+    fall: Math.min(fall, RISE_MAX),
+  };
+}
+
+/** What is asked, without the times. */
+function askOf(kind: string, name: string, { at, entries }: Hash): object {
+  const port = entries.get("port");
+  if (kind === "tcp_connect") {
+    if (port === undefined) throw new ImportError(at, `service type ${name} has no port`);
+    return { kind: "tcp", port: portOf(port) };
+  }
+  const text = (key: string): string | undefined => {
+    const value = entries.get(key);
+    return value === undefined ? undefined : textOf(value, key);
+  };
+  const codes = entries.get("ok_codes");
+  const host = text("vhost");
+  return {
+    kind: "http",
+    port: port === undefined ? 80 : portOf(port),
+    method: "GET",
+    path: text("url_path") ?? "/",
+    ...(host === undefined ? {} : { host }),
+    statuses: codes === undefined ? [200] : statusesOf(codes, name),
+  };
+}
+
+const portOf = (value: Value): number => integerOf(value, "port", [1, 65_535], 0);
+
+function statusesOf(codes: Value, name: string): readonly number[] {
+  const statuses = textsOf(codes, "ok_codes").map(Number);
+  if (statuses.length > 0 && statuses.every((one) => one >= 100 && one <= 599)) return statuses;
+  throw new ImportError(codes.at, `service type ${name}: ok_codes must be codes from 100 to 599`);
+}
+
+function probeId({ steering }: Draft, name: string): string {
+  return freeId(name, steering.probes);
+}
+
+/** `wanted` as an id that is not taken: letters, digits, dot, hyphen and underscore. */
+export function freeId(wanted: string, taken: ReadonlyMap<string, unknown>): string {
+  const plain = wanted
+    .replace(/[^A-Za-z0-9._-]+/g, "-")
+    .replace(/^[._-]+|-+$/g, "")
+    .slice(0, 56);
+  const base = plain === "" ? "unnamed" : plain;
+  if (!taken.has(base)) return base;
+  for (let number = 2; ; number += 1) {
+    if (!taken.has(`${base}-${number}`)) return `${base}-${number}`;
+  }
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The folder `zones` of gdnsd: each file is a zone, named by its apex (gdnsd(8), "Zone files").
+ *
+ * A zone without plugin records is served from its original file. The others get a new file.
+ */
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { isSubdomain, lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
+import { type Draft, isFolder, note, type ReadText, wireName } from "../draft.ts";
+import type { GdnsdOptions } from "./options.ts";
+import { type DynamicRecord, gdnsdZone } from "./zone.ts";
+
+export interface ZonesSource {
+  readonly draft: Draft;
+  /** Where gdnsd has its zones. */
+  readonly folder: string;
+  /** Where new texts go. */
+  readonly newFolder: string;
+  readonly read: ReadText;
+  readonly options: GdnsdOptions;
+  /** The row of `steer` for a record; null if it is left out. */
+  readonly steer: (record: DynamicRecord) => string | object | null;
+}
+
+export function fillZones(source: ZonesSource): void {
+  const { draft, folder } = source;
+  const names = isFolder(folder) ? readdirSync(folder).sort() : [];
+  if (names.length === 0)
+    note(draft, { file: folder, line: 0 }, "there are no zones in this folder");
+  for (const name of names) {
+    const file = join(folder, name);
+    // Folders hold what zones include.
+    if (!name.startsWith(".") && !isFolder(file)) addZone(source, name, file);
+  }
+}
+
+/** The apex that a file is named after: `@` is a slash there, and the root has a name of its own. */
+function apexOf(name: string): string | null {
+  const wire = nameFromText(name === "ROOT_ZONE" ? "." : name.replaceAll("@", "/"));
+  return wire === null ? null : nameToText(lowerName(wire));
+}
+
+function addZone(source: ZonesSource, name: string, file: string): void {
+  const { draft, newFolder, read, options } = source;
+  const apex = apexOf(name);
+  const id = apex === null ? "" : wireName(apex);
+  if (apex === null || draft.zones.has(id)) {
+    const why =
+      apex === null ? "its name is not that of a zone" : `there is another file for ${id}`;
+    note(draft, { file, line: 0 }, `this file is left out: ${why}`);
+    return;
+  }
+  const { records, text, notes } = gdnsdZone(file, { apex, ttlDefault: options.ttlDefault, read });
+  for (const one of notes) note(draft, one.at, one.text);
+  const steer: Record<string, string | object> = {};
+  for (const record of records) {
+    const row = source.steer(record);
+    if (row !== null) steer[ownerOf(record.owner, apex)] = row;
+  }
+  const path = text === null ? file : join(newFolder, name);
+  if (text !== null) draft.files.push({ path, text: `; From ${JSON.stringify(file)}.\n${text}` });
+  draft.zones.set(id, { file: path, ...(Object.keys(steer).length === 0 ? {} : { steer }) });
+}
+
+/** Relative to the apex, unless it would then look like a whole name. */
+function ownerOf(owner: string, apex: string): string {
+  if (owner === apex) return "@";
+  const wire = nameFromText(owner)!;
+  if (!isSubdomain(wire, nameFromText(apex)!)) return owner;
+  const relative = owner.slice(0, apex === "." ? -1 : -apex.length - 1);
+  return relative.includes(".") ? owner : relative;
+}

@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The servers and access rules of a knot.conf: `remote`, `remotes`, `acl`.
+ *
+ * A zone of Knot lists rules in order, and the first that fits allows or denies; ours has no order
+ * and no exceptions. So a rule that denies makes the list of its action empty, with a note: leaving
+ * out only that rule would allow the clients that it excludes. A rule that allows is left out if it
+ * has an unknown condition, or one without an equivalent here.
+ */
+import { accessRow, type Draft, type DraftAccess, note, serverId, sourceFor } from "../draft.ts";
+import { type Block, type Item, isOn, lastOf } from "./text.ts";
+
+export type KnotAction = "transfer" | "notify" | "update";
+export type AccessLists = readonly (string | DraftAccess)[];
+
+/** What zones name, by id. */
+export interface KnotNames {
+  readonly draft: Draft;
+  readonly remotes: ReadonlyMap<string, Block>;
+  readonly groups: ReadonlyMap<string, Block>;
+  readonly acls: ReadonlyMap<string, Block>;
+  /** Rules that were read before: zones share them, and each is noted once. */
+  readonly known: Map<string, Rule>;
+  readonly ids: Map<string, readonly string[]>;
+}
+
+/** Null is a rule that denies. */
+type Rule = AccessLists | null;
+
+const wordsOf = (block: Block, key: string): readonly string[] =>
+  block.items.get(key)?.values ?? [];
+
+/** The blocks of remotes that an item names, groups taken apart. */
+export function remotesOf(
+  names: KnotNames,
+  item: Item | undefined,
+): readonly (readonly [string, Block])[] {
+  return (item?.values ?? []).flatMap((id) => {
+    const group = names.groups.get(id);
+    return (group === undefined ? [id] : wordsOf(group, "remote")).flatMap((one) => {
+      const block = names.remotes.get(one);
+      if (block !== undefined) return [[one, block] as const];
+      note(names.draft, item!.at, `server ${one} is left out: this remote does not exist`);
+      return [];
+    });
+  });
+}
+
+/** Ids of the servers that an item names. */
+export function serversOf(names: KnotNames, item: Item | undefined): readonly string[] {
+  const ids = remotesOf(names, item).flatMap(([id, block]) => {
+    if (!names.ids.has(id)) names.ids.set(id, draftServer(names.draft, id, block));
+    return names.ids.get(id) ?? [];
+  });
+  return [...new Set(ids)];
+}
+
+/** A remote here has one source address, so one with `via` may become one for each family. */
+function draftServer(draft: Draft, id: string, block: Block): readonly string[] {
+  for (const secure of ["tls", "quic"]) {
+    if (!isOn(lastOf(block, secure))) continue;
+    const text = `server ${id} is left out: add tls by hand, with the name in its certificate`;
+    note(draft, block.at, text);
+    return [];
+  }
+  for (const [key, { at }] of block.items) {
+    if (!REMOTE_KEYS.has(key)) note(draft, at, `server ${id}: ${key} is not mapped`);
+  }
+  const addresses = wordsOf(block, "address").map((text) => {
+    const [host = "", port = "53"] = text.split("@");
+    return { host, port: Number(port) };
+  });
+  const key = lastOf(block, "key") || null;
+  const via = wordsOf(block, "via");
+  const bySource = Map.groupBy(addresses, ({ host }) => sourceFor(draft, block.at, host, via));
+  return [...bySource].flatMap(
+    ([source, own]) => serverId(draft, block.at, { name: id, addresses: own, key, source }) ?? [],
+  );
+}
+
+const REMOTE_KEYS = new Set(["id", "address", "via", "key", "automatic-acl", "comment"]);
+
+/** A peer has to show a certificate, or to speak QUIC: neither can be asked for here. */
+const PEER_CONDITIONS = ["cert-key", "cert-hostname", "quic"];
+
+/** The rows that a remote of its own is: its addresses, with its key. */
+export function rowsOfRemote(draft: Draft, id: string, block: Block): AccessLists {
+  const unsaid = PEER_CONDITIONS.find((key) =>
+    key === "quic" ? isOn(lastOf(block, key)) : block.items.has(key),
+  );
+  if (unsaid !== undefined) {
+    note(draft, block.at, `remote ${id} gets no access: ${unsaid} cannot be required of a client`);
+    return [];
+  }
+  const hosts = wordsOf(block, "address").map((text) => text.split("@")[0]!);
+  const keys = wordsOf(block, "key").slice(-1);
+  return rowsOf(draft, block, hosts, keys, isOn(lastOf(block, "tls")));
+}
+
+/** Whom the rules `acl` of a zone let do `action`. */
+export function accessOf(
+  names: KnotNames,
+  apex: string,
+  acl: Item | undefined,
+  action: KnotAction,
+): AccessLists {
+  const rules = (acl?.values ?? []).map((id) => [id, ruleOf(names, acl!, id, action)] as const);
+  const denying = rules.find(([, rule]) => rule === null);
+  const rows = rules.flatMap(([, rule]) => rule ?? []);
+  if (denying === undefined || rows.length === 0) return rows;
+  const text = `zone ${apex}: ${action} is left out as a whole: the acl ${denying[0]} denies`;
+  note(names.draft, acl!.at, text);
+  return [];
+}
+
+function ruleOf(names: KnotNames, acl: Item, id: string, action: KnotAction): Rule {
+  const key = `${action} ${id}`;
+  const known = names.known.get(key);
+  if (known !== undefined) return known;
+  const block = names.acls.get(id);
+  if (block === undefined) note(names.draft, acl.at, `acl ${id} does not exist`);
+  const rule = block === undefined ? [] : readRule(names, id, block, action);
+  names.known.set(key, rule);
+  return rule;
+}
+
+const RESTRICTIONS = ["update-type", "update-owner", "update-owner-match", "update-owner-name"];
+const ACL_KEYS = new Set([
+  ...["id", "address", "key", "remote", "action", "protocol", "deny", "comment"],
+  ...RESTRICTIONS,
+]);
+
+function readRule(names: KnotNames, id: string, block: Block, action: KnotAction): Rule {
+  const { draft } = names;
+  const actions = wordsOf(block, "action").map((one) => one.toLowerCase());
+  if (isOn(lastOf(block, "deny"))) {
+    // Without an action it denies all of them.
+    return actions.length === 0 || actions.includes(action) ? null : [];
+  }
+  if (!actions.includes(action)) return [];
+  if (action === "update" && RESTRICTIONS.some((key) => block.items.has(key))) {
+    note(
+      draft,
+      block.at,
+      `acl ${id}: update is left out: restrictions on what may be changed are not supported`,
+    );
+    return [];
+  }
+  const unsaid = [...block.items.keys()].find((key) => !ACL_KEYS.has(key));
+  const protocols = wordsOf(block, "protocol").map((one) => one.toLowerCase());
+  const isPlain = protocols.includes("udp") && protocols.includes("tcp");
+  const isSecure = protocols.includes("tls") && !protocols.some((one) => /^(?:udp|tcp)$/.test(one));
+  if (unsaid !== undefined || !(protocols.length === 0 || isPlain || isSecure)) {
+    const what = unsaid ?? `protocol ${protocols.join(" ")}`;
+    note(draft, block.at, `acl ${id} is left out: ${what} cannot be required of a client`);
+    return [];
+  }
+  const remote = block.items.get("remote");
+  const rows =
+    remote === undefined
+      ? rowsOf(draft, block, addressesOf(draft, id, block), wordsOf(block, "key"), isSecure)
+      : remotesOf(names, remote).flatMap(([name, one]) => rowsOfRemote(draft, name, one));
+  return action === "update" ? rows.filter((row) => isKeyed(draft, id, block, row)) : rows;
+}
+
+function isKeyed(draft: Draft, id: string, { at }: Block, row: string | DraftAccess): boolean {
+  if (typeof row !== "string" && row.key !== undefined) return true;
+  note(draft, at, `acl ${id}: update: a rule without a key is left out`);
+  return false;
+}
+
+/** Null without any: then the address does not matter. */
+function addressesOf(draft: Draft, id: string, block: Block): readonly string[] | null {
+  const item = block.items.get("address");
+  if (item === undefined) return null;
+  return item.values.filter((text) => {
+    if (!text.includes("-")) return true;
+    note(draft, item.at, `acl ${id}: the range ${text} is left out: write it as networks`);
+    return false;
+  });
+}
+
+/** Each address with each key; null for addresses that do not matter. */
+function rowsOf(
+  draft: Draft,
+  { at }: Block,
+  addresses: readonly string[] | null,
+  keys: readonly string[],
+  tls: boolean,
+): AccessLists {
+  const prefixes = addresses ?? [null];
+  const signers = keys.length === 0 ? [null] : keys;
+  return prefixes.flatMap((prefix) =>
+    signers.flatMap((key) => accessRow(draft, at, { prefix, key, tls }) ?? []),
+  );
+}

@@ -1,0 +1,228 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * `azimuth import knot`: converts a knot.conf to azimuth.yaml (knot.conf(5) of Knot DNS 3).
+ *
+ * For items that a zone does not set, it inherits those of its template, or of the template
+ * `default` if it names none.
+ */
+import { resolve } from "node:path";
+import { nameFromText } from "../../../dns/names.ts";
+import {
+  addKey,
+  type Draft,
+  type DraftMembers,
+  type DraftZone,
+  type Imported,
+  imported,
+  note,
+  putZone,
+  type ReadText,
+  wireName,
+  zoneRules,
+} from "../draft.ts";
+import { accessOf, type KnotNames, remotesOf, rowsOfRemote, serversOf } from "./acl.ts";
+import { fillSettings, isMappedModule, SETTING_KEYS } from "./settings.ts";
+import { type Block, type Item, isOn, knotSections, lastOf, type Section } from "./text.ts";
+
+/** Where Debian and the manual have the zones. */
+const STORAGE = "/var/lib/knot";
+
+export function importKnot(file: string, read: ReadText): Imported {
+  return imported(file, (draft) => fill(draft, knotSections(file, read)));
+}
+
+const MAPPED = new Set(["server", "key", "remote", "remotes", "acl", "template", "zone"]);
+
+interface Knot extends KnotNames {
+  readonly templates: ReadonlyMap<string, Block>;
+  /** `automatic-acl` of the server. */
+  readonly automatic: boolean;
+}
+
+function fill(draft: Draft, sections: readonly Section[]): void {
+  for (const { at, name } of sections) {
+    if (MAPPED.has(name) || isMappedModule(name)) continue;
+    note(draft, at, `the section ${name} is not mapped`);
+  }
+  const blocks = (name: string) =>
+    sections.filter((one) => one.name === name).flatMap((one) => one.blocks);
+  const byId = (name: string) => new Map(blocks(name).map((one) => [lastOf(one, "id"), one]));
+  for (const one of blocks("key")) {
+    const [name, algorithm, secret] = ["id", "algorithm", "secret"].map((key) => lastOf(one, key));
+    addKey(draft, one.at, { name: name!, algorithm: algorithm || "hmac-sha256", secret: secret! });
+  }
+  const servers = blocks("server");
+  fillServer(draft, servers);
+  fillSettings(draft, sections);
+  const knot: Knot = {
+    draft,
+    remotes: byId("remote"),
+    groups: byId("remotes"),
+    acls: byId("acl"),
+    templates: byId("template"),
+    automatic: servers.some((one) => isOn(lastOf(one, "automatic-acl"))),
+    known: new Map(),
+    ids: new Map(),
+  };
+  for (const [id, acl] of knot.acls) {
+    const queries = !acl.items.has("action") || acl.items.get("action")!.values.includes("query");
+    if (queries && isOn(lastOf(acl, "deny"))) {
+      note(draft, acl.at, `acl ${id}: queries cannot be denied, Azimuth answers everybody`);
+    }
+  }
+  for (const [id, one] of knot.templates) tellUnmapped(draft, `template ${id}`, one);
+  for (const one of blocks("zone")) addZone(knot, one);
+}
+
+function fillServer(draft: Draft, servers: readonly Block[]): void {
+  for (const { at, key, values } of servers.flatMap(({ items }) => [...items.values()])) {
+    if (key === "listen") {
+      for (const value of values) {
+        const [host = "", port = "53"] = value.split("@");
+        if (/^[\d.]+$/.test(host)) draft.listen.push(`${host}:${port}`);
+        else if (/^[\da-f:.]+$/i.test(host)) draft.listen.push(`[${host}]:${port}`);
+        else note(draft, at, `server: listen ${value} is not mapped: it is not an address`);
+      }
+    } else if (key !== "automatic-acl" && key !== "comment" && !SETTING_KEYS.has(key)) {
+      note(draft, at, `server: ${key} is not mapped`);
+    }
+  }
+}
+
+const ZONE_KEYS = new Set([
+  ...["id", "domain", "template", "storage", "file", "master", "notify", "acl", "comment"],
+  ...["catalog-role", "catalog-template"],
+]);
+
+function tellUnmapped(draft: Draft, what: string, { items }: Block): void {
+  for (const { at, key, values } of items.values()) {
+    if (ZONE_KEYS.has(key)) continue;
+    if (key === "module" || key === "global-module") {
+      const others = values.filter((one) => !isMappedModule(one));
+      for (const one of others) note(draft, at, `${what}: ${key} ${one} is not mapped`);
+      continue;
+    }
+    const why =
+      key === "dnssec-signing"
+        ? ": Azimuth does not sign zones, it serves existing signatures"
+        : "";
+    // What is off is what happens here.
+    if (why !== "" && !isOn(values.at(-1) ?? "")) continue;
+    note(draft, at, `${what}: ${key} is not mapped${why}`);
+  }
+}
+
+type Items = ReadonlyMap<string, Item>;
+
+function addZone(knot: Knot, zone: Block): void {
+  const { draft, templates } = knot;
+  const apex = wireName(lastOf(zone, "domain"));
+  if (nameFromText(apex) === null || apex === "") {
+    note(draft, zone.at, `zone ${JSON.stringify(apex)} is left out: it is not a domain name`);
+    return;
+  }
+  tellUnmapped(draft, `zone ${apex}`, zone);
+  const named = lastOf(zone, "template");
+  const template = templates.get(named || "default");
+  if (template === undefined && named !== "") {
+    note(draft, zone.at, `zone ${apex} is left out: template ${named} does not exist`);
+    return;
+  }
+  const items: Items = new Map([...(template?.items ?? []), ...zone.items]);
+  if (limitsQueries(knot, items)) {
+    const text = "mod-queryacl restricts queries, but Azimuth answers everybody";
+    note(draft, zone.at, `zone ${apex} is left out: ${text}`);
+    return;
+  }
+  const role = lastOf({ items }, "catalog-role").toLowerCase() || "none";
+  if (role === "generate") {
+    note(draft, zone.at, `zone ${apex} is left out: Azimuth cannot generate catalogs`);
+    return;
+  }
+  const made = zoneOf(knot, apex, items);
+  if (made === null)
+    note(draft, zone.at, `zone ${apex} is left out: none of its primaries could be converted`);
+  else if (role !== "interpret") putZone(draft, zone.at, apex, made);
+  else putZone(draft, zone.at, apex, { ...made, ...catalogField(knot, apex, zone, items) });
+}
+
+/** Whether a module keeps some clients from asking; global ones stand in the default template. */
+function limitsQueries({ templates }: Knot, items: Items): boolean {
+  const common = templates.get("default")?.items.get("global-module")?.values ?? [];
+  const modules = [...common, ...(items.get("module")?.values ?? [])];
+  return modules.some((one) => /^mod-queryacl(?:\/|$)/i.test(one));
+}
+
+type CatalogField = Pick<DraftZone, "catalog">;
+
+/** The zone that these items describe; null if it has primaries and none of them is mapped. */
+function zoneOf(knot: Knot, apex: string, items: Items): DraftZone | null {
+  const { draft } = knot;
+  const acl = items.get("acl");
+  const notify = serversOf(knot, items.get("notify"));
+  const automatic = knot.automatic ? automaticRows(knot, items.get("notify")) : [];
+  const allowTransfer = [...automatic, ...accessOf(knot, apex, acl, "transfer")];
+  const allowNotify = accessOf(knot, apex, acl, "notify");
+  const allowUpdate = accessOf(knot, apex, acl, "update");
+  const rules = zoneRules({ notify, allowTransfer });
+  if ((items.get("master")?.values.length ?? 0) === 0) {
+    const file = resolve(lastOf({ items }, "storage") || STORAGE, fileName(items, apex));
+    const update = allowUpdate.length === 0 ? {} : { allowUpdate };
+    return { file, ...rules, ...update };
+  }
+  const primaries = serversOf(knot, items.get("master"));
+  if (primaries.length === 0) return null;
+  if (allowUpdate.length > 0) {
+    note(draft, acl!.at, `zone ${apex}: Azimuth does not forward updates to a primary`);
+  }
+  return { primaries, ...rules, ...zoneRules({ allowNotify }) };
+}
+
+/** Who is notified may fetch, unless the remote says otherwise. */
+function automaticRows(knot: Knot, notify: Item | undefined) {
+  return remotesOf(knot, notify)
+    .filter(([, one]) => !/^(?:off|false)$/i.test(lastOf(one, "automatic-acl")))
+    .flatMap(([id, one]) => rowsOfRemote(knot.draft, id, one));
+}
+
+/**
+ * Members have what `catalog-template` says: the first of the templates, or that which has the name of
+ * the member's group. A catalog whose templates have no primaries is served as any other zone.
+ */
+function catalogField(knot: Knot, apex: string, zone: Block, items: Items): CatalogField {
+  const leave = (why: string): CatalogField => {
+    note(knot.draft, zone.at, `members of the catalog ${apex} are left out: ${why}`);
+    return {};
+  };
+  const settings: [string, DraftMembers][] = [];
+  for (const id of items.get("catalog-template")?.values ?? []) {
+    const template = knot.templates.get(id);
+    if (template === undefined) return leave(`template ${id} does not exist`);
+    if (limitsQueries(knot, template.items)) {
+      return leave(`mod-queryacl of the template ${id} restricts queries for them`);
+    }
+    const { primaries, ...rules } = zoneOf(knot, apex, template.items) ?? {};
+    if (primaries === undefined) return leave(`the template ${id} has no primaries`);
+    const { notify = [], allowTransfer = [], allowNotify = [] } = rules;
+    settings.push([id, { primaries, notify, allowTransfer, allowNotify }]);
+  }
+  const [first] = settings;
+  if (first === undefined) return leave("it has no catalog-template");
+  note(knot.draft, zone.at, `catalog ${apex}: Knot does not answer queries for it, Azimuth does`);
+  const groups = settings.length > 1 ? { groups: Object.fromEntries(settings) } : {};
+  return { catalog: { members: first[1], ...groups } };
+}
+
+/** `%s` is the zone, `%c[0]` and `%c[0-1]` its characters, `%l[0]` its labels from the last. */
+function fileName(items: Items, apex: string): string {
+  const labels = apex.split(".").reverse();
+  const pattern = lastOf({ items }, "file") || "%s.zone";
+  return pattern.replace(
+    /%(?:([s%])|c\[(\d+)(?:-(\d+))?\]|l\[(\d+)\])/g,
+    (_, sign?: string, from?: string, to?: string, label?: string) => {
+      if (sign !== undefined) return sign === "%" ? "%" : apex.replace(/^\.$/, "");
+      if (label !== undefined) return labels[Number(label)] ?? "";
+      return `${apex}.`.slice(Number(from), Number(to ?? from) + 1);
+    },
+  );
+}

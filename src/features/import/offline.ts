@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth import`: runs the importers with access to the files of this machine. */
+import { isUtf8 } from "node:buffer";
+import { resolve } from "node:path";
+import { encodingOf, textOf } from "../../base/text.ts";
+import type { ImportReport } from "../../cli/actions.ts";
+import type { ImportSource } from "../../cli/verb-rows.ts";
+import type { WalkedDatabase } from "../../geo/types.ts";
+import { readMmdb } from "../../mmdb/mmdb.ts";
+import { readRegular } from "../../system/file.ts";
+import { importBind } from "./bind/convert.ts";
+import type { Imported, ReadText } from "./draft.ts";
+import { writeImported } from "./files.ts";
+import { importGdnsd } from "./gdnsd/convert.ts";
+import { importKnot } from "./knot/convert.ts";
+import { importNsd } from "./nsd/convert.ts";
+
+/** A list of a hundred thousand zones has some ten million octets. */
+const SOURCE_SIZE_MAX = 256 * 1024 * 1024;
+
+const readText: ReadText = (file) => {
+  const octets = readRegular(file, SOURCE_SIZE_MAX);
+  return typeof octets === "string" ? { error: octets } : { text: textOf(octets) };
+};
+
+/**
+ * The same for texts in which `\\` and three digits are an octet, as in zone files: octets that are no UTF-8
+ * become such escapes, so that a zone in an old code page is written again as it was.
+ */
+const readOctets: ReadText = (file) => {
+  const octets = readRegular(file, SOURCE_SIZE_MAX);
+  if (typeof octets === "string") return { error: octets };
+  if (encodingOf(octets) !== "utf-8" || isUtf8(octets)) return { text: textOf(octets) };
+  const escaped = Array.from(octets, (octet) =>
+    octet < 0x80 ? String.fromCharCode(octet) : `\\${octet}`,
+  );
+  return { text: escaped.join("") };
+};
+
+/** Several maps have the same database. */
+function databases(): (file: string) => WalkedDatabase | string {
+  const known = new Map<string, WalkedDatabase | string>();
+  return (file) => {
+    const before = known.get(file);
+    if (before !== undefined) return before;
+    const { value, faults } = readMmdb(file);
+    const found = value ?? faults[0]!.detail;
+    known.set(file, found);
+    return found;
+  };
+}
+
+const importers: Readonly<
+  Record<ImportSource, (file: string, read: ReadText, zonesFolder: string) => Imported>
+> = {
+  bind: importBind,
+  gdnsd: (file, _, zonesFolder) =>
+    importGdnsd(file, readOctets, { readDatabase: databases(), zonesFolder }),
+  knot: importKnot,
+  nsd: importNsd,
+};
+
+/** `zonesFolder` gets zone files that had to be changed. */
+export function importConfig(
+  from: ImportSource,
+  file: string,
+  zonesFolder = "azimuth-zones",
+): ImportReport {
+  const {
+    yaml,
+    notes,
+    files = [],
+  } = importers[from](resolve(file), readText, resolve(zonesFolder));
+  if (yaml === null) return { yaml, notes };
+  const refusals = writeImported(files);
+  if (refusals.length === 0) return { yaml, notes, written: files.map(({ path }) => path) };
+  return { yaml: null, notes: [...notes, ...refusals.map((one) => ({ ...one, line: 0 }))] };
+}

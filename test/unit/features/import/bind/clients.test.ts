@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What BIND shows to some clients alone is shown to nobody after an import. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { parse } from "yaml";
+import { importConfig } from "../../../../../src/features/import/offline.ts";
+import { createFolder } from "../../../../support/control.ts";
+
+function imported(t: TestContext, text: string) {
+  const { yaml, notes } = importConfig("bind", createFolder(t).write("named.conf", text));
+  const zones = Object.keys(parse(yaml!).zones);
+  return { zones, told: notes.map((one) => `${one.line} ${one.text}`).join("\n") };
+}
+
+const zone = (name: string, more = ""): string =>
+  `zone "${name}.example" { type primary; file "x"; notify no; ${more} };\n`;
+
+test("a zone for some clients is left out, whoever says so", (t) => {
+  const open = zone("open", "allow-query { ANY; };");
+  const shut = zone("shut", "allow-query { 10/8; };") + zone("on", "allow-query-on { 10.0.0.1; };");
+  const single = imported(t, `${zone("plain")}${open}${shut}`);
+  assert.deepEqual(single.zones, ["plain.example", "open.example"]);
+  assert.match(single.told, /^3 zone shut\.example is left out: allow-query restricts queries/m);
+  assert.match(single.told, /^4 zone on\.example is left out: allow-query-on restricts/m);
+  const all = imported(t, `options { allow-query { localhost; }; };\n${zone("plain")}${open}`);
+  assert.deepEqual(all.zones, ["open.example"]);
+  const ignoring = (list: string) =>
+    imported(t, `options { blackhole { ${list} }; };\n${zone("plain")}`).zones;
+  for (const list of ["none;", "10/8; 224/3; 8000::/1;", "localnets;", "!10/8;"]) {
+    assert.deepEqual(ignoring(list), ["plain.example"], list);
+  }
+  for (const list of ["!10/8; any;", "! { 10/8; }; 0/0;", "{ 0/1; 128/2; };"]) {
+    assert.deepEqual(ignoring(list), [], list);
+  }
+});
+
+test("the members of a catalog have the options around, not those of the catalog", (t) => {
+  const catalog = `zone "c.example" { type secondary; primaries { 192.0.2.1; }; allow-query { any; }; };`;
+  const listing = `catalog-zones { zone "c.example" default-primaries { 192.0.2.1; }; };`;
+  const { told } = imported(t, `options { allow-query { 10/8; }; ${listing} };\n${catalog}`);
+  assert.match(told, /^1 catalog c\.example is not mapped: allow-query restricts queries/m);
+});
+
+test("the view that is taken is the first that everybody sees", (t) => {
+  const view = (name: string, condition: string) => `view ${name} { ${condition} ${zone(name)} };`;
+  const inside = view("inside", "match-clients { 10/8; };");
+  const two = `${inside}${view("world", "match-clients { any; };")}${view("later", "")}`;
+  const shown = imported(t, two);
+  assert.deepEqual(shown.zones, ["world.example"]);
+  assert.match(shown.told, /view inside is not mapped: it is only for some clients/);
+  assert.match(shown.told, /view later is not mapped: only the first view/);
+  for (const condition of ["match-destinations { 10.0.0.1; };", "match-recursive-only yes;"]) {
+    assert.deepEqual(imported(t, view("some", condition)).zones, [], condition);
+  }
+});
+
+test("a view of another class is none for our clients", (t) => {
+  const chaos = `view c chaos { match-clients { any; }; ${zone("version")} };`;
+  const { zones, told } = imported(t, `${chaos} view w IN { ${zone("world")} };`);
+  assert.deepEqual(zones, ["world.example"]);
+  assert.match(told, /view c is not mapped: class chaos/);
+});

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Places of a gdnsd map as locations, with the database and without. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createDraft } from "../../../../../src/features/import/draft.ts";
+import { rowsOf } from "../../../../../src/features/import/gdnsd/places.ts";
+import { textsOf, vscfText } from "../../../../../src/features/import/gdnsd/text.ts";
+import { continentOf } from "../../../../../src/geo/countries.ts";
+import type { WalkedDatabase } from "../../../../../src/geo/types.ts";
+import { database } from "../../../../support/geo.ts";
+
+function places(text: string, known: WalkedDatabase | null = null) {
+  const draft = createDraft();
+  const map = vscfText("/map", text, () => ({ error: "" }));
+  const listOf = (value: Parameters<typeof textsOf>[0]) => textsOf(value, "row");
+  const rows = rowsOf({ draft, database: known, listOf }, map, ["a", "b"]);
+  return { rows: Object.fromEntries(rows), notes: draft.notes.map((one) => one.text) };
+}
+
+const france = database([
+  ["11.0.0.0/16", { continent: "EU", country: "FR", subdivision: "IDF", city: "Paris" }],
+  ["11.1.0.0/16", { continent: "EU", country: "FR", subdivision: "BRE", city: "Rennes" }],
+  ["11.2.0.0/16", { continent: "EU", country: "FR", subdivision: "BRE", city: "Brest" }],
+  ["11.3.0.0/16", { continent: "AS", country: "CY" }],
+]);
+const cyprus = `${continentOf("CY")}/CY`;
+
+test("keys count in any case", () => {
+  const text = "na => b, Eu => { fr => { bre => b, PARIS => b } }, as => { cy => a }";
+  const { rows, notes } = places(text, france);
+  const b = ["b"];
+  const inFrance = { "EU/FR/BRE": b, "EU/FR/IDF/Paris": b };
+  assert.deepEqual(rows, { default: ["a", "b"], NA: b, ...inFrance, [cyprus]: ["a"] });
+  assert.deepEqual(notes, []);
+  assert.deepEqual(places("na => { us => { tx => b } }").rows["NA/US/TX"], b);
+});
+
+test("continents and countries with their defaults", () => {
+  const text = "default => b, EU => { default => a, DE => [ b, a ] }, NA => { US => a }, AF => []";
+  assert.deepEqual(places(text).rows, {
+    default: ["b"],
+    EU: ["a"],
+    "EU/DE": ["b", "a"],
+    "NA/US": ["a"],
+    AF: [],
+  });
+  assert.deepEqual(places("").rows, { default: ["a", "b"] });
+});
+
+test("a key below a country is found at any depth, and that of the region goes first", () => {
+  const city = places("EU => { FR => { Paris => b } }", france);
+  assert.deepEqual(city.rows, { default: ["a", "b"], "EU/FR/IDF/Paris": ["b"] });
+  const both = places("EU => { FR => { IDF => a, Paris => b } }", france);
+  assert.deepEqual(both.rows, { default: ["a", "b"], "EU/FR/IDF": ["a"] });
+  assert.match(both.notes.join(), /^map: Paris is left out/);
+  const nested = places("EU => { FR => { BRE => { default => a, Brest => b } } }", france);
+  assert.deepEqual(nested.rows, {
+    default: ["a", "b"],
+    "EU/FR/BRE": ["a"],
+    "EU/FR/BRE/Brest": ["b"],
+  });
+});
+
+test("a country that the database has on another continent keeps its datacenters", () => {
+  assert.deepEqual(places("AS => b", france).rows, {
+    default: ["a", "b"],
+    AS: ["b"],
+    "EU/CY": ["b"],
+  });
+});
+
+test("without records a short key is a region, and others are told", () => {
+  const { rows, notes } = places(
+    "NA => { US => { TX => { default => a, Dallas => b }, Boston => b } }",
+  );
+  assert.deepEqual(rows, { default: ["a", "b"], "NA/US/TX": ["a"], "NA/US/TX/Dallas": ["b"] });
+  assert.deepEqual(notes, [
+    "map: Boston is left out, since its region is not known: write `NA/US/<region>/Boston` in `match`",
+  ]);
+});
+
+test("a city is written as a location may be, whatever spaces it had", () => {
+  const { rows } = places('NA => { US => { CA => { "San  Jose " => b, " " => a } } }');
+  assert.deepEqual(rows, { default: ["a", "b"], "NA/US/CA/San Jose": ["b"] });
+});
+
+test("what is no continent and no country is told", () => {
+  const { rows, notes } = places("XX => a, EU => { UK => b }");
+  assert.deepEqual(rows, { default: ["a", "b"] });
+  assert.match(notes[0]!, /^map: XX is left out: it is not a continent \(AF, /);
+  assert.match(notes[1]!, /^map: UK is left out: it is not a country/);
+});

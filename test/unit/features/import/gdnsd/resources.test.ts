@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+/** metafo and geoip name other resources: chains unfold, circles and mistakes are told. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { loadConfigText } from "../../../../../src/config/load.ts";
+import { convertGdnsd } from "../../../../support/gdnsd.ts";
+
+/** Plugins beside a metafo whose resource r is asked for. */
+function meta(t: TestContext, resources: string, others = "", source = "metafo!r") {
+  const config = `plugins => { ${others}\nmetafo => { resources => {\n${resources} } } }`;
+  const { made, notes } = convertGdnsd(t, config, `r 300 DYNC ${source}\n`);
+  const policy =
+    made === null ? null : Object.values<{ pools: string[]; pool: string }>(made.policies)[0]!;
+  const pools = policy === null ? [] : (policy.pools ?? [policy.pool]);
+  return { made, notes, pools };
+}
+
+const addresses = (made: { pools: Record<string, { endpoints: object }> }, pool: string) =>
+  Object.values<{ v4?: string; target?: string }>(made.pools[pool]!.endpoints as never).map(
+    ({ v4, target }) => v4 ?? target,
+  );
+
+test("each form of a datacenter", (t) => {
+  const { made, pools } = meta(
+    t,
+    `r => { datacenters => [ a, b, c, d, e ], dcmap => {
+  a => 192.0.2.1, b => [ 192.0.2.2, 192.0.2.3 ], c => { x => 192.0.2.4 }
+  d => %weighted!w, e => !m } }`,
+    "weighted => { w => { x => [ 192.0.2.5, 1 ] } }, multifo => { m => [ 192.0.2.6 ] }",
+  );
+  assert.deepEqual(pools, ["r-a", "r-b", "r-c", "w-d", "m-e"]);
+  assert.deepEqual(
+    pools.flatMap((pool) => addresses(made, pool)),
+    [1, 2, 3, 4, 5, 6].map((i) => `192.0.2.${i}`),
+  );
+  assert.equal(made.pools["w-d"].endpoints.x.pop, "d");
+});
+
+test("a resource that names another becomes a policy that does; skip_first leaves out the first", (t) => {
+  const inner = "i => { datacenters => [ x, y ], dcmap => { x => 192.0.2.1, y => 192.0.2.2 } }";
+  const chain = "datacenters => [ a, b ], dcmap => { a => %metafo!i, b => 192.0.2.3 }";
+  const { policies } = meta(t, `${inner} r => { ${chain} }`).made;
+  assert.deepEqual(
+    [policies.i.pools, policies.r.pools],
+    [
+      ["i-x", "i-y"],
+      ["policy:i", "r-b"],
+    ],
+  );
+  assert.deepEqual(meta(t, `${inner} r => { skip_first => true, ${chain} }`).pools, ["r-b"]);
+  assert.deepEqual(meta(t, `${inner} r => { ${chain} }`, "", "metafo!r/a").pools, ["i-x", "i-y"]);
+});
+
+test("more resources in each other than policies may be are written into the last policy", (t) => {
+  const tower = Array.from({ length: 12 }, (_, i) => {
+    const next = i === 11 ? "192.0.2.1" : `%metafo!r${i + 1}`;
+    return `r${i} => { datacenters => [ a, b ], dcmap => { a => ${next}, b => 192.0.2.${100 + i} } }`;
+  });
+  const { made } = meta(t, tower.join("\n"), "", "metafo!r0");
+  assert.deepEqual(made.policies.r0.pools, ["policy:r1", "r0-b"]);
+  const text = new TextEncoder().encode(JSON.stringify(made));
+  assert.deepEqual(loadConfigText("/x.yaml", text, { defaultCountryFile: "/x" }).faults, []);
+});
+
+test("keys around a datacenter are its own, addresses too", (t) => {
+  const text =
+    "r => { datacenters => a, plugin => weighted, z => [ 192.0.2.9, 2 ], dcmap => { a => { x => [ 192.0.2.1, 1 ] } } }";
+  const { made } = meta(t, text);
+  assert.deepEqual(addresses(made, "r-a"), ["192.0.2.9", "192.0.2.1"]);
+});
+
+test("a resource that refers to itself is told at once", (t) => {
+  const self = "r => { datacenters => a, dcmap => { a => %metafo!s } }";
+  const circle = `${self}\ns => { datacenters => a, dcmap => { a => %metafo!r } }`;
+  assert.deepEqual(meta(t, circle).notes, [
+    "config:4: metafo!r refers to itself: metafo!r -> metafo!s -> metafo!r",
+  ]);
+  // Each names the next one twice: 2^30 ways through.
+  const tower = Array.from({ length: 30 }, (_, i) => {
+    const next = i === 29 ? "192.0.2.1" : `%metafo!r${i + 1}`;
+    return `r${i} => { datacenters => [ a, b ], dcmap => { a => ${next}, b => ${next} } }`;
+  });
+  assert.match(
+    meta(t, tower.join("\n"), "", "metafo!r0").notes.join(),
+    /refers to too many others$/,
+  );
+});
+
+test("what is missing is told with its line", (t) => {
+  for (const [resources, message] of [
+    ["s => {}", "zones/a.example:5: metafo has no resource r"],
+    ["r => {}", "config:3: resource r has no datacenters"],
+    ["r => { datacenters => a }", "config:3: resource r has no dcmap"],
+    [
+      "r => { datacenters => a, dcmap => {} }",
+      "config:3: resource r has no datacenter a in its dcmap",
+    ],
+    ["r => { datacenters => a, dcmap => { a => %ping!x } }", "config:3: there is no plugin ping"],
+    [
+      "r => { datacenters => a, dcmap => { a => %multifo!x } }",
+      "config:3: multifo has no resource x",
+    ],
+    [
+      "r => { datacenters => a, dcmap => [ 1 ] }",
+      "config:3: dcmap must be a hash: write dcmap => { … }",
+    ],
+    [
+      "r => { datacenters => a, dcmap => { a => x } }",
+      'config:3: "x" is neither an address nor a name with a final dot',
+    ],
+  ] as const) {
+    assert.deepEqual(meta(t, resources).notes, [message]);
+  }
+});
+
+test("reflect has no twin", (t) => {
+  const { made, notes } = convertGdnsd(
+    t,
+    "plugins => { reflect => {} }",
+    "r 300 DYNA reflect!dns\n",
+  );
+  assert.deepEqual(made.zones["a.example"].steer, undefined);
+  assert.match(notes.join(), /^zones\/a\.example:5: r\.a\.example\. is left out/);
+});
