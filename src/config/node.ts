@@ -12,10 +12,11 @@ import { WORKERS_MAX } from "../layout/limits.ts";
 import { check } from "../resource/issues.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { type ListenAddress, listenText, parseListen } from "./listen.ts";
-import { type AnycastConfig, decodeAnycast } from "./node-anycast.ts";
-import { type ApiAccess, decodeApi, decodeApiAccess } from "./node-api.ts";
-import { type ClusterConfig, decodeCluster } from "./node-cluster.ts";
-import { type DatabaseConfig, decodeDatabases } from "./node-databases.ts";
+import { type AnycastConfig, decodeAnycast } from "./node/anycast.ts";
+import { type ApiAccess, decodeApi, decodeApiAccess } from "./node/api.ts";
+import { type ClusterConfig, decodeCluster } from "./node/cluster.ts";
+import { type DatabaseConfig, decodeDatabases } from "./node/databases.ts";
+import { OFF } from "./node/schema-edns.ts";
 import {
   type DnstapConfig,
   decodeDnstap,
@@ -23,9 +24,8 @@ import {
   decodeWebhooks,
   type OtlpConfig,
   type WebhookConfig,
-} from "./node-telemetry.ts";
+} from "./node/telemetry.ts";
 import { type NodeFields, nodeFields } from "./schema.ts";
-import { OFF } from "./schema-edns.ts";
 
 /** Plain data: passes between threads. */
 export interface NodeConfig {

@@ -14,8 +14,8 @@ import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { parseListen } from "./listen.ts";
+import { nodeSection } from "./node/section.ts";
 import { decodeNode, type Machine, type NodeConfig } from "./node.ts";
-import { nodeSection } from "./node-section.ts";
 import { readConfig } from "./read-text.ts";
 import { parseYaml } from "./yaml.ts";
 

@@ -23,14 +23,14 @@ import {
 import { sectionDocs, sections } from "../resource/schema.ts";
 import { zoneDefaultsFields } from "../resource/schema-transfer.ts";
 import { parseListen } from "./listen.ts";
-import { anycastFields } from "./schema-anycast.ts";
-import { apiAccessFields } from "./schema-api.ts";
-import { clusterFields } from "./schema-cluster.ts";
-import { databasesField } from "./schema-databases.ts";
-import { cookieFields, extendedErrorsField, identityFields } from "./schema-edns.ts";
-import { rateLimitFields } from "./schema-limits.ts";
-import { listenField, reachableField } from "./schema-listen.ts";
-import { dnstapFields, otlpFields, webhooksField } from "./schema-telemetry.ts";
+import { anycastFields } from "./node/schema-anycast.ts";
+import { apiAccessFields } from "./node/schema-api.ts";
+import { clusterFields } from "./node/schema-cluster.ts";
+import { databasesField } from "./node/schema-databases.ts";
+import { cookieFields, extendedErrorsField, identityFields } from "./node/schema-edns.ts";
+import { rateLimitFields } from "./node/schema-limits.ts";
+import { listenField, reachableField } from "./node/schema-listen.ts";
+import { dnstapFields, otlpFields, webhooksField } from "./node/schema-telemetry.ts";
 
 const apiField = z
   .string()

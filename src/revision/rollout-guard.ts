@@ -7,7 +7,7 @@
  * number by three standard deviations, and by three. One or two failed probes never break it.
  */
 
-/** See node.cluster.rollout (src/config/schema-cluster.ts). */
+/** See node.cluster.rollout (src/config/node/schema-cluster.ts). */
 export interface GuardLimits {
   /** Passed probes of staged endpoints, as a part of what the others reach. */
   readonly successMinRatio: number;

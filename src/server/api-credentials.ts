@@ -17,7 +17,7 @@ import type { TlsOptions } from "node:tls";
 import { type AccessRules, type Caller, DEFAULT_RULES } from "../api/access.ts";
 import type { Access } from "../api/app.ts";
 import { reasonOf } from "../base/reason.ts";
-import { type ApiAccess, hasReporter, NO_ACCESS } from "../config/node-api.ts";
+import { type ApiAccess, hasReporter, NO_ACCESS } from "../config/node/api.ts";
 import type { ApiCertificate } from "../control/documents.ts";
 import { makeSelfSigned } from "../net/self-signed.ts";
 import { type LoadedTls, loadPem, loadTls, PEM_SIZE_MAX } from "../net/tls-files.ts";

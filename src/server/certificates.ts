@@ -4,9 +4,9 @@
  */
 import { X509Certificate } from "node:crypto";
 import { type Fault, fault } from "../base/faults.ts";
+import { NO_ACCESS } from "../config/node/api.ts";
+import type { EtcdConfig, RaftCluster } from "../config/node/cluster.ts";
 import type { NodeConfig } from "../config/node.ts";
-import { NO_ACCESS } from "../config/node-api.ts";
-import type { EtcdConfig, RaftCluster } from "../config/node-cluster.ts";
 import { loadAuthorities, loadIdentity } from "../net/authorities.ts";
 import { isCertificateFor, isValidNow, type LoadedTls, loadTls } from "../net/tls-files.ts";
 import type { DesiredState } from "../resource/types.ts";

@@ -5,7 +5,7 @@
  */
 import { Worker } from "node:worker_threads";
 import { reasonOf } from "../base/reason.ts";
-import type { DatabaseConfig } from "../config/node-databases.ts";
+import type { DatabaseConfig } from "../config/node/databases.ts";
 import type { DatabaseOutcome } from "../control/databases.ts";
 import { noteFailure } from "../io/database-files.ts";
 

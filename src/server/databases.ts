@@ -19,7 +19,7 @@ import { existsSync } from "node:fs";
 import { hasError, severityOf } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import type { DatabaseOutcome, WhatIfReport } from "../cli/actions.ts";
-import type { DatabaseConfig } from "../config/node-databases.ts";
+import type { DatabaseConfig } from "../config/node/databases.ts";
 import { databaseIn } from "../io/database-archive.ts";
 import {
   candidateOf,

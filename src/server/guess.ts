@@ -8,7 +8,7 @@ import { statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { textOf } from "../base/text.ts";
 import { CONFIG_PLACES } from "../cli/verb-rows.ts";
-import { nodeSection } from "../config/node-section.ts";
+import { nodeSection } from "../config/node/section.ts";
 import { readConfig } from "../config/read-text.ts";
 import { hasSavedTable } from "../dataplane/saved/saved-name.ts";
 

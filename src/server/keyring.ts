@@ -10,8 +10,8 @@
  */
 import { type Fault, fault } from "../base/faults.ts";
 import { textOf } from "../base/text.ts";
+import type { WebhookConfig } from "../config/node/telemetry.ts";
 import type { EdnsConfig, NodeConfig } from "../config/node.ts";
-import type { WebhookConfig } from "../config/node-telemetry.ts";
 import {
   bareSecretOf,
   cookieSecretsOf,

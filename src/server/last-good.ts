@@ -96,7 +96,7 @@ function digestOfReader(): string {
 
 function stampsIn(path: string): readonly string[] {
   const folder = new URL(path, import.meta.url);
-  return readdirSync(folder).map((name) => {
+  return readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => {
     const { size, mtimeMs } = statSync(new URL(name, folder));
     return `${name} ${size} ${mtimeMs}`;
   });

@@ -9,8 +9,8 @@
 import type { MessagePort } from "node:worker_threads";
 import type { Fault } from "../base/faults.ts";
 import type { Loaded } from "../config/load.ts";
+import type { ClusterConfig } from "../config/node/cluster.ts";
 import type { NodeConfig } from "../config/node.ts";
-import type { ClusterConfig } from "../config/node-cluster.ts";
 import type { UpgradeStatus, UpgradeWish } from "../control/documents.ts";
 import type { Followed } from "../control/following.ts";
 import type { SharedMemory } from "../dataplane/memory.ts";

@@ -8,7 +8,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import type { EtcdConfig } from "../../src/config/node-cluster.ts";
+import type { EtcdConfig } from "../../src/config/node/cluster.ts";
 import { createEtcdClient, EtcdError } from "../../src/io/etcd.ts";
 import { newAuthority } from "./certificates.ts";
 import { until } from "./daemon.ts";

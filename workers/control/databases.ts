@@ -14,7 +14,7 @@
  */
 import { rm } from "node:fs/promises";
 import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../src/base/hash.ts";
-import type { DatabaseConfig } from "../../src/config/node-databases.ts";
+import type { DatabaseConfig } from "../../src/config/node/databases.ts";
 import type {
   DatabaseOffer,
   DatabaseOutcome,

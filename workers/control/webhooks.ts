@@ -3,7 +3,7 @@
  * Sends transitions to webhooks. A reload adds and removes receivers, and those that stay keep
  * their queue. Nothing waits for a receiver, so a slow or missing one causes no delay.
  */
-import type { WebhookConfig } from "../../src/config/node-telemetry.ts";
+import type { WebhookConfig } from "../../src/config/node/telemetry.ts";
 import { createAuthorities } from "../../src/net/authorities.ts";
 import { readWebhookSecret } from "../../src/server/keyring.ts";
 import type { Log } from "../../src/telemetry/log.ts";

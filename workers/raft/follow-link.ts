@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** One connection of a subscriber to a server that it follows. It ends once, and is not opened again. */
 import { connect, type SecureContext } from "node:tls";
-import type { NamedAddress } from "../../src/config/node-cluster.ts";
+import type { NamedAddress } from "../../src/config/node/cluster.ts";
 import { receiveFrames, sendFrame } from "../../src/net/frames.ts";
 import type { SubscriberStatus } from "../../src/revision/subscribers.ts";
 import type { PieceQuestion, PublisherFrame, SubscriberFrame } from "./follow-frames.ts";

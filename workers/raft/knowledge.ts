@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Gathers what a server of a cluster knows of itself and of the others. */
-import type { RaftCluster } from "../../src/config/node-cluster.ts";
+import type { RaftCluster } from "../../src/config/node/cluster.ts";
 import { lastIndex } from "../../src/raft/log.ts";
 import type { Raft } from "../../src/raft/state.ts";
 import type { Message } from "../../src/raft/types.ts";

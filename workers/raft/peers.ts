@@ -15,7 +15,7 @@
  *       unreachable, even if its connection is open.
  */
 import { checkServerIdentity, createServer, type SecureContext, type TLSSocket } from "node:tls";
-import type { RaftCluster } from "../../src/config/node-cluster.ts";
+import type { RaftCluster } from "../../src/config/node/cluster.ts";
 import { createAuthorities } from "../../src/net/authorities.ts";
 import { receiveFrames, sendFrame } from "../../src/net/frames.ts";
 import type { Message } from "../../src/raft/types.ts";

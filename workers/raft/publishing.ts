@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Everything that a server of a cluster does for subscribers: the part of run.ts that is about them. */
 import { setTimeout as pause } from "node:timers/promises";
-import type { EtcdCluster } from "../../src/config/node-cluster.ts";
+import type { EtcdCluster } from "../../src/config/node/cluster.ts";
 import { leads } from "../../src/raft/raft.ts";
 import type { Raft } from "../../src/raft/state.ts";
 import { currentNumber } from "../../src/revision/changes.ts";

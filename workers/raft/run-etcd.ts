@@ -4,7 +4,7 @@
  * servers' own log.
  */
 import { join } from "node:path";
-import type { EtcdCluster } from "../../src/config/node-cluster.ts";
+import type { EtcdCluster } from "../../src/config/node/cluster.ts";
 import { createEtcdClient } from "../../src/io/etcd.ts";
 import { currentNumber } from "../../src/revision/changes.ts";
 import type { FleetDocument, FleetQuestion, ServerWish } from "../../src/revision/documents.ts";

@@ -7,7 +7,7 @@
  * With `listen` it is a relay: it passes on what it gets, with the signatures of the cluster.
  */
 import { join } from "node:path";
-import type { FollowCluster } from "../../src/config/node-follow.ts";
+import type { FollowCluster } from "../../src/config/node/follow.ts";
 import { currentNumber } from "../../src/revision/changes.ts";
 import type { FleetDocument, FleetQuestion } from "../../src/revision/documents.ts";
 import { generationText } from "../../src/revision/generation.ts";

@@ -11,7 +11,7 @@
  */
 import { join } from "node:path";
 import { decode } from "@msgpack/msgpack";
-import type { RaftCluster } from "../../src/config/node-cluster.ts";
+import type { RaftCluster } from "../../src/config/node/cluster.ts";
 import { lastIndex, membersOf, snapshotAt, termAt } from "../../src/raft/log.ts";
 import { serverOf } from "../../src/raft/members.ts";
 import { createRaft, leads } from "../../src/raft/raft.ts";

@@ -7,7 +7,7 @@
  * with its removal, and can be the leader until then.
  */
 import { listenText, parseListen } from "../../src/config/listen.ts";
-import type { RaftCluster } from "../../src/config/node-cluster.ts";
+import type { RaftCluster } from "../../src/config/node/cluster.ts";
 import { membersOf } from "../../src/raft/log.ts";
 import { serverOf } from "../../src/raft/members.ts";
 import type { Raft } from "../../src/raft/state.ts";

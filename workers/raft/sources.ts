@@ -8,7 +8,7 @@
  * leader, and the subscriber waits longer with each round.
  */
 import type { SecureContext } from "node:tls";
-import type { NamedAddress } from "../../src/config/node-cluster.ts";
+import type { NamedAddress } from "../../src/config/node/cluster.ts";
 import { type FollowLink, type FollowLinkOptions, openFollowLink } from "./follow-link.ts";
 import { createRelayCheck, type RelayCheckOptions } from "./relay-check.ts";
 

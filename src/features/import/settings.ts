@@ -6,8 +6,8 @@
  * a bound becomes that bound, and any other refused value is left out; both get a note.
  */
 
+import { OFF } from "../../config/node/schema-edns.ts";
 import { nodeFields } from "../../config/schema.ts";
-import { OFF } from "../../config/schema-edns.ts";
 import { LIMIT_ALLOW_MAX } from "../../layout/limits.ts";
 import { type Draft, networkOf, note, type Place } from "./draft.ts";
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import test from "node:test";
+import { rateLimitFields } from "../../../src/config/node/schema-limits.ts";
 import { decodeNode } from "../../../src/config/node.ts";
-import { rateLimitFields } from "../../../src/config/schema-limits.ts";
 import { placeNowhere } from "../../../src/resource/place.ts";
 import { expectMarked, loadText } from "../../support/marked-config.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { DatabaseConfig } from "../../../src/config/node-databases.ts";
+import type { DatabaseConfig } from "../../../src/config/node/databases.ts";
 import { readNote } from "../../../src/io/database-files.ts";
 import { startDatabaseThread } from "../../../src/server/database-thread.ts";
 import { createSite } from "../../support/daemon.ts";

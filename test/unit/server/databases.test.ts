@@ -7,7 +7,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import type { DatabaseConfig } from "../../../src/config/node-databases.ts";
+import type { DatabaseConfig } from "../../../src/config/node/databases.ts";
 import { candidateOf, readNote } from "../../../src/io/database-files.ts";
 import { putDatabase, rollbackDatabase, updateDatabase } from "../../../src/server/databases.ts";
 import { countryMmdb } from "../../support/daemon.ts";

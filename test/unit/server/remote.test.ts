@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { startApi } from "../../../src/api/server.ts";
 import { askRemote } from "../../../src/cli/client.ts";
-import { NO_ACCESS } from "../../../src/config/node-api.ts";
+import { NO_ACCESS } from "../../../src/config/node/api.ts";
 import type { AuditDocument } from "../../../src/control/documents.ts";
 import { makeSelfSigned } from "../../../src/net/self-signed.ts";
 import { createApiCredentials } from "../../../src/server/api-credentials.ts";

@@ -2,7 +2,7 @@
 /** A server that follows a cluster, as its control thread sees it; whole clusters are in test/e2e. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { FollowCluster } from "../../../../src/config/node-follow.ts";
+import type { FollowCluster } from "../../../../src/config/node/follow.ts";
 import { createCore } from "../../../../src/control/core.ts";
 import { createMemory } from "../../../../src/dataplane/memory.ts";
 import { targetList } from "../../../../src/health/agree.ts";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { type ConnectionOptions, connect, createSecureContext, createServer } from "node:tls";
-import type { RaftCluster } from "../../../../src/config/node-cluster.ts";
+import type { RaftCluster } from "../../../../src/config/node/cluster.ts";
 import { receiveFrames, sendFrame } from "../../../../src/net/frames.ts";
 import { createLink } from "../../../../workers/raft/link.ts";
 import { openPeers } from "../../../../workers/raft/peers.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { NamedAddress } from "../../../../src/config/node-cluster.ts";
+import type { NamedAddress } from "../../../../src/config/node/cluster.ts";
 import { createAuthorities } from "../../../../src/net/authorities.ts";
 import type { Signed } from "../../../../workers/raft/follow-frames.ts";
 import { listen } from "../../../../workers/raft/peers.ts";

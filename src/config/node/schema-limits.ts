@@ -6,8 +6,8 @@
  * first. `dry-run` only counts and drops nothing.
  */
 import * as z from "zod";
-import { LIMIT_ALLOW_MAX } from "../layout/limits.ts";
-import { integer, oneOf, prefixField } from "../resource/fields.ts";
+import { LIMIT_ALLOW_MAX } from "../../layout/limits.ts";
+import { integer, oneOf, prefixField } from "../../resource/fields.ts";
 
 const mode = (doc: string) => oneOf(["off", "dry-run", "on"], doc).default("off");
 const rate = (doc: string) => integer({ min: 1, max: 1_000_000, unit: "per second", doc });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nodeSection } from "../../../src/config/node-section.ts";
+import { nodeSection } from "../../../../src/config/node/section.ts";
 
 test("the section ends where the next one begins, and its name counts at the start of a line", () => {
   const section = "node:\n  state: s\n\n# a word\n  api: off";

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decodes the options for data that the server sends to monitoring systems by itself. */
-import { type Fault, fault } from "../base/faults.ts";
-import type { PlaceOf } from "../resource/place.ts";
-import { parseListen } from "./listen.ts";
-import type { NodeFields } from "./schema.ts";
+import { type Fault, fault } from "../../base/faults.ts";
+import type { PlaceOf } from "../../resource/place.ts";
+import { parseListen } from "../listen.ts";
+import type { NodeFields } from "../schema.ts";
 
 /** Plain data: passes between threads. */
 export interface WebhookConfig {

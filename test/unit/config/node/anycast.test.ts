@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadConfigText } from "../../../src/config/load.ts";
+import { loadConfigText } from "../../../../src/config/load.ts";
 
 function load(anycast: string, listen = '"198.51.100.53:53", "[2001:db8:53::1]:53"') {
   const text = `node: { name: ns1, listen: [${listen}], anycast: { ${anycast} } }\nzones: {}\n`;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { rateLimitFields } from "../../../src/config/schema-limits.ts";
+import { rateLimitFields } from "../../../../src/config/node/schema-limits.ts";
 
 test("nothing is limited unless it is asked for", () => {
   const { mode, requestMode, requestAction, streamMode } = rateLimitFields.parse({});

@@ -6,9 +6,9 @@
  * Secrets are plain text here. They never appear in errors, the log or the API.
  */
 import * as z from "zod";
-import { COOKIE_SECRETS_MAX, IDENTITY_SIZE_MAX } from "../layout/limits.ts";
-import { flag, pathField, push, text } from "../resource/fields.ts";
-import { SECRET_PATTERN } from "./secret-text.ts";
+import { COOKIE_SECRETS_MAX, IDENTITY_SIZE_MAX } from "../../layout/limits.ts";
+import { flag, pathField, push, text } from "../../resource/fields.ts";
+import { SECRET_PATTERN } from "../secret-text.ts";
 
 /** Stands for "tell nothing". */
 export const OFF = "off";

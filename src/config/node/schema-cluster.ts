@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The schema of `node.cluster`: servers that share one configuration. */
 import * as z from "zod";
-import { decimal, idField, integer, oneOf, pathField, push, text } from "../resource/fields.ts";
-import { locationRefusal } from "../resource/location.ts";
-import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../revision/rollout.ts";
+import { decimal, idField, integer, oneOf, pathField, push, text } from "../../resource/fields.ts";
+import { locationRefusal } from "../../resource/location.ts";
+import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../../revision/rollout.ts";
 import { listenField } from "./schema-listen.ts";
 import { urlField } from "./schema-telemetry.ts";
 

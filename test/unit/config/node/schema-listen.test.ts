@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { listenField, reachableField } from "../../../src/config/schema-listen.ts";
+import { listenField, reachableField } from "../../../../src/config/node/schema-listen.ts";
 
 test("a server may listen on all addresses, but nobody can reach it there", () => {
   const accepted = (text: string) => [

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decodes the section `node.cluster` for the cluster thread. */
-import { type Fault, fault, type Place } from "../base/faults.ts";
-import type { PlaceOf } from "../resource/place.ts";
-import type { RolloutPlan } from "../revision/rollout.ts";
-import { isSamePlace, type ListenAddress, lastAddress } from "./listen.ts";
-import { decodeFollow, type FollowCluster, ownAddressText, refuseTwice } from "./node-follow.ts";
-import type { NodeFields } from "./schema.ts";
+import { type Fault, fault, type Place } from "../../base/faults.ts";
+import type { PlaceOf } from "../../resource/place.ts";
+import type { RolloutPlan } from "../../revision/rollout.ts";
+import { isSamePlace, type ListenAddress, lastAddress } from "../listen.ts";
+import type { NodeFields } from "../schema.ts";
+import { decodeFollow, type FollowCluster, ownAddressText, refuseTwice } from "./follow.ts";
 
 /** Plain data: passes between threads. */
 export type ClusterConfig = RaftCluster | EtcdCluster | FollowCluster;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The schema for data that the server sends to monitoring systems by itself. */
 import * as z from "zod";
-import { idField, integer, oneOf, pathField, push } from "../resource/fields.ts";
+import { idField, integer, oneOf, pathField, push } from "../../resource/fields.ts";
 import { reachableField } from "./schema-listen.ts";
 
 /** What a webhook can be told of: kinds of transitions (src/telemetry/transitions.ts). */

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Fields for an address with a port, such as `192.0.2.1:53`. */
 import * as z from "zod";
-import { push } from "../resource/fields.ts";
-import { parseListen } from "./listen.ts";
+import { push } from "../../resource/fields.ts";
+import { parseListen } from "../listen.ts";
 
 /** Where this server listens: `*` stands for all addresses, and port 0 for any free port. */
 export const listenField = (doc: string, usualPort?: string) => addressField(doc, false, usualPort);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decodes the options of geographic databases that are updated automatically. */
-import { type Fault, fault } from "../base/faults.ts";
-import type { PlaceOf } from "../resource/place.ts";
-import type { NodeFields } from "./schema.ts";
+import { type Fault, fault } from "../../base/faults.ts";
+import type { PlaceOf } from "../../resource/place.ts";
+import type { NodeFields } from "../schema.ts";
 
 /** Plain data: passes between threads. */
 export interface DatabaseConfig {

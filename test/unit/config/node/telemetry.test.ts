@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadText } from "../../support/marked-config.ts";
+import { loadText } from "../../../support/marked-config.ts";
 
 test("the receiver of dnstap, and one request in a hundred", () => {
   const { value } = loadText("zones: {}\nnode: { dnstap: { address: 192.0.2.1:6000 } }");

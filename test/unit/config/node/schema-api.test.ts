@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import { test } from "node:test";
-import { expectMarked } from "../../support/marked-config.ts";
+import { expectMarked } from "../../../support/marked-config.ts";
 
 const hash = "a".repeat(64);
 

@@ -13,7 +13,7 @@ import {
   pathField,
   pattern,
   prefixField,
-} from "../resource/fields.ts";
+} from "../../resource/fields.ts";
 import { reachableField } from "./schema-listen.ts";
 
 export const anycastFields = z

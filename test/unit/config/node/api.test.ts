@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeApi } from "../../../src/config/node-api.ts";
-import { expectMarked, loadText } from "../../support/marked-config.ts";
+import { decodeApi } from "../../../../src/config/node/api.ts";
+import { expectMarked, loadText } from "../../../support/marked-config.ts";
 
 const hash = "AB".repeat(32);
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The schema for geographic databases that the server updates. */
 import * as z from "zod";
-import { idField, integer, pathField, text } from "../resource/fields.ts";
+import { idField, integer, pathField, text } from "../../resource/fields.ts";
 import { urlField } from "./schema-telemetry.ts";
 
 const databaseFields = z

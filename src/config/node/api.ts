@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decodes the options of the HTTP API: listen addresses and access rights. */
-import { type Fault, fault } from "../base/faults.ts";
-import type { Role } from "../control/roles.ts";
-import type { PlaceOf } from "../resource/place.ts";
-import { isLoopback, type ListenAddress, parseListen } from "./listen.ts";
-import type { NodeFields } from "./schema.ts";
+import { type Fault, fault } from "../../base/faults.ts";
+import type { Role } from "../../control/roles.ts";
+import type { PlaceOf } from "../../resource/place.ts";
+import { isLoopback, type ListenAddress, parseListen } from "../listen.ts";
+import type { NodeFields } from "../schema.ts";
 import type { LoopbackRole, OpenToAll } from "./schema-api.ts";
 
 /** Plain data: passes between threads. */

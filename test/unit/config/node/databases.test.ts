@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadText } from "../../support/marked-config.ts";
+import { loadText } from "../../../support/marked-config.ts";
 
 const load = (databases: unknown) =>
   loadText(`zones: {}\nnode: { databases: ${JSON.stringify(databases)} }`);

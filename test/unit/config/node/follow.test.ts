@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { listenText } from "../../../src/config/listen.ts";
-import { loadConfigText } from "../../../src/config/load.ts";
+import { listenText } from "../../../../src/config/listen.ts";
+import { loadConfigText } from "../../../../src/config/load.ts";
 
 const FILES = "certificate: a.pem, key: b.pem, ca: c.pem";
 const NS1 = 'follow: { ns1: "192.0.2.1:5301" }';

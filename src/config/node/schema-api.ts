@@ -7,8 +7,8 @@
  * configuration than may use the API.
  */
 import * as z from "zod";
-import { roles } from "../control/roles.ts";
-import { idField, integer, oneOf, pathField, push } from "../resource/fields.ts";
+import { roles } from "../../control/roles.ts";
+import { idField, integer, oneOf, pathField, push } from "../../resource/fields.ts";
 
 /** Each includes those before it. */
 const openToAll = ["nothing", "health", "metrics"] as const;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SECRET_PATTERN } from "../../../src/config/secret-text.ts";
-import { expectMarked } from "../../support/marked-config.ts";
+import { SECRET_PATTERN } from "../../../../src/config/secret-text.ts";
+import { expectMarked } from "../../../support/marked-config.ts";
 
 const SECRET = "00112233445566778899aabbccddeeff";
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decodes the section `node.anycast` for `azimuth announce`. */
-import { type Fault, fault } from "../base/faults.ts";
-import { contains, type Prefix, parseAddress, parsePrefix, printPrefix } from "../geo/prefix.ts";
-import type { PlaceOf } from "../resource/place.ts";
-import { type ListenAddress, parseListen } from "./listen.ts";
-import type { NodeFields } from "./schema.ts";
+import { type Fault, fault } from "../../base/faults.ts";
+import { contains, type Prefix, parseAddress, parsePrefix, printPrefix } from "../../geo/prefix.ts";
+import type { PlaceOf } from "../../resource/place.ts";
+import { type ListenAddress, parseListen } from "../listen.ts";
+import type { NodeFields } from "../schema.ts";
 
 /** Plain data: passes between threads. */
 export interface AnycastConfig {
