@@ -9,11 +9,11 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { type AgentLog, createTroubles } from "../agent/log.ts";
-import { CONTROL_SOCKET_NAME } from "../api/socket.ts";
 import { askServer } from "../cli/client.ts";
 import type { AnycastConfig } from "../config/node/anycast.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { AnycastOrder } from "../control/documents.ts";
+import { CONTROL_SOCKET_NAME } from "../http/socket.ts";
 import {
   type Decision,
   decide,

@@ -21,6 +21,9 @@ import type { TLSSocket, TlsOptions } from "node:tls";
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 import { Breach } from "../base/assert.ts";
 import { USER_HEADER } from "../control/documents.ts";
+import { jsonReply, problemReply, type Reply, rawReply } from "../http/problem.ts";
+import type { OpenKind, RouteRow } from "../http/route.ts";
+import { BUSY, queueWork } from "../http/work-queue.ts";
 import {
   type AccessRules,
   type Caller,
@@ -44,11 +47,8 @@ import { isLoopbackAddress } from "./guard.ts";
 import { openApiDocument } from "./openapi.ts";
 import { createPace, plainAddress } from "./pace.ts";
 import { pageRows } from "./page.ts";
-import { jsonReply, problemReply, type Reply, rawReply } from "./problem.ts";
-import type { OpenKind, RouteRow } from "./route.ts";
 import { routes } from "./routes.ts";
 import { acceptTls } from "./secure.ts";
-import { BUSY, queueWork } from "./work-queue.ts";
 
 /** What the API logs; a pino logger is one. */
 export interface ApiLog {

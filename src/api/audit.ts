@@ -7,9 +7,9 @@
  */
 import type { AuditDocument } from "../control/documents.ts";
 import { isPlainText } from "../control/forced-order.ts";
+import type { Reply } from "../http/problem.ts";
+import { REPORTS } from "../http/route.ts";
 import type { Caller } from "./access.ts";
-import type { Reply } from "./problem.ts";
-import { REPORTS } from "./route.ts";
 
 export interface AuditedRequest {
   readonly operation: string;

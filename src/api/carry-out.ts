@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Handles one request, over any protocol, and logs what it changed. */
 import type { AuditDocument } from "../control/documents.ts";
+import { handleIf } from "../http/condition.ts";
+import { problemReply, type Reply } from "../http/problem.ts";
+import { REPORTS, type RouteRequest, type RouteRow } from "../http/route.ts";
+import type { ControlView } from "../http/view.ts";
 import type { Caller } from "./access.ts";
 import type { ApiLog } from "./app.ts";
 import { auditEntry } from "./audit.ts";
 import { whyTooComplex } from "./body.ts";
-import { handleIf } from "./condition.ts";
-import { problemReply, type Reply } from "./problem.ts";
-import { REPORTS, type RouteRequest, type RouteRow } from "./route.ts";
-import type { ControlView } from "./view.ts";
 
 export interface Recorder {
   readonly view: ControlView;

@@ -5,9 +5,9 @@
  */
 import * as z from "zod";
 import type { DatabaseChange, DatabaseReply, DatabaseWish } from "../control/databases.ts";
-import { jsonReply, problemReply, type Reply } from "./problem.ts";
-import { list, noQuery, one, type RouteRow, route } from "./route.ts";
-import type { ControlView } from "./view.ts";
+import { jsonReply, problemReply, type Reply } from "../http/problem.ts";
+import { list, noQuery, one, type RouteRow, route } from "../http/route.ts";
+import type { ControlView } from "../http/view.ts";
 
 const PATH = "/api/v1/databases";
 /** A comparison takes seconds. */

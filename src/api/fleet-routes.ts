@@ -8,6 +8,9 @@
  */
 import * as z from "zod";
 import { AUTHOR_MAX, isPlainText, REASON_MAX } from "../control/forced-order.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../http/problem.ts";
+import { list, noQuery, one, type RouteRow, route } from "../http/route.ts";
+import type { ControlView } from "../http/view.ts";
 import { idField } from "../resource/fields.ts";
 import { CHANGE_SIZE_MAX } from "../revision/changes.ts";
 import type {
@@ -22,9 +25,6 @@ import type {
   RevisionFiles,
 } from "../revision/documents.ts";
 import { busyText, STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../revision/rollout.ts";
-import { fieldReply, jsonReply, problemReply, type Reply } from "./problem.ts";
-import { list, noQuery, one, type RouteRow, route } from "./route.ts";
-import type { ControlView } from "./view.ts";
 
 const digest = z.string().regex(/^[0-9a-f]{64}$/, "is not a SHA-256 digest in hexadecimal");
 const author = z

@@ -11,6 +11,8 @@
  *       too long to be guessed still passes: other clients may share the address.
  */
 import { includesRole, type Role } from "../control/roles.ts";
+import { problemReply, type Reply } from "../http/problem.ts";
+import type { OpenKind } from "../http/route.ts";
 import {
   type AccessRules,
   type Caller,
@@ -23,8 +25,6 @@ import {
 } from "./access.ts";
 import { type GuardedRequest, isLoopbackAddress, refuseMistaken, refuseStranger } from "./guard.ts";
 import { createPace } from "./pace.ts";
-import { problemReply, type Reply } from "./problem.ts";
-import type { OpenKind } from "./route.ts";
 
 /** Why requests are refused: the labels of `azimuth_api_refused_total`. */
 export const refusals = ["origin", "body", "rate", "token", "credentials", "role"] as const;

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The methods of gRPC: one for each route, Watch, health and reflection. */
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
+import { PROBLEM_MEDIA, problemReply, type Reply } from "../http/problem.ts";
+import type { RouteRow } from "../http/route.ts";
+import { BUSY, queueWork } from "../http/work-queue.ts";
 import type { Caller } from "./access.ts";
 import { carryOut } from "./carry-out.ts";
 import type { GrpcOptions } from "./grpc.ts";
@@ -14,7 +17,6 @@ import {
 } from "./grpc-standard.ts";
 import { begin, endWith, readMessages, sendOne } from "./grpc-stream.ts";
 import { createWatches } from "./grpc-watch.ts";
-import { PROBLEM_MEDIA, problemReply, type Reply } from "./problem.ts";
 import {
   PROTO_PACKAGE,
   PROTO_SERVICE,
@@ -23,8 +25,6 @@ import {
   protoFile,
 } from "./proto.ts";
 import { decodeMessage, encodeMessage } from "./protobuf.ts";
-import type { RouteRow } from "./route.ts";
-import { BUSY, queueWork } from "./work-queue.ts";
 
 export interface Call {
   readonly stream: ServerHttp2Stream;

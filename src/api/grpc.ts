@@ -19,12 +19,12 @@ import {
   type IncomingHttpHeaders,
   type ServerHttp2Stream,
 } from "node:http2";
+import { problemReply } from "../http/problem.ts";
 import type { Caller } from "./access.ts";
 import type { Recorder } from "./carry-out.ts";
 import type { Refused } from "./gate.ts";
 import type { GrpcMethod } from "./grpc-methods.ts";
 import { endCode, endWith, GRPC_MEDIA, type StreamLimits, UNIMPLEMENTED } from "./grpc-stream.ts";
-import { problemReply } from "./problem.ts";
 
 export interface GrpcOptions extends Recorder, StreamLimits {
   /** Lets in or refuses. */

@@ -20,7 +20,7 @@
  */
 import { SOCKET_HEADER } from "../control/documents.ts";
 import { parseAddress, printAddress } from "../geo/prefix.ts";
-import { problemReply, type Reply } from "./problem.ts";
+import { problemReply, type Reply } from "../http/problem.ts";
 
 export interface GuardedRequest {
   readonly method: string;

@@ -9,10 +9,10 @@
  * OpenAPI 3.1, whose schemas are those of JSON Schema 2020-12, which zod writes.
  */
 import * as z from "zod";
-import { PROBLEM_MEDIA } from "./problem.ts";
-import type { ReplyRow, RouteRow } from "./route.ts";
+import { PROBLEM_MEDIA } from "../http/problem.ts";
+import type { ReplyRow, RouteRow } from "../http/route.ts";
+import { type ShapeName, shapes } from "../http/schemas.ts";
 import { PLAIN_MEDIA, routes } from "./routes.ts";
-import { type ShapeName, shapes } from "./schemas.ts";
 
 /** Rises in its second part with every addition; the first part is that of the paths. */
 const API_VERSION = "1.5";

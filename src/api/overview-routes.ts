@@ -5,8 +5,8 @@
  */
 import * as z from "zod";
 import { historySpans } from "../control/documents.ts";
-import { jsonReply, problemReply } from "./problem.ts";
-import { list, noQuery, one, type RouteRow, route } from "./route.ts";
+import { jsonReply, problemReply } from "../http/problem.ts";
+import { list, noQuery, one, type RouteRow, route } from "../http/route.ts";
 
 const historyQuery = z.strictObject({
   span: z.enum(historySpans).default("hour").describe("How far back."),

@@ -10,8 +10,9 @@
  *
  * W3C Content Security Policy Level 3.
  */
+
+import type { Reply } from "../http/problem.ts";
 import { apiHtml, apiScript, beaconScript, css, html, script } from "./gen/page.ts";
-import type { Reply } from "./problem.ts";
 
 export interface PageRow {
   readonly path: string;

@@ -10,8 +10,7 @@ import * as z from "zod";
 import type { RecordSet } from "../control/documents.ts";
 import { Type, typeNumber, typeText } from "../dns/iana.ts";
 import { isSubdomain, lowerName, nameFromText, nameToText } from "../dns/names.ts";
-import { type RRset, rrsetKey, TTL_MAX } from "../zone/records.ts";
-import { pageQuery, partReply } from "./paging.ts";
+import { pageQuery, partReply } from "../http/paging.ts";
 import {
   type FieldError,
   fieldReply,
@@ -19,8 +18,7 @@ import {
   problemReply,
   type Reply,
   textReply,
-} from "./problem.ts";
-import { hasOriginSign, isAscii, notAscii, ORIGIN_SIGN, readRecordData } from "./record-data.ts";
+} from "../http/problem.ts";
 import {
   ERRORS_MAX,
   errorsReply,
@@ -30,10 +28,12 @@ import {
   type RouteRequest,
   type RouteRow,
   route,
-} from "./route.ts";
-import { createTurns } from "./turns.ts";
-import type { ControlView } from "./view.ts";
-import { inSlices } from "./work-queue.ts";
+} from "../http/route.ts";
+import { createTurns } from "../http/turns.ts";
+import type { ControlView } from "../http/view.ts";
+import { inSlices } from "../http/work-queue.ts";
+import { type RRset, rrsetKey, TTL_MAX } from "../zone/records.ts";
+import { hasOriginSign, isAscii, notAscii, ORIGIN_SIGN, readRecordData } from "./record-data.ts";
 
 /** Sets of one part, unless the query has another limit. */
 const LIMIT_DEFAULT = 1000;

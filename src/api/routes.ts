@@ -23,21 +23,29 @@ import {
 import { typeNumber } from "../dns/iana.ts";
 import { isNameText, lowerName, nameFromText, nameToText } from "../dns/names.ts";
 import { parseAddress, parsePrefix } from "../geo/prefix.ts";
+import { digestTag } from "../http/condition.ts";
+import { pageQuery, pageReply } from "../http/paging.ts";
+import { fieldReply, jsonReply, problemReply, type Reply, textReply } from "../http/problem.ts";
+import {
+  CHANGED,
+  list,
+  noQuery,
+  one,
+  type RouteRequest,
+  type RouteRow,
+  route,
+} from "../http/route.ts";
+import type { ControlView } from "../http/view.ts";
 import { PASSER_BY } from "./access.ts";
 import { acmeRoutes } from "./acme-routes.ts";
 import { anycastRoutes } from "./anycast-routes.ts";
-import { digestTag } from "./condition.ts";
 import { databaseRoutes } from "./database-routes.ts";
 import { fleetRoutes } from "./fleet-routes.ts";
 import { latencyRoutes } from "./latency-routes.ts";
 import { overviewRoutes } from "./overview-routes.ts";
-import { pageQuery, pageReply } from "./paging.ts";
-import { fieldReply, jsonReply, problemReply, type Reply, textReply } from "./problem.ts";
 import { recordRoutes, zoneFileReply } from "./record-routes.ts";
 import { redirectRoutes } from "./redirect-routes.ts";
-import { CHANGED, list, noQuery, one, type RouteRequest, type RouteRow, route } from "./route.ts";
 import { upgradeRoutes } from "./upgrade-routes.ts";
-import type { ControlView } from "./view.ts";
 
 /** The newest this many, unless the query says otherwise: two screens. */
 const TRANSITIONS_DEFAULT = 100;

@@ -18,7 +18,7 @@ import type { Server } from "node:http";
 import type { Http2Server } from "node:http2";
 import type { Socket } from "node:net";
 import { createServer, type TlsOptions, type Server as TlsServer } from "node:tls";
-import { rawReply } from "./problem.ts";
+import { rawReply } from "../http/problem.ts";
 
 export interface SecureOptions {
   /** Certificate, key and authorities; the same record until one of them changes. */

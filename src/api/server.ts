@@ -18,11 +18,11 @@ import type { FastifyInstance } from "fastify";
 import type { Breach } from "../base/assert.ts";
 import { reasonOf, TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import type { AuditDocument } from "../control/documents.ts";
+import { freeSocketPath } from "../http/socket.ts";
+import type { ControlView } from "../http/view.ts";
 import { type Access, type ApiLog, createApp } from "./app.ts";
 import type { Refusal } from "./gate.ts";
 import { isLoopbackAddress } from "./guard.ts";
-import { freeSocketPath } from "./socket.ts";
-import type { ControlView } from "./view.ts";
 
 export interface ApiOptions {
   readonly view: ControlView;

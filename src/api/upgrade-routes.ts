@@ -2,8 +2,8 @@
 /** Routes for upgrades, in which a running server hands over to a new one. */
 import * as z from "zod";
 import { UPGRADE_WAIT_SECS } from "../control/documents.ts";
-import { jsonReply, problemReply } from "./problem.ts";
-import { noQuery, one, type RouteRow, route } from "./route.ts";
+import { jsonReply, problemReply } from "../http/problem.ts";
+import { noQuery, one, type RouteRow, route } from "../http/route.ts";
 
 const WAIT_SECS_MAX = 3600;
 

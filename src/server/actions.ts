@@ -8,7 +8,6 @@
 import { existsSync } from "node:fs";
 import { isIPv6 } from "node:net";
 import { dirname, join, resolve } from "node:path";
-import { CONTROL_SOCKET_NAME } from "../api/socket.ts";
 import { Breach } from "../base/assert.ts";
 import type { Fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
@@ -20,6 +19,7 @@ import type { UpgradeStatus } from "../control/documents.ts";
 import { loadCurrentNative } from "../dataplane/native-sources.ts";
 import { hasSavedTable } from "../dataplane/saved/saved-name.ts";
 import { trimRegularly } from "../dataplane/spare-memory.ts";
+import { CONTROL_SOCKET_NAME } from "../http/socket.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
 import { makeFolder } from "../system/folder.ts";
 import { collectAfterStart } from "../system/garbage.ts";
@@ -224,7 +224,7 @@ export function createActions(early: Early | null): Actions {
   return {
     version,
     program: { script: resolve(process.argv[1] ?? ""), node: process.execPath },
-    readers: async () => (await import("../api/schemas.ts")).readers,
+    readers: async () => (await import("../http/schemas.ts")).readers,
     serve: (config) => serve(config, early),
     agent: async (file) => {
       guardThread("main");

@@ -18,7 +18,6 @@
  *       state folder that cannot be written, are reported and do not end the start.
  */
 import type { Worker } from "node:worker_threads";
-import { CONTROL_SOCKET_NAME } from "../api/socket.ts";
 import { TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { UpgradeStatus } from "../control/documents.ts";
@@ -29,6 +28,7 @@ import { sweepSaved } from "../dataplane/saved/saved.ts";
 import { hasSavedTable } from "../dataplane/saved/saved-name.ts";
 import type { TlsReport } from "../dataplane/threads.ts";
 import { needsTransfer } from "../dataplane/transfer-link.ts";
+import { CONTROL_SOCKET_NAME } from "../http/socket.ts";
 import { CONTROL_BLOCK_STOP } from "../layout/gen/control.ts";
 import type { BoundAddress } from "../system/address.ts";
 import { engineGivesWay } from "../system/priority.ts";

@@ -8,11 +8,11 @@
 import { join } from "node:path";
 import type { Refusal } from "../../src/api/gate.ts";
 import type { Api, MissingListener } from "../../src/api/server.ts";
-import { CONTROL_SOCKET_NAME } from "../../src/api/socket.ts";
-import type { ControlView } from "../../src/api/view.ts";
 import { reasonOf } from "../../src/base/reason.ts";
 import type { NodeConfig } from "../../src/config/node.ts";
 import type { AuditDocument, Status } from "../../src/control/documents.ts";
+import { CONTROL_SOCKET_NAME } from "../../src/http/socket.ts";
+import type { ControlView } from "../../src/http/view.ts";
 import { openAuditFile } from "../../src/io/audit-file.ts";
 import type { ApiCredentials } from "../../src/server/api-credentials.ts";
 import type { Log } from "../../src/telemetry/log.ts";

@@ -12,7 +12,7 @@
  *       others at the same name. Copies of wildcard records are removed with the last challenge
  *       that needs them.
  */
-import { createTurns } from "../../src/api/turns.ts";
+
 import { reasonOf } from "../../src/base/reason.ts";
 import { CHALLENGE_LABEL, challengeName } from "../../src/control/challenge-name.ts";
 import type {
@@ -24,6 +24,7 @@ import type { Memory } from "../../src/dataplane/memory.ts";
 import { Class, Type } from "../../src/dns/iana.ts";
 import type { ResourceRecord } from "../../src/dns/message.ts";
 import { isSubdomain, nameFromText, nameToText, parentName } from "../../src/dns/names.ts";
+import { createTurns } from "../../src/http/turns.ts";
 import {
   type KeptChallenge,
   type KeptRecord,

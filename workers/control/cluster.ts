@@ -4,7 +4,6 @@
  * servers, and requests to the raft thread. Without `node.cluster` it does nothing.
  */
 import { join } from "node:path";
-import { CONTROL_SOCKET_NAME } from "../../src/api/socket.ts";
 import type { NodeConfig } from "../../src/config/node.ts";
 import type { ForcedReply, ForcedWish } from "../../src/control/documents.ts";
 import { type AnswerTotals, createRolloutMeter } from "../../src/control/rollout-figures.ts";
@@ -13,6 +12,7 @@ import { counterBlock } from "../../src/dataplane/memory.ts";
 import type { ReaderInfo } from "../../src/dataplane/threads.ts";
 import { reportOf, targetList } from "../../src/health/agree.ts";
 import type { Outcome } from "../../src/health/types.ts";
+import { CONTROL_SOCKET_NAME } from "../../src/http/socket.ts";
 import {
   COUNTER_FORMERR,
   COUNTER_NAME_ERROR,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Requests to the server that this page comes from. */
-import type { Problem } from "../problem.ts";
+import type { Problem } from "../../http/problem.ts";
 
 /** A reply with another status than 2xx. */
 export class Refusal extends Error {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type AuditedRequest, auditEntry } from "../../../src/api/audit.ts";
-import { jsonReply, problemReply } from "../../../src/api/problem.ts";
+import { jsonReply, problemReply } from "../../../src/http/problem.ts";
 
 const at = new Date(Date.UTC(2026, 10, 22));
 const request: AuditedRequest = {

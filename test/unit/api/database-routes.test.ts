@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { createApp } from "../../../src/api/app.ts";
-import { readers } from "../../../src/api/schemas.ts";
 import type { DatabaseOffer, DatabaseReply } from "../../../src/control/databases.ts";
+import { readers } from "../../../src/http/schemas.ts";
 import { ask, logOf, view } from "./sample.ts";
 
 const sha256 = "0a".repeat(32);

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Reply } from "../../../src/api/problem.ts";
 import { METRICS_MEDIA, routes } from "../../../src/api/routes.ts";
-import { shapes } from "../../../src/api/schemas.ts";
-import type { ControlView, ExplainQuery } from "../../../src/api/view.ts";
 import type { ForcedWish } from "../../../src/control/documents.ts";
+import type { Reply } from "../../../src/http/problem.ts";
+import { shapes } from "../../../src/http/schemas.ts";
+import type { ControlView, ExplainQuery } from "../../../src/http/view.ts";
 import { challenge, records, story, view } from "./sample.ts";
 
 async function call(

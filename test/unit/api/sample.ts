@@ -2,14 +2,14 @@
 /** A small view with one of everything, for the tests of the API and of the command line. */
 import { request } from "node:http";
 import type { ApiLog } from "../../../src/api/app.ts";
+import type { DatabaseReply, DatabaseStatus } from "../../../src/control/databases.ts";
+import { type ChallengeStatus, noUpgrade, type RecordSet } from "../../../src/control/documents.ts";
 import type {
   ControlView,
   ExplainDocument,
   ForcedStatus,
   ZoneStatus,
-} from "../../../src/api/view.ts";
-import type { DatabaseReply, DatabaseStatus } from "../../../src/control/databases.ts";
-import { type ChallengeStatus, noUpgrade, type RecordSet } from "../../../src/control/documents.ts";
+} from "../../../src/http/view.ts";
 import type { FleetQuestion, RolloutDocument } from "../../../src/revision/documents.ts";
 
 export const zone: ZoneStatus = {

@@ -2,8 +2,8 @@
 /** Every verb that asks a server, against the real API behind a real socket. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { readers } from "../../../src/api/schemas.ts";
 import type { Condition, ExplainQuery } from "../../../src/control/documents.ts";
+import { readers } from "../../../src/http/schemas.ts";
 import { story, view, zone } from "../api/sample.ts";
 import { run as runLine, serveView } from "./fake.ts";
 

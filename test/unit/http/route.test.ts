@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as z from "zod";
-import { jsonReply } from "../../../src/api/problem.ts";
-import { route } from "../../../src/api/route.ts";
 import { routes } from "../../../src/api/routes.ts";
-import { view } from "./sample.ts";
+import { jsonReply } from "../../../src/http/problem.ts";
+import { route } from "../../../src/http/route.ts";
+import { view } from "../api/sample.ts";
 
 test("a route sees only queries that are valid, and others are told which parameter is wrong", async () => {
   const row = route({

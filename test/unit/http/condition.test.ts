@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { digestTag, handleIf } from "../../../src/api/condition.ts";
-import { jsonReply } from "../../../src/api/problem.ts";
-import { noQuery, type RouteRow, route } from "../../../src/api/route.ts";
 import { routes } from "../../../src/api/routes.ts";
-import { view } from "./sample.ts";
+import { digestTag, handleIf } from "../../../src/http/condition.ts";
+import { jsonReply } from "../../../src/http/problem.ts";
+import { noQuery, type RouteRow, route } from "../../../src/http/route.ts";
+import { view } from "../api/sample.ts";
 
 const request = {
   query: {},

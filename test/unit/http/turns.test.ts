@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { createTurns } from "../../../src/api/turns.ts";
+import { createTurns } from "../../../src/http/turns.ts";
 
 test("work on one thing goes one after the other, also behind what has failed", async () => {
   const inTurn = createTurns();

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { pageReply } from "../../../src/api/paging.ts";
+import { pageReply } from "../../../src/http/paging.ts";
 
 const read = (rows: readonly string[], cursor: string, limit?: number) => {
   const { document, next = null } = pageReply(rows, (row) => row, { cursor, limit }, "/x");

@@ -6,7 +6,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { freeSocketPath, SOCKET_PATH_MAX } from "../../../src/api/socket.ts";
+import { freeSocketPath, SOCKET_PATH_MAX } from "../../../src/http/socket.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "azimuth-socket-"));
 after(() => rmSync(folder, { recursive: true }));

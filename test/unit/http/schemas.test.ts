@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readers } from "../../../src/api/schemas.ts";
-import { story, view, zone } from "./sample.ts";
+import { readers } from "../../../src/http/schemas.ts";
+import { story, view, zone } from "../api/sample.ts";
 
 /** As another process gets it. */
 const sent = (value: unknown): unknown => JSON.parse(JSON.stringify(value));

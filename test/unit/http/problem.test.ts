@@ -7,7 +7,7 @@ import {
   problemReply,
   rawReply,
   textReply,
-} from "../../../src/api/problem.ts";
+} from "../../../src/http/problem.ts";
 
 test("a problem document has the members of RFC 9457 and its media type", () => {
   const reply = problemReply(404, "There is no zone x.");

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { inSlices, queueWork } from "../../../src/api/work-queue.ts";
+import { inSlices, queueWork } from "../../../src/http/work-queue.ts";
 
 /** Blocks the thread for longer than one slice. */
 function block(ms = 12): void {
