@@ -11,8 +11,8 @@ import { createSecureServer, createServer as createServerHttp2 } from "node:http
 import { createServer as createServerHttps } from "node:https";
 import type { AddressInfo, Server } from "node:net";
 import { join } from "node:path";
-import { protoFile } from "../../src/api/proto.ts";
-import { encodeMessage } from "../../src/api/protobuf.ts";
+import { protoFile } from "../../src/api/grpc/proto.ts";
+import { encodeMessage } from "../../src/api/grpc/protobuf.ts";
 
 const SELECTION = {
   name: "www.example.org",

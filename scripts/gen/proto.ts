@@ -4,8 +4,8 @@
  * that it got first; new ones come last, and those that are gone keep their place.
  */
 import { protoFields } from "../../src/api/gen/proto-fields.ts";
-import { protoFile } from "../../src/api/proto.ts";
-import { protoText } from "../../src/api/proto-text.ts";
+import { protoFile } from "../../src/api/grpc/proto.ts";
+import { protoText } from "../../src/api/grpc/proto-text.ts";
 
 export function files(): Record<string, string> {
   const kept: Record<string, readonly string[]> = { ...protoFields };

@@ -42,7 +42,7 @@ import {
   type Refusal,
   type Refused,
 } from "./gate.ts";
-import { createGrpcServer, type GrpcServer } from "./grpc.ts";
+import { createGrpcServer, type GrpcServer } from "./grpc/server.ts";
 import { isLoopbackAddress } from "./guard.ts";
 import { openApiDocument } from "./openapi.ts";
 import { createPace, plainAddress } from "./pace.ts";

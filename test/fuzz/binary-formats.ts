@@ -2,9 +2,9 @@
 /** The binary formats that we parse ourselves, for parsers.test.ts. */
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
-import { createFrameReader, framed } from "../../src/api/grpc-frames.ts";
-import { protoFile } from "../../src/api/proto.ts";
-import { decodeMessage, encodeMessage } from "../../src/api/protobuf.ts";
+import { createFrameReader, framed } from "../../src/api/grpc/frames.ts";
+import { protoFile } from "../../src/api/grpc/proto.ts";
+import { decodeMessage, encodeMessage } from "../../src/api/grpc/protobuf.ts";
 import { Type } from "../../src/dns/iana.ts";
 import { readMessage } from "../../src/dns/message.ts";
 import { nameFromText } from "../../src/dns/names.ts";

@@ -6,6 +6,8 @@
  * the first table needs.
  */
 import { join } from "node:path";
+import { openAuditFile } from "../../src/api/audit-file.ts";
+import type { ApiCredentials } from "../../src/api/credentials.ts";
 import type { Refusal } from "../../src/api/gate.ts";
 import type { Api, MissingListener } from "../../src/api/server.ts";
 import { reasonOf } from "../../src/base/reason.ts";
@@ -13,8 +15,6 @@ import type { NodeConfig } from "../../src/config/node.ts";
 import type { AuditDocument, Status } from "../../src/control/documents.ts";
 import { CONTROL_SOCKET_NAME } from "../../src/http/socket.ts";
 import type { ControlView } from "../../src/http/view.ts";
-import { openAuditFile } from "../../src/io/audit-file.ts";
-import type { ApiCredentials } from "../../src/server/api-credentials.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Family } from "../../src/telemetry/metrics.ts";
 import type { ConfigurationState } from "./configuration.ts";
@@ -54,7 +54,7 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
     async open(view, onMissing) {
       const [{ startApi }, { createApiCredentials }, { refusals }] = await Promise.all([
         import("../../src/api/server.ts"),
-        import("../../src/server/api-credentials.ts"),
+        import("../../src/api/credentials.ts"),
         import("../../src/api/gate.ts"),
       ]);
       for (const why of refusals) refused.set(why, 0);

@@ -5,12 +5,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { createApiCredentials } from "../../../src/api/credentials.ts";
 import { startApi } from "../../../src/api/server.ts";
 import { askRemote } from "../../../src/cli/client.ts";
 import { NO_ACCESS } from "../../../src/config/node/api.ts";
 import type { AuditDocument } from "../../../src/control/documents.ts";
 import { makeSelfSigned } from "../../../src/net/self-signed.ts";
-import { createApiCredentials } from "../../../src/server/api-credentials.ts";
 import { openRemote } from "../../../src/server/remote.ts";
 import { logOf, view } from "../api/sample.ts";
 

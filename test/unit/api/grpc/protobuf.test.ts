@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { protoFile } from "../../../src/api/proto.ts";
-import { protoMessage } from "../../../src/api/proto-descriptor.ts";
-import { decodeMessage, encodeMessage } from "../../../src/api/protobuf.ts";
+import { protoFile } from "../../../../src/api/grpc/proto.ts";
+import { protoMessage } from "../../../../src/api/grpc/proto-descriptor.ts";
+import { decodeMessage, encodeMessage } from "../../../../src/api/grpc/protobuf.ts";
 
 const inner = protoMessage("Inner", { text: [1, "string"], whole: [300, "int64"] });
 const message = protoMessage("Outer", {

@@ -19,12 +19,12 @@ import {
   type IncomingHttpHeaders,
   type ServerHttp2Stream,
 } from "node:http2";
-import { problemReply } from "../http/problem.ts";
-import type { Caller } from "./access.ts";
-import type { Recorder } from "./carry-out.ts";
-import type { Refused } from "./gate.ts";
-import type { GrpcMethod } from "./grpc-methods.ts";
-import { endCode, endWith, GRPC_MEDIA, type StreamLimits, UNIMPLEMENTED } from "./grpc-stream.ts";
+import { problemReply } from "../../http/problem.ts";
+import type { Caller } from "../access.ts";
+import type { Recorder } from "../carry-out.ts";
+import type { Refused } from "../gate.ts";
+import type { GrpcMethod } from "./methods.ts";
+import { endCode, endWith, GRPC_MEDIA, type StreamLimits, UNIMPLEMENTED } from "./stream.ts";
 
 export interface GrpcOptions extends Recorder, StreamLimits {
   /** Lets in or refuses. */
@@ -52,7 +52,7 @@ export function createGrpcServer(options: GrpcOptions): GrpcServer {
   let methods: ReadonlyMap<string, GrpcMethod> | null = null;
   // Loaded for the first request: it takes longer than the rest of the server, and most have none.
   const load = async (): Promise<ReadonlyMap<string, GrpcMethod>> => {
-    const { createMethods } = await import("./grpc-methods.ts");
+    const { createMethods } = await import("./methods.ts");
     methods ??= createMethods(options);
     return methods;
   };

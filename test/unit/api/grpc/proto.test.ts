@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { protoFile } from "../../../src/api/proto.ts";
-import { protoText } from "../../../src/api/proto-text.ts";
-import { routes } from "../../../src/api/routes.ts";
+import { protoFile } from "../../../../src/api/grpc/proto.ts";
+import { protoText } from "../../../../src/api/grpc/proto-text.ts";
+import { routes } from "../../../../src/api/routes.ts";
 
 test("each route without a file is a method, and no two fields of a message have the same number", () => {
   const { messages, methods } = protoFile();

@@ -5,9 +5,9 @@ import { mkdtempSync, readdirSync, rmSync, statSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { createApiCredentials } from "../../../src/api/credentials.ts";
 import { NO_ACCESS } from "../../../src/config/node/api.ts";
 import { makeSelfSigned } from "../../../src/net/self-signed.ts";
-import { createApiCredentials } from "../../../src/server/api-credentials.ts";
 
 function open(t: TestContext) {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-credentials-"));

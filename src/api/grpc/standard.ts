@@ -6,12 +6,12 @@
  * https://github.com/grpc/grpc-proto: grpc/health/v1/health.proto, grpc/reflection/v1/reflection.proto
  */
 import type { ServerHttp2Stream } from "node:http2";
-import { problemReply } from "../http/problem.ts";
-import { framed } from "./grpc-frames.ts";
-import { begin, endWith, sendOne } from "./grpc-stream.ts";
+import { problemReply } from "../../http/problem.ts";
+import { framed } from "./frames.ts";
 import { PROTO_PACKAGE, PROTO_SERVICE, type ProtoFile } from "./proto.ts";
 import { healthDescriptor, protoDescriptor, protoMessage } from "./proto-descriptor.ts";
 import { decodeMessage, encodeMessage } from "./protobuf.ts";
+import { begin, endWith, sendOne } from "./stream.ts";
 
 export const HEALTH = "grpc.health.v1.Health";
 /** Equal but for their names; older clients know the second one only. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { statusText } from "../../../src/api/grpc-stream.ts";
+import { statusText } from "../../../../src/api/grpc/stream.ts";
 
 test("a long refusal keeps its beginning, and says how many reasons follow", () => {
   const reasons = Array.from({ length: 1500 }, (_, i) => `endpoint ${i} is „wrong“`);

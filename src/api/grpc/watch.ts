@@ -11,7 +11,7 @@
  *       keep its stream.
  */
 import type { ServerHttp2Stream } from "node:http2";
-import type { ControlView } from "../http/view.ts";
+import type { ControlView } from "../../http/view.ts";
 
 /** At a time, of all clients. */
 const WATCHES_MAX = 100;

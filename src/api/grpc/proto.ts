@@ -11,10 +11,10 @@
  * the message Text.
  */
 import * as z from "zod";
-import type { RouteRow } from "../http/route.ts";
-import { shapes } from "../http/schemas.ts";
-import { protoFields } from "./gen/proto-fields.ts";
-import { routes } from "./routes.ts";
+import type { RouteRow } from "../../http/route.ts";
+import { shapes } from "../../http/schemas.ts";
+import { protoFields } from "../gen/proto-fields.ts";
+import { routes } from "../routes.ts";
 
 export type ProtoScalar = "string" | "int64" | "double" | "bool" | "bytes" | "int32";
 

@@ -4,7 +4,7 @@ import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { AUDIT_NAME, openAuditFile } from "../../../src/io/audit-file.ts";
+import { AUDIT_NAME, openAuditFile } from "../../../src/api/audit-file.ts";
 
 const entry = (operation: string) => ({
   ...{ at: "2026-11-22T10:00:00.000Z", who: "ops", from: "192.0.2.1", operation },

@@ -14,8 +14,6 @@ import { existsSync } from "node:fs";
 import { hostname, networkInterfaces } from "node:os";
 import { join } from "node:path";
 import type { TlsOptions } from "node:tls";
-import { type AccessRules, type Caller, DEFAULT_RULES } from "../api/access.ts";
-import type { Access } from "../api/app.ts";
 import { reasonOf } from "../base/reason.ts";
 import { type ApiAccess, hasReporter, NO_ACCESS } from "../config/node/api.ts";
 import type { ApiCertificate } from "../control/documents.ts";
@@ -24,6 +22,8 @@ import { type LoadedTls, loadPem, loadTls, PEM_SIZE_MAX } from "../net/tls-files
 import { createTokens } from "../net/token-file.ts";
 import { writePieces } from "../state/zone-file.ts";
 import { readRegular } from "../system/file.ts";
+import { type AccessRules, type Caller, DEFAULT_RULES } from "./access.ts";
+import type { Access } from "./app.ts";
 
 /** Names in the state folder. */
 const API_CERTIFICATE_NAME = "api.crt";

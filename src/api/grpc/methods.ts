@@ -1,22 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The methods of gRPC: one for each route, Watch, health and reflection. */
 import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
-import { PROBLEM_MEDIA, problemReply, type Reply } from "../http/problem.ts";
-import type { RouteRow } from "../http/route.ts";
-import { BUSY, queueWork } from "../http/work-queue.ts";
-import type { Caller } from "./access.ts";
-import { carryOut } from "./carry-out.ts";
-import type { GrpcOptions } from "./grpc.ts";
-import { framed } from "./grpc-frames.ts";
-import {
-  checkHealth,
-  createReflection,
-  HEALTH,
-  REFLECTIONS,
-  watchHealth,
-} from "./grpc-standard.ts";
-import { begin, endWith, readMessages, sendOne } from "./grpc-stream.ts";
-import { createWatches } from "./grpc-watch.ts";
+import { PROBLEM_MEDIA, problemReply, type Reply } from "../../http/problem.ts";
+import type { RouteRow } from "../../http/route.ts";
+import { BUSY, queueWork } from "../../http/work-queue.ts";
+import type { Caller } from "../access.ts";
+import { carryOut } from "../carry-out.ts";
+import { framed } from "./frames.ts";
 import {
   PROTO_PACKAGE,
   PROTO_SERVICE,
@@ -25,6 +15,10 @@ import {
   protoFile,
 } from "./proto.ts";
 import { decodeMessage, encodeMessage } from "./protobuf.ts";
+import type { GrpcOptions } from "./server.ts";
+import { checkHealth, createReflection, HEALTH, REFLECTIONS, watchHealth } from "./standard.ts";
+import { begin, endWith, readMessages, sendOne } from "./stream.ts";
+import { createWatches } from "./watch.ts";
 
 export interface Call {
   readonly stream: ServerHttp2Stream;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** One call of gRPC on its HTTP/2 stream: reads its messages, and ends it with a status. */
 import type { ServerHttp2Stream } from "node:http2";
-import { type Problem, problemReply, type Reply } from "../http/problem.ts";
-import { createFrameReader, framed } from "./grpc-frames.ts";
+import { type Problem, problemReply, type Reply } from "../../http/problem.ts";
+import { createFrameReader, framed } from "./frames.ts";
 
 export const GRPC_MEDIA = "application/grpc";
 export const UNIMPLEMENTED = 12;

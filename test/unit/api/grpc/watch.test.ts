@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import type { ServerHttp2Stream } from "node:http2";
 import { test } from "node:test";
-import { createWatches } from "../../../src/api/grpc-watch.ts";
-import { createTransitionRing } from "../../../src/telemetry/transitions.ts";
-import { view } from "./sample.ts";
+import { createWatches } from "../../../../src/api/grpc/watch.ts";
+import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
+import { view } from "../sample.ts";
 
 test("W1: a slow client gets the rest when it has taken what was sent", () => {
   const ring = createTransitionRing();
