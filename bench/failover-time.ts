@@ -15,10 +15,10 @@ import { mkdirSync } from "node:fs";
 import { loadavg } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { askServer, type Method } from "../src/cli/client.ts";
 import type { EndpointStatus } from "../src/control/documents.ts";
 import { isMessage, readMessage } from "../src/dns/message.ts";
 import { CONTROL_SOCKET_NAME } from "../src/http/socket.ts";
+import { askServer, type Method } from "../src/terminal/client.ts";
 import {
   clientsOf,
   machinesOf,

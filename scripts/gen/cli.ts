@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page of the command line from its verbs, and the description of the API from its routes. */
 import { openApiDocument } from "../../src/api/openapi.ts";
-import type { ArgumentRow, OptionRow, VerbRow } from "../../src/cli/verb-rows.ts";
+import type { ArgumentRow, OptionRow, VerbRow } from "../../src/terminal/verb-rows.ts";
 import { exitRows, verbGroups, verbs } from "../../src/cli/verbs.ts";
 
 const PAGE = "<!-- Generated from src/cli/verbs.ts by scripts/gen.ts. Not edited. -->\n\n";

@@ -9,11 +9,11 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { type AgentLog, createTroubles } from "../agent/log.ts";
-import { askServer } from "../cli/client.ts";
 import type { AnycastConfig } from "../config/node/anycast.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { AnycastOrder } from "../control/documents.ts";
 import { CONTROL_SOCKET_NAME } from "../http/socket.ts";
+import { askServer } from "../terminal/client.ts";
 import {
   type Decision,
   decide,

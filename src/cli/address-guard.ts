@@ -7,9 +7,9 @@
  */
 import type { RevisionFiles } from "../revision/documents.ts";
 import { SHARED_CONFIG_NAME } from "../revision/revision.ts";
-import type { LossWish } from "./actions.ts";
-import { request, type ServerContext } from "./request.ts";
-import { printable } from "./table.ts";
+import type { LossWish } from "../terminal/actions.ts";
+import { request, type ServerContext } from "../terminal/request.ts";
+import { printable } from "../terminal/table.ts";
 
 export interface GuardOptions {
   readonly keepAddresses?: true;

@@ -5,8 +5,8 @@
  * All three shells use one table, which lists the words that may follow others. If it has none, the
  * shell completes file names.
  */
-import type { OptionRow } from "./verb-rows.ts";
-import { completionShells, importSources } from "./verb-rows.ts";
+import type { OptionRow } from "../terminal/verb-rows.ts";
+import { completionShells, importSources } from "../terminal/verb-rows.ts";
 import { verbGroups, verbs } from "./verbs.ts";
 
 export type Shell = (typeof completionShells)[number];

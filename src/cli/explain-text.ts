@@ -5,7 +5,15 @@
  * reply.
  */
 import type { ExplainDocument } from "../control/documents.ts";
-import { type Cell, cell, listText, paint, printable, type Style, tableText } from "./table.ts";
+import {
+  type Cell,
+  cell,
+  listText,
+  paint,
+  printable,
+  type Style,
+  tableText,
+} from "../terminal/table.ts";
 
 type Steering = NonNullable<ExplainDocument["steering"]>;
 type Candidate = Steering["candidates"][number];

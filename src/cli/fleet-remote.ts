@@ -15,8 +15,8 @@ import {
   type RevisionFiles,
 } from "../revision/documents.ts";
 import type { FileDigest, Revision } from "../revision/revision.ts";
-import type { Readers } from "./actions.ts";
-import { askRemote, type Method, type RemoteServer, type ServerReply } from "./client.ts";
+import type { Readers } from "../terminal/actions.ts";
+import { askRemote, type Method, type RemoteServer, type ServerReply } from "../terminal/client.ts";
 
 type Ask = (
   method: Method,

@@ -2,9 +2,9 @@
 /** Documents of a cluster as text for people. */
 import type { FleetDocument, FleetMember, HistoryRow } from "../revision/documents.ts";
 import type { DiffLine } from "../revision/text-diff.ts";
+import { type Cell, cell, paint, type Style, tableText } from "../terminal/table.ts";
 import { followingText, subscribersText } from "./follow-text.ts";
 import { differenceLines, localForcedLines, warningLines } from "./served-text.ts";
-import { type Cell, cell, paint, type Style, tableText } from "./table.ts";
 
 const ROLES: Readonly<Record<FleetMember["role"], Style>> = {
   leader: "good",

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for clusters, which are servers that share one configuration. */
-import { type OptionRow, ofServer, type VerbRow } from "./verb-rows.ts";
+import { type OptionRow, ofServer, type VerbRow } from "../terminal/verb-rows.ts";
 
 const yes: OptionRow = { flags: "-y, --yes", doc: "Do not ask." };
 const reason: OptionRow = { flags: "--reason <text>", doc: "Reason, which `history` shows." };

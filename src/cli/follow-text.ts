@@ -3,7 +3,7 @@
 import type { FleetDocument } from "../revision/documents.ts";
 import { progressOf } from "../revision/progress.ts";
 import type { FollowingDocument, SubscriberDocument } from "../revision/subscribers.ts";
-import { type Cell, cell, tableText } from "./table.ts";
+import { type Cell, cell, tableText } from "../terminal/table.ts";
 
 /** Rows that are shown; JSON has all. */
 const SHOWN_MAX = 40;

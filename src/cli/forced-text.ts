@@ -10,9 +10,9 @@
 import type { EndpointStatus, ForcedResult, ForcedStatus } from "../control/documents.ts";
 import { downForText } from "../control/endpoint-status.ts";
 import { SERVER, sourceText } from "../control/forced.ts";
-import { loadLines, unknownLoadLines } from "./load-text.ts";
-import { countsCell, endpointsText, state } from "./status-text.ts";
-import { type Cell, cell, paint, printable, tableText } from "./table.ts";
+import { loadLines, unknownLoadLines } from "../terminal/load-text.ts";
+import { countsCell, endpointsText, state } from "../terminal/status-text.ts";
+import { type Cell, cell, paint, printable, tableText } from "../terminal/table.ts";
 
 /** Names of regions or policies that are shown before the rest is a number. */
 const NAMES_SHOWN = 6;

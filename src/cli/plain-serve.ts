@@ -3,10 +3,10 @@
  * `azimuth serve` with at most a configuration, without the parser of the command line: to build that
  * with all its verbs would delay the first answer of every start.
  */
-import type { Actions } from "./actions.ts";
-import { chooseConfig } from "./config-path.ts";
-import { reportFailure } from "./failure.ts";
-import { processTerminal, type Terminal } from "./terminal.ts";
+import type { Actions } from "../terminal/actions.ts";
+import { chooseConfig } from "../terminal/config-path.ts";
+import { reportFailure } from "../terminal/failure.ts";
+import { processTerminal, type Terminal } from "../terminal/terminal.ts";
 
 /**
  * Serves, and gives the exit code; null if `args`, those behind the verb, say more, or something that

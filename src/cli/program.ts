@@ -16,15 +16,20 @@ import { unreachable } from "../base/assert.ts";
 import type { ExplainQuery, ZoneAction } from "../control/documents.ts";
 import type { ForcedAction } from "../control/forced-order.ts";
 import { parseMoment } from "../resource/moment.ts";
+import type { Actions } from "../terminal/actions.ts";
+import { chooseConfig } from "../terminal/config-path.ts";
+import { jsonText, type VerbContext } from "../terminal/context.ts";
+import { reportFailure } from "../terminal/failure.ts";
+import { chooseRemote } from "../terminal/remote.ts";
+import { type ServerContext } from "../terminal/request.ts";
+import { printable } from "../terminal/table.ts";
+import { type ColourWish, processTerminal, type Terminal } from "../terminal/terminal.ts";
+import type { ExampleRow, OptionRow, VerbRow } from "../terminal/verb-rows.ts";
+import { exitCodes, importSources } from "../terminal/verb-rows.ts";
+import { checks } from "../terminal/words.ts";
 import { valueLast } from "./acme-verbs.ts";
-import type { Actions } from "./actions.ts";
 import { completionScript, type Shell } from "./completion.ts";
-import { chooseConfig } from "./config-path.ts";
-import { jsonText, type VerbContext } from "./context.ts";
 import type { databaseVerbs } from "./database-verbs.ts";
-import { reportFailure } from "./failure.ts";
-import { chooseRemote } from "./remote.ts";
-import { type ServerContext } from "./request.ts";
 import { runAcmeAdd, runAcmeList, runAcmeRemove } from "./run-acme.ts";
 import {
   type ClusterOptions,
@@ -62,10 +67,6 @@ import {
   runZoneDiff,
   runZoneDump,
 } from "./run-zone.ts";
-import { printable } from "./table.ts";
-import { type ColourWish, processTerminal, type Terminal } from "./terminal.ts";
-import type { ExampleRow, OptionRow, VerbRow } from "./verb-rows.ts";
-import { exitCodes, importSources } from "./verb-rows.ts";
 import {
   exitRows,
   helpHeadings,
@@ -74,7 +75,6 @@ import {
   verbGroups,
   verbs,
 } from "./verbs.ts";
-import { checks } from "./words.ts";
 
 /** All options of all verbs, as commander hands them over. */
 interface Options extends ClusterOptions {

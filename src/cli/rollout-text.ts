@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A rollout as text for people. */
 import type { RolloutDocument } from "../revision/documents.ts";
+import { type Cell, cell, paint, printable, tableText } from "../terminal/table.ts";
 import { timeText } from "./fleet-text.ts";
-import { type Cell, cell, paint, printable, tableText } from "./table.ts";
 
 /** What clients get of a revision that changes no policy. */
 export const NOT_STAGED =

@@ -6,9 +6,12 @@
 import { unreachable } from "../base/assert.ts";
 import { parseDuration } from "../control/forced-order.ts";
 import type { MoveWish, RolloutDocument, StagesWish } from "../revision/documents.ts";
-import { jsonText } from "./context.ts";
+import { jsonText } from "../terminal/context.ts";
+import type { ServerContext } from "../terminal/request.ts";
+import { isColoured } from "../terminal/terminal.ts";
+import { exitCodes } from "../terminal/verb-rows.ts";
+import { parseStages } from "../terminal/words.ts";
 import type { fleetVerbs } from "./fleet-verbs.ts";
-import type { ServerContext } from "./request.ts";
 import { rolloutText } from "./rollout-text.ts";
 import {
   ask,
@@ -23,9 +26,6 @@ import {
   watch,
   watchStage,
 } from "./run-fleet.ts";
-import { isColoured } from "./terminal.ts";
-import { exitCodes } from "./verb-rows.ts";
-import { parseStages } from "./words.ts";
 
 export type FleetVerbName = (typeof fleetVerbs)[number]["name"];
 

@@ -8,13 +8,13 @@
 
 import { type Fault, hasError } from "../base/faults.ts";
 import type { ExplainDocument } from "../control/documents.ts";
-import type { CheckReport, Refusal } from "./actions.ts";
-import { jsonText, tellFaults, type VerbContext } from "./context.ts";
+import type { CheckReport, Refusal } from "../terminal/actions.ts";
+import { jsonText, tellFaults, type VerbContext } from "../terminal/context.ts";
+import { faultsDocument, reportFaults } from "../terminal/report.ts";
+import { printable } from "../terminal/table.ts";
+import { isColoured } from "../terminal/terminal.ts";
+import { exitCodes, type ImportSource } from "../terminal/verb-rows.ts";
 import { explainText } from "./explain-text.ts";
-import { faultsDocument, reportFaults } from "./report.ts";
-import { printable } from "./table.ts";
-import { isColoured } from "./terminal.ts";
-import { exitCodes, type ImportSource } from "./verb-rows.ts";
 
 export async function runCheck(context: VerbContext, config: string): Promise<number> {
   const { terminal } = context;

@@ -19,16 +19,16 @@ import { conditionOf, progressOf } from "../revision/progress.ts";
 import type { FileDigest } from "../revision/revision.ts";
 import { busyText } from "../revision/rollout.ts";
 import { diffTexts } from "../revision/text-diff.ts";
+import { jsonText, tellFaults } from "../terminal/context.ts";
+import type { ServerContext } from "../terminal/request.ts";
+import { printable } from "../terminal/table.ts";
+import { isColoured } from "../terminal/terminal.ts";
+import { exitCodes } from "../terminal/verb-rows.ts";
 import { type GuardOptions, guardAddresses } from "./address-guard.ts";
-import { jsonText, tellFaults } from "./context.ts";
 import { askFleetRemote } from "./fleet-remote.ts";
 import { diffText, fleetText, historyText } from "./fleet-text.ts";
-import type { ServerContext } from "./request.ts";
 import { NOT_STAGED, rolloutText } from "./rollout-text.ts";
 import { differenceLines, inForceLines, obstacleLines } from "./served-text.ts";
-import { printable } from "./table.ts";
-import { isColoured } from "./terminal.ts";
-import { exitCodes } from "./verb-rows.ts";
 
 export interface ChangeOptions extends GuardOptions {
   readonly yes?: true;

@@ -8,13 +8,13 @@
  */
 
 import type { ExplainQuery, ZoneStatus } from "../control/documents.ts";
-import { jsonText } from "./context.ts";
+import { jsonText } from "../terminal/context.ts";
+import { ask, fetchDocument, type ServerContext, zonePath } from "../terminal/request.ts";
+import { auditText, statusText, transitionsText, zonesText } from "../terminal/status-text.ts";
+import { printable } from "../terminal/table.ts";
+import { exitCodes } from "../terminal/verb-rows.ts";
 import { explainText } from "./explain-text.ts";
 import { forcedLines } from "./forced-text.ts";
-import { ask, fetchDocument, type ServerContext, zonePath } from "./request.ts";
-import { auditText, statusText, transitionsText, zonesText } from "./status-text.ts";
-import { printable } from "./table.ts";
-import { exitCodes } from "./verb-rows.ts";
 import { zoneText } from "./zone-text.ts";
 
 export function runStatus(context: ServerContext): Promise<number> {

@@ -7,11 +7,11 @@
  * continue.
  */
 import type { HistoryPoint } from "../control/documents.ts";
-import { jsonText } from "./context.ts";
-import { fetchDocument, type ServerContext, tellForeign } from "./request.ts";
-import { isColoured } from "./terminal.ts";
+import { jsonText } from "../terminal/context.ts";
+import { fetchDocument, type ServerContext, tellForeign } from "../terminal/request.ts";
+import { isColoured } from "../terminal/terminal.ts";
+import { exitCodes } from "../terminal/verb-rows.ts";
 import { type Top, topText } from "./top-text.ts";
-import { exitCodes } from "./verb-rows.ts";
 
 /** From one look to the next. */
 const EVERY_MS = 2000;

@@ -1,10 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands `what-if` and `test`: they try a configuration and print the result. */
-import type { Refusal, TestReport, WhatIfCase, WhatIfReport, WhatIfWish } from "./actions.ts";
-import { jsonText, tellFaults, type VerbContext } from "./context.ts";
-import { type Cell, cell, paint, printable, tableText } from "./table.ts";
-import { isColoured } from "./terminal.ts";
-import { exitCodes } from "./verb-rows.ts";
+import type {
+  Refusal,
+  TestReport,
+  WhatIfCase,
+  WhatIfReport,
+  WhatIfWish,
+} from "../terminal/actions.ts";
+import { jsonText, tellFaults, type VerbContext } from "../terminal/context.ts";
+import { type Cell, cell, paint, printable, tableText } from "../terminal/table.ts";
+import { isColoured } from "../terminal/terminal.ts";
+import { exitCodes } from "../terminal/verb-rows.ts";
 
 /** Names that a heading lists; of more it gives the number. */
 const NAMES_MAX = 3;

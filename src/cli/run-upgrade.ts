@@ -7,10 +7,10 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { UpgradeStatus } from "../control/documents.ts";
-import { jsonText } from "./context.ts";
-import { request, type ServerContext, tellForeign, tellRefusal } from "./request.ts";
-import { printable } from "./table.ts";
-import { exitCodes } from "./verb-rows.ts";
+import { jsonText } from "../terminal/context.ts";
+import { request, type ServerContext, tellForeign, tellRefusal } from "../terminal/request.ts";
+import { printable } from "../terminal/table.ts";
+import { exitCodes } from "../terminal/verb-rows.ts";
 
 const PATH = "/api/v1/upgrade";
 const LOOK_MS = 100;

@@ -8,13 +8,19 @@
  */
 import { hasError } from "../base/faults.ts";
 import type { ZoneAction, ZoneStatus } from "../control/documents.ts";
-import type { ZoneDiffReport } from "./actions.ts";
-import { jsonText, tellFaults, type VerbContext } from "./context.ts";
-import { faultsDocument, reportFaults } from "./report.ts";
-import { ask, fetchDocument, type ServerContext, tellForeign, zonePath } from "./request.ts";
-import { paint, printable } from "./table.ts";
-import { isColoured } from "./terminal.ts";
-import { exitCodes } from "./verb-rows.ts";
+import type { ZoneDiffReport } from "../terminal/actions.ts";
+import { jsonText, tellFaults, type VerbContext } from "../terminal/context.ts";
+import { faultsDocument, reportFaults } from "../terminal/report.ts";
+import {
+  ask,
+  fetchDocument,
+  type ServerContext,
+  tellForeign,
+  zonePath,
+} from "../terminal/request.ts";
+import { paint, printable } from "../terminal/table.ts";
+import { isColoured } from "../terminal/terminal.ts";
+import { exitCodes } from "../terminal/verb-rows.ts";
 import { steeredText } from "./zone-text.ts";
 
 /** A zone, and a file that may be its text; the path is absolute. */

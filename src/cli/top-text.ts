@@ -9,8 +9,8 @@ import type {
   StatusDocument,
   TransitionDocument,
 } from "../control/documents.ts";
-import { countsCell, state } from "./status-text.ts";
-import { cell, paint, tableText } from "./table.ts";
+import { countsCell, state } from "../terminal/status-text.ts";
+import { cell, paint, tableText } from "../terminal/table.ts";
 
 export interface Top {
   readonly status: StatusDocument;

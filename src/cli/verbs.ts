@@ -5,11 +5,6 @@
  */
 
 import { UPGRADE_WAIT_SECS } from "../control/documents.ts";
-import { acmeGroup, acmeVerbs } from "./acme-verbs.ts";
-import { databaseGroup, databaseVerbs } from "./database-verbs.ts";
-import { fleetVerbs } from "./fleet-verbs.ts";
-import { forcedVerbs, forceGroup, subjectArgument } from "./forced-verbs.ts";
-import { trialVerbs } from "./trial-verbs.ts";
 import {
   color,
   config,
@@ -19,7 +14,12 @@ import {
   json,
   ofServer,
   type VerbRow,
-} from "./verb-rows.ts";
+} from "../terminal/verb-rows.ts";
+import { acmeGroup, acmeVerbs } from "./acme-verbs.ts";
+import { databaseGroup, databaseVerbs } from "./database-verbs.ts";
+import { fleetVerbs } from "./fleet-verbs.ts";
+import { forcedVerbs, forceGroup, subjectArgument } from "./forced-verbs.ts";
+import { trialVerbs } from "./trial-verbs.ts";
 import { zoneGroup, zonesRow, zoneVerbs } from "./zone-verbs.ts";
 
 export const exitRows: readonly (readonly [number, string])[] = [

@@ -13,7 +13,7 @@ import {
   type OptionRow,
   ofServer,
   type VerbRow,
-} from "./verb-rows.ts";
+} from "../terminal/verb-rows.ts";
 
 /** What the words after `zone` have in common. */
 export const zoneGroup = {

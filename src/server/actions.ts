@@ -11,8 +11,6 @@ import { dirname, join, resolve } from "node:path";
 import { Breach } from "../base/assert.ts";
 import type { Fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
-import type { Actions } from "../cli/actions.ts";
-import { exitCodes } from "../cli/verb-rows.ts";
 import { isLoopback, listenText } from "../config/listen.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { UpgradeStatus } from "../control/documents.ts";
@@ -27,6 +25,8 @@ import { version } from "../system/version.ts";
 import { guardThread } from "../telemetry/guard.ts";
 import { createLog } from "../telemetry/log.ts";
 import { logLine, writeStderr } from "../telemetry/stderr.ts";
+import type { Actions } from "../terminal/actions.ts";
+import { exitCodes } from "../terminal/verb-rows.ts";
 import { untilReleased } from "./claim.ts";
 import { type Early } from "./early.ts";
 import { isAlive, threadEntries } from "./entries.ts";
@@ -116,7 +116,7 @@ async function readConfiguration(file: string, early: Early | null = null): Prom
 
 async function tellFaults(faults: readonly Fault[]): Promise<void> {
   if (faults.length === 0) return;
-  const { reportFaults, wantsColour } = await import("../cli/report.ts");
+  const { reportFaults, wantsColour } = await import("../terminal/report.ts");
   const colour = wantsColour(process.stderr, process.env);
   writeStderr(reportFaults(faults, { colour, folder: process.cwd() }));
 }

@@ -18,7 +18,6 @@ import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { hasError, severityOf } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
-import type { DatabaseOutcome, WhatIfReport } from "../cli/actions.ts";
 import type { DatabaseConfig } from "../config/node/databases.ts";
 import { databaseIn } from "../io/database-archive.ts";
 import {
@@ -38,6 +37,7 @@ import { type Downloaded, type DownloadWish, download, type Version } from "../n
 import { readToken } from "../net/token-file.ts";
 import { beginZoneFile } from "../state/zone-file.ts";
 import { FILE_SIZE_MAX } from "../system/file.ts";
+import type { DatabaseOutcome, WhatIfReport } from "../terminal/actions.ts";
 import { whatIf } from "./what-if.ts";
 
 /** The largest databases have a gigabyte or two: minutes on a slow line. */

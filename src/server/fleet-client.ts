@@ -8,7 +8,6 @@ import { connect } from "node:net";
 import { dirname, isAbsolute, join, relative, resolve } from "node:path";
 import { reasonOf } from "../base/reason.ts";
 import { textOf } from "../base/text.ts";
-import type { Refusal, SharedFiles } from "../cli/actions.ts";
 import { loadConfig } from "../config/load.ts";
 import { readConfig } from "../config/read-text.ts";
 import { withoutNode } from "../config/shared.ts";
@@ -24,6 +23,7 @@ import {
 } from "../revision/revision.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
 import { readRegular } from "../system/file.ts";
+import type { Refusal, SharedFiles } from "../terminal/actions.ts";
 import { lookAhead } from "../zone/ahead.ts";
 import { serverIn } from "./claim.ts";
 

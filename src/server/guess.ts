@@ -7,10 +7,10 @@
 import { statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { textOf } from "../base/text.ts";
-import { CONFIG_PLACES } from "../cli/verb-rows.ts";
 import { nodeSection } from "../config/node/section.ts";
 import { readConfig } from "../config/read-text.ts";
 import { hasSavedTable } from "../dataplane/saved/saved-name.ts";
+import { CONFIG_PLACES } from "../terminal/verb-rows.ts";
 
 /** As in config/schema.ts, which is not imported here, since it takes long: a test compares. */
 const DEFAULTS = { state: "./state", tableMiB: 1024 } as const;

@@ -6,7 +6,6 @@
 import { lchownSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { type Fault, hasError } from "../base/faults.ts";
-import type { CheckReport, CompileReport, Refusal } from "../cli/actions.ts";
 import { byPlace, loadConfig } from "../config/load.ts";
 import { salvageNode } from "../config/salvage.ts";
 import type { ExplainDocument, ExplainQuery } from "../control/documents.ts";
@@ -18,6 +17,7 @@ import { publishTable } from "../dataplane/saved/saved.ts";
 import { SAVED_TABLE_NAME } from "../dataplane/saved/saved-name.ts";
 import { makeFolder } from "../system/folder.ts";
 import { digestText } from "../table/digest.ts";
+import type { CheckReport, CompileReport, Refusal } from "../terminal/actions.ts";
 import { adviceOn } from "./advice.ts";
 import { serverIn } from "./claim.ts";
 import { compileAll } from "./compiled.ts";

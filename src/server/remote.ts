@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the files that the command line needs to connect to a server on another machine. */
 import { X509Certificate } from "node:crypto";
-import type { RemoteServer } from "../cli/client.ts";
-import type { RemoteWish } from "../cli/remote.ts";
 import { systemAuthorities } from "../net/authorities.ts";
 import { PEM_SIZE_MAX } from "../net/tls-files.ts";
 import { readToken } from "../net/token-file.ts";
 import { readRegular } from "../system/file.ts";
+import type { RemoteServer } from "../terminal/client.ts";
+import type { RemoteWish } from "../terminal/remote.ts";
 
 /** A text says which file cannot be used, and holds nothing of it. */
 export async function openRemote({

@@ -11,7 +11,6 @@ import { tmpdir } from "node:os";
 import { dirname, join, relative, resolve } from "node:path";
 import { hasError } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
-import type { LossWish, Refusal } from "../cli/actions.ts";
 import { readZone } from "../compile/zone.ts";
 import { expandFolders } from "../config/folders.ts";
 import { parseYaml } from "../config/yaml.ts";
@@ -32,6 +31,7 @@ import { decodeState } from "../resource/decode.ts";
 import { applyPeriods } from "../resource/periods.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
 import { isInside, SHARED_CONFIG_NAME } from "../revision/revision.ts";
+import type { LossWish, Refusal } from "../terminal/actions.ts";
 import { lookAhead } from "../zone/ahead.ts";
 import { findRRset } from "../zone/owner-index.ts";
 

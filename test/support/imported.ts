@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { parse } from "yaml";
-import type { ImportSource } from "../../src/cli/verb-rows.ts";
 import { Type } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import type { BoundAddress } from "../../src/system/address.ts";
+import type { ImportSource } from "../../src/terminal/verb-rows.ts";
 import { runAzimuth, type Site, startProcess, until } from "./daemon.ts";
 import { askUdp } from "./daemon-client.ts";
 import type { SharedKey } from "./primaries.ts";

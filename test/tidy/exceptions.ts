@@ -45,7 +45,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/server/listener-watch.ts": "test/slow/addresses.test.ts adds and removes addresses",
   "src/zone/strict.ts": "test/unit/server/offline-released.test.ts has a zone for each warning",
   "workers/control/kept-forced.ts": "test/e2e/threads.test.ts ends the thread after a drain",
-  "src/cli/words.ts": "test/unit/cli/program.test.ts gives wrong words",
+  "src/terminal/words.ts": "test/unit/cli/program.test.ts gives wrong words",
   "src/cli/database-verbs.ts": "rows; test/unit/cli/verbs.test.ts checks those of all verbs",
   "src/config/node/schema-databases.ts": "rows; test/unit/config/node/databases.test.ts reads them",
   "workers/databases/index.ts": "a thread entry; test/e2e/reload.test.ts runs it",

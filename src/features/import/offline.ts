@@ -3,11 +3,11 @@
 import { isUtf8 } from "node:buffer";
 import { resolve } from "node:path";
 import { encodingOf, textOf } from "../../base/text.ts";
-import type { ImportReport } from "../../cli/actions.ts";
-import type { ImportSource } from "../../cli/verb-rows.ts";
 import type { WalkedDatabase } from "../../geo/types.ts";
 import { readMmdb } from "../../mmdb/mmdb.ts";
 import { readRegular } from "../../system/file.ts";
+import type { ImportReport } from "../../terminal/actions.ts";
+import type { ImportSource } from "../../terminal/verb-rows.ts";
 import { importBind } from "./bind/convert.ts";
 import type { Imported, ReadText } from "./draft.ts";
 import { writeImported } from "./files.ts";

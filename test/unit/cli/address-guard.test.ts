@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Actions } from "../../../src/cli/actions.ts";
+import type { Actions } from "../../../src/terminal/actions.ts";
 import { run } from "./fake.ts";
 import { clusterOf } from "./fake-cluster.ts";
 

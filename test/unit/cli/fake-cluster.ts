@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A cluster that answers the command line without servers. */
 import { hash } from "node:crypto";
-import type { Actions } from "../../../src/cli/actions.ts";
 import type {
   FleetDocument,
   FleetQuestion,
@@ -9,6 +8,7 @@ import type {
   RolloutDocument,
 } from "../../../src/revision/documents.ts";
 import type { Revision } from "../../../src/revision/revision.ts";
+import type { Actions } from "../../../src/terminal/actions.ts";
 
 const octets = (text: string): Uint8Array => new TextEncoder().encode(text);
 const member = (name: string, revision: number) => ({

@@ -4,11 +4,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startApi } from "../../../src/api/server.ts";
-import type { Actions } from "../../../src/cli/actions.ts";
 import { runProgram } from "../../../src/cli/program.ts";
-import type { Terminal } from "../../../src/cli/terminal.ts";
 import { readers } from "../../../src/http/schemas.ts";
 import type { ControlView } from "../../../src/http/view.ts";
+import type { Actions } from "../../../src/terminal/actions.ts";
+import type { Terminal } from "../../../src/terminal/terminal.ts";
 import { logOf, story } from "../api/sample.ts";
 
 export interface Ran {

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Breach } from "../../../src/base/assert.ts";
-import type { Actions } from "../../../src/cli/actions.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { verbs } from "../../../src/cli/verbs.ts";
 import type { ExplainQuery } from "../../../src/control/documents.ts";
+import type { Actions } from "../../../src/terminal/actions.ts";
 import { story } from "../api/sample.ts";
 import { fakeActions, fakeTerminal, run } from "./fake.ts";
 

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { test } from "node:test";
 import { startApi } from "../../../src/api/server.ts";
-import type { DatabaseStatus, DatabaseWish } from "../../../src/cli/actions.ts";
 import type { DatabaseReply } from "../../../src/control/databases.ts";
+import type { DatabaseStatus, DatabaseWish } from "../../../src/terminal/actions.ts";
 import { logOf, view } from "../api/sample.ts";
 import { run } from "./fake.ts";
 

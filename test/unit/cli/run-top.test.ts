@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { runProgram } from "../../../src/cli/program.ts";
-import type { Screen } from "../../../src/cli/screen.ts";
+import type { Screen } from "../../../src/terminal/screen.ts";
 import { view } from "../api/sample.ts";
 import { fakeActions, fakeTerminal, run, serveView } from "./fake.ts";
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { fault } from "../../../src/base/faults.ts";
-import type { Actions } from "../../../src/cli/actions.ts";
+import type { Actions } from "../../../src/terminal/actions.ts";
 import { view, zone } from "../api/sample.ts";
 import { run as runLine, serveView } from "./fake.ts";
 

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { VerbRow } from "../../../src/cli/verb-rows.ts";
-import { exitCodes } from "../../../src/cli/verb-rows.ts";
 import {
   exitRows,
   helpHeadings,
@@ -10,6 +8,8 @@ import {
   verbGroups,
   verbs,
 } from "../../../src/cli/verbs.ts";
+import type { VerbRow } from "../../../src/terminal/verb-rows.ts";
+import { exitCodes } from "../../../src/terminal/verb-rows.ts";
 import { run } from "./fake.ts";
 
 const rows: readonly VerbRow[] = verbs;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { VerbRow } from "../../../src/cli/verb-rows.ts";
 import { zoneGroup, zonesRow, zoneVerbs } from "../../../src/cli/zone-verbs.ts";
 import { zoneActions } from "../../../src/control/documents.ts";
+import type { VerbRow } from "../../../src/terminal/verb-rows.ts";
 import { run } from "./fake.ts";
 
 const rows: readonly VerbRow[] = zoneVerbs;

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { chdir, cwd } from "node:process";
 import { test } from "node:test";
-import { CONFIG_PLACES } from "../../../src/cli/verb-rows.ts";
 import { loadConfig } from "../../../src/config/load.ts";
 import { guessFolder, guessNode } from "../../../src/server/guess.ts";
+import { CONFIG_PLACES } from "../../../src/terminal/verb-rows.ts";
 import { createFolder } from "../../support/control.ts";
 
 const TEXTS: readonly string[] = [

@@ -7,11 +7,11 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { createApiCredentials } from "../../../src/api/credentials.ts";
 import { startApi } from "../../../src/api/server.ts";
-import { askRemote } from "../../../src/cli/client.ts";
 import { NO_ACCESS } from "../../../src/config/node/api.ts";
 import type { AuditDocument } from "../../../src/control/documents.ts";
 import { makeSelfSigned } from "../../../src/net/self-signed.ts";
 import { openRemote } from "../../../src/server/remote.ts";
+import { askRemote } from "../../../src/terminal/client.ts";
 import { logOf, view } from "../api/sample.ts";
 
 async function start(t: TestContext) {

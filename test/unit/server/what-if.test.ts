@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { WhatIfWish } from "../../../src/cli/actions.ts";
 import { explainConfig } from "../../../src/server/offline.ts";
 import { whatIf } from "../../../src/server/what-if.ts";
+import type { WhatIfWish } from "../../../src/terminal/actions.ts";
 import { zoneText } from "../../support/daemon.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../support/trial.ts";
 

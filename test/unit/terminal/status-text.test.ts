@@ -6,7 +6,7 @@ import {
   statusText,
   transitionsText,
   zonesText,
-} from "../../../src/cli/status-text.ts";
+} from "../../../src/terminal/status-text.ts";
 import { view, zone } from "../api/sample.ts";
 
 const v = view();

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { chooseConfig } from "../../../src/cli/config-path.ts";
+import { chooseConfig } from "../../../src/terminal/config-path.ts";
 
 const on = (...files: readonly string[]) => ({
   folder: "/home/op",

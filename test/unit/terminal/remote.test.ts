@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { chooseRemote, type RemoteOptions } from "../../../src/cli/remote.ts";
+import { chooseRemote, type RemoteOptions } from "../../../src/terminal/remote.ts";
 
 const url = "https://ns1.example.org:8443";
 const choose = (options: RemoteOptions, environment: Record<string, string> = {}) =>

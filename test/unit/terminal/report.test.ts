@@ -9,7 +9,7 @@ import {
   reportFaults,
   summary,
   wantsColour,
-} from "../../../src/cli/report.ts";
+} from "../../../src/terminal/report.ts";
 
 const list: readonly Fault[] = [
   fault("CONFIG_KEY_TWICE", { file: "/etc/a.yaml", line: 41, column: 1 }, "zones stands twice"),

@@ -5,7 +5,7 @@ import { createServer, type RequestListener } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { askServer } from "../../../src/cli/client.ts";
+import { askServer } from "../../../src/terminal/client.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "azimuth-client-"));
 after(() => rmSync(folder, { recursive: true }));

@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CONFIG_PLACES, config, configArgument, ofServer } from "../../../src/cli/verb-rows.ts";
+import {
+  CONFIG_PLACES,
+  config,
+  configArgument,
+  ofServer,
+} from "../../../src/terminal/verb-rows.ts";
 
 test("the places of a configuration are told wherever one may be named", () => {
   for (const place of CONFIG_PLACES) {

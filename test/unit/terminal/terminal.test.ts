@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { userInfo } from "node:os";
 import { test } from "node:test";
-import { isColoured } from "../../../src/cli/terminal.ts";
-import { fakeTerminal } from "./fake.ts";
+import { isColoured } from "../../../src/terminal/terminal.ts";
+import { fakeTerminal } from "../cli/fake.ts";
 
 test("colours are for terminals, unless NO_COLOR is set; a wish goes before", () => {
   const shown = fakeTerminal({ outIsTerminal: true });
@@ -18,7 +18,7 @@ test("colours are for terminals, unless NO_COLOR is set; a wish goes before", ()
 });
 
 test("the user is the one who is there, also behind sudo", () => {
-  const url = new URL("../../../src/cli/terminal.ts", import.meta.url).href;
+  const url = new URL("../../../src/terminal/terminal.ts", import.meta.url).href;
   const code = `import(${JSON.stringify(url)}).then(({ processTerminal }) => {
     const t = processTerminal();
     t.out(t.user());
@@ -29,7 +29,7 @@ test("the user is the one who is there, also behind sudo", () => {
 });
 
 test("a reader that has seen enough ends the command quietly", () => {
-  const url = new URL("../../../src/cli/terminal.ts", import.meta.url).href;
+  const url = new URL("../../../src/terminal/terminal.ts", import.meta.url).href;
   const code = `import(${JSON.stringify(url)}).then(({ processTerminal }) => {
     const t = processTerminal();
     t.finish(1);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { test } from "node:test";
-import { openScreen } from "../../../src/cli/screen.ts";
+import { openScreen } from "../../../src/terminal/screen.ts";
 
 /** A terminal of 40 × 10 characters that notes what happens to it. */
 function fakeTty() {

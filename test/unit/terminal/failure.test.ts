@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { Breach } from "../../../src/base/assert.ts";
-import { reportFailure } from "../../../src/cli/failure.ts";
+import { reportFailure } from "../../../src/terminal/failure.ts";
 
 function report(error: unknown): readonly [number, string] {
   let text = "";

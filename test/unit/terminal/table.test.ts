@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { cell, listText, paint, printable, tableText } from "../../../src/cli/table.ts";
+import { cell, listText, paint, printable, tableText } from "../../../src/terminal/table.ts";
 
 const columns = [{ heading: "NAME" }, { heading: "N", right: true }, { heading: "WHY" }] as const;
 
