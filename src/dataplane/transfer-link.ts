@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The messages between the transfer thread and the control thread, defined once for both ends.
- * Those of the readers are in slow.ts, those of the main thread in src/server/messages.ts.
+ * Those of the readers are in slow.ts, those of the main thread in src/threads/messages.ts.
  *
  * Messages carry the complete desired state and not changes. A restarted thread gets all of it, and
  * reads the table by itself. So a message that was lost with a thread costs only another look at

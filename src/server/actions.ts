@@ -27,13 +27,13 @@ import { createLog } from "../telemetry/log.ts";
 import { logLine, writeStderr } from "../telemetry/stderr.ts";
 import type { Actions } from "../terminal/actions.ts";
 import { exitCodes } from "../terminal/verb-rows.ts";
-import { untilReleased } from "./claim.ts";
+import { untilReleased } from "../threads/claim.ts";
+import { isAlive, threadEntries } from "../threads/entries.ts";
+import type { LastGood } from "../threads/messages.ts";
 import { type Early } from "./early.ts";
-import { isAlive, threadEntries } from "./entries.ts";
 import { guessFolder } from "./guess.ts";
 import type { Predecessor } from "./handover.ts";
 import { findLastGood } from "./last-good.ts";
-import type { LastGood } from "./messages.ts";
 import { type Daemon, type DaemonOptions, startDaemon } from "./supervisor.ts";
 import type { ServiceManager } from "./systemd.ts";
 

@@ -8,11 +8,11 @@
  * discarded.
  */
 import type { Worker } from "node:worker_threads";
-import type { Spares } from "./entries.ts";
+import type { Spares } from "../threads/entries.ts";
+import type { ConfigurationOrder, ConfigurationRead, LastGood } from "../threads/messages.ts";
 import type { NodeGuess } from "./guess.ts";
 import { readUnchanged } from "./last-good.ts";
 import { beginLoading, type Loading } from "./loading.ts";
-import type { ConfigurationOrder, ConfigurationRead, LastGood } from "./messages.ts";
 
 export interface Early {
   /** What this configuration file says, if it has not changed since it was in force last. */

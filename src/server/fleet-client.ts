@@ -24,8 +24,8 @@ import {
 import { defaultCountryFile } from "../system/default-country.ts";
 import { readRegular } from "../system/file.ts";
 import type { Refusal, SharedFiles } from "../terminal/actions.ts";
+import { serverIn } from "../threads/claim.ts";
 import { lookAhead } from "../zone/ahead.ts";
-import { serverIn } from "./claim.ts";
 
 /** One question, one answer. `controlSocket` lies in the same folder. */
 export function askFleet(controlSocket: string, question: FleetQuestion): Promise<FleetReply> {

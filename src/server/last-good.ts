@@ -24,8 +24,8 @@ import { octetsDigest } from "../config/text-digest.ts";
 import { changeState, type StateChanges, stateChanges } from "../resource/changes.ts";
 import { writePieces } from "../state/zone-file.ts";
 import { defaultCountryFile, movedCountryFile } from "../system/default-country.ts";
+import type { LastGood, Packed } from "../threads/messages.ts";
 import { guessFolder } from "./guess.ts";
-import type { LastGood, Packed } from "./messages.ts";
 
 export const LAST_GOOD_NAME = "configuration.last";
 /** The other rows, while that file has only edited ones. */

@@ -5,8 +5,8 @@
  */
 import type { BoundAddress } from "../system/address.ts";
 import type { Log } from "../telemetry/log.ts";
+import type { ListeningReport } from "../threads/messages.ts";
 import type { Listeners } from "./listeners.ts";
-import type { ListeningReport } from "./messages.ts";
 import type { ReaderThreads } from "./reader-threads.ts";
 
 /** The longest that a new address waits. A look costs less than a millisecond. */

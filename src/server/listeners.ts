@@ -19,7 +19,7 @@ import type { NodeConfig } from "../config/node.ts";
 import { reservePorts } from "../dataplane/reserve.ts";
 import type { ListenAddress, StreamSettings } from "../dataplane/threads.ts";
 import type { BoundAddress } from "../system/address.ts";
-import { claimAddresses, refuseAddress, whyMissing } from "./claim.ts";
+import { claimAddresses, refuseAddress, whyMissing } from "../threads/claim.ts";
 import type { Inheritance } from "./inheritance.ts";
 import { type MachineAddress, machineAddresses } from "./machine-addresses.ts";
 import type { Wanted } from "./reader-threads.ts";

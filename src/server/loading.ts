@@ -19,7 +19,7 @@ import { hasSavedTable } from "../dataplane/saved/saved-name.ts";
 import type { ReaderMessage, ReadOrder, ReadReply, VerifierData } from "../dataplane/threads.ts";
 import type { ImageHeader } from "../table/image.ts";
 import { minObserved, publishRoot } from "../table/publish.ts";
-import { isAlive } from "./entries.ts";
+import { isAlive } from "../threads/entries.ts";
 
 /** How long readers may take to leave a table that is withdrawn. Milliseconds. */
 const LEAVE_MS_MAX = 5000;

@@ -6,8 +6,8 @@
  * another thread does that meanwhile. bin/azimuth.mjs calls `main`.
  */
 import { guardThread } from "../telemetry/guard.ts";
+import { createSpares, threadEntries } from "../threads/entries.ts";
 import type { Early } from "./early.ts";
-import { createSpares, threadEntries } from "./entries.ts";
 import type { Daemon } from "./supervisor.ts";
 
 /** Starts the server of `configFile`; rejects with a reason that people can read. */

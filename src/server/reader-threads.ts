@@ -29,10 +29,10 @@ import { READER_STATE_ABSENT, READER_STATE_STARTING } from "../layout/gen/enums.
 import { includesAddress } from "../system/address.ts";
 import { version } from "../system/version.ts";
 import { goOffline } from "../table/publish.ts";
-import { isAlive } from "./entries.ts";
+import { isAlive } from "../threads/entries.ts";
+import { firstMessage, type SupervisedThreads } from "../threads/supervised-threads.ts";
 import type { Inheritance } from "./inheritance.ts";
 import { otlpOf } from "./node-settings.ts";
-import { firstMessage, type SupervisedThreads } from "./supervised-threads.ts";
 import type { TransferThread } from "./transfer-thread.ts";
 
 /** By the role of the UDP sockets, where a role has both transports. */

@@ -10,12 +10,12 @@ import type { Worker } from "node:worker_threads";
 import { reservePorts } from "../dataplane/reserve.ts";
 import { publishTable, type TableRead } from "../dataplane/saved/saved.ts";
 import type { BoundAddress } from "../system/address.ts";
-import { spareThread } from "./entries.ts";
+import { spareThread } from "../threads/entries.ts";
+import type { SupervisedThreads } from "../threads/supervised-threads.ts";
 import type { Inheritance } from "./inheritance.ts";
 import type { Listeners } from "./listeners.ts";
 import { type Loading, verify, withdraw } from "./loading.ts";
 import type { ReaderThreads } from "./reader-threads.ts";
-import type { SupervisedThreads } from "./supervised-threads.ts";
 import type { Daemon, DaemonOptions } from "./supervisor.ts";
 
 /**

@@ -12,14 +12,14 @@ import { reasonOf } from "../base/reason.ts";
 import { scoreTable, strategyQuestions } from "../control/strategies.ts";
 import type { StrategyAnswer, StrategyInput } from "../plugins/strategy.ts";
 import { suggestionText } from "../resource/suggest.ts";
-import type { Compiled } from "./compiled.ts";
-import { threadEntries } from "./entries.ts";
+import { threadEntries } from "../threads/entries.ts";
 import {
   STRATEGY_ANSWER_MS,
   type StrategyReport,
   startStrategyThread,
   strategyFiles,
-} from "./strategy-thread.ts";
+} from "../threads/strategy-thread.ts";
+import type { Compiled } from "./compiled.ts";
 
 type Scores = readonly StrategyAnswer["scores"][];
 

@@ -16,12 +16,12 @@ import type { Memory } from "../dataplane/memory.ts";
 import type { ReaderOrder } from "../dataplane/threads.ts";
 import { JOURNAL_FOLDER } from "../dataplane/transfer-link.ts";
 import { goOffline } from "../table/publish.ts";
-import type { TransferCommand, TransferData, TransferMessage } from "./messages.ts";
+import type { TransferCommand, TransferData, TransferMessage } from "../threads/messages.ts";
 import {
   firstMessage,
   type SupervisedThread,
   type SupervisedThreads,
-} from "./supervised-threads.ts";
+} from "../threads/supervised-threads.ts";
 
 export interface TransferThread {
   /**

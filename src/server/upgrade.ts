@@ -17,13 +17,13 @@ import { addCounters, readCounters } from "../dataplane/counter-values.ts";
 import { counterBlock, type Memory } from "../dataplane/memory.ts";
 import { COUNTER_BLOCK_WORDS } from "../layout/gen/counters.ts";
 import { findVersion, version } from "../system/version.ts";
-import { requireRoom, serverIn, untilReleased } from "./claim.ts";
+import { requireRoom, serverIn, untilReleased } from "../threads/claim.ts";
+import type { UpgradeOrder } from "../threads/messages.ts";
+import type { SupervisedThreads } from "../threads/supervised-threads.ts";
 import type { ControlThread } from "./control-thread.ts";
 import type { Counts, Offer } from "./handover.ts";
-import type { UpgradeOrder } from "./messages.ts";
 import type { ReaderThreads } from "./reader-threads.ts";
 import { renumbered, type Successor, startSuccessor } from "./successor.ts";
-import type { SupervisedThreads } from "./supervised-threads.ts";
 import type { Claim, DaemonOptions } from "./supervisor.ts";
 
 /** Threads that write into the state folder, or need what does, in the order in which they end. */

@@ -14,7 +14,7 @@ import { XDP_OUTCOME_WORDS } from "../dataplane/xdp.ts";
 import type { BoundAddress } from "../system/address.ts";
 import { goOffline } from "../table/publish.ts";
 import type { Log } from "../telemetry/log.ts";
-import type { SupervisedThreads } from "./supervised-threads.ts";
+import type { SupervisedThreads } from "../threads/supervised-threads.ts";
 
 /** What the program stands on. */
 export interface XdpGround {

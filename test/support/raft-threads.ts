@@ -10,7 +10,7 @@ import type { FollowCluster } from "../../src/config/node/follow.ts";
 import type { FleetAnswers, FleetQuestion } from "../../src/revision/documents.ts";
 import type { RolloutPlan } from "../../src/revision/rollout.ts";
 import { askFleet } from "../../src/server/fleet-client.ts";
-import type { ClusterNews, RaftCommand, RaftData, RaftReport } from "../../src/server/messages.ts";
+import type { ClusterNews, RaftCommand, RaftData, RaftReport } from "../../src/threads/messages.ts";
 import { runRaft } from "../../workers/raft/run.ts";
 import { runEtcd } from "../../workers/raft/run-etcd.ts";
 import { runFollow } from "../../workers/raft/run-follow.ts";

@@ -99,16 +99,17 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/table/overflow.ts":
     "test/rfc/rfc5936.test.ts and test/unit/table/edit-zone.test.ts read it back",
   "workers/transfer/primaries.ts": "test/unit/workers/transfer/secondaries.test.ts has several",
-  "workers/transfer/readers.ts": "test/e2e/transfer-out.test.ts counts a secondary's connections",
+  "src/threads/transfer/readers.ts":
+    "test/e2e/transfer-out.test.ts counts a secondary's connections",
   "workers/transfer/transfer-in.ts": "test/unit/workers/transfer/secondaries.test.ts fetches zones",
   "workers/transfer/zone-draft.ts":
     "test/unit/workers/transfer/secondaries.test.ts: disk and memory",
   "workers/transfer/received.ts":
     "test/unit/workers/transfer/secondaries.test.ts: with, without and after control",
-  "workers/transfer/questions.ts":
+  "src/threads/transfer/questions.ts":
     "test/unit/workers/transfer/secondaries.test.ts: with, without and after control",
-  "workers/transfer/reply-edns.ts": "test/rfc/rfc7873.test.ts asks the thread in every opcode",
-  "workers/transfer/served-soa.ts": "test/rfc/rfc1995.test.ts asks for what it gives",
+  "src/threads/transfer/reply-edns.ts": "test/rfc/rfc7873.test.ts asks the thread in every opcode",
+  "src/threads/transfer/served-soa.ts": "test/rfc/rfc1995.test.ts asks for what it gives",
   "workers/transfer/update-in.ts": "test/rfc/rfc2136.test.ts runs it with nsupdate as its client",
   "workers/transfer/change.ts":
     "test/rfc/rfc2136.test.ts asks by UPDATE, test/e2e/acme.test.ts over the API",

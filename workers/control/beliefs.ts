@@ -9,7 +9,7 @@ import { allProbeLatencies } from "../../src/control/probe-latencies.ts";
 import type { ControlCore } from "../../src/control/state.ts";
 import { targetList } from "../../src/health/agree.ts";
 import { packLatencies, packLoads, regionsOf, statusesOf } from "../../src/health/beliefs.ts";
-import type { BeliefsReport, ClusterNews } from "../../src/server/messages.ts";
+import type { BeliefsReport, ClusterNews } from "../../src/threads/messages.ts";
 
 /** Loads are never still: they are reported with every so manieth tick, statuses at once. */
 const LOAD_TICKS = 4;

@@ -7,7 +7,7 @@ import type { FileStamp } from "../../src/compile/zone.ts";
 import { credentialFiles } from "../../src/config/load.ts";
 import { zoneChanges } from "../../src/resource/changes.ts";
 import type { GeoMap, Zone } from "../../src/resource/types.ts";
-import type { LastGood } from "../../src/server/messages.ts";
+import type { LastGood } from "../../src/threads/messages.ts";
 import type { Configuration } from "./configuration.ts";
 import type { Members } from "./folder-events.ts";
 import type { Loop } from "./loop.ts";

@@ -23,14 +23,14 @@ import {
   COUNTER_YXDOMAIN,
 } from "../../src/layout/gen/counters.ts";
 import type { FleetQuestion, FleetReply } from "../../src/revision/documents.ts";
+import type { Family } from "../../src/telemetry/metrics.ts";
+import type { TransitionInput, TransitionRing } from "../../src/telemetry/transitions.ts";
 import type {
   ClusterNews,
   ControlCommand,
   RolloutMoved,
   StagedRevision,
-} from "../../src/server/messages.ts";
-import type { Family } from "../../src/telemetry/metrics.ts";
-import type { TransitionInput, TransitionRing } from "../../src/telemetry/transitions.ts";
+} from "../../src/threads/messages.ts";
 import { clusterFamilies } from "../raft/figures.ts";
 import { createBeliefReporter } from "./beliefs.ts";
 import type { ForcedService } from "./forced-states.ts";

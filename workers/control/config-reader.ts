@@ -27,8 +27,8 @@ import type { NodeConfig } from "../../src/config/node.ts";
 import { sharedPlaces } from "../../src/config/shared.ts";
 import { parseYaml } from "../../src/config/yaml.ts";
 import { type PlaceOf, placeNowhere, placesWhenAsked } from "../../src/resource/place.ts";
-import type { ConfigurationRead, LastGood } from "../../src/server/messages.ts";
 import { defaultCountryFile } from "../../src/system/default-country.ts";
+import type { ConfigurationRead, LastGood } from "../../src/threads/messages.ts";
 import { joinMembers, type Members } from "./folder-events.ts";
 
 /** Reads the file; the same value as before if its text is the same. */

@@ -36,11 +36,11 @@ import {
   type DatabaseThread,
   startDatabaseThread,
 } from "../../src/server/database-thread.ts";
-import type { LastGood } from "../../src/server/messages.ts";
 import { receiveFile } from "../../src/system/receive-file.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Family } from "../../src/telemetry/metrics.ts";
 import type { TransitionRing } from "../../src/telemetry/transitions.ts";
+import type { LastGood } from "../../src/threads/messages.ts";
 
 const RETRY_MS = 300_000;
 /** D3: part of the interval. */

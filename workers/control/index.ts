@@ -11,17 +11,17 @@ import { join } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { HELPER_SIZE_MIN, isOneBatch } from "../../src/compile/batches.ts";
 import { beginPool } from "../../src/compile/pool.ts";
-import type {
-  ConfigurationOrder,
-  ControlCommand,
-  ControlData,
-  LastGood,
-} from "../../src/server/messages.ts";
 import { KNOWN_ZONES_NAME } from "../../src/state/known-zones.ts";
 import { collectAfterStart } from "../../src/system/garbage.ts";
 import { giveWay, NICE_CONTROL } from "../../src/system/priority.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
+import type {
+  ConfigurationOrder,
+  ControlCommand,
+  ControlData,
+  LastGood,
+} from "../../src/threads/messages.ts";
 
 guardThread("control");
 

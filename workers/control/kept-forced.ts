@@ -4,7 +4,7 @@
  * gets each new list, and gives the last one to the next control thread.
  */
 import { sameValue } from "../../src/base/same-value.ts";
-import type { ControlData, ControlReport } from "../../src/server/messages.ts";
+import type { ControlData, ControlReport } from "../../src/threads/messages.ts";
 import {
   createForcedService,
   type ForcedService,

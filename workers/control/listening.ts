@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the server listens on, and what it had to leave out, for status and readiness. */
-import type { ListeningReport } from "../../src/server/messages.ts";
+
 import type { Log } from "../../src/telemetry/log.ts";
+import type { ListeningReport } from "../../src/threads/messages.ts";
 
 export interface Listening {
   /** The view holds these lists, so they are changed in place. */

@@ -25,13 +25,6 @@ import type { LoadFigures } from "../../src/health/types.ts";
 import { plannedEnds } from "../../src/resource/periods.ts";
 import { createExplainer } from "../../src/server/explainer.ts";
 import { createKeyring } from "../../src/server/keyring.ts";
-import type {
-  ControlCommand,
-  ControlData,
-  ControlReport,
-  LastGood,
-  Packed,
-} from "../../src/server/messages.ts";
 import { createNodeSettings, createZoneKinds } from "../../src/server/node-settings.ts";
 import { makeFolder } from "../../src/system/folder.ts";
 import { giveWay, NICE_CONTROL } from "../../src/system/priority.ts";
@@ -41,6 +34,13 @@ import { findZone, readZoneHeader, type TableImage } from "../../src/table/table
 import { createLog, type Log } from "../../src/telemetry/log.ts";
 import type { Family } from "../../src/telemetry/metrics.ts";
 import { createTransitionRing, type TransitionRing } from "../../src/telemetry/transitions.ts";
+import type {
+  ControlCommand,
+  ControlData,
+  ControlReport,
+  LastGood,
+  Packed,
+} from "../../src/threads/messages.ts";
 import { type AnswerCounter, createAnswerCounter } from "./answer-counter.ts";
 import { createAnycastService } from "./anycast.ts";
 import { createApiService } from "./api.ts";

@@ -11,12 +11,12 @@ import type { Publisher } from "../../src/dataplane/publisher.ts";
 import type { Region } from "../../src/geo/types.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
 import { readLastGood } from "../../src/server/last-good.ts";
-import type { ControlData } from "../../src/server/messages.ts";
 import { sha256 } from "../../src/system/digest.ts";
 import { buildSteering } from "../../src/table/build-steering.ts";
 import { equalDigests } from "../../src/table/digest.ts";
 import { regionsOf } from "../../src/table/map-regions.ts";
 import type { TableImage } from "../../src/table/table-image.ts";
+import type { ControlData } from "../../src/threads/messages.ts";
 import type { Configuration } from "./configuration.ts";
 
 /** What the saved table steers by. */

@@ -20,10 +20,10 @@ import type { ControlCore } from "../../src/control/state.ts";
 import { type Staged, type WithStaged, withStaged } from "../../src/resource/staged.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
 import { STAGE_FILE } from "../../src/revision/revision.ts";
-import type { ClusterNews, ControlData, StagedRevision } from "../../src/server/messages.ts";
 import { writePieces } from "../../src/state/zone-file.ts";
 import { defaultCountryFile } from "../../src/system/default-country.ts";
 import type { Log } from "../../src/telemetry/log.ts";
+import type { ClusterNews, ControlData, StagedRevision } from "../../src/threads/messages.ts";
 import type { Catalogs } from "./catalogs.ts";
 import {
   type Configuration,

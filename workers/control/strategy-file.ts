@@ -17,8 +17,8 @@ import type { Worker } from "node:worker_threads";
 import { reasonOf } from "../../src/base/reason.ts";
 import type { StrategyQuestion } from "../../src/control/strategies.ts";
 import type { StrategyAnswer } from "../../src/plugins/strategy.ts";
-import { type StrategyReport, startStrategyThread } from "../../src/server/strategy-thread.ts";
 import { readRegular } from "../../src/system/file.ts";
+import { type StrategyReport, startStrategyThread } from "../../src/threads/strategy-thread.ts";
 
 /** G3: the first wait and the longest. Milliseconds. */
 const RETRY_MS = 5000;

@@ -7,7 +7,7 @@
 import type { Raft } from "../../src/raft/state.ts";
 import type { Entry, Message } from "../../src/raft/types.ts";
 import type { SavedFleet } from "../../src/revision/changes.ts";
-import type { RaftReport } from "../../src/server/messages.ts";
+import type { RaftReport } from "../../src/threads/messages.ts";
 import type { Known } from "./fleet-status.ts";
 import type { AskPeer } from "./peer-questions.ts";
 

@@ -11,8 +11,9 @@
  *   C2  Times of others are kept relative to the monotonic clock. They stay right when the own clock is
  *       set, and while the others cannot be reached.
  */
-import type { RaftReport } from "../../src/server/messages.ts";
+
 import type { Log } from "../../src/telemetry/log.ts";
+import type { RaftReport } from "../../src/threads/messages.ts";
 import type { Known } from "./fleet-status.ts";
 import type { Peers } from "./peers.ts";
 

@@ -11,7 +11,7 @@ import { currentNumber, type FleetState, stagedRevision } from "../../src/revisi
 import type { FleetDocument, FleetMember } from "../../src/revision/documents.ts";
 import type { StageStatus } from "../../src/revision/rollout-progress.ts";
 import { compareServers, type ServerReport, type Standing } from "../../src/revision/served.ts";
-import type { ClusterNews } from "../../src/server/messages.ts";
+import type { ClusterNews } from "../../src/threads/messages.ts";
 import type { History } from "./history.ts";
 import type { Subscribers } from "./publishing.ts";
 import type { ClusterServer } from "./servers.ts";

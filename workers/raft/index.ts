@@ -5,9 +5,9 @@
  * vote.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import type { RaftCommand, RaftData, RaftReport } from "../../src/server/messages.ts";
 import { collectAfterStart } from "../../src/system/garbage.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
+import type { RaftCommand, RaftData, RaftReport } from "../../src/threads/messages.ts";
 import { runRaft } from "./run.ts";
 
 guardThread("raft");

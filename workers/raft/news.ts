@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Announces to the main thread what servers have agreed on. */
 import { currentNumber, type Outcome, type SavedFleet } from "../../src/revision/changes.ts";
-import type { RaftReport, RevisionLoaded, StagedRevision } from "../../src/server/messages.ts";
+import type { RaftReport, RevisionLoaded, StagedRevision } from "../../src/threads/messages.ts";
 import { isDiskError } from "./disk.ts";
 import type { Store } from "./store.ts";
 

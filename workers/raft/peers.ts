@@ -19,7 +19,7 @@ import type { RaftCluster } from "../../src/config/node/cluster.ts";
 import { createAuthorities } from "../../src/net/authorities.ts";
 import { receiveFrames, sendFrame } from "../../src/net/frames.ts";
 import type { Message } from "../../src/raft/types.ts";
-import { refuseAddress } from "../../src/server/claim.ts";
+import { refuseAddress } from "../../src/threads/claim.ts";
 import type { SubscriberFrame } from "./follow-frames.ts";
 import {
   createLink,

@@ -18,7 +18,7 @@ import { reasonOf } from "../../src/base/reason.ts";
 import { sameValue } from "../../src/base/same-value.ts";
 import { currentNumber } from "../../src/revision/changes.ts";
 import { compareGenerations, generationText } from "../../src/revision/generation.ts";
-import type { FollowedReport } from "../../src/server/messages.ts";
+import type { FollowedReport } from "../../src/threads/messages.ts";
 import type { Published, PublisherFrame, Signed, StateTable } from "./follow-frames.ts";
 import type { KeptState } from "./follow-kept.ts";
 

@@ -27,8 +27,8 @@ import {
   type StageStatus,
   type StageWatch,
 } from "../../src/revision/rollout-progress.ts";
-import type { ClusterNews, RolloutMoved } from "../../src/server/messages.ts";
 import type { Log } from "../../src/telemetry/log.ts";
+import type { ClusterNews, RolloutMoved } from "../../src/threads/messages.ts";
 import type { ServerStatus } from "./fleet-status.ts";
 
 /** Time in which nothing was looked at, because the machine slept, is no time of a stage. */

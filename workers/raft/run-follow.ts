@@ -14,13 +14,13 @@ import { generationText } from "../../src/revision/generation.ts";
 import { CLUSTER_SOCKET_NAME } from "../../src/revision/revision.ts";
 import { NO_REPORT } from "../../src/revision/served.ts";
 import type { SubscriberStatus } from "../../src/revision/subscribers.ts";
+import { createLog, type Log } from "../../src/telemetry/log.ts";
 import type {
   BeliefsReport,
   RaftCommand,
   RaftData,
   RaftReport,
-} from "../../src/server/messages.ts";
-import { createLog, type Log } from "../../src/telemetry/log.ts";
+} from "../../src/threads/messages.ts";
 import type { Agreement } from "./agreement.ts";
 import { announceUrgent } from "./catch-up.ts";
 import { createChangeService } from "./changes.ts";

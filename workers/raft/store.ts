@@ -61,9 +61,9 @@ import {
   type Tree,
   treeText,
 } from "../../src/revision/revision.ts";
-import type { StagedRevision } from "../../src/server/messages.ts";
 import { syncFolder, writePieces } from "../../src/state/zone-file.ts";
 import { makeFolder } from "../../src/system/folder.ts";
+import type { StagedRevision } from "../../src/threads/messages.ts";
 import { isDiskError, type Persist } from "./disk.ts";
 import { type Files, openFiles, writeDurable } from "./files.ts";
 

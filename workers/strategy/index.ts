@@ -13,8 +13,8 @@ import {
   scoreInput,
   strategyIn,
 } from "../../src/plugins/strategy.ts";
-import type { StrategyData, StrategyReport } from "../../src/server/strategy-thread.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
+import type { StrategyData, StrategyReport } from "../../src/threads/strategy-thread.ts";
 
 guardThread("strategy");
 

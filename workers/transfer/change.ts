@@ -29,6 +29,7 @@ import { findZoneHeader } from "../../src/table/find-zone.ts";
 import { readNames } from "../../src/table/shard-nodes.ts";
 import type { ZoneHeader } from "../../src/table/table-image.ts";
 import { servedZone, zoneNode, zoneRRsets } from "../../src/table/zone-records.ts";
+import type { TransferContext } from "../../src/threads/transfer/context.ts";
 import { patchRRsets } from "../../src/transfer/steps.ts";
 import { evaluateUpdate, type UpdateView } from "../../src/transfer/update.ts";
 import { checkZone } from "../../src/zone/check.ts";
@@ -37,7 +38,6 @@ import { indexZone } from "../../src/zone/owner-index.ts";
 import { type RRset, zoneOfRRsets } from "../../src/zone/records.ts";
 import { soaSerial } from "../../src/zone/serial.ts";
 import { refusesStrict } from "../../src/zone/strict.ts";
-import type { TransferContext } from "./context.ts";
 import type { ServedUpdates } from "./update-served.ts";
 import type { UpdateStore } from "./update-store.ts";
 

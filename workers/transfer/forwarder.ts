@@ -26,9 +26,9 @@ import {
   COUNTER_FORWARD_STALE,
 } from "../../src/layout/gen/counters.ts";
 import { monotonicMs } from "../../src/system/clock.ts";
-import { mayAsk } from "./asker.ts";
-import type { TransferContext } from "./context.ts";
-import type { Asked, Handler } from "./requests.ts";
+import { mayAsk } from "../../src/threads/transfer/asker.ts";
+import type { TransferContext } from "../../src/threads/transfer/context.ts";
+import type { Asked, Handler } from "../../src/threads/transfer/requests.ts";
 import type { Upstream, UpstreamQuery } from "./upstream.ts";
 import { createUpstreams, firstAnswer } from "./upstreams.ts";
 

@@ -4,10 +4,10 @@
  * workers/transfer/run.ts.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import type { TransferData } from "../../src/server/messages.ts";
 import { collectAfterStart } from "../../src/system/garbage.ts";
 import { giveWay, NICE_CONTROL } from "../../src/system/priority.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
+import type { TransferData } from "../../src/threads/messages.ts";
 import { runTransfer } from "./run.ts";
 
 guardThread("transfer");

@@ -23,8 +23,8 @@ import {
 } from "../../src/layout/gen/counters.ts";
 import { tsigCrypto } from "../../src/net/tsig.ts";
 import type { Remote } from "../../src/resource/types.ts";
+import type { TransferContext, WantedChanges } from "../../src/threads/transfer/context.ts";
 import { createNotifyPlan, type NotifyTask } from "../../src/transfer/notify.ts";
-import type { TransferContext, WantedChanges } from "./context.ts";
 
 /** For each server. */
 const IN_FLIGHT_MAX = 64;

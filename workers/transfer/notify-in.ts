@@ -12,11 +12,11 @@ import { composeMessage } from "../../src/dns/compose.ts";
 import { Rcode, Type } from "../../src/dns/iana.ts";
 import type { Message } from "../../src/dns/message.ts";
 import { lowerName, nameToText } from "../../src/dns/names.ts";
+import { addressOf, askerOf, mayAsk } from "../../src/threads/transfer/asker.ts";
+import type { TransferContext } from "../../src/threads/transfer/context.ts";
+import type { Asked, Handler } from "../../src/threads/transfer/requests.ts";
 import { soaSerial } from "../../src/zone/serial.ts";
-import { addressOf, askerOf, mayAsk } from "./asker.ts";
-import type { TransferContext } from "./context.ts";
 import { primariesOf } from "./primaries.ts";
-import type { Asked, Handler } from "./requests.ts";
 import type { Secondaries } from "./secondaries.ts";
 
 export function createNotifyHandler(context: TransferContext, secondaries: Secondaries): Handler {

@@ -35,6 +35,10 @@ import {
 } from "../../src/layout/gen/counters.ts";
 import { TRANSPORT_UDP } from "../../src/layout/gen/enums.ts";
 import { zoneSoa } from "../../src/table/zone-records.ts";
+import { addressOf, mayAsk } from "../../src/threads/transfer/asker.ts";
+import type { TransferContext } from "../../src/threads/transfer/context.ts";
+import type { Asked, Handler } from "../../src/threads/transfer/requests.ts";
+import { recordOf, soaInForce } from "../../src/threads/transfer/served-soa.ts";
 import { condense } from "../../src/transfer/difference.ts";
 import { entriesFrom } from "../../src/transfer/journal.ts";
 import { ixfrRecords, optOctets, packed } from "../../src/transfer/outgoing.ts";
@@ -43,11 +47,7 @@ import { packShard } from "../../src/transfer/pack-shard.ts";
 import type { TransferRecord, TransferStep } from "../../src/transfer/receive.ts";
 import { axfrMessages } from "../../src/transfer/wire.ts";
 import { serialNewer, soaSerial } from "../../src/zone/serial.ts";
-import { addressOf, mayAsk } from "./asker.ts";
-import type { TransferContext } from "./context.ts";
 import { createPlaces } from "./places.ts";
-import type { Asked, Handler } from "./requests.ts";
-import { recordOf, soaInForce } from "./served-soa.ts";
 import { createCopies } from "./zone-copies.ts";
 import type { ZoneVersions } from "./zone-versions.ts";
 

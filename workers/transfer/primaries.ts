@@ -5,7 +5,7 @@
  */
 import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
 import type { ServerAddress } from "../../src/resource/server-address.ts";
-import type { TransferContext } from "./context.ts";
+import type { TransferContext } from "../../src/threads/transfer/context.ts";
 
 export interface Primary {
   /** Id of the remote. */

@@ -31,21 +31,25 @@ import {
 } from "../../src/layout/gen/counters.ts";
 import { apexOf } from "../../src/resource/changes.ts";
 import type { Remote } from "../../src/resource/types.ts";
-import type { TransferCommand, TransferData, TransferMessage } from "../../src/server/messages.ts";
 import { createLog, type Log } from "../../src/telemetry/log.ts";
-import type { TransferContext, WantedChanges } from "./context.ts";
+import type { TransferCommand, TransferData, TransferMessage } from "../../src/threads/messages.ts";
+import type { TransferContext, WantedChanges } from "../../src/threads/transfer/context.ts";
+import { createQuestions } from "../../src/threads/transfer/questions.ts";
+import { createReaders } from "../../src/threads/transfer/readers.ts";
+import { createReplyEdns } from "../../src/threads/transfer/reply-edns.ts";
+import {
+  type Asked,
+  createRequestHandler,
+  type Handler,
+} from "../../src/threads/transfer/requests.ts";
+import type { SlowHandler } from "../../src/threads/transfer/slow-jobs.ts";
+import { createTableWatch } from "../../src/threads/transfer/table-watch.ts";
 import { createForwarder } from "./forwarder.ts";
 import { createNotifier, type Notifier } from "./notifier.ts";
 import { createNotifyHandler } from "./notify-in.ts";
 import { createOutgoing } from "./out.ts";
-import { createQuestions } from "./questions.ts";
-import { createReaders } from "./readers.ts";
-import { createReplyEdns } from "./reply-edns.ts";
-import { type Asked, createRequestHandler, type Handler } from "./requests.ts";
 import { createSecondaries } from "./secondaries.ts";
 import { createQueryHandler } from "./signed-query.ts";
-import type { SlowHandler } from "./slow-jobs.ts";
-import { createTableWatch } from "./table-watch.ts";
 import { createUpdates, type Updates } from "./update-in.ts";
 import { createZoneVersions } from "./zone-versions.ts";
 

@@ -26,6 +26,8 @@ import type { TsigKey } from "../../src/dns/tsig.ts";
 import { askSoa, type ZoneServer } from "../../src/net/zone-client.ts";
 import { apexOf } from "../../src/resource/changes.ts";
 import { isSecondary } from "../../src/resource/roles.ts";
+import type { TransferContext, WantedChanges } from "../../src/threads/transfer/context.ts";
+import { soaInForce } from "../../src/threads/transfer/served-soa.ts";
 import type { TransferRecord } from "../../src/transfer/receive.ts";
 import {
   busyWith,
@@ -37,11 +39,9 @@ import {
   stepSecondary,
 } from "../../src/transfer/secondary.ts";
 import { serialNewer, soaSerial } from "../../src/zone/serial.ts";
-import type { TransferContext, WantedChanges } from "./context.ts";
 import { createKeptZones, type KeptZones } from "./kept-zones.ts";
 import { createPlaces, type Places } from "./places.ts";
 import { type Primary, primariesOf } from "./primaries.ts";
-import { soaInForce } from "./served-soa.ts";
 import { type TransferEnd, timesOf, transferIn } from "./transfer-in.ts";
 
 /** S3. BIND sends ten transfers at a time, to all its clients together. */

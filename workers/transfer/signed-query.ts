@@ -26,8 +26,8 @@ import { TCP_SIZE_MAX } from "../../src/layout/limits.ts";
 import { settingsFlags } from "../../src/layout/settings.ts";
 import { monotonicMs } from "../../src/system/clock.ts";
 import { tableViews } from "../../src/table/reader.ts";
-import { type Handler, replyTo } from "./requests.ts";
-import type { TableWatch } from "./table-watch.ts";
+import { type Handler, replyTo } from "../../src/threads/transfer/requests.ts";
+import type { TableWatch } from "../../src/threads/transfer/table-watch.ts";
 
 export function createQueryHandler(
   memory: Memory,

@@ -17,13 +17,13 @@ import { nameFromText } from "../../src/dns/names.ts";
 import { get32 } from "../../src/dns/sink.ts";
 import { CLIENT_LIMITS, fetchZone, type ZoneServer } from "../../src/net/zone-client.ts";
 import { servedZone, zoneRRsets } from "../../src/table/zone-records.ts";
+import type { TransferContext } from "../../src/threads/transfer/context.ts";
 import type { TransferRecord, TransferStep } from "../../src/transfer/receive.ts";
 import type { SecondaryNews, SoaTimes } from "../../src/transfer/secondary.ts";
 import { diffOfSteps, patchRRsets } from "../../src/transfer/steps.ts";
 import { viewForSteps } from "../../src/transfer/zone-view.ts";
 import { lineOfReceived, masterFile } from "../../src/zone/master.ts";
 import { soaSerial } from "../../src/zone/serial.ts";
-import type { TransferContext } from "./context.ts";
 import { checkReceived } from "./received.ts";
 import { DiskError, draftInMemory, draftOnDisk, type ZoneDraft } from "./zone-draft.ts";
 

@@ -21,10 +21,10 @@ import { hasOwnFile } from "../../src/resource/roles.ts";
 import { updatesFinder } from "../../src/state/updates-file.ts";
 import type { ZoneHeader } from "../../src/table/table-image.ts";
 import { servedZone } from "../../src/table/zone-records.ts";
-import { addressOf, askerOf, mayAsk } from "./asker.ts";
+import { addressOf, askerOf, mayAsk } from "../../src/threads/transfer/asker.ts";
+import type { TransferContext, WantedChanges } from "../../src/threads/transfer/context.ts";
+import type { Asked, Handler } from "../../src/threads/transfer/requests.ts";
 import { type Applied, applyChange, type Journals, type Wish } from "./change.ts";
-import type { TransferContext, WantedChanges } from "./context.ts";
-import type { Asked, Handler } from "./requests.ts";
 import { createServedUpdates } from "./update-served.ts";
 import { createUpdateStore } from "./update-store.ts";
 

@@ -13,8 +13,8 @@
  */
 import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
 import type { ZoneHeader } from "../../src/table/table-image.ts";
+import type { TransferContext } from "../../src/threads/transfer/context.ts";
 import { serialNewer } from "../../src/zone/serial.ts";
-import type { TransferContext } from "./context.ts";
 import type { UpdateStore } from "./update-store.ts";
 
 /** A zone that has to be compiled as a whole may take seconds. Milliseconds. */

@@ -37,6 +37,8 @@ import { sha256 } from "../../src/system/digest.ts";
 import type { TableViews } from "../../src/table/reader.ts";
 import type { ZoneHeader } from "../../src/table/table-image.ts";
 import { zoneNode, zoneRRsets } from "../../src/table/zone-records.ts";
+import type { TransferContext } from "../../src/threads/transfer/context.ts";
+import { recordOf } from "../../src/threads/transfer/served-soa.ts";
 import { condense } from "../../src/transfer/difference.ts";
 import type { TransferStep } from "../../src/transfer/receive.ts";
 import { diffOfSteps, patchRRsets } from "../../src/transfer/steps.ts";
@@ -44,8 +46,6 @@ import { stepOfUpdate, stepsAfter } from "../../src/transfer/updates.ts";
 import type { ZoneDiff } from "../../src/zone/diff.ts";
 import { masterFile } from "../../src/zone/master.ts";
 import type { RRset } from "../../src/zone/records.ts";
-import type { TransferContext } from "./context.ts";
-import { recordOf } from "./served-soa.ts";
 
 export interface UpdateStore {
   /** Asks control what the first entry of a journal stands on: to be awaited before `waiting`. */

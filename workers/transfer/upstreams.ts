@@ -8,7 +8,7 @@ import { choose } from "../../src/forward/breaker.ts";
 import { printServer } from "../../src/resource/server-address.ts";
 import type { Forwarding } from "../../src/resource/types.ts";
 import { monotonicMs } from "../../src/system/clock.ts";
-import type { TransferContext } from "./context.ts";
+import type { TransferContext } from "../../src/threads/transfer/context.ts";
 import { createUpstream, type Upstream, type UpstreamQuery } from "./upstream.ts";
 
 /** So long the first upstream has before the next one is asked as well. */

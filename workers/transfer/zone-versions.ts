@@ -30,10 +30,10 @@ import {
 import { sha256 } from "../../src/system/digest.ts";
 import { changedZones, findZoneHeader } from "../../src/table/find-zone.ts";
 import { readZoneHeader, type ZoneHeader } from "../../src/table/table-image.ts";
+import type { TransferContext, WantedChanges } from "../../src/threads/transfer/context.ts";
 import { differenceOf } from "../../src/transfer/difference.ts";
 import { MARK_SIZE } from "../../src/transfer/journal.ts";
 import { serialNewer } from "../../src/zone/serial.ts";
-import type { TransferContext, WantedChanges } from "./context.ts";
 
 /** A secondary that was away for so many edits fetches the whole zone. */
 const JOURNAL_BOUNDS: JournalBounds = { octetsMax: 16 * 1024 * 1024, versionsMax: 256 };

@@ -7,9 +7,9 @@ import { loadConfig } from "../../../src/config/load.ts";
 import type { NodeConfig } from "../../../src/config/node.ts";
 import { createMemory } from "../../../src/dataplane/memory.ts";
 import { createControlThread } from "../../../src/server/control-thread.ts";
-import { spareThread } from "../../../src/server/entries.ts";
-import { createSupervisedThreads } from "../../../src/server/supervised-threads.ts";
 import { createLog } from "../../../src/telemetry/log.ts";
+import { spareThread } from "../../../src/threads/entries.ts";
+import { createSupervisedThreads } from "../../../src/threads/supervised-threads.ts";
 import { createFolder } from "../../support/control.ts";
 import { until } from "../../support/daemon.ts";
 

@@ -4,9 +4,9 @@ import { existsSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { publishTable } from "../../../src/dataplane/saved/saved.ts";
 import { DIRECTORY_ZONE_COUNT, SEGMENT_SIZE } from "../../../src/layout/gen/table.ts";
-import { spareThread, threadEntries } from "../../../src/server/entries.ts";
 import { beginLoading, verify, withdraw } from "../../../src/server/loading.ts";
 import { currentRoot, goOffline, observeRoot } from "../../../src/table/publish.ts";
+import { spareThread, threadEntries } from "../../../src/threads/entries.ts";
 import { createFolder } from "../../support/control.ts";
 import { saved } from "../../support/saved.ts";
 

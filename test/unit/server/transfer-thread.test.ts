@@ -9,10 +9,10 @@ import { type MessagePort, Worker } from "node:worker_threads";
 import type { NodeConfig } from "../../../src/config/node.ts";
 import { createMemory } from "../../../src/dataplane/memory.ts";
 import { EPOCH_MAX } from "../../../src/layout/limits.ts";
-import { createSupervisedThreads } from "../../../src/server/supervised-threads.ts";
 import { createTransferThread } from "../../../src/server/transfer-thread.ts";
 import { observedBy } from "../../../src/table/publish.ts";
 import { createLog } from "../../../src/telemetry/log.ts";
+import { createSupervisedThreads } from "../../../src/threads/supervised-threads.ts";
 import { until } from "../../support/daemon.ts";
 
 const code = (text: string): URL => new URL(`data:text/javascript,${encodeURIComponent(text)}`);

@@ -7,10 +7,10 @@ import { createMemory } from "../../../src/dataplane/memory.ts";
 import type { NativeAddon } from "../../../src/dataplane/native.ts";
 import type { XdpStatus } from "../../../src/dataplane/threads.ts";
 import { EPOCH_MAX } from "../../../src/layout/limits.ts";
-import { createSupervisedThreads } from "../../../src/server/supervised-threads.ts";
 import { createXdpThread, prepareXdp } from "../../../src/server/xdp-thread.ts";
 import { observedBy } from "../../../src/table/publish.ts";
 import { createLog } from "../../../src/telemetry/log.ts";
+import { createSupervisedThreads } from "../../../src/threads/supervised-threads.ts";
 import { until } from "../../support/daemon.ts";
 
 const log = createLog({ thread: "test", level: "silent" });

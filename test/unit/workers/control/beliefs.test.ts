@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/control/core.ts";
-import type { ClusterNews } from "../../../../src/server/messages.ts";
+import type { ClusterNews } from "../../../../src/threads/messages.ts";
 import { createBeliefReporter } from "../../../../workers/control/beliefs.ts";
 
 test("a server tells what its cluster has measured, and one that follows does not", () => {

@@ -6,7 +6,7 @@ import type { FollowCluster } from "../../../../src/config/node/follow.ts";
 import { createCore } from "../../../../src/control/core.ts";
 import { createMemory } from "../../../../src/dataplane/memory.ts";
 import { targetList } from "../../../../src/health/agree.ts";
-import type { ClusterNews } from "../../../../src/server/messages.ts";
+import type { ClusterNews } from "../../../../src/threads/messages.ts";
 import { createClusterService } from "../../../../workers/control/cluster.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NOTHING_NOTED, writeNote } from "../../../../src/io/database-files.ts";
-import type { LastGood } from "../../../../src/server/messages.ts";
+import type { LastGood } from "../../../../src/threads/messages.ts";
 import { createDatabases, nextLookAt } from "../../../../workers/control/databases.ts";
 import { createFolder } from "../../../support/control.ts";
 

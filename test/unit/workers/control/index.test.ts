@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { loadConfig } from "../../../../src/config/load.ts";
 import { createMemory } from "../../../../src/dataplane/memory.ts";
-import type { ControlData, ControlReport } from "../../../../src/server/messages.ts";
 import { currentRoot } from "../../../../src/table/publish.ts";
+import type { ControlData, ControlReport } from "../../../../src/threads/messages.ts";
 import { createSite, until, zoneText } from "../../../support/daemon.ts";
 import { workerEntry } from "../../../support/program.ts";
 

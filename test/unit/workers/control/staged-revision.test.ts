@@ -10,12 +10,12 @@ import { createMemory } from "../../../../src/dataplane/memory.ts";
 import { addressFromText } from "../../../../src/dns/address.ts";
 import { STAGE_FILE } from "../../../../src/revision/revision.ts";
 import { kernelOver } from "../../../../src/server/explainer.ts";
+import { currentRoot } from "../../../../src/table/publish.ts";
 import type {
   ControlData,
   ControlReport,
   StagedRevision,
-} from "../../../../src/server/messages.ts";
-import { currentRoot } from "../../../../src/table/publish.ts";
+} from "../../../../src/threads/messages.ts";
 import { createSite, until, zoneText } from "../../../support/daemon.ts";
 import { workerEntry } from "../../../support/program.ts";
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { RaftReport } from "../../../../src/server/messages.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
+import type { RaftReport } from "../../../../src/threads/messages.ts";
 import { createClusterClock, createTableTime, usualClock } from "../../../../workers/raft/clock.ts";
 
 test("the clock of most servers counts, and none while that is open", () => {

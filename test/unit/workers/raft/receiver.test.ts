@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { test } from "node:test";
 import { encode } from "@msgpack/msgpack";
 import { NOTHING_SAVED } from "../../../../src/revision/changes.ts";
-import type { FollowedReport } from "../../../../src/server/messages.ts";
+import type { FollowedReport } from "../../../../src/threads/messages.ts";
 import type { Published, Signed } from "../../../../workers/raft/follow-frames.ts";
 import { openKeptState } from "../../../../workers/raft/follow-kept.ts";
 import {

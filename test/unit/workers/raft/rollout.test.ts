@@ -10,8 +10,8 @@ import {
   type RolloutMove,
   type RolloutPlan,
 } from "../../../../src/revision/rollout.ts";
-import type { RolloutMoved } from "../../../../src/server/messages.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
+import type { RolloutMoved } from "../../../../src/threads/messages.ts";
 import { createRolloutService } from "../../../../workers/raft/rollout.ts";
 
 const plan: RolloutPlan = {

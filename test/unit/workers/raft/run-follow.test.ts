@@ -6,7 +6,7 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { ChangeWish } from "../../../../src/revision/documents.ts";
-import type { RaftReport } from "../../../../src/server/messages.ts";
+import type { RaftReport } from "../../../../src/threads/messages.ts";
 import { newAuthority, skipTls } from "../../../support/certificates.ts";
 import { until } from "../../../support/daemon.ts";
 import { skipEtcd, startEtcd } from "../../../support/etcd.ts";

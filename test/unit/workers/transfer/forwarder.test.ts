@@ -5,9 +5,9 @@ import type { TransferWanted, WantedZone } from "../../../../src/dataplane/trans
 import { composeQuery } from "../../../../src/dns/compose.ts";
 import type { Message } from "../../../../src/dns/message.ts";
 import type { ServerAddress } from "../../../../src/resource/server-address.ts";
-import type { TransferContext } from "../../../../workers/transfer/context.ts";
+import type { TransferContext } from "../../../../src/threads/transfer/context.ts";
+import { type Asked, refusal } from "../../../../src/threads/transfer/requests.ts";
 import { createForwarder } from "../../../../workers/transfer/forwarder.ts";
-import { type Asked, refusal } from "../../../../workers/transfer/requests.ts";
 import { until } from "../../../support/daemon.ts";
 import { parse } from "../../../support/daemon-client.ts";
 import { NO_TRANSFER } from "../../../support/no-transfer.ts";

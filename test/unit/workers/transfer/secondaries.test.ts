@@ -13,7 +13,7 @@ import { Opcode, Type } from "../../../../src/dns/iana.ts";
 import { nameToText } from "../../../../src/dns/names.ts";
 import type { Remote } from "../../../../src/resource/types.ts";
 import { readKept, writeKept } from "../../../../src/state/zone-file.ts";
-import { createQuestions } from "../../../../workers/transfer/questions.ts";
+import { createQuestions } from "../../../../src/threads/transfer/questions.ts";
 import { createSecondaries } from "../../../../workers/transfer/secondaries.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";

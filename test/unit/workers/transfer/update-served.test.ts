@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TransferReport } from "../../../../src/dataplane/transfer-link.ts";
 import type { ZoneHeader } from "../../../../src/table/table-image.ts";
-import type { TransferContext } from "../../../../workers/transfer/context.ts";
+import type { TransferContext } from "../../../../src/threads/transfer/context.ts";
 import { createServedUpdates } from "../../../../workers/transfer/update-served.ts";
 import type { UpdateStore } from "../../../../workers/transfer/update-store.ts";
 import { wantedZone } from "../../../support/transfer-thread.ts";

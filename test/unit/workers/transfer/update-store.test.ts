@@ -7,7 +7,7 @@ import { compileZone } from "../../../../src/compile/zone.ts";
 import type { UpdateBase } from "../../../../src/dataplane/transfer-link.ts";
 import { updatesPath } from "../../../../src/state/updates-file.ts";
 import { findZone, readZoneHeader } from "../../../../src/table/table-image.ts";
-import type { TransferContext } from "../../../../workers/transfer/context.ts";
+import type { TransferContext } from "../../../../src/threads/transfer/context.ts";
 import { createUpdateStore } from "../../../../workers/transfer/update-store.ts";
 import { createFolder } from "../../../support/control.ts";
 import { zoneText } from "../../../support/daemon.ts";

@@ -8,8 +8,8 @@ import { createMemory, type SharedMemory } from "../../../../src/dataplane/memor
 import type { XdpData, XdpReport } from "../../../../src/dataplane/threads.ts";
 import { XDP_OUTCOME_WORDS } from "../../../../src/dataplane/xdp.ts";
 import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
-import { threadEntries } from "../../../../src/server/entries.ts";
 import { observedBy } from "../../../../src/table/publish.ts";
+import { threadEntries } from "../../../../src/threads/entries.ts";
 import { nativeForTests } from "../../../support/native.ts";
 import { seenMemory, xdpReason } from "../../../support/xdp.ts";
 

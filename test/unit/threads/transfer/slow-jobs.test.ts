@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import type { SlowReply, SlowRequest } from "../../../../src/dataplane/slow.ts";
-import { type SlowHandler, serveReader } from "../../../../workers/transfer/slow-jobs.ts";
+import { type SlowHandler, serveReader } from "../../../../src/threads/transfer/slow-jobs.ts";
 import { until } from "../../../support/daemon.ts";
 
 const request = (id: number): SlowRequest => ({

@@ -5,9 +5,9 @@ import { nameFromText } from "../../../../src/dns/names.ts";
 import type { TsigKey } from "../../../../src/dns/tsig.ts";
 import { TRANSPORT_TCP, TRANSPORT_TLS } from "../../../../src/layout/gen/enums.ts";
 import { writeAddress } from "../../../../src/system/address.ts";
-import { addressOf, askerOf, mayAsk } from "../../../../workers/transfer/asker.ts";
-import type { TransferContext } from "../../../../workers/transfer/context.ts";
-import type { Asked } from "../../../../workers/transfer/requests.ts";
+import { addressOf, askerOf, mayAsk } from "../../../../src/threads/transfer/asker.ts";
+import type { TransferContext } from "../../../../src/threads/transfer/context.ts";
+import type { Asked } from "../../../../src/threads/transfer/requests.ts";
 
 const algorithm = "hmac-sha256";
 const secret = new Uint8Array(32);

@@ -15,7 +15,7 @@ import {
   goOffline,
   observeEpoch,
   observeRoot,
-} from "../../src/table/publish.ts";
+} from "../../table/publish.ts";
 
 export interface TableWatch {
   /** Reads the root in force, without an end of the turn in between. 0 is none. */

@@ -6,16 +6,10 @@
  * Signatures are checked before anything else, so no handler can forget it. A handler gets only the
  * key that signed the request (RFC 8945 §5.2).
  */
-import { composeMessage } from "../../src/dns/compose.ts";
-import { EdnsOption, Opcode, Rcode, Type } from "../../src/dns/iana.ts";
-import {
-  type Edns,
-  HEADER_SIZE,
-  isMessage,
-  type Message,
-  readMessage,
-} from "../../src/dns/message.ts";
-import { get16 } from "../../src/dns/sink.ts";
+import { composeMessage } from "../../dns/compose.ts";
+import { EdnsOption, Opcode, Rcode, Type } from "../../dns/iana.ts";
+import { type Edns, HEADER_SIZE, isMessage, type Message, readMessage } from "../../dns/message.ts";
+import { get16 } from "../../dns/sink.ts";
 import {
   createSigner,
   signError,
@@ -23,10 +17,10 @@ import {
   type TsigKey,
   tsigSize,
   verifyRequest,
-} from "../../src/dns/tsig.ts";
-import { TRANSPORT_UDP } from "../../src/layout/gen/enums.ts";
-import { TCP_SIZE_MAX, UDP_PLAIN_SIZE_MAX } from "../../src/layout/limits.ts";
-import { tsigCrypto } from "../../src/net/tsig.ts";
+} from "../../dns/tsig.ts";
+import { TRANSPORT_UDP } from "../../layout/gen/enums.ts";
+import { TCP_SIZE_MAX, UDP_PLAIN_SIZE_MAX } from "../../layout/limits.ts";
+import { tsigCrypto } from "../../net/tsig.ts";
 import { padded, type ReplyEdns, wantsPadding } from "./reply-edns.ts";
 import type { SlowHandler, SlowJob } from "./slow-jobs.ts";
 

@@ -10,7 +10,7 @@
  *       room for the next (slow.ts L2).
  */
 import type { MessagePort } from "node:worker_threads";
-import type { SlowAsk, SlowReply, SlowRequest } from "../../src/dataplane/slow.ts";
+import type { SlowAsk, SlowReply, SlowRequest } from "../../dataplane/slow.ts";
 
 /** Replies of one request that may be on their way: a client's window is filled, no memory is. */
 const REPLIES_MAX = 4;

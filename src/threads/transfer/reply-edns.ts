@@ -8,13 +8,13 @@
  * RFC 8467 §4.1).
  */
 
-import { createKernel } from "../../src/answer/scratch.ts";
-import { observeSettings } from "../../src/answer/settings.ts";
-import { writeRefusal } from "../../src/answer/slow.ts";
-import type { Memory } from "../../src/dataplane/memory.ts";
-import type { SlowRequest } from "../../src/dataplane/slow.ts";
-import { putQuestion } from "../../src/dataplane/slow-link.ts";
-import { EdnsOption } from "../../src/dns/iana.ts";
+import { createKernel } from "../../answer/scratch.ts";
+import { observeSettings } from "../../answer/settings.ts";
+import { writeRefusal } from "../../answer/slow.ts";
+import type { Memory } from "../../dataplane/memory.ts";
+import type { SlowRequest } from "../../dataplane/slow.ts";
+import { putQuestion } from "../../dataplane/slow-link.ts";
+import { EdnsOption } from "../../dns/iana.ts";
 import {
   type Edns,
   isMessage,
@@ -22,12 +22,12 @@ import {
   OPTION_HEAD_SIZE,
   optionsSize,
   readMessage,
-} from "../../src/dns/message.ts";
-import { get16 } from "../../src/dns/sink.ts";
-import { TRANSPORT_HTTPS, TRANSPORT_TLS } from "../../src/layout/gen/enums.ts";
-import * as slot from "../../src/layout/gen/slab.ts";
-import { PADDING_BLOCK_SIZE, TCP_SIZE_MAX } from "../../src/layout/limits.ts";
-import { tableViews } from "../../src/table/reader.ts";
+} from "../../dns/message.ts";
+import { get16 } from "../../dns/sink.ts";
+import { TRANSPORT_HTTPS, TRANSPORT_TLS } from "../../layout/gen/enums.ts";
+import * as slot from "../../layout/gen/slab.ts";
+import { PADDING_BLOCK_SIZE, TCP_SIZE_MAX } from "../../layout/limits.ts";
+import { tableViews } from "../../table/reader.ts";
 
 /** EDNS of the reply to a request without its signature; null if it has none. */
 export type ReplyEdns = (request: SlowRequest, octets: Uint8Array) => Edns | null;

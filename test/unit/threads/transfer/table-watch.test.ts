@@ -10,7 +10,7 @@ import {
   observedBy,
   publishRoot,
 } from "../../../../src/table/publish.ts";
-import { createTableWatch } from "../../../../workers/transfer/table-watch.ts";
+import { createTableWatch } from "../../../../src/threads/transfer/table-watch.ts";
 
 function setUp() {
   const block = new Int32Array(new SharedArrayBuffer(CONTROL_MEMORY_SIZE));

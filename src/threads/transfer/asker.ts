@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The sender of a slow request, in the form that access rules need. */
 
-import { nameToText } from "../../src/dns/names.ts";
-import { parsePrefix, printAddress } from "../../src/geo/prefix.ts";
-import { TRANSPORT_TLS } from "../../src/layout/gen/enums.ts";
-import type { AccessRule } from "../../src/resource/types.ts";
-import { type AccessCheck, type Asker, mayPass } from "../../src/transfer/access.ts";
+import { nameToText } from "../../dns/names.ts";
+import { parsePrefix, printAddress } from "../../geo/prefix.ts";
+import { TRANSPORT_TLS } from "../../layout/gen/enums.ts";
+import type { AccessRule } from "../../resource/types.ts";
+import { type AccessCheck, type Asker, mayPass } from "../../transfer/access.ts";
 import type { TransferContext } from "./context.ts";
 import type { Asked } from "./requests.ts";
 

@@ -11,7 +11,7 @@ import {
   type Handler,
   refusal,
   replyTo,
-} from "../../../../workers/transfer/requests.ts";
+} from "../../../../src/threads/transfer/requests.ts";
 import { parse } from "../../../support/daemon-client.ts";
 
 test("each kind of request has its handler, and its room", async () => {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Requests to the control thread that are not answered yet. */
 import type { MessagePort } from "node:worker_threads";
-import type { Fault } from "../../src/base/faults.ts";
+import type { Fault } from "../../base/faults.ts";
 import type {
   ReceivedText,
   TransferOrder,
   TransferReport,
   UpdateBase,
-} from "../../src/dataplane/transfer-link.ts";
+} from "../../dataplane/transfer-link.ts";
 
 /** Each resolves with null if there is no control thread, or it ends before it answers. */
 export interface Asked {

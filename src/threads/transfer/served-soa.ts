@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The SOA of the version in force, as a record of transfers. */
-import { servedZone, zoneSoa } from "../../src/table/zone-records.ts";
-import type { TransferRecord } from "../../src/transfer/receive.ts";
-import type { RRset } from "../../src/zone/records.ts";
+import { servedZone, zoneSoa } from "../../table/zone-records.ts";
+import type { TransferRecord } from "../../transfer/receive.ts";
+import type { RRset } from "../../zone/records.ts";
 import type { TransferContext } from "./context.ts";
 
 /** Null if there is no such zone in the table, or it has no data. */

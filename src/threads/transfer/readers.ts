@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The channels to the threads that received the requests, by their names. */
 import type { MessagePort } from "node:worker_threads";
-import type { SlowSecondaries } from "../../src/dataplane/slow.ts";
-import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
-import { Rcode } from "../../src/dns/iana.ts";
-import { parsePrefix } from "../../src/geo/prefix.ts";
-import type { Log } from "../../src/telemetry/log.ts";
+import type { SlowSecondaries } from "../../dataplane/slow.ts";
+import type { WantedZone } from "../../dataplane/transfer-link.ts";
+import { Rcode } from "../../dns/iana.ts";
+import { parsePrefix } from "../../geo/prefix.ts";
+import type { Log } from "../../telemetry/log.ts";
 import { replyTo } from "./requests.ts";
 import { type SlowHandler, serveReader } from "./slow-jobs.ts";
 

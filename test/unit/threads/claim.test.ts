@@ -7,7 +7,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
-import { CLAIM_NAME, claimAddresses, claimFolder } from "../../../src/server/claim.ts";
+import { CLAIM_NAME, claimAddresses, claimFolder } from "../../../src/threads/claim.ts";
 import { createFolder } from "../../support/control.ts";
 import { until } from "../../support/daemon.ts";
 import { freePort } from "../../support/ports.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { test } from "node:test";
-import { isAlive, spareThread, threadEntries } from "../../../src/server/entries.ts";
+import { isAlive, spareThread, threadEntries } from "../../../src/threads/entries.ts";
 
 test("every entry is there", () => {
   for (const entry of Object.values(threadEntries())) assert.ok(existsSync(entry), entry.href);

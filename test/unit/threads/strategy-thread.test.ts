@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { strategyFiles } from "../../../src/server/strategy-thread.ts";
+import { strategyFiles } from "../../../src/threads/strategy-thread.ts";
 import { createFolder } from "../../support/control.ts";
 
 test("strategies are the programs of a folder, and each edit is seen", (t) => {

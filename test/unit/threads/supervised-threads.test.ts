@@ -6,8 +6,8 @@ import { open } from "node:fs/promises";
 import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import type { ThreadReport } from "../../../src/dataplane/threads.ts";
-import { createSupervisedThreads, firstMessage } from "../../../src/server/supervised-threads.ts";
 import { createLog } from "../../../src/telemetry/log.ts";
+import { createSupervisedThreads, firstMessage } from "../../../src/threads/supervised-threads.ts";
 import { createSite, until } from "../../support/daemon.ts";
 
 /** Says a word, ends when it is told to `stop`, dies when it is told anything else. */

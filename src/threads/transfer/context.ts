@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the handlers of the transfer thread share. */
-import type { ListChanges } from "../../src/base/sorted-list.ts";
-import type { Memory } from "../../src/dataplane/memory.ts";
-import type {
-  TransferReport,
-  TransferWanted,
-  WantedZone,
-} from "../../src/dataplane/transfer-link.ts";
-import type { TsigKey } from "../../src/dns/tsig.ts";
-import type { Remote } from "../../src/resource/types.ts";
-import type { Log } from "../../src/telemetry/log.ts";
+import type { ListChanges } from "../../base/sorted-list.ts";
+import type { Memory } from "../../dataplane/memory.ts";
+import type { TransferReport, TransferWanted, WantedZone } from "../../dataplane/transfer-link.ts";
+import type { TsigKey } from "../../dns/tsig.ts";
+import type { Remote } from "../../resource/types.ts";
+import type { Log } from "../../telemetry/log.ts";
 import type { Asked } from "./questions.ts";
 import type { TableWatch } from "./table-watch.ts";
 
