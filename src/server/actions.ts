@@ -18,6 +18,8 @@ import { loadCurrentNative } from "../dataplane/native-sources.ts";
 import { hasSavedTable } from "../dataplane/saved/saved-name.ts";
 import { trimRegularly } from "../dataplane/spare-memory.ts";
 import { CONTROL_SOCKET_NAME } from "../http/socket.ts";
+import { guessFolder } from "../reload/guess.ts";
+import { findLastGood } from "../reload/last-good.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
 import { makeFolder } from "../system/folder.ts";
 import { collectAfterStart } from "../system/garbage.ts";
@@ -31,9 +33,7 @@ import { untilReleased } from "../threads/claim.ts";
 import { isAlive, threadEntries } from "../threads/entries.ts";
 import type { LastGood } from "../threads/messages.ts";
 import { type Early } from "./early.ts";
-import { guessFolder } from "./guess.ts";
 import type { Predecessor } from "./handover.ts";
-import { findLastGood } from "./last-good.ts";
 import { type Daemon, type DaemonOptions, startDaemon } from "./supervisor.ts";
 import type { ServiceManager } from "./systemd.ts";
 
@@ -234,13 +234,15 @@ export function createActions(early: Early | null): Actions {
       guardThread("main");
       return (await import("./announce.ts")).announce(config);
     },
-    check: async (config, anywhere) => (await import("./offline.ts")).checkConfig(config, anywhere),
-    compile: async (config, out) => (await import("./offline.ts")).compileConfig(config, out),
+    check: async (config, anywhere) =>
+      (await import("../reload/offline.ts")).checkConfig(config, anywhere),
+    compile: async (config, out) =>
+      (await import("../reload/offline.ts")).compileConfig(config, out),
     explainOffline: async (config, query) => {
-      return (await import("./offline.ts")).explainConfig(config, query);
+      return (await import("../reload/offline.ts")).explainConfig(config, query);
     },
     explainPast: async (config, query, atMs) => {
-      return (await import("./offline.ts")).explainPast(config, query, atMs);
+      return (await import("../reload/offline.ts")).explainPast(config, query, atMs);
     },
     whatIf: async (wish) => (await import("./what-if.ts")).whatIf(wish),
     lostAddresses: async (wish) => (await import("./revision-losses.ts")).revisionLosses(wish),

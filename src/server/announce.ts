@@ -3,8 +3,8 @@
 import { createAgentLog } from "../agent/log.ts";
 import { runAnnouncer } from "../announce/main.ts";
 import { readNode, salvageNode } from "../config/salvage.ts";
+import { findLastGood } from "../reload/last-good.ts";
 import { writeStderr } from "../telemetry/stderr.ts";
-import { findLastGood } from "./last-good.ts";
 
 /** Gives the exit code. */
 export function announce(configFile: string): Promise<number> {

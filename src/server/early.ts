@@ -8,10 +8,10 @@
  * discarded.
  */
 import type { Worker } from "node:worker_threads";
+import type { NodeGuess } from "../reload/guess.ts";
+import { readUnchanged } from "../reload/last-good.ts";
 import type { Spares } from "../threads/entries.ts";
 import type { ConfigurationOrder, ConfigurationRead, LastGood } from "../threads/messages.ts";
-import type { NodeGuess } from "./guess.ts";
-import { readUnchanged } from "./last-good.ts";
 import { beginLoading, type Loading } from "./loading.ts";
 
 export interface Early {

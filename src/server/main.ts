@@ -43,7 +43,7 @@ export async function main(args: readonly string[]): Promise<number | undefined>
 
 async function begin(args: readonly string[]): Promise<Early> {
   const spares = createSpares(threadEntries());
-  const { guessNode } = await import("./guess.ts");
+  const { guessNode } = await import("../reload/guess.ts");
   const guess = guessNode(args);
   // The one first for which the first answer will wait.
   spares.start(guess === null || guess.hasTable ? "udp-0" : "control");

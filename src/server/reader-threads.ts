@@ -26,13 +26,13 @@ import type {
 } from "../dataplane/threads.ts";
 import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../layout/gen/control.ts";
 import { READER_STATE_ABSENT, READER_STATE_STARTING } from "../layout/gen/enums.ts";
+import { otlpOf } from "../reload/node-settings.ts";
 import { includesAddress } from "../system/address.ts";
 import { version } from "../system/version.ts";
 import { goOffline } from "../table/publish.ts";
 import { isAlive } from "../threads/entries.ts";
 import { firstMessage, type SupervisedThreads } from "../threads/supervised-threads.ts";
 import type { Inheritance } from "./inheritance.ts";
-import { otlpOf } from "./node-settings.ts";
 import type { TransferThread } from "./transfer-thread.ts";
 
 /** By the role of the UDP sockets, where a role has both transports. */

@@ -8,10 +8,10 @@
  */
 import { type Fault, severityOf } from "../base/faults.ts";
 import { refuseRemoval } from "../control/removals.ts";
+import { fileFaults } from "../reload/certificates.ts";
+import { findLastGood } from "../reload/last-good.ts";
 import { requireRoom } from "../threads/claim.ts";
 import type { LastGood } from "../threads/messages.ts";
-import { fileFaults } from "./certificates.ts";
-import { findLastGood } from "./last-good.ts";
 
 /** Throws with a reason for people. `loaded` is null if the configuration has errors. */
 export function checkTakeover(file: string, loaded: LastGood | null, stateFolder: string): void {

@@ -16,14 +16,14 @@ import { isMessage, readMessage } from "../dns/message.ts";
 import { nameToText } from "../dns/names.ts";
 import { rdataToText } from "../dns/rdata.ts";
 import type { ForcedState } from "../health/verdict.ts";
+import { type Compiled, compileAll } from "../reload/compiled.ts";
+import { kernelOver } from "../reload/explainer.ts";
+import { createScorer } from "../reload/offline-strategies.ts";
 import { applyPeriods } from "../resource/periods.ts";
 import type { SteeredName } from "../resource/types.ts";
 import { type MapNetworks, networksOf } from "../table/map-networks.ts";
 import { currentRoot } from "../table/publish.ts";
-import { type Compiled, compileAll } from "./compiled.ts";
-import { kernelOver } from "./explainer.ts";
 import type { SampleClient } from "./samples.ts";
-import { createScorer } from "./strategies.ts";
 
 /** From one look at the load to the next: longer than the control plane waits. Milliseconds. */
 const STEP_MS = 10_000;

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { LAST_GOOD_NAME } from "../../src/server/last-good.ts";
+import { LAST_GOOD_NAME } from "../../src/reload/last-good.ts";
 import { ANYCAST, bgpReason, PREFIX, runVerb, startBird, startRouter } from "../support/bgp.ts";
 import { createSite, httpRequest, until, zoneText } from "../support/daemon.ts";
 import { createNet } from "../support/netns.ts";

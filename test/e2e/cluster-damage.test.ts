@@ -5,7 +5,7 @@ import { mkdirSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { type TestContext, test } from "node:test";
 import { makeSelfSigned } from "../../src/net/self-signed.ts";
-import { LAST_GOOD_NAME } from "../../src/server/last-good.ts";
+import { LAST_GOOD_NAME } from "../../src/reload/last-good.ts";
 import { createSite, runAzimuth, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { freePort } from "../support/ports.ts";

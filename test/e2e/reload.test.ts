@@ -5,7 +5,7 @@ import { hash } from "node:crypto";
 import { appendFileSync, readdirSync, readFileSync, rmSync, utimesSync } from "node:fs";
 import { test } from "node:test";
 import { SAVED_TABLE_NAME } from "../../src/dataplane/saved/saved-name.ts";
-import { readLastGood } from "../../src/server/last-good.ts";
+import { readLastGood } from "../../src/reload/last-good.ts";
 import {
   countryMmdb,
   createSite,

@@ -14,9 +14,9 @@ import {
 import { counterBlock } from "../../src/dataplane/memory.ts";
 import { answersByCell, answersByPart } from "../../src/dataplane/tallies.ts";
 import { COUNTER_DROPPED_LATE } from "../../src/layout/gen/counters.ts";
+import type { Loop } from "../../src/reload/loop.ts";
 import type { Family } from "../../src/telemetry/metrics.ts";
 import type { ControlData } from "../../src/threads/messages.ts";
-import type { Loop } from "./loop.ts";
 import { createOverloadWatch } from "./overload.ts";
 
 export interface AnswerCounter {

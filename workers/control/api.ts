@@ -15,9 +15,9 @@ import type { NodeConfig } from "../../src/config/node.ts";
 import type { AuditDocument, Status } from "../../src/control/documents.ts";
 import { CONTROL_SOCKET_NAME } from "../../src/http/socket.ts";
 import type { ControlView } from "../../src/http/view.ts";
+import type { ConfigurationState } from "../../src/reload/configuration.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Family } from "../../src/telemetry/metrics.ts";
-import type { ConfigurationState } from "./configuration.ts";
 
 export interface ApiService {
   /** Opens the listeners; `onMissing` gets why one could not be opened, if the others are kept then. */

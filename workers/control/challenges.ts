@@ -31,11 +31,11 @@ import {
   readChallenges,
   writeChallenges,
 } from "../../src/io/challenge-file.ts";
+import type { ControlTransfer } from "../../src/reload/transfer.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { RRset } from "../../src/zone/records.ts";
 import { type ChallengePlace, type NoPlace, placeChallenge } from "./challenge-place.ts";
-import type { ControlTransfer } from "./transfer.ts";
 
 /** At a time: far more than are under way when every name of a large server is renewed at once. */
 const CHALLENGES_MAX = 1000;

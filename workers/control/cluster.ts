@@ -22,6 +22,7 @@ import {
   COUNTER_SERVFAIL,
   COUNTER_YXDOMAIN,
 } from "../../src/layout/gen/counters.ts";
+import type { Loop } from "../../src/reload/loop.ts";
 import type { FleetQuestion, FleetReply } from "../../src/revision/documents.ts";
 import type { Family } from "../../src/telemetry/metrics.ts";
 import type { TransitionInput, TransitionRing } from "../../src/telemetry/transitions.ts";
@@ -34,7 +35,6 @@ import type {
 import { clusterFamilies } from "../raft/figures.ts";
 import { createBeliefReporter } from "./beliefs.ts";
 import type { ForcedService } from "./forced-states.ts";
-import type { Loop } from "./loop.ts";
 import { createSharedForced } from "./shared-forced.ts";
 
 /** How often the figures of a rollout are sent. Milliseconds. */

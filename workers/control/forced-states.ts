@@ -40,11 +40,11 @@ import { type Preview, previewForced } from "../../src/control/preview.ts";
 import { type ControlCore, served } from "../../src/control/state.ts";
 import type { ForcedState } from "../../src/health/verdict.ts";
 import { FORCED_FILE_NAME, readForced, writeForced } from "../../src/io/forced-file.ts";
+import type { Loop } from "../../src/reload/loop.ts";
 import { periodsAt } from "../../src/resource/periods.ts";
 import type { DesiredState, Pool } from "../../src/resource/types.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { TransitionRing } from "../../src/telemetry/transitions.ts";
-import type { Loop } from "./loop.ts";
 
 export interface ForcedService {
   /** Ends what is over, follows a clock that was set, saves what could not be saved. */

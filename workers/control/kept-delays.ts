@@ -11,8 +11,8 @@ import { reasonOf } from "../../src/base/reason.ts";
 import type { Delays } from "../../src/control/delays.ts";
 import { served } from "../../src/control/state.ts";
 import { DELAYS_FILE_NAME, delaysText, readDelays, writeDelays } from "../../src/io/delays-file.ts";
+import type { Loop } from "../../src/reload/loop.ts";
 import type { Log } from "../../src/telemetry/log.ts";
-import type { Loop } from "./loop.ts";
 
 /** From one writing to the next. Milliseconds. */
 const WRITE_MS = 1000;

@@ -22,9 +22,9 @@ import { parsePrefix, printAddress } from "../../src/geo/prefix.ts";
 import type { PlacedLatencies } from "../../src/health/agree.ts";
 import type { LoadReading } from "../../src/health/types.ts";
 import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "../../src/io/latencies-file.ts";
+import type { Loop } from "../../src/reload/loop.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
 import type { Log } from "../../src/telemetry/log.ts";
-import type { Loop } from "./loop.ts";
 import { createUserLocator, type User } from "./users.ts";
 
 /** From one look at new measurements to the next. Milliseconds. */

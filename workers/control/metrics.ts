@@ -9,6 +9,8 @@ import { answersByZone } from "../../src/dataplane/zone-tallies.ts";
 import { nameToText } from "../../src/dns/names.ts";
 import { histograms } from "../../src/layout/counters.ts";
 import { HISTOGRAM_ANSWER_TIME, HISTOGRAM_WORDS } from "../../src/layout/gen/counters.ts";
+import type { CatalogStatus } from "../../src/reload/catalogs.ts";
+import { refusedFileFamily } from "../../src/reload/refused-files.ts";
 import { socketDrops } from "../../src/system/socket-drops.ts";
 import { currentEpoch } from "../../src/table/publish.ts";
 import {
@@ -18,9 +20,7 @@ import {
   gauge,
 } from "../../src/telemetry/metrics.ts";
 import { processFamilies } from "../../src/telemetry/process.ts";
-import type { CatalogStatus } from "./catalogs.ts";
 import { endpointFamilies } from "./endpoint-metrics.ts";
-import { refusedFileFamily } from "./refused-files.ts";
 import type { ViewInput } from "./view.ts";
 import { byInterface } from "./xdp-status.ts";
 

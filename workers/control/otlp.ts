@@ -4,13 +4,13 @@
  * work.
  */
 import type { NodeConfig } from "../../src/config/node.ts";
-import { otlpOf } from "../../src/server/node-settings.ts";
+import type { Configuration } from "../../src/reload/configuration.ts";
+import { otlpOf } from "../../src/reload/node-settings.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import { counter, type Family } from "../../src/telemetry/metrics.ts";
 import type { OtlpSettings } from "../../src/telemetry/otlp.ts";
 import { createOtlpSender } from "../../src/telemetry/otlp-exporter.ts";
 import { createTracer, type Tracer } from "../../src/telemetry/tracer.ts";
-import type { Configuration } from "./configuration.ts";
 
 export interface OtlpService {
   readonly tracer: Tracer;

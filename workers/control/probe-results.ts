@@ -2,9 +2,9 @@
 /** Passes on what the prober finds. */
 import type { MessagePort } from "node:worker_threads";
 import type { ProberReport } from "../../src/health/types.ts";
+import type { Loop } from "../../src/reload/loop.ts";
 import type { ClusterService } from "./cluster.ts";
 import type { LatencyService } from "./latencies.ts";
-import type { Loop } from "./loop.ts";
 import type { ProbeWatch } from "./probe-watch.ts";
 
 export interface ProbeReaders {

@@ -17,10 +17,10 @@ import {
 import { parseLocation } from "../../src/geo/location.ts";
 import { printPrefix } from "../../src/geo/prefix.ts";
 import { networkAround } from "../../src/geo/resolvers.ts";
+import type { Loop } from "../../src/reload/loop.ts";
 import { writePieces } from "../../src/state/zone-file.ts";
 import { readRegular } from "../../src/system/file.ts";
 import type { Log } from "../../src/telemetry/log.ts";
-import type { Loop } from "./loop.ts";
 import { createUserLocator } from "./users.ts";
 
 /** From one writing to the next: each has a map compiled. Milliseconds. */

@@ -17,16 +17,16 @@ import { sharedCredentialFiles } from "../../src/config/load.ts";
 import { localForcedOf } from "../../src/control/forced.ts";
 import { isBusy } from "../../src/control/publication.ts";
 import type { ControlCore } from "../../src/control/state.ts";
+import type { ConfigurationState } from "../../src/reload/configuration.ts";
+import type { Loop } from "../../src/reload/loop.ts";
+import { faultLine } from "../../src/reload/unserved-text.ts";
 import type { ServerReport } from "../../src/revision/served.ts";
 import { version } from "../../src/system/version.ts";
 import type { ClusterNews, RevisionLoaded } from "../../src/threads/messages.ts";
 import type { ClusterService } from "./cluster.ts";
 import type { ClusterCertificates } from "./cluster-certificates.ts";
-import type { ConfigurationState } from "./configuration.ts";
-import type { Loop } from "./loop.ts";
 import { createServedDigester } from "./served-digest.ts";
 import type { Strategies } from "./strategies.ts";
-import { faultLine } from "./unserved-text.ts";
 
 /** Servers send each other their reports every second, so these must be short. */
 const REASONS_MAX = 10;

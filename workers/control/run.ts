@@ -22,10 +22,23 @@ import type { ThreadReport, XdpStatus } from "../../src/dataplane/threads.ts";
 import type { SecondaryStatus } from "../../src/dataplane/transfer-link.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import type { LoadFigures } from "../../src/health/types.ts";
+import { createCatalogs } from "../../src/reload/catalogs.ts";
+import { createChangedFiles } from "../../src/reload/changed-files.ts";
+import type { ConfigurationOptions } from "../../src/reload/configuration.ts";
+import { createExplainer } from "../../src/reload/explainer.ts";
+import { removeFormerCopies } from "../../src/reload/former-copies.ts";
+import { createKeyring } from "../../src/reload/keyring.ts";
+import { createKnownZones } from "../../src/reload/known-zones.ts";
+import { createLoop, type Loop } from "../../src/reload/loop.ts";
+import { createNodeSettings, createZoneKinds } from "../../src/reload/node-settings.ts";
+import { refusedFiles } from "../../src/reload/refused-files.ts";
+import { createReloads } from "../../src/reload/reloads.ts";
+import { steeringOf } from "../../src/reload/saved-steering.ts";
+import { createSaver } from "../../src/reload/saver.ts";
+import { reloadAll } from "../../src/reload/settled.ts";
+import { createControlTransfer } from "../../src/reload/transfer.ts";
+import { createWants } from "../../src/reload/wanted-transfers.ts";
 import { plannedEnds } from "../../src/resource/periods.ts";
-import { createExplainer } from "../../src/server/explainer.ts";
-import { createKeyring } from "../../src/server/keyring.ts";
-import { createNodeSettings, createZoneKinds } from "../../src/server/node-settings.ts";
 import { makeFolder } from "../../src/system/folder.ts";
 import { giveWay, NICE_CONTROL } from "../../src/system/priority.ts";
 import { version } from "../../src/system/version.ts";
@@ -44,15 +57,11 @@ import type {
 import { type AnswerCounter, createAnswerCounter } from "./answer-counter.ts";
 import { createAnycastService } from "./anycast.ts";
 import { createApiService } from "./api.ts";
-import { createCatalogs } from "./catalogs.ts";
 import { createChallengeService } from "./challenges.ts";
-import { createChangedFiles } from "./changed-files.ts";
 import { type ClusterService, createClusterService } from "./cluster.ts";
 import { watchClusterCertificates } from "./cluster-certificates.ts";
-import type { ConfigurationOptions } from "./configuration.ts";
 import { createDatabases } from "./databases.ts";
 import type { ForcedServiceOptions } from "./forced-states.ts";
-import { removeFormerCopies } from "./former-copies.ts";
 import { createKeptDelays } from "./kept-delays.ts";
 import { openForced } from "./kept-forced.ts";
 import { createKeptHealth } from "./kept-health.ts";
@@ -63,33 +72,24 @@ import {
   pointsOf,
   readHistory,
 } from "./kept-history.ts";
-import { createKnownZones } from "./known-zones.ts";
 import { createLatencyService, type LatencyServiceOptions } from "./latencies.ts";
 import { createLifeSign } from "./life-sign.ts";
 import { createListening } from "./listening.ts";
-import { createLoop, type Loop } from "./loop.ts";
 import { type OtlpService, openOtlp, tracedReloads } from "./otlp.ts";
 import { listenToProber } from "./probe-results.ts";
 import { createProbeWatch, type ProbeWatch } from "./probe-watch.ts";
-import { refusedFiles } from "./refused-files.ts";
-import { createReloads } from "./reloads.ts";
 import { createResolverService } from "./resolvers.ts";
 import { createRevisions } from "./revisions.ts";
-import { steeringOf } from "./saved-steering.ts";
-import { createSaver } from "./saver.ts";
-import { reloadAll } from "./settled.ts";
 import { openWithStaged } from "./staged-revision.ts";
 import { createStrategies, type StrategiesOptions } from "./strategies.ts";
 import { createTicks } from "./ticks.ts";
-import { createControlTransfer } from "./transfer.ts";
 import { createTransferHandlers, type ReportTargets } from "./transfer-reports.ts";
 import { createTransitionLog } from "./transition-log.ts";
 import { createView } from "./view.ts";
-import { createWants } from "./wanted-transfers.ts";
 import { createWebhooks, type Webhooks } from "./webhooks.ts";
 import { createZoneActions } from "./zone-actions.ts";
 
-export { readFirst } from "./config-reader.ts";
+export { readFirst } from "../../src/reload/config-reader.ts";
 
 /** Also the longest that a verdict waits for its plan. Milliseconds. */
 const TICK_MS = 250;

@@ -17,6 +17,14 @@ import { reasonOf } from "../../src/base/reason.ts";
 import { isStagedId } from "../../src/base/staged-id.ts";
 import { loadConfig } from "../../src/config/load.ts";
 import type { ControlCore } from "../../src/control/state.ts";
+import type { Catalogs } from "../../src/reload/catalogs.ts";
+import {
+  type Configuration,
+  type ConfigurationOptions,
+  openConfiguration,
+} from "../../src/reload/configuration.ts";
+import { isSettled } from "../../src/reload/settled.ts";
+import { faultLine } from "../../src/reload/unserved-text.ts";
 import { type Staged, type WithStaged, withStaged } from "../../src/resource/staged.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
 import { STAGE_FILE } from "../../src/revision/revision.ts";
@@ -24,15 +32,7 @@ import { writePieces } from "../../src/state/zone-file.ts";
 import { defaultCountryFile } from "../../src/system/default-country.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { ClusterNews, ControlData, StagedRevision } from "../../src/threads/messages.ts";
-import type { Catalogs } from "./catalogs.ts";
-import {
-  type Configuration,
-  type ConfigurationOptions,
-  openConfiguration,
-} from "./configuration.ts";
-import { isSettled } from "./settled.ts";
 import { stagedLosses } from "./staged-losses.ts";
-import { faultLine } from "./unserved-text.ts";
 
 interface StagedRevisionService {
   /** What is wanted, with the staged revision for its share of the clients. */

@@ -11,11 +11,11 @@ import {
   strategyQuestions,
   wantedStrategies,
 } from "../../src/control/strategies.ts";
+import type { Loop } from "../../src/reload/loop.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Family } from "../../src/telemetry/metrics.ts";
 import type { TransitionRing } from "../../src/telemetry/transitions.ts";
 import { STRATEGY_ANSWER_MS, strategyFiles } from "../../src/threads/strategy-thread.ts";
-import type { Loop } from "./loop.ts";
 import {
   closeFile,
   createStrategyFile,

@@ -62,9 +62,15 @@ import {
 } from "../../src/layout/gen/counters.ts";
 import { READER_STATE_SERVING } from "../../src/layout/gen/enums.ts";
 import { EPOCH_MAX } from "../../src/layout/limits.ts";
+import type { CatalogStatus, Catalogs } from "../../src/reload/catalogs.ts";
+import type { Explainer } from "../../src/reload/explainer.ts";
+import type { Loop } from "../../src/reload/loop.ts";
+import { type RefusedFiles, refusedFileWarnings } from "../../src/reload/refused-files.ts";
+import type { ControlTransfer } from "../../src/reload/transfer.ts";
+import { faultLine, ONLY_SAVED, refusedText } from "../../src/reload/unserved-text.ts";
+import { createZoneReadiness } from "../../src/reload/zone-readiness.ts";
 import type { Zone } from "../../src/resource/types.ts";
 import type { FleetQuestion, FleetReply } from "../../src/revision/documents.ts";
-import type { Explainer } from "../../src/server/explainer.ts";
 import { socketDrops } from "../../src/system/socket-drops.ts";
 import { digestText } from "../../src/table/digest.ts";
 import { currentEpoch, currentRoot, observedBy } from "../../src/table/publish.ts";
@@ -72,12 +78,10 @@ import { exposition, type Family } from "../../src/telemetry/metrics.ts";
 import type { TransitionRing } from "../../src/telemetry/transitions.ts";
 import type { AnycastService } from "./anycast.ts";
 import type { ApiService } from "./api.ts";
-import type { CatalogStatus, Catalogs } from "./catalogs.ts";
 import type { ChallengeService } from "./challenges.ts";
 import type { Databases } from "./databases.ts";
 import { forcedStatuses } from "./forced-states.ts";
 import type { LatencyService, Measurement } from "./latencies.ts";
-import type { Loop } from "./loop.ts";
 import {
   allAnswerTimes,
   countingReaders,
@@ -88,13 +92,9 @@ import {
 import { createOverview } from "./overview.ts";
 import type { ProbeWatch } from "./probe-watch.ts";
 import { readRecords, zoneFile } from "./records.ts";
-import { type RefusedFiles, refusedFileWarnings } from "./refused-files.ts";
 import type { ResolverService } from "./resolvers.ts";
 import { rememberSelections } from "./selections.ts";
-import type { ControlTransfer } from "./transfer.ts";
-import { faultLine, ONLY_SAVED, refusedText } from "./unserved-text.ts";
 import { xdpDocument, xdpWarnings } from "./xdp-status.ts";
-import { createZoneReadiness } from "./zone-readiness.ts";
 
 export interface ViewInput {
   readonly name: string;

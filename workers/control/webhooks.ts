@@ -5,7 +5,7 @@
  */
 import type { WebhookConfig } from "../../src/config/node/telemetry.ts";
 import { createAuthorities } from "../../src/net/authorities.ts";
-import { readWebhookSecret } from "../../src/server/keyring.ts";
+import { readWebhookSecret } from "../../src/reload/keyring.ts";
 import type { Log } from "../../src/telemetry/log.ts";
 import type { Family } from "../../src/telemetry/metrics.ts";
 import type { Transition } from "../../src/telemetry/transitions.ts";

@@ -3,11 +3,11 @@
 import { realpathSync } from "node:fs";
 import { severityOf } from "../../src/base/faults.ts";
 import type { Condition, ZoneAction } from "../../src/control/documents.ts";
+import type { Loop } from "../../src/reload/loop.ts";
+import { isSettled, ORDER_WAIT_MS } from "../../src/reload/settled.ts";
+import type { ControlTransfer } from "../../src/reload/transfer.ts";
+import { faultLine, STILL_COMPILING } from "../../src/reload/unserved-text.ts";
 import type { DesiredState, Zone } from "../../src/resource/types.ts";
-import type { Loop } from "./loop.ts";
-import { isSettled, ORDER_WAIT_MS } from "./settled.ts";
-import type { ControlTransfer } from "./transfer.ts";
-import { faultLine, STILL_COMPILING } from "./unserved-text.ts";
 
 export interface ZoneActions {
   /** See ControlView.zoneAction. */

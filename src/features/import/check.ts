@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Fault, fault, severityOf } from "../../base/faults.ts";
 import { reasonOf } from "../../base/reason.ts";
-import { checkConfig } from "../../server/offline.ts";
+import { checkConfig } from "../../reload/offline.ts";
 import type { ImportReport } from "../../terminal/actions.ts";
 
 /** The name of the printed configuration in places of faults. */

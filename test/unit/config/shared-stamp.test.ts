@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { LoadOptions } from "../../../src/config/load.ts";
 import { octetsDigest } from "../../../src/config/text-digest.ts";
+import { createConfigReader } from "../../../src/reload/config-reader.ts";
 import { JOINED_FILE, loadedText, treeText } from "../../../src/revision/revision.ts";
-import { createConfigReader } from "../../../workers/control/config-reader.ts";
 import { createFolder } from "../../support/control.ts";
 
 const NODE = `node:

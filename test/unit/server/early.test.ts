@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { Worker } from "node:worker_threads";
+import { guessNode } from "../../../src/reload/guess.ts";
 import { beginEarly } from "../../../src/server/early.ts";
-import { guessNode } from "../../../src/server/guess.ts";
 import { createSpares, isAlive, threadEntries } from "../../../src/threads/entries.ts";
 import { createFolder } from "../../support/control.ts";
 import { saved } from "../../support/saved.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadConfig } from "../../../src/config/load.ts";
-import { packLastGood, writeLastGood } from "../../../src/server/last-good.ts";
+import { packLastGood, writeLastGood } from "../../../src/reload/last-good.ts";
 import { checkTakeover } from "../../../src/server/takeover.ts";
 import { createFolder } from "../../support/control.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createExplainer } from "../../../src/server/explainer.ts";
+import { createExplainer } from "../../../src/reload/explainer.ts";
 import { tryConfig } from "../../../src/server/trial.ts";
 import { createPrng, nextRandom } from "../../support/prng.ts";
 import { trialFolder } from "../../support/trial.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { explainConfig } from "../../../src/server/offline.ts";
+import { explainConfig } from "../../../src/reload/offline.ts";
 import { whatIf } from "../../../src/server/what-if.ts";
 import type { WhatIfWish } from "../../../src/terminal/actions.ts";
 import { zoneText } from "../../support/daemon.ts";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { SHARE_STEP_MS } from "../../../../src/control/shares.ts";
 import { counterBlock } from "../../../../src/dataplane/memory.ts";
 import { COUNTER_DROPPED_LATE } from "../../../../src/layout/gen/counters.ts";
-import { compileAll } from "../../../../src/server/compiled.ts";
+import { compileAll } from "../../../../src/reload/compiled.ts";
 import { createAnswerCounter } from "../../../../workers/control/answer-counter.ts";
 import { trialFolder } from "../../../support/trial.ts";
 

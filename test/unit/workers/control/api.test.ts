@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import type { Configuration } from "../../../../src/reload/configuration.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createApiService } from "../../../../workers/control/api.ts";
-import type { Configuration } from "../../../../workers/control/configuration.ts";
 import { ask, view } from "../../api/sample.ts";
 
 function serviceIn(t: TestContext, api: { address: string; port: number } | null) {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { compileAll } from "../../../../src/server/compiled.ts";
+import { compileAll } from "../../../../src/reload/compiled.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createResolverService, listText } from "../../../../workers/control/resolvers.ts";
 import { trialFolder } from "../../../support/trial.ts";

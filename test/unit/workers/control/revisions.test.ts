@@ -5,11 +5,11 @@ import { type Fault, fault } from "../../../../src/base/faults.ts";
 import { createCore, NOTHING_DESIRED } from "../../../../src/control/core.ts";
 import type { ZoneRecord } from "../../../../src/control/state.ts";
 import { putZone } from "../../../../src/control/zone-table.ts";
+import { reloadAll } from "../../../../src/reload/settled.ts";
 import { createArena } from "../../../../src/table/arena.ts";
 import { createImage } from "../../../../src/table/table-image.ts";
 import type { ClusterNews } from "../../../../src/threads/messages.ts";
 import { createRevisions } from "../../../../workers/control/revisions.ts";
-import { reloadAll } from "../../../../workers/control/settled.ts";
 import { createZoneActions } from "../../../../workers/control/zone-actions.ts";
 
 const faultIn = (file: string): Fault =>

@@ -8,8 +8,8 @@ import { createSelector } from "../../../../src/answer/select.ts";
 import { loadConfig } from "../../../../src/config/load.ts";
 import { createMemory } from "../../../../src/dataplane/memory.ts";
 import { addressFromText } from "../../../../src/dns/address.ts";
+import { kernelOver } from "../../../../src/reload/explainer.ts";
 import { STAGE_FILE } from "../../../../src/revision/revision.ts";
-import { kernelOver } from "../../../../src/server/explainer.ts";
 import { currentRoot } from "../../../../src/table/publish.ts";
 import type {
   ControlData,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compileAll } from "../../../../src/server/compiled.ts";
+import { compileAll } from "../../../../src/reload/compiled.ts";
 import { createUserLocator } from "../../../../workers/control/users.ts";
 import { trialFolder } from "../../../support/trial.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createMemory } from "../../../../src/dataplane/memory.ts";
-import { faultLine } from "../../../../workers/control/unserved-text.ts";
+import { faultLine } from "../../../../src/reload/unserved-text.ts";
 import { createView, type ViewInput } from "../../../../workers/control/view.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../../support/daemon.ts";
 import { ask } from "../../../support/daemon-client.ts";

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Decides which files are watched, and handles changes of them. */
+import { resolve } from "node:path";
+import type { Fault } from "../base/faults.ts";
+import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
+import type { FileStamp } from "../compile/zone.ts";
+import { credentialFiles } from "../config/load.ts";
+import { zoneChanges } from "../resource/changes.ts";
+import type { GeoMap, Zone } from "../resource/types.ts";
+import type { LastGood } from "../threads/messages.ts";
+import type { Configuration } from "./configuration.ts";
+import type { Members } from "./folder-events.ts";
+import type { Loop } from "./loop.ts";
+import { AWAITED, createWatcher } from "./watch.ts";
+
+/** Jobs report what they have read one by one; the watcher hears it in groups. Milliseconds. */
+const GROUP_MS = 100;
+/** To find the files that nobody reads any more takes a look at all zones. So it waits for this part of their number. */
+const GONE_SHARE_MAX = 1 / 20;
+
+export interface ChangedFiles {
+  /** Looks at all files now, also at those that jobs have only just reported. */
+  look(): void;
+  /** Watches the files of the configuration in force, and all that jobs have read. */
+  configured(): void;
+  /** A job has read `files`, and the one before it `before`. */
+  read(files: readonly FileStamp[], before: readonly FileStamp[]): void;
+  close(): void;
+}
+
+export interface ChangedFilesOptions {
+  readonly configFile: string;
+  readonly active: boolean;
+  readonly now: () => number;
+  readonly configuration: () => Configuration;
+  readonly loop: () => Loop;
+}
+
+export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
+  const watcher = createWatcher((...news) => onChange(options, ...news), options.active);
+  let timer: NodeJS.Timeout | null = null;
+  let fresh: FileStamp[] = [];
+  /** Files that may be watched in vain. */
+  let gone = 0;
+  let watched: LastGood | null = null;
+  const watchAll = (): void => {
+    const { loaded } = options.configuration().state;
+    watched = loaded;
+    gone = 0;
+    const { zones, maps } = options.loop().filesRead;
+    const others = loaded.files.map((file) => ({ file, stamp: "" }));
+    const list = [...others, ...awaitedFiles(loaded.state.zones)];
+    for (const files of zones.all()) list.push(...files);
+    for (const files of maps.all()) list.push(...files);
+    watcher.setFiles(list, loaded.folders);
+  };
+  const watchFresh = (): void => {
+    timer = null;
+    if (gone > GONE_SHARE_MAX * options.loop().core.zones.size) watchAll();
+    else watcher.addFiles(fresh);
+    fresh = [];
+  };
+  const retry = setInterval(
+    () => retryTransient(options.configuration()),
+    TRANSIENT_RETRY_MS,
+  ).unref();
+  return {
+    look() {
+      if (timer !== null) {
+        clearTimeout(timer);
+        watchFresh();
+      }
+      watcher.look();
+    },
+    configured() {
+      const { loaded } = options.configuration().state;
+      // After an edit of a few rows. The files of a removed zone are reported when it leaves the table.
+      if (watched?.files !== loaded.files) return watchAll();
+      watcher.addFiles(awaitedFiles(zoneChanges(watched.state, loaded.state).put));
+      watched = loaded;
+    },
+    read(files, before) {
+      fresh.push(...files);
+      // What is read no more may still be read for another zone.
+      const names = new Set(files.map(({ file }) => file));
+      gone += before.filter(({ file }) => !names.has(file)).length;
+      timer ??= setTimeout(watchFresh, GROUP_MS);
+    },
+    close() {
+      if (timer !== null) clearTimeout(timer);
+      clearInterval(retry);
+      watcher.close();
+    },
+  };
+}
+
+/** A file that could not be read for a lack of descriptors does not change, so no event comes. */
+function retryTransient({ state, reload, refresh }: Configuration): void {
+  const hasTransient = (faults: readonly Fault[]) =>
+    faults.some(({ detail }) => isTransient(detail));
+  if (state.isRefused && hasTransient(state.faults)) reload(false);
+  else if (hasTransient(state.credentialFaults)) refresh();
+}
+
+function onChange(options: ChangedFilesOptions, files: readonly string[], members: Members): void {
+  const { state, reload, refresh } = options.configuration();
+  const loop = options.loop();
+  const changed = new Set(files);
+  const { folders } = state.loaded;
+  const isWhole =
+    changed.has(resolve(options.configFile)) || folders.some((one) => changed.has(one));
+  const isInForce = isWhole && reload(false, members);
+  // Also beside a configuration that is refused: what is in force needs them.
+  if (!isInForce && credentialFiles(state.loaded).some((one) => changed.has(one))) refresh();
+  // Of what is compiled for the first time no job has reported yet, and its files may need a repair.
+  const ownZones = [...loop.core.zones.compiling.values()]
+    .filter(({ zone }) => changed.has(zone.file))
+    .map(({ zone }) => zone.apex);
+  const ownMaps = state.loaded.state.maps
+    .filter((map) => filesOf(map).some((one) => changed.has(one)))
+    .map(({ id }) => id);
+  const zones = [...new Set([...ownZones, ...loop.filesRead.zones.readersOf(changed)])];
+  const maps = [...new Set([...ownMaps, ...loop.filesRead.maps.readersOf(changed)])];
+  if (zones.length + maps.length > 0) {
+    loop.feed({ kind: "files-changed", now: options.now(), zones, maps });
+  }
+}
+
+/** Files that jobs will read. What is received is announced by who writes it. */
+function awaitedFiles(zones: readonly Zone[]): readonly FileStamp[] {
+  return zones
+    .filter(({ transfer, forward }) => transfer.primaries.length === 0 && forward === undefined)
+    .map(({ file }) => ({ file, stamp: AWAITED }));
+}
+
+function filesOf(map: GeoMap): readonly string[] {
+  const { cityFile, countryFile, asnFile, latencyFile = "", resolverFile = "" } = map;
+  return [cityFile, countryFile, asnFile, latencyFile, resolverFile];
+}

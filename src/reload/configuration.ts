@@ -1,0 +1,281 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The configuration in force, and the result of the last one that was read.
+ *
+ * A configuration with an error changes nothing. If nobody has asked for a reload, and only the
+ * file has changed, it may not remove most of the zones either. A server of a cluster that has lost
+ * its revisions keeps its saved table until it has one again.
+ */
+import { resolve } from "node:path";
+import type { Fault } from "../base/faults.ts";
+import { reasonOf } from "../base/reason.ts";
+import type { Loaded } from "../config/load.ts";
+import type { NodeConfig } from "../config/node.ts";
+import { NOTHING_DESIRED } from "../control/core.ts";
+import { refuseRemoval } from "../control/removals.ts";
+import { applyPeriods } from "../resource/periods.ts";
+import { type PlaceOf, placeNowhere } from "../resource/place.ts";
+import type { DesiredState } from "../resource/types.ts";
+import type { Log } from "../telemetry/log.ts";
+import type { TransitionRing } from "../telemetry/transitions.ts";
+import type { ControlData, LastGood, Packed } from "../threads/messages.ts";
+import type { Catalogs } from "./catalogs.ts";
+import { fileFaults } from "./certificates.ts";
+import { AS_SERVED, createConfigReader } from "./config-reader.ts";
+import type { Members } from "./folder-events.ts";
+import { createLastGoodWriter, createPacker, openLastGood } from "./last-good.ts";
+import { faultLine } from "./unserved-text.ts";
+
+export interface ConfigurationState {
+  /** In force; without any good one, what stands for it while the saved table serves. */
+  readonly loaded: LastGood;
+  /** False while the saved table serves as it is, and nothing is compared with it. */
+  readonly isConfigured: boolean;
+  /** Of the last configuration that was read. */
+  readonly faults: readonly Fault[];
+  /** Of certificates and secrets that the configuration in force names, as they were read last. */
+  readonly credentialFaults: readonly Fault[];
+  /** The last configuration that was read is not in force. */
+  readonly isRefused: boolean;
+  /** Keys of section `node` that wait for the next start. */
+  readonly unapplied: readonly string[];
+}
+
+export interface Configuration {
+  readonly state: ConfigurationState;
+  /** What the operator wants, and what the catalogs among it list. */
+  desired(): DesiredState;
+  readonly placeOf: PlaceOf;
+  /** Applies what was read when it was opened, if that was good. */
+  begin(): void;
+  /** Reads the file and applies it; false if it was refused. `asked`: by a person. */
+  reload(asked: boolean, members?: Members): boolean;
+  /** Reads certificates and secrets of the configuration in force again, and not its file. */
+  refresh(): void;
+  /** Applies it once more if something of it began or ended to be active. To be called now and then. */
+  lookAtPeriods(): void;
+  /** Applies what is in force once more: its catalogs list other zones. */
+  apply(): void;
+}
+
+export interface ConfigurationOptions {
+  readonly data: Pick<ControlData, "configFile" | "lastGood" | "node">;
+  readonly catalogs: Pick<Catalogs, "extend">;
+  readonly log: Log;
+  readonly transitions: Pick<TransitionRing, "record">;
+  /** A saved table is served: a start without any good configuration is possible. */
+  readonly servesSaved: boolean;
+  /** Brings `loaded` into force. `keep` saves it, and gives it for the next thread; null if that has it. */
+  readonly onApply: (loaded: LastGood, keep: () => Packed | null) => void;
+}
+
+const LAST_GOOD = "the last good one stays in use";
+const SAVED = "there is no last good one, so only the saved table is served";
+
+/** From a failure to save the last good configuration to the next attempt. Milliseconds. */
+const RETRY_MS = 10_000;
+
+export const NEEDS_RESTART = "changes of section node take effect at the next start";
+
+/** Reads the file; throws if there is nothing at all that could be served. */
+export function openConfiguration(options: ConfigurationOptions): Configuration {
+  const { data, catalogs, log } = options;
+  const before = lastGoodOf(data);
+  const read = createConfigReader(data.configFile, AS_SERVED, before);
+  const { good, first, unasked } = chooseFirst(options, before, read());
+  const firstRefused = first.value === null || unasked !== null;
+  const loaded = good ?? nothingLoaded(data.node, data.configFile);
+  const firstFaults = unasked ? [...first.faults, unasked] : first.faults;
+  const state: { -readonly [K in keyof ConfigurationState]: ConfigurationState[K] } = {
+    loaded,
+    isConfigured: good !== null && !(options.servesSaved && good.awaitsRevision),
+    faults: firstFaults,
+    credentialFaults: fileFaults(loaded),
+    isRefused: firstRefused,
+    unapplied: [],
+  };
+  const keep = createKeeper(options, firstRefused ? good : null);
+  const wanted = (): DesiredState => catalogs.extend(state.loaded.state);
+  const { desired, look } = createPeriods(wanted, () => apply());
+  const apply = (): void => {
+    state.isConfigured = true;
+    const { loaded } = state;
+    options.onApply(loaded, () => keep(loaded));
+  };
+  return {
+    state,
+    desired,
+    apply,
+    lookAtPeriods: look,
+    refresh() {
+      state.credentialFaults = readCredentials(state, log);
+      if (state.isConfigured) apply();
+    },
+    placeOf: (path, part) => placesOf(state.loaded, data.configFile)(path, part),
+    begin() {
+      for (const fault of state.credentialFaults) log.error(faultLine(fault));
+      if (firstRefused) {
+        for (const fault of firstFaults) log.warn(faultLine(fault));
+        noteRefusal(options, state.isConfigured, unasked);
+      }
+      if (state.isConfigured) apply();
+    },
+    reload(asked, members) {
+      // The folders of a refused configuration are not watched.
+      const next = read(state.isRefused ? null : members);
+      // A catalog's row that goes takes its members along, and what was kept of them.
+      const removal =
+        next.value === null || asked
+          ? null
+          : refuseRemoval(desired(), catalogs.extend(next.value.state), data.configFile);
+      state.faults = removal === null ? next.faults : [...next.faults, removal];
+      for (const fault of state.faults) log.warn(faultLine(fault));
+      state.isRefused = next.value === null || removal !== null;
+      if (next.value === null || removal !== null) {
+        noteRefusal(options, state.isConfigured, removal);
+        return false;
+      }
+      state.unapplied = changesOfNode(next.value.node, data.node);
+      if (state.unapplied.length > 0) log.warn({ changed: state.unapplied }, NEEDS_RESTART);
+      // Its revision was removed from the disk while it runs: that one stays until the next.
+      if (next.value.awaitsRevision && state.loaded.revision !== undefined) return true;
+      state.loaded = next.value;
+      state.credentialFaults = readCredentials(state, log);
+      if (state.isConfigured || !state.loaded.awaitsRevision) apply();
+      return true;
+    },
+  };
+}
+
+/** What is in force at the start: what the file says, or what was in force before. */
+function chooseFirst(
+  { data, servesSaved }: ConfigurationOptions,
+  before: LastGood | null,
+  first: ReturnType<ReturnType<typeof createConfigReader>>,
+) {
+  // After a restart of this thread alone nobody has asked for what the file says by now.
+  const unasked =
+    first.value && before && refuseRemoval(before.state, first.value.state, data.configFile);
+  const good = first.value === null || unasked !== null ? before : first.value;
+  if (good === null && !servesSaved) throw new Error(first.faults.map(faultLine).join("\n"));
+  return { good, first, unasked };
+}
+
+/** What is wrong with them now; the log gets each fault once. */
+function readCredentials(
+  { loaded, credentialFaults }: ConfigurationState,
+  log: Log,
+): readonly Fault[] {
+  const known = new Set(credentialFaults.map(faultLine));
+  const faults = fileFaults(loaded);
+  for (const line of faults.map(faultLine)) if (!known.has(line)) log.error(line);
+  return faults;
+}
+
+function lastGoodOf({ lastGood, configFile }: ConfigurationOptions["data"]): LastGood | null {
+  return Array.isArray(lastGood) ? openLastGood(Buffer.concat(lastGood), configFile) : lastGood;
+}
+
+/** The last good configuration of a thread before this one has lost its lines. */
+function placesOf(loaded: LastGood & Partial<Pick<Loaded, "placeOf">>, file: string): PlaceOf {
+  return loaded.placeOf ?? placeNowhere(file);
+}
+
+function nothingLoaded(node: NodeConfig, configFile: string): LastGood {
+  return {
+    node,
+    state: NOTHING_DESIRED,
+    digest: "",
+    files: [resolve(configFile)],
+    folders: [],
+  };
+}
+
+/**
+ * Writes each configuration once, for a start while the file has errors; gives it for a thread after
+ * this one, or null if that has it. `kept` is on disk already.
+ */
+function createKeeper(
+  { data, log }: ConfigurationOptions,
+  kept: LastGood | null,
+): (loaded: LastGood) => Packed | null {
+  const pack = createPacker(data.configFile);
+  const write = createLastGoodWriter(data.node.stateFolder);
+  let last = kept;
+  let retry: NodeJS.Timeout | undefined;
+  const save = (pieces: Packed, isRetry: boolean): void => {
+    clearTimeout(retry);
+    try {
+      write(pieces);
+    } catch (error) {
+      const reason = reasonOf(error);
+      if (!isRetry) log.error({ reason }, "the last good configuration could not be saved");
+      retry = setTimeout(() => save(pieces, true), RETRY_MS).unref();
+    }
+  };
+  return (loaded) => {
+    if (last === loaded) return null;
+    last = loaded;
+    const pieces = pack(loaded);
+    save(pieces, false);
+    return pieces;
+  };
+}
+
+/** `removal`: why a configuration without an error was refused. */
+function noteRefusal(
+  { log, transitions }: ConfigurationOptions,
+  isConfigured: boolean,
+  removal: Fault | null,
+): void {
+  log.error(`the configuration was refused; ${isConfigured ? LAST_GOOD : SAVED}`);
+  if (removal === null) return;
+  const { detail: reason } = removal;
+  const about = { kind: "server", subject: "configuration" } as const;
+  transitions.record({ atMs: Date.now(), ...about, from: "changed", to: "refused", reason });
+}
+
+/** Keys of the configuration, where the node's own name for it is another. */
+const NODE_KEYS: Readonly<Record<string, string>> = {
+  stateFolder: "state",
+  strategiesFolder: "strategies",
+  logLevel: "log.level",
+};
+
+/** What a reload brings into force. */
+const AT_ONCE: ReadonlySet<keyof NodeConfig> = new Set([
+  "edns",
+  "location",
+  "apiAccess",
+  "webhooks",
+  "databases",
+]);
+
+/**
+ * What of section node needs a restart, as `node.listen`. Port 0 asks for any free one, which `running`
+ * names by now. What kernels are told of the node is in force with the reload.
+ */
+export function changesOfNode(next: NodeConfig, running: NodeConfig): readonly string[] {
+  const port = next.api?.port === 0 ? running.api?.port : next.api?.port;
+  const wanted: NodeConfig = { ...next, api: next.api && { ...next.api, port: port ?? 0 } };
+  return (Object.keys(wanted) as (keyof NodeConfig)[])
+    .filter(
+      (key) => !AT_ONCE.has(key) && JSON.stringify(wanted[key]) !== JSON.stringify(running[key]),
+    )
+    .map((key) => `node.${NODE_KEYS[key] ?? key}`);
+}
+
+/** What is wanted at the moment; `onChange` when that has become something else by itself. */
+function createPeriods(wanted: () => DesiredState, onChange: () => void) {
+  let endsAt = Number.POSITIVE_INFINITY;
+  return {
+    desired(): DesiredState {
+      const now = applyPeriods(wanted(), Date.now());
+      endsAt = now.nextAt;
+      return now.state;
+    },
+    look(): void {
+      if (Date.now() >= endsAt) onChange();
+    },
+  };
+}

@@ -1,0 +1,451 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Passes events to the core, and carries out its effects in a running server.
+ *
+ * Invariants
+ *   I1  Events are handled one after the other. An effect that takes time returns its result as
+ *       another event.
+ *   I2  No effect can throw into the loop: a failure becomes a fault, a note or a log line.
+ *   I3  After close() no event is handled, and a job that is interrupted by the end is not a fault.
+ */
+import type { MessagePort } from "node:worker_threads";
+import { faults as catalogue, errorsFirst, type Fault } from "../base/faults.ts";
+import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
+import { HELPER_SIZE_MIN } from "../compile/batches.ts";
+import { type Compilers, createCompilers } from "../compile/compilers.ts";
+import type { MapResult } from "../compile/map.ts";
+import { serialFaults, type ZoneVersion } from "../compile/serials.ts";
+import { type FileStamp, QUICK_SIZE_MAX, stampOf, type ZoneResult } from "../compile/zone.ts";
+import type { ZoneInForce } from "../compile/zone-source.ts";
+import { createCore, step } from "../control/core.ts";
+import type { ControlEffect, TransitionNote } from "../control/effect.ts";
+import type { ControlEvent, PublicationDone } from "../control/event.ts";
+import { type ControlCore, isAwaited } from "../control/state.ts";
+import { type Publisher, publish, reclaimAll, writePlans } from "../dataplane/publisher.ts";
+import type { ReceivedText, UpdateBase, ZoneUpdate } from "../dataplane/transfer-link.ts";
+import { nameFromText, nameToText } from "../dns/names.ts";
+import type { ProbeTarget } from "../health/types.ts";
+import { type PlaceOf, placeNowhere } from "../resource/place.ts";
+import { isSecondary } from "../resource/roles.ts";
+import type { Zone } from "../resource/types.ts";
+import { updatesFinder } from "../state/updates-file.ts";
+import { readKept } from "../state/zone-file.ts";
+import { sha256 } from "../system/digest.ts";
+import { buildSteering } from "../table/build-steering.ts";
+import { digestText } from "../table/digest.ts";
+import { currentEpoch, currentRoot } from "../table/publish.ts";
+import { findZone, readZoneHeader } from "../table/table-image.ts";
+import type { Log } from "../telemetry/log.ts";
+import type { Tracer } from "../telemetry/tracer.ts";
+import type { TransitionRing } from "../telemetry/transitions.ts";
+import { type Adviser, createAdviser } from "./advice.ts";
+import { createFilesRead, type FilesRead } from "./files-read.ts";
+import type { KnownZones } from "./known-zones.ts";
+
+export interface Loop {
+  readonly core: ControlCore;
+  readonly publisher: Publisher;
+  /** Hands one event to the core and carries out what it asks for. */
+  feed(event: ControlEvent): void;
+  /** Serves a zone with updates that were accepted: they are in its journal. */
+  update(update: ZoneUpdate): void;
+  /** What the first update of a zone stands on; null if its file is not what is served. */
+  baseOf(apex: string): UpdateBase | null;
+  /** What is wrong with a text that is to become the file of a zone; no fault is an error if nothing. */
+  check(zone: Zone, text: ReceivedText): Promise<readonly Fault[]>;
+  /** The text of a secondary that could not be saved; null if its file is up to date. */
+  setUnsaved(apex: string, text: Uint8Array | null): void;
+  /** The other end of the prober's channel; the targets are sent again. */
+  setProber(port: MessagePort): void;
+  /** Files that were read for each zone and map, for the watcher. */
+  readonly filesRead: { readonly zones: FilesRead; readonly maps: FilesRead };
+  /** The core counts a zone as compiled after the first result, even if another one follows. */
+  isCompiling(): boolean;
+  /** Figures of the last publication. */
+  readonly last: LastPublication;
+  /** Ends the compilers; results that are still on their way are dropped at once. */
+  close(): Promise<void>;
+}
+
+export interface LastPublication {
+  publications: number;
+  placedOctets: number;
+  refused: number;
+  wordsWritten: number;
+  /** Results of zones and maps, good or bad. */
+  compilations: number;
+}
+
+export interface LoopOptions {
+  readonly publisher: Publisher;
+  readonly compilerEntry: URL;
+  /** Where the journals of accepted updates are; without it there are none. */
+  readonly stateFolder?: string;
+  /** Where things stand in the configuration in force; without it faults of steering have no place. */
+  readonly places?: () => PlaceOf;
+  readonly log: Log;
+  readonly transitions: TransitionRing;
+  /** Null if nobody wants traces. */
+  readonly tracer?: Tracer | null;
+  readonly now: () => number;
+  /** What the first configuration need not compile; without it everything is compiled. */
+  readonly known?: Pick<KnownZones, "take">;
+  /** Something of what a restart would serve is different. */
+  readonly onTableChanged: () => void;
+  /** A job has read these files; `before`: what the last job of the same zone or map has read. */
+  readonly onFiles: (files: readonly FileStamp[], before: readonly FileStamp[]) => void;
+  /** A zone could not be compiled. */
+  readonly onRefused?: (apex: string) => void;
+  /** There is something to probe, and there was nothing before. */
+  readonly onProbes?: () => void;
+}
+
+/** What lies between two events, beside the state of the core. */
+interface LoopState {
+  readonly options: LoopOptions;
+  readonly core: ControlCore;
+  readonly compilers: Compilers;
+  readonly adviser: Adviser;
+  readonly filesRead: { readonly zones: FilesRead; readonly maps: FilesRead };
+  readonly last: LastPublication;
+  prober: MessagePort | null;
+  targets: readonly ProbeTarget[];
+  closed: boolean;
+  /** The update whose zone is asked for right now. */
+  offered: ZoneUpdate | null;
+  /** Apexes and ids that are to be read again soon. */
+  retries: { readonly zones: Set<string>; readonly maps: Set<string> };
+  /** By apex: texts of secondaries that are compiled in the place of their files. */
+  readonly unsaved: Map<string, Uint8Array>;
+}
+
+export function createLoop(options: LoopOptions): Loop {
+  const { publisher, log, now } = options;
+  const core = createCore();
+  const filesRead = { zones: createFilesRead(), maps: createFilesRead() };
+  const last = { publications: 0, placedOctets: 0, refused: 0, wordsWritten: 0, compilations: 0 };
+  const adviser = createAdviser(
+    (faults) => logFaults(log, "steering", faults),
+    options.places ?? (() => placeNowhere("")),
+  );
+  const compilers = createCompilers(options.compilerEntry, {
+    zoneInForce: (apex) => zoneInForce(publisher, core, apex),
+    tableOctets: publisher.memory.shared.table.byteLength,
+    updates: () => updatesFinder(options.stateFolder),
+    // Without a table this thread has nothing else to do.
+    ownSizeMax: () =>
+      currentRoot(publisher.memory.control) === 0 ? HELPER_SIZE_MIN - 1 : QUICK_SIZE_MAX,
+    onZone: (result) => zoneCompiled(state, result),
+    onMap: (result) => mapCompiled(state, result),
+  });
+  const state: LoopState = {
+    options,
+    core,
+    compilers,
+    adviser,
+    filesRead,
+    last,
+    prober: null,
+    targets: [],
+    closed: false,
+    offered: null,
+    retries: { zones: new Set(), maps: new Set() },
+    unsaved: new Map(),
+  };
+  return {
+    core,
+    publisher,
+    filesRead,
+    last,
+    feed: (event) => feed(state, event),
+    isCompiling: compilers.isRunning,
+    baseOf: (apex) => (isAsRead(state, apex) ? compilers.baseOf(apex) : null),
+    update(update) {
+      // An edit by hand that nobody has seen yet is compiled with it.
+      state.offered = isAsRead(state, update.apex) ? update : null;
+      feed(state, { kind: "files-changed", now: now(), zones: [update.apex], maps: [] });
+      state.offered = null;
+    },
+    check: async (zone, text) => (await compilers.check(zone, text)).faults,
+    setUnsaved: (apex, text) =>
+      void (text ? state.unsaved.set(apex, text) : state.unsaved.delete(apex)),
+    setProber(port) {
+      state.prober = port;
+      const { targets } = state;
+      if (targets.length > 0) port.postMessage({ kind: "targets", targets });
+    },
+    close() {
+      state.closed = true;
+      adviser.close();
+      return compilers.close();
+    },
+  };
+}
+
+/** Whether the files of a zone are those that its last job has read. */
+function isAsRead({ filesRead }: LoopState, apex: string): boolean {
+  const files = filesRead.zones.get(apex) ?? [];
+  return files.every(({ file, stamp }) => stampOf(file) === stamp);
+}
+
+function feed(s: LoopState, event: ControlEvent): void {
+  if (s.closed) return;
+  for (const effect of step(s.core, event)) {
+    carryOut(s, effect);
+    if (event.kind === "configured" && effect.kind === "compile-zones")
+      holdExpired(s, effect.zones);
+  }
+  if (event.kind === "tick") reclaimAll(s.options.publisher);
+}
+
+/** Expired data on disk does not come back for the moment until the transfer thread reports it. */
+function holdExpired(s: LoopState, zones: readonly Zone[]): void {
+  for (const { apex, file } of zones.filter(isSecondary)) {
+    const kept = s.core.zones.get(apex)?.inForce === false ? readKept(file) : null;
+    if (kept === null || kept.expiresAt > Date.now()) continue;
+    feed(s, { kind: "zone-expired", now: s.options.now(), apex, expired: true });
+  }
+}
+
+function zoneCompiled(s: LoopState, result: ZoneResult): void {
+  if (s.closed) return;
+  const { core, options } = s;
+  const { apex, built, updated = false } = result;
+  s.last.compilations += 1;
+  const before = versionBefore(options.publisher, core, apex);
+  const readBefore = s.filesRead.zones.get(apex);
+  const files = updated ? (readBefore ?? []) : result.files;
+  const faults = [...result.faults, ...serialFaults(before, readBefore, result)];
+  s.filesRead.zones.set(apex, files);
+  options.onFiles(files, readBefore ?? []);
+  if (!isAwaited(core, result)) logFaults(options.log, `zone ${apex}`, faults);
+  options.tracer?.compiled(`zone ${apex}`, built === null ? (faults[0]?.detail ?? "refused") : "");
+  feed(s, { kind: "zone-compiled", now: options.now(), apex, built, faults, updated });
+  if (built === null) options.onRefused?.(apex);
+  if (built === null) retryTransient(s, faults, "zones", apex);
+}
+
+/** The watcher does not report a file again that met, say, a lack of descriptors. */
+function retryTransient(
+  s: LoopState,
+  faults: readonly Fault[],
+  kind: "zones" | "maps",
+  id: string,
+): void {
+  if (!faults.some(({ detail }) => isTransient(detail))) return;
+  if (s.retries.zones.size + s.retries.maps.size === 0) {
+    setTimeout(() => {
+      const [zones, maps] = [[...s.retries.zones], [...s.retries.maps]];
+      s.retries = { zones: new Set(), maps: new Set() };
+      feed(s, { kind: "files-changed", now: s.options.now(), zones, maps });
+    }, TRANSIENT_RETRY_MS).unref();
+  }
+  s.retries[kind].add(id);
+}
+
+function mapCompiled(
+  s: LoopState,
+  { id, built, regions, latencies, faults, files }: MapResult,
+): void {
+  if (s.closed) return;
+  const { options, filesRead } = s;
+  s.last.compilations += 1;
+  const readBefore = filesRead.maps.get(id) ?? [];
+  filesRead.maps.set(id, files);
+  options.onFiles(files, readBefore);
+  logFaults(options.log, `map ${id}`, faults);
+  options.tracer?.compiled(`map ${id}`, built === null ? (faults[0]?.detail ?? "refused") : "");
+  feed(s, { kind: "map-compiled", now: options.now(), id, built, regions, latencies, faults });
+  retryTransient(s, faults, "maps", id);
+}
+
+function carryOut(s: LoopState, effect: ControlEffect): void {
+  const { options, compilers } = s;
+  const { publisher, now } = options;
+  const endTurn = (): void => feed(s, { kind: "turn-ended", now: now() });
+  switch (effect.kind) {
+    case "compile-zones":
+      compileZones(s, effect.zones);
+      break;
+    case "compile-map":
+      options.tracer?.compiling(`map ${effect.map.id}`);
+      compilers.map({ map: effect.map, pops: effect.pops });
+      break;
+    case "probe":
+      if (s.targets.length === 0 && effect.targets.length > 0) options.onProbes?.();
+      s.targets = effect.targets;
+      s.prober?.postMessage({ kind: "targets", targets: effect.targets });
+      break;
+    case "publish":
+      feed(s, { kind: "publication-done", now: now(), ...publishTraced(s, effect) });
+      break;
+    case "call-again":
+      // The end of the turn, and not a timer of zero: a single edit must not wait a millisecond.
+      if (effect.afterMs > 0) setTimeout(endTurn, effect.afterMs);
+      else setImmediate(endTurn);
+      break;
+    case "write-plans":
+      s.last.wordsWritten += writePlans(publisher, effect.groups, effect.rows);
+      // The saved plans are what a restart answers from until its own probes have spoken.
+      options.onTableChanged();
+      break;
+    case "note":
+      for (const note of effect.notes) record(options.transitions, note);
+      break;
+  }
+}
+
+function compileZones(s: LoopState, zones: readonly Zone[]): void {
+  const { known: knownZones, log, now, onFiles, tracer } = s.options;
+  const { known, other } = knownZones?.take(zones) ?? { known: [], other: zones };
+  if (known.length > 0) {
+    for (const { apex, files } of known) {
+      s.filesRead.zones.set(apex, files);
+      onFiles(files, []);
+    }
+    log.info({ zones: known.length }, "zone files are as they were when the saved table was built");
+    feed(s, { kind: "zones-known", now: now(), zones: known });
+  }
+  if (other.length === 0) return;
+  for (const { apex } of other) tracer?.compiling(`zone ${apex}`);
+  const wanted = other.map((zone) => {
+    const unsaved = isSecondary(zone) ? s.unsaved.get(zone.apex) : undefined;
+    return unsaved === undefined ? zone : { ...zone, unsaved };
+  });
+  s.compilers.zones(wanted, s.offered);
+}
+
+/** What is said of a publication that was carried out or refused. */
+type PublicationReport = Pick<PublicationDone, "faults" | "unchanged">;
+
+function publishTraced(
+  s: LoopState,
+  effect: ControlEffect & { kind: "publish" },
+): PublicationReport {
+  const { tracer = null } = s.options;
+  const work = (): PublicationReport => publishTable(s, effect);
+  return tracer === null ? work() : tracer.publish(work, ({ faults }) => faults[0]?.detail ?? "");
+}
+
+function publishTable(
+  s: LoopState,
+  effect: ControlEffect & { kind: "publish" },
+): PublicationReport {
+  const { publisher, log, onTableChanged } = s.options;
+  const { steering, revision, put } = effect;
+  const refused = (faults: readonly Fault[]): PublicationReport => {
+    s.last.refused += 1;
+    logFaults(log, "publication refused", faults);
+    return { faults };
+  };
+  const remove = forgetZones(s, effect);
+  const built = steering === null ? null : builtSteering(steering, publisher);
+  if (built !== null && !("steering" in built)) return refused(built);
+  const epochBefore = currentEpoch(publisher.memory.control);
+  const done = publish(publisher, {
+    revision,
+    put,
+    hold: effect.hold.flatMap((apex) => nameFromText(apex) ?? []),
+    remove,
+    ...built,
+  });
+  if (!("epoch" in done)) return refused(done);
+  if (done.epoch === epochBefore) return { faults: [], unchanged: true };
+  const { epoch, placedOctets: octets } = done;
+  s.last.publications += 1;
+  s.last.placedOctets = octets;
+  const digest = digestText(done.digest);
+  const { zoneCount: zones } = publisher.image;
+  log.info({ epoch, revision, digest, zones, changed: put.length, octets }, "table published");
+  onTableChanged();
+  // What the saved table steers by had its advice when it was published first.
+  if (steering !== null && steering.maps !== null) s.adviser.published(s.core);
+  return { faults: [] };
+}
+
+type Steering = NonNullable<(ControlEffect & { kind: "publish" })["steering"]>;
+
+/** The segment of all policies, with its maps and plans; or why there is none. */
+function builtSteering({ state, maps, groups, policies }: Steering, { image }: Publisher) {
+  const sizes = (maps ?? image.maps).map(({ id, regionCount }) => ({ id, regionCount }));
+  const result = buildSteering(state, sizes, sha256);
+  if (result.value === null) return result.faults;
+  const rest = { steering: result.value, plans: { groups, policies } };
+  return maps === null ? { isStale: true, ...rest } : { maps, ...rest };
+}
+
+/** J2 of compilers.ts. */
+function zoneInForce(publisher: Publisher, core: ControlCore, apex: string): ZoneInForce | null {
+  // Asked twice for each zone of a start.
+  if (publisher.image.zoneCount === 0 || core.zones.get(apex)?.waiting !== null) return null;
+  const name = nameFromText(apex);
+  const entry = name === null ? null : findZone(publisher.image, name);
+  if (entry === null) return null;
+  const { views } = publisher.image;
+  return { views, header: readZoneHeader(views, entry.header.ref), policies: entry.policies };
+}
+
+/** What a new version of a zone is compared with: the one that waits, else the one in force. */
+function versionBefore(publisher: Publisher, core: ControlCore, apex: string): ZoneVersion | null {
+  const waiting = core.zones.get(apex)?.waiting ?? null;
+  if (waiting !== null) return { serial: waiting.serial, digests: waiting.shards.digests };
+  const zone = zoneInForce(publisher, core, apex);
+  // A zone without data has no serial.
+  if (zone === null || zone.header.negativeSoa.length === 0) return null;
+  return { serial: zone.header.serial, digests: zone.header.shardDigests };
+}
+
+/** Drops what was kept about zones that leave the table; gives their apexes. */
+function forgetZones(
+  { compilers, filesRead, options }: LoopState,
+  { keep, remove }: ControlEffect & { kind: "publish" },
+): readonly Uint8Array[] {
+  const unread = filesRead.zones.forget(remove);
+  if (unread.length > 0) options.onFiles([], unread);
+  if (keep === null) {
+    const removed = new Set(remove);
+    if (removed.size > 0) compilers.retain((apex) => !removed.has(apex));
+    return remove.flatMap((apex) => nameFromText(apex) ?? []);
+  }
+  const kept = new Set(keep);
+  compilers.retain((apex) => kept.has(apex));
+  return zonesBeyond(options.publisher, kept);
+}
+
+/** Zones of the table that are not in `kept`. */
+function zonesBeyond(publisher: Publisher, kept: ReadonlySet<string>): Uint8Array[] {
+  const gone: Uint8Array[] = [];
+  for (const shard of publisher.image.index) {
+    for (const zone of shard.zones.values()) {
+      if (!kept.has(nameToText(zone.apex))) gone.push(zone.apex);
+    }
+  }
+  return gone;
+}
+
+function record(ring: TransitionRing, note: TransitionNote): void {
+  const kinds = { configuration: "server", table: "server" } as const;
+  const { subject: kind, name: subject, from, to, reason } = note;
+  const known = kind === "configuration" || kind === "table" ? kinds[kind] : kind;
+  ring.record({ atMs: Date.now(), kind: known, subject, from, to, reason });
+}
+
+/** A file of the wrong kind has a fault in every line; the log is not the place for all of them. */
+const LOGGED_FAULTS_MAX = 10;
+
+/**
+ * One line per fault, with its place, as `azimuth check` would print it, errors first; of many the
+ * first LOGGED_FAULTS_MAX and their number. `/api/v1/zones` has the rest.
+ */
+export function logFaults(log: Log, what: string, list: readonly Fault[]): void {
+  for (const { key, place, detail } of errorsFirst(list).slice(0, LOGGED_FAULTS_MAX)) {
+    const { severity } = catalogue[key];
+    const fields = { code: key, file: place.file, line: place.line, column: place.column };
+    // Findings of a map begin with its name already.
+    const text = detail.startsWith(`${what}: `) ? detail : `${what}: ${detail}`;
+    if (severity === "error") log.error(fields, text);
+    else log.warn(fields, text);
+  }
+  const more = list.length - LOGGED_FAULTS_MAX;
+  if (more > 0) log.warn({ faults: list.length }, `${what}: ${more} more findings are not logged`);
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Certificates, secrets, databases and lists that cannot be used, for status and metrics.
+ *
+ * The previous content usually stays in force, so a problem would show only at a restart, or when
+ * the data is too old. Each file has a sample while it is valid, too. So an alert can distinguish a
+ * repaired file from one that is not used any more.
+ */
+import { severityOf } from "../base/faults.ts";
+import { credentialFiles } from "../config/load.ts";
+import type { ControlCore } from "../control/state.ts";
+import type { Family } from "../telemetry/metrics.ts";
+import type { ConfigurationState } from "./configuration.ts";
+
+/** By file, what is wrong with it; empty for a sound one. */
+export type RefusedFiles = ReadonlyMap<string, readonly string[]>;
+
+export function refusedFiles(
+  { loaded, credentialFaults }: Pick<ConfigurationState, "loaded" | "credentialFaults">,
+  { maps }: Pick<ControlCore, "maps">,
+): RefusedFiles {
+  const databases = loaded.state.maps.flatMap((map) => [
+    map.cityFile,
+    map.countryFile,
+    map.asnFile,
+    map.latencyFile ?? "",
+    map.learnsResolvers ? "" : (map.resolverFile ?? ""),
+  ]);
+  const files = new Map<string, readonly string[]>();
+  for (const file of [...credentialFiles(loaded), ...databases])
+    if (file !== "") files.set(file, []);
+  const ofMaps = [...maps.values()].flatMap(({ faults }) => faults);
+  for (const fault of [...credentialFaults, ...ofMaps]) {
+    if (severityOf(fault) !== "error") continue;
+    const { file } = fault.place;
+    const known = files.get(file) ?? [];
+    // Several maps may have one database.
+    if (!known.includes(fault.detail)) files.set(file, [...known, fault.detail]);
+  }
+  return files;
+}
+
+export function refusedFileWarnings(files: RefusedFiles): readonly string[] {
+  return [...files].flatMap(([file, details]) =>
+    details.map((detail) => (detail.includes(file) ? detail : `${file}: ${detail}`)),
+  );
+}
+
+export function refusedFileFamily(files: RefusedFiles): Family {
+  return {
+    name: "azimuth_file_refused",
+    help: "1 if this certificate, secret, database or list is missing or cannot be used.",
+    type: "gauge",
+    samples: [...files].map(([file, details]) => ({
+      labels: { file },
+      value: details.length === 0 ? 0 : 1,
+    })),
+  };
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The steering rules of the saved table, so that its plans follow health before anything is
+ * compiled (N11 of src/control/core.ts).
+ *
+ * The table contains the numbers of policies and endpoints, but not their rules. These are in the
+ * configuration from which it was made: the present one, or the last good one before it.
+ */
+import type { SavedSteering } from "../control/state.ts";
+import type { Publisher } from "../dataplane/publisher.ts";
+import type { Region } from "../geo/types.ts";
+import type { DesiredState } from "../resource/types.ts";
+import { sha256 } from "../system/digest.ts";
+import { buildSteering } from "../table/build-steering.ts";
+import { equalDigests } from "../table/digest.ts";
+import { regionsOf } from "../table/map-regions.ts";
+import type { TableImage } from "../table/table-image.ts";
+import type { ControlData } from "../threads/messages.ts";
+import type { Configuration } from "./configuration.ts";
+import { readLastGood } from "./last-good.ts";
+
+/** What the saved table steers by. */
+export function steeringOf(
+  { image }: Pick<Publisher, "image">,
+  { desired }: Pick<Configuration, "desired">,
+  { configFile, node }: ControlData,
+): SavedSteering | null {
+  return findSteering(image, statesOf(desired(), node.stateFolder, configFile));
+}
+
+/**
+ * Configurations that the table may have been made from. To be called before the one that is wanted is
+ * applied: it replaces the last good one.
+ */
+export function* statesOf(
+  wanted: DesiredState,
+  stateFolder: string,
+  configFile: string,
+): Iterable<DesiredState> {
+  yield wanted;
+  const lastGood = readLastGood(stateFolder, configFile);
+  if (lastGood !== null) yield lastGood.state;
+}
+
+/** The first of `states` that gives the steering of the table; null if none does. */
+export function findSteering(
+  { maps, steering, views }: TableImage,
+  states: Iterable<DesiredState>,
+): SavedSteering | null {
+  if (steering === null) return null;
+  for (const state of states) {
+    const built = buildSteering(state, maps, sha256).value;
+    if (built === null || !equalDigests(built.digest, 0, steering.digest, 0)) continue;
+    const regions = new Map<string, readonly Region[]>();
+    for (const { id, ref } of maps) {
+      const list = regionsOf(views, ref);
+      if (list === null) return null;
+      regions.set(id, list);
+    }
+    return { state, regions };
+  }
+  return null;
+}

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Saves the table shortly after each change, and once more at the end.
+ *
+ * A save runs in parallel with the other work of the control thread (io/table-file.ts) and does not
+ * affect the data plane. The pause between two saves grows with their duration, so a large table
+ * that changes constantly is not saved constantly.
+ *
+ * Invariants
+ *   S1  One save runs at a time. Changes during a save are saved by the next one.
+ *   S2  After close(), the table that was in force at the call is on disk, or the log has the
+ *       reason why not. It has no increments then, so a release without them can read it too.
+ *   S3  A failed save is repeated automatically, so after a full disk no edit is needed.
+ */
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import { reasonOf } from "../base/reason.ts";
+import type { Publisher } from "../dataplane/publisher.ts";
+import { keepTable } from "../dataplane/saved/history.ts";
+import { SAVED_TABLE_NAME } from "../dataplane/saved/saved-name.ts";
+import { createTableFile } from "../dataplane/saved/table-file.ts";
+import type { Log } from "../telemetry/log.ts";
+
+/** From a change to its save, at least. Milliseconds. */
+const PAUSE_MS = 500;
+/** Saving may take this part of the time at most. */
+const SHARE_MAX = 1 / 20;
+/** From a save that failed to the next one. Milliseconds. */
+const RETRY_MS = 10_000;
+
+export interface Saver {
+  /** The table changed. */
+  soon(): void;
+  /** Why the last save failed; null if it did not. */
+  readonly problem: () => string | null;
+  /** Saves what is not saved yet; nothing is saved afterwards. */
+  close(): Promise<void>;
+}
+
+export interface SaverOptions {
+  readonly retryMs?: number;
+  readonly historyMiB?: number;
+  /** Writes what belongs to a table that was saved. Never rejects. */
+  readonly onSaved?: () => Promise<void>;
+}
+
+const nowSecs = (): number => Math.floor(Date.now() / 1000);
+
+export function createSaver(
+  publisher: Publisher,
+  folder: string,
+  log: Log,
+  { retryMs = RETRY_MS, historyMiB = 0, onSaved = async () => {} }: SaverOptions = {},
+): Saver {
+  const file = join(folder, SAVED_TABLE_NAME);
+  const table = createTableFile(file, publisher);
+  let timer: NodeJS.Timeout | null = null;
+  let running: Promise<void> | null = null;
+  let pauseMs = PAUSE_MS;
+  let dirty = false;
+  /** When the table last changed: from then on clients got what is saved next. */
+  let changedAtSecs = 0;
+  let closed = false;
+  let problem: string | null = null;
+
+  const save = async (): Promise<void> => {
+    dirty = false;
+    const startedAt = performance.now();
+    try {
+      const appended = closed ? 0 : await table.append(changedAtSecs);
+      const inForceSecs = changedAtSecs;
+      const octets = appended || (await table.replace(nowSecs()));
+      if (octets > 0) keep(folder, inForceSecs, historyMiB, log);
+      await onSaved();
+      const tookMs = performance.now() - startedAt;
+      pauseMs = Math.max(PAUSE_MS, tookMs / SHARE_MAX);
+      if (problem !== null) log.info({ file }, "the table could be saved again");
+      problem = null;
+      log.debug({ octets, tookMs: Math.round(tookMs) }, "table saved");
+    } catch (error) {
+      // A full disk must not stop steering.
+      problem = reasonOf(error);
+      dirty = true;
+      log.error({ file, reason: problem }, "the table could not be saved");
+    }
+  };
+
+  const wake = (): void => {
+    if (closed || !dirty || timer !== null || running !== null) return;
+    timer = setTimeout(begin, problem === null ? pauseMs : retryMs);
+  };
+
+  const begin = (): void => {
+    timer = null;
+    running = save().finally(() => {
+      running = null;
+      wake();
+    });
+  };
+
+  return {
+    soon() {
+      changedAtSecs = nowSecs();
+      dirty = true;
+      wake();
+    },
+    problem: () => problem,
+    async close() {
+      closed = true;
+      if (timer !== null) clearTimeout(timer);
+      await running;
+      if (dirty) await save();
+      // After a failure the increments stay, and nothing is lost.
+      else if (table.hasIncrements()) await table.replace(nowSecs()).catch(() => 0);
+      while (dirty && problem === null) await save();
+    },
+  };
+}
+
+/** That a past answer cannot be explained is no reason to save again. */
+function keep(folder: string, inForceSecs: number, historyMiB: number, log: Log): void {
+  try {
+    const file = join(folder, SAVED_TABLE_NAME);
+    // Otherwise the history has this file already, with all that was appended.
+    if (statSync(file).nlink === 1) keepTable(folder, file, inForceSecs, historyMiB * 2 ** 20);
+  } catch (error) {
+    log.warn({ reason: reasonOf(error) }, "the table could not be kept for azimuth explain --at");
+  }
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Waits until a requested change is compiled and published, and reports the result of a reload. */
+import { setTimeout as pause } from "node:timers/promises";
+import { type Fault, severityOf } from "../base/faults.ts";
+import type { ReloadResult } from "../control/documents.ts";
+import { isBusy, isCompiling } from "../control/publication.ts";
+import type { ControlCore } from "../control/state.ts";
+import type { ChangedFiles } from "./changed-files.ts";
+import { type Configuration, NEEDS_RESTART } from "./configuration.ts";
+import { faultLine, ONLY_SAVED, STILL_COMPILING } from "./unserved-text.ts";
+
+/** How long an order may take before its asker hears that it is still under way. Milliseconds. */
+export const ORDER_WAIT_MS = 30_000;
+const LOOK_MS = 20;
+
+/** True when nothing is compiled or waits to be published; false if that takes too long. */
+export async function isSettled(core: ControlCore, hasJobs = () => false): Promise<boolean> {
+  const isWaiting = (): boolean => isBusy(core) || hasJobs();
+  const deadline = performance.now() + ORDER_WAIT_MS;
+  while (performance.now() < deadline && isWaiting()) await pause(LOOK_MS);
+  return !isWaiting();
+}
+
+interface Reloading {
+  readonly configuration: Pick<Configuration, "state" | "reload">;
+  readonly files: Pick<ChangedFiles, "look">;
+  readonly loop: { readonly core: ControlCore; readonly isCompiling: () => boolean };
+}
+
+/** Reads all files again. The result is `ok` only if all of them are served. */
+export async function reloadAll({ configuration, files, loop }: Reloading): Promise<ReloadResult> {
+  const { state } = configuration;
+  const { core } = loop;
+  const isGood = configuration.reload(true);
+  // The watcher cannot tell whether a job that runs now has read a file before or after its edit.
+  const wasCompiling = isCompiling(core);
+  files.look();
+  if (!isGood) return { ok: false, inForce: false, reasons: state.faults.map(faultLine) };
+  if (!state.isConfigured) return { ok: false, inForce: false, reasons: [ONLY_SAVED] };
+  // Another reload may replace these meanwhile.
+  const { faults, credentialFaults, unapplied } = state;
+  let isDone = await isSettled(core, loop.isCompiling);
+  if (isDone && wasCompiling) {
+    files.look();
+    isDone = await isSettled(core, loop.isCompiling);
+  }
+  const errors = [...faults, ...credentialFaults, ...faultsOf(core)]
+    .filter((one) => severityOf(one) === "error")
+    .map(faultLine);
+  const reasons = isDone ? errors : [STILL_COMPILING, ...errors];
+  const warnings = unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`];
+  return { ok: reasons.length === 0, inForce: core.refusal.length === 0, reasons, warnings };
+}
+
+function faultsOf({ zones, maps, refusal }: ControlCore): readonly Fault[] {
+  const badZones = [...zones.values()].filter((one) => one.phase !== "loaded");
+  return [...refusal, ...[...badZones, ...maps.values()].flatMap((one) => one.faults)];
+}

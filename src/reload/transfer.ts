@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The channel to the transfer thread: sends it the wanted transfers and each publication, also
+ * after it was restarted.
+ */
+import type { MessagePort } from "node:worker_threads";
+import type { Fault } from "../base/faults.ts";
+import { changesOf, createFilter } from "../base/sorted-list.ts";
+import type { ChangeResult } from "../control/documents.ts";
+import {
+  needsTransfer,
+  type ReceivedText,
+  type TransferAction,
+  type TransferOrder,
+  type TransferReport,
+  type TransferWanted,
+  type UpdateBase,
+  type WantedZone,
+  type ZoneChange,
+} from "../dataplane/transfer-link.ts";
+import { apexOf } from "../resource/changes.ts";
+
+export interface ControlTransfer {
+  /** A new transfer thread, or a new channel to it. */
+  connect(port: MessagePort): void;
+  /** The configuration changed. */
+  configured(): void;
+  /** A table was published. */
+  published(): void;
+  /** A zone could not be compiled. */
+  refused(apex: string): void;
+  /** Files of zones that are wanted no more: to be said after the configuration. */
+  forget(files: readonly string[]): void;
+  /** An operator asks. */
+  ask(apex: string, action: TransferAction): void;
+  /** Resolves when the change is served, or refused. */
+  change(apex: string, change: ZoneChange): Promise<ChangeResult>;
+  close(): void;
+}
+
+/** What control does upon the words of the transfer thread. */
+export interface TransferHandlers {
+  onReport(
+    report: Exclude<TransferReport, { kind: "check" | "base" | "served" | "changed" }>,
+  ): void;
+  /** What is wrong with a text that is to become the file of a zone; null if there is no such zone. */
+  check(apex: string, text: ReceivedText): Promise<readonly Fault[]> | null;
+  /** What the first update of a zone stands on; null if that is not known. */
+  baseOf(apex: string): UpdateBase | null;
+  /** Whether the table has the zone as its source says, once what is under way is published. */
+  isServed(apex: string): Promise<boolean>;
+  /** There is something to do, and nobody to do it: called until there is a channel. */
+  onNeeded(): void;
+}
+
+/** Longer than the transfer thread waits for a change to be served. Milliseconds. */
+const CHANGE_MS_MAX = 40_000;
+
+/** `wanted` gives null before the first configuration. */
+export function createControlTransfer(
+  wanted: () => TransferWanted | null,
+  handlers: TransferHandlers,
+): ControlTransfer {
+  let link: MessagePort | null = null;
+  const hear = async (port: MessagePort, report: TransferReport): Promise<void> => {
+    if (report.kind === "changed") return changes.made(report);
+    if (report.kind === "base") {
+      const { id, apex } = report;
+      const base = handlers.baseOf(apex);
+      return port.postMessage({ kind: "base", id, base } satisfies TransferOrder);
+    }
+    if (report.kind === "served") {
+      const isServed = await handlers.isServed(report.apex);
+      return port.postMessage({ kind: "served", id: report.id, isServed } satisfies TransferOrder);
+    }
+    if (report.kind !== "check") return handlers.onReport(report);
+    const { id, apex, text } = report;
+    const faults = await handlers.check(apex, text);
+    port.postMessage({ kind: "checked", id, faults } satisfies TransferOrder);
+  };
+  const say = (order: TransferOrder): void => link?.postMessage(order);
+  /** Orders that wait for a transfer thread: said once, so they must find one. */
+  const waiting: TransferOrder[] = [];
+  const insist = (order: TransferOrder): void => {
+    if (link !== null) say(order);
+    else {
+      waiting.push(order);
+      handlers.onNeeded();
+    }
+  };
+  const changes = createChanges(insist);
+  /** What the other end has: a reload mostly wants the same again. */
+  let said: TransferWanted | null = null;
+  const needing = createFilter<WantedZone>(apexOf, (zone) => needsTransfer([zone]));
+  const orders = {
+    configured: () => {
+      const now = wanted();
+      if (now === null || now === said) return;
+      if (link === null) {
+        if (needing(now.zones).size > 0) handlers.onNeeded();
+        return;
+      }
+      say(orderFor(said, now));
+      said = now;
+    },
+    published: () => say({ kind: "published" }),
+  };
+  return {
+    ...orders,
+    connect(port) {
+      if (link !== null) changes.lose();
+      link?.close();
+      link = port;
+      said = null;
+      port.on("message", (report: TransferReport) => void hear(port, report));
+      orders.configured();
+      orders.published();
+      for (const order of waiting.splice(0)) say(order);
+    },
+    refused: (apex) => say({ kind: "refused", apex }),
+    forget: (files) => insist({ kind: "forget", files }),
+    ask: (apex, action) => insist({ kind: "zone", apex, action }),
+    change: changes.ask,
+    close() {
+      changes.lose();
+      link?.close();
+    },
+  };
+}
+
+/** With more zones that differ, all are sent. */
+const CHANGED_ZONES_MAX = 256;
+
+/** What brings a thread that has `said` up to date. */
+function orderFor(said: TransferWanted | null, wanted: TransferWanted): TransferOrder {
+  if (said?.keys !== wanted.keys || said.remotes !== wanted.remotes)
+    return { kind: "wanted", wanted };
+  const changes = changesOf(said.zones, wanted.zones, apexOf);
+  const isFew = changes.removed.length + changes.put.length <= CHANGED_ZONES_MAX;
+  return isFew ? { kind: "wanted-zones", changes } : { kind: "wanted", wanted };
+}
+
+/** Changes that were asked for and not answered yet. */
+function createChanges(order: (order: TransferOrder) => void) {
+  const waiting = new Map<number, (result: ChangeResult) => void>();
+  let last = 0;
+  const late = (reason: string): ChangeResult => ({ outcome: "unavailable", reason, serial: 0 });
+  return {
+    ask: (apex: string, change: ZoneChange): Promise<ChangeResult> =>
+      new Promise((resolve) => {
+        last += 1;
+        const id = last;
+        const end = (result: ChangeResult): void => {
+          clearTimeout(timer);
+          waiting.delete(id);
+          resolve(result);
+        };
+        const timer = setTimeout(() => {
+          end(late("the transfer thread did not answer"));
+        }, CHANGE_MS_MAX);
+        waiting.set(id, end);
+        order({ kind: "change", id, apex, change });
+      }),
+    made: ({ id, result }: Extract<TransferReport, { kind: "changed" }>): void =>
+      waiting.get(id)?.(result),
+    /** Whether they were made is not known; who asks again finds out. */
+    lose(): void {
+      for (const end of [...waiting.values()]) end(late("the transfer thread was restarted"));
+    },
+  };
+}

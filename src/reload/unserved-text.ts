@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Why a server does not serve what its files say, in the words of `/readyz` and of a reload. */
+import { faults as catalogue, type Fault } from "../base/faults.ts";
+
+export const NO_REVISION = "the cluster has sent no revision yet";
+export const ONLY_SAVED = `${NO_REVISION}: only the saved table is served`;
+export const STILL_COMPILING =
+  "the compilation is still running, and the previous version is served: see azimuth status";
+
+export function refusedText(hasLastGood: boolean): string {
+  return hasLastGood
+    ? "the configuration was refused, and the last good one is used"
+    : "the configuration was refused and there is no last good one: only the saved table is served, without probes and transfers";
+}
+
+/** `file:line:column severity CODE detail`, on one line. */
+export function faultLine({ key, place, detail }: Fault): string {
+  const { severity } = catalogue[key];
+  const at = place.line === 0 ? place.file : `${place.file}:${place.line}:${place.column}`;
+  return `${at} ${severity} ${key} ${detail}`.trim();
+}

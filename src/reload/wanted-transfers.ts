@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The parts of the configuration that the transfer thread needs: keys with their secrets, other
+ * servers, the access rules of each zone, and the records that replace steered names in transfers.
+ */
+import { sameValue } from "../base/same-value.ts";
+import { createFilter, withChanges } from "../base/sorted-list.ts";
+import type { TransferWanted, WantedKey, WantedZone } from "../dataplane/transfer-link.ts";
+import { typeNumber } from "../dns/iana.ts";
+import { lowerName, nameFromText } from "../dns/names.ts";
+import { rdatasFromText } from "../dns/rdata-text.ts";
+import { reachOf } from "../resource/chain.ts";
+import { apexOf, stateChanges } from "../resource/changes.ts";
+import type { DesiredState, Endpoint, Policy, Zone } from "../resource/types.ts";
+import type { RRset } from "../zone/records.ts";
+
+/** `keys` are those of the state, as the keyring has them. */
+export function wantedOf(state: DesiredState, keys: readonly WantedKey[]): TransferWanted {
+  return { keys, remotes: state.remotes, zones: wantedZones(state, state.zones) };
+}
+
+function wantedZones(state: DesiredState, zones: readonly Zone[]): readonly WantedZone[] {
+  let policies: ReadonlyMap<string, Policy> | null = null;
+  const made = new Map<string, Choice>();
+  const choiceOf = (id: string): Choice => {
+    policies ??= new Map(state.policies.map((policy) => [policy.id, policy]));
+    const known = made.get(id) ?? makeChoice(state, policies, id);
+    made.set(id, known);
+    return known;
+  };
+  return zones.map((zone) => ({
+    apex: zone.apex,
+    file: zone.file,
+    transfer: zone.transfer,
+    steered: zone.steered.length > 0,
+    ...(zone.steered.length > 0 ? { steeredNames: zone.steered } : {}),
+    ...(zone.strict === true ? { strict: true } : {}),
+    ...(zone.forward === undefined ? {} : { forward: zone.forward }),
+    flattened: isFlattened(zone) ? flatten(zone, choiceOf) : [],
+  }));
+}
+
+/** The same value as long as state and keys are the same: whoever gets it can tell that it has it. */
+export function createWants(): typeof wantedOf {
+  let before: { readonly state: DesiredState; readonly wanted: TransferWanted } | null = null;
+  const flattened = createFilter(apexOf, isFlattened);
+  return (state, keys) => {
+    const steered = flattened(state.zones);
+    const kept = before !== null && sameValue(before.wanted.keys, keys) ? before : null;
+    const wanted =
+      (kept && editedWants(kept.state, kept.wanted, state, steered)) ?? wantedOf(state, keys);
+    before = { state, wanted };
+    return wanted;
+  };
+}
+
+/** After an edit of zones or policies; null after any other. Zones that it does not concern stay. */
+function editedWants(
+  before: DesiredState,
+  wanted: TransferWanted,
+  state: DesiredState,
+  allFlattened: ReadonlyMap<string, Zone>,
+): TransferWanted | null {
+  const changes = stateChanges(before, state);
+  if (changes === null) return null;
+  const { removed, put } = changes.zones;
+  const flattened = before.policies === state.policies ? [] : allFlattened.values();
+  const fresh = wantedZones(state, [...put, ...flattened]);
+  const zones = withChanges(wanted.zones, { removed, put: fresh }, apexOf);
+  return zones === wanted.zones ? wanted : { ...wanted, zones };
+}
+
+function isFlattened({ transfer, steered }: Zone): boolean {
+  return transfer.steered === "flatten" && steered.length > 0;
+}
+
+/** What a policy may answer with. */
+interface Choice {
+  /** Each once. */
+  readonly endpoints: readonly Endpoint[];
+  readonly ttlSecs: number;
+}
+
+function makeChoice(
+  { pools }: DesiredState,
+  byId: ReadonlyMap<string, Policy>,
+  id: string,
+): Choice {
+  const policy = byId.get(id);
+  if (policy === undefined) return { endpoints: [], ttlSecs: 0 };
+  const reach = reachOf(policy, byId);
+  const own = pools.filter((pool) => reach.pools.has(pool.id));
+  return {
+    endpoints: own.flatMap((pool) => pool.endpoints),
+    ttlSecs: Math.min(...[...reach.policies].map(({ ttlSecs }) => ttlSecs)),
+  };
+}
+
+/**
+ * Steered names as every other server could answer them: all addresses or records of all endpoints,
+ * with the TTL of the policy; of CNAME targets the first one, since a name has one.
+ */
+function flatten(zone: Zone, choiceOf: (policy: string) => Choice): RRset[] {
+  return zone.steered.flatMap((steered) => {
+    const { endpoints, ttlSecs: ttl } = choiceOf(steered.policy);
+    const owner = lowerName(nameFromText(steered.owner)!);
+    return steered.types.flatMap((type): RRset[] => {
+      const rdatas = rdatasOf(type, endpoints);
+      return rdatas.length === 0 ? [] : [{ owner, type: typeNumber(type), ttl, rdatas }];
+    });
+  });
+}
+
+function rdatasOf(type: string, endpoints: readonly Endpoint[]): Uint8Array[] {
+  if (type === "CNAME") {
+    const target = endpoints.find((one) => one.target !== null)?.target ?? null;
+    return target === null ? [] : [nameFromText(target)!];
+  }
+  const texts = endpoints.flatMap(({ v4, v6, records = [] }) => {
+    if (type === "A" || type === "AAAA") return (type === "A" ? v4 : v6) ?? [];
+    return records.find((one) => one.type === type)?.data ?? [];
+  });
+  return rdatasFromText(typeNumber(type), [...new Set(texts)].sort()) ?? [];
+}

@@ -1,0 +1,493 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Notices changed files. Events of the operating system say when to look, and stamps show what has
+ * changed.
+ *
+ * Folders are watched and not files: a file that is replaced by a rename takes its own watch with
+ * it. From time to time all stamps are compared, which finds changes without an event, such as on
+ * network file systems.
+ *
+ * Invariants
+ *   W1  A file that was renamed into place (another inode, no write seen) is complete. It is
+ *       reported when its folder has not changed for QUIET_RENAME_MS, so that changes that belong
+ *       together arrive together.
+ *   W2  A file that is written in place is complete only when its writer has finished, which no
+ *       event shows, and half a zone is often a valid, shorter zone. So it is reported when its
+ *       modification time and size have not changed for QUIET_MS.
+ *   W3  A text with an incomplete last line is held back until it changes again, or for CUT_MS.
+ *   W4  `look` reports everything that differs, without waiting.
+ *   W5  A file that is in use and was renamed into place does not wait for W1, if there was no
+ *       other such file within QUIET_RENAME_MS: a single edit is served at once, and a thousand
+ *       edits arrive together.
+ *   W6  After an event with a file name only that file is examined, not ten thousand others. All
+ *       files are examined only if the name may stand for others (a link, a folder, an unknown
+ *       file). If nothing has changed then, as after a write to a log beside the configuration,
+ *       that name is ignored from then on; the regular comparison goes on.
+ *   W7  A job that is about to read a file reports its stamp, so that the file is not opened twice.
+ *       If it changes before, it counts as changed.
+ *   W8  With each report go the members of folders that may have come or gone (folder-events.ts).
+ */
+import { closeSync, type FSWatcher, fstatSync, lstatSync, readSync, watch } from "node:fs";
+import { basename, dirname, join, sep } from "node:path";
+import { type FileStamp, stampOf } from "../compile/zone.ts";
+import { openRegular } from "../system/file.ts";
+import { createFolderEvents, type FolderEvents, type Members } from "./folder-events.ts";
+
+export type OnChange = (files: readonly string[], members: Members) => void;
+
+export interface Watcher {
+  /**
+   * Replaces the set of watched files; `folders` matter as a whole: members come and go. A file
+   * that is new here and was read before, so that it has a stamp, counts as changed if it is
+   * another one by now; what somebody has read, W5 is for.
+   */
+  setFiles(files: readonly FileStamp[], folders: readonly string[]): void;
+  /** The same for files that are to be watched beside the others: it costs what they are, not all. */
+  addFiles(files: readonly FileStamp[]): void;
+  /** Looks now; for SIGHUP. */
+  look(): void;
+  close(): void;
+}
+
+/** Stamp of a file that a job is about to read (W7); no real one is like it. */
+export const AWAITED = "awaited";
+
+/** A rename is one step; what follows at once belongs to it. Milliseconds. */
+const QUIET_RENAME_MS = 5;
+/** W2. A copy from a slow disk or a network pauses for less. Milliseconds. */
+const QUIET_MS = 500;
+/** W3. Some editors leave the last line without an end on purpose. Milliseconds. */
+const CUT_MS = 5000;
+/** Nor may a busy neighbour in the folder hold changes back for ever. Milliseconds. */
+const WAIT_MS_MAX = 2000;
+const LOOK_INTERVAL_MS = 5000;
+/** The slow look may take this part of the time at most: with very many files it comes less often. */
+const LOOK_SHARE_MAX = 1 / 100;
+/** Names that are being written and not watched: more are forgotten, as nothing depends on them. */
+const WRITTEN_MAX = 1000;
+
+/** A file as it was reported last. */
+interface Known {
+  readonly stamp: string;
+  readonly isFolder: boolean;
+  /** Its last octet ended a line. */
+  readonly endsLine: boolean;
+}
+
+/** A file that differs from what was reported, and may not be whole yet. */
+interface Pending {
+  readonly stamp: string;
+  /** When it was first seen so, or written to last. */
+  readonly since: number;
+}
+
+/** What a watcher knows. */
+interface WatchState {
+  readonly onChange: OnChange;
+  readonly events: FolderEvents;
+  readonly active: boolean;
+  readonly timers: LookTimers;
+  readonly files: Map<string, Known>;
+  readonly pending: Map<string, Pending>;
+  /** W7: to be looked at as soon as the job has said what it was. */
+  readonly unsaid: Set<string>;
+  /** Paths that were written to in place, and when last. */
+  readonly written: Map<string, number>;
+  /** Those among `files` that are folders. */
+  folderNames: readonly string[];
+  /** W6: what the next look is about beside what waits; null for everything. */
+  touched: Set<string> | null;
+  /** W6: files that nobody asked for and that were written since the last look at all. */
+  readonly strangers: Set<string>;
+  /** W6: strangers that are behind no name of ours. */
+  readonly unrelated: Set<string>;
+  /** Files that somebody has read, and when one of them was reported by itself. */
+  readonly read: Set<string>;
+  aloneAt: number;
+}
+
+/**
+ * Calls `onChange` with the files whose stamps changed; a folder counts as changed by its members.
+ * Not `active`, it looks only when it is told to.
+ */
+export function createWatcher(onChange: OnChange, active = true): Watcher {
+  const timers = createTimers(active, (isSlow) => lookInTime(state, isSlow));
+  const state: WatchState = {
+    onChange,
+    events: createFolderEvents(),
+    active,
+    timers,
+    files: new Map(),
+    pending: new Map(),
+    unsaid: new Set(),
+    written: new Map(),
+    folderNames: [],
+    touched: new Set(),
+    read: new Set(),
+    strangers: new Set(),
+    unrelated: new Set(),
+    aloneAt: Number.NEGATIVE_INFINITY,
+  };
+  const places = createPlaces(
+    active,
+    (place, event, name) => onEvent(state, place, event, name),
+    (place) => state.folderNames.includes(place) && state.events.note(null),
+  );
+  const addFiles = (list: readonly FileStamp[]): void => {
+    for (const one of list) addFile(state, one);
+    places.add(placesOf(list));
+    lookAtUnsaid(state, list);
+  };
+  return {
+    setFiles(list, folders) {
+      retain(state, new Set([...list.map((one) => one.file), ...folders]));
+      state.read.clear();
+      state.unrelated.clear();
+      state.folderNames = folders;
+      for (const file of folders) {
+        if (!state.files.has(file)) state.files.set(file, knownAs(file, stampOf(file), true));
+      }
+      addFiles(list);
+      places.retain(new Set([...placesOf(list), ...folders]));
+      places.add(folders);
+    },
+    addFiles,
+    look: () => look(state, false),
+    close() {
+      timers.close();
+      places.close();
+    },
+  };
+}
+
+/** Forgets all files but these. */
+function retain({ files, pending, unsaid }: WatchState, wanted: ReadonlySet<string>): void {
+  for (const file of [...files.keys()]) if (!wanted.has(file)) files.delete(file);
+  for (const file of [...pending.keys()]) if (!wanted.has(file)) pending.delete(file);
+  for (const file of [...unsaid]) if (!wanted.has(file)) unsaid.delete(file);
+}
+
+/** W6. A file that was written aside is gone by now, and that of a new zone is known after the first look. */
+function lookInTime(s: WatchState, isSlow: boolean): void {
+  if (s.touched !== null && !isSlow) {
+    const named = [...s.touched];
+    look(s, true);
+    if (named.every((path) => s.files.has(path) || isGone(path))) return;
+  }
+  s.touched = null;
+  look(s, true);
+}
+
+/** Looks at `only` these, or at all that may differ; `careful`: at what may be half written, later. */
+function look(s: WatchState, careful: boolean, only: Iterable<string> | null = null): void {
+  const { events, files, pending, written } = s;
+  const now = performance.now();
+  const wanted = only ?? (careful ? candidates(s) : [...files.keys()]);
+  const named = s.touched;
+  const wasWhole = only === null && named === null;
+  if (only === null) s.touched = new Set();
+  const changed: string[] = [];
+  let wait = Number.POSITIVE_INFINITY;
+  let leftOut = 0;
+  // Such a look does not see the folders.
+  let holdsFolder = only !== null;
+  for (const file of wanted) {
+    const known = files.get(file);
+    if (known === undefined) continue;
+    if (known.stamp === AWAITED && !named?.has(file) && !written.has(file)) {
+      // The slow look comes again by itself.
+      if (!careful) s.unsaid.add(file);
+      leftOut += 1;
+      continue;
+    }
+    const stamp = stampOf(file);
+    if (stamp === known.stamp && !(known.isFolder && isDue(s, file, now))) {
+      pending.delete(file);
+      continue;
+    }
+    const left = careful ? waitFor(s, file, known, stamp, now) : 0;
+    if (left > 0) {
+      wait = Math.min(wait, left);
+      holdsFolder ||= known.isFolder;
+      continue;
+    }
+    if (known.isFolder)
+      events.changed(file, careful && inodeOf(stamp) === inodeOf(known.stamp), now);
+    pending.delete(file);
+    files.set(file, knownAs(file, stamp, known.isFolder));
+    changed.push(file);
+  }
+  for (const [path, at] of written) if (now - at >= CUT_MS) written.delete(path);
+  for (const file of changed) written.delete(file);
+  if (wasWhole) {
+    const isFound = changed.length + pending.size + leftOut > 0 || Number.isFinite(wait);
+    if (!isFound) for (const path of s.strangers) s.unrelated.add(path);
+    s.strangers.clear();
+  }
+  if (wait < Number.POSITIVE_INFINITY) s.timers.within(wait);
+  if (changed.length > 0) s.onChange(changed, events.take(holdsFolder));
+}
+
+/** W8. A report has the configuration read, so one that can wait does not come while a file is written. */
+function isDue({ events, files, written }: WatchState, folder: string, now: number): boolean {
+  if (events.isNamed(folder)) return true;
+  return events.isRecheck(folder, now) && ![...written.keys()].some((path) => files.has(path));
+}
+
+/** W6. */
+function candidates(s: WatchState): Iterable<string> {
+  if (s.touched === null) return [...s.files.keys()];
+  return new Set([...s.touched, ...s.pending.keys(), ...s.written.keys(), ...s.folderNames]);
+}
+
+/** How long a file that differs is still to be left alone; zero if it is whole. Milliseconds. */
+function waitFor(s: WatchState, file: string, known: Known, stamp: string, now: number): number {
+  if (stamp === "") return 0;
+  if (known.isFolder) return waitForMember(s, file, now);
+  const sameFile = inodeOf(stamp) === inodeOf(known.stamp);
+  const writtenAt = s.written.get(file);
+  if (!sameFile && writtenAt === undefined) return 0;
+  const before = s.pending.get(file);
+  const seenAt = before?.stamp === stamp ? before.since : (writtenAt ?? now);
+  const since = Math.max(seenAt, writtenAt ?? 0);
+  s.pending.set(file, { stamp, since });
+  const quiet = now - since;
+  if (quiet < QUIET_MS) return QUIET_MS - quiet;
+  const isCut = known.endsLine && quiet < CUT_MS && !endsLine(file);
+  return isCut ? CUT_MS - quiet : 0;
+}
+
+/** A member that is new and being written would be read half. */
+function waitForMember({ files, written }: WatchState, folder: string, now: number): number {
+  let wait = 0;
+  for (const [path, at] of written) {
+    const wasThere = (files.get(path)?.stamp ?? "") !== "";
+    if (dirname(path) !== folder || wasThere || now - at >= QUIET_MS) continue;
+    // Written aside and renamed: that one is gone.
+    if (stampOf(path) !== "") wait = Math.max(wait, QUIET_MS - (now - at));
+  }
+  return wait;
+}
+
+/** A write is waited for on its own: however often it happens, it delays no rename. */
+function onEvent(
+  s: WatchState,
+  place: string,
+  event: "rename" | "change",
+  name: string | null,
+): void {
+  const path = name === null ? null : join(place, name);
+  const isMember = event === "rename" && s.files.get(place)?.isFolder === true;
+  s.events.note(isMember || path === null ? path : undefined);
+  if (event === "change" && path !== null) {
+    if (s.unrelated.has(path)) return;
+    if (s.strangers.size < WRITTEN_MAX && !s.files.has(path)) s.strangers.add(path);
+  } else s.unrelated.clear();
+  if (path === null || (s.touched?.size ?? 0) > s.files.size + WRITTEN_MAX) s.touched = null;
+  else s.touched?.add(path);
+  if (event === "rename" || path === null) {
+    s.timers.soon();
+    if (path !== null) lookAlone(s, path);
+    return;
+  }
+  const { written } = s;
+  if (written.size < WRITTEN_MAX || written.has(path)) written.set(path, performance.now());
+  s.timers.within(QUIET_MS);
+}
+
+/** W5. */
+function lookAlone(s: WatchState, file: string): void {
+  const now = performance.now();
+  const known = s.files.get(file);
+  if (known === undefined || !s.read.has(file) || now - s.aloneAt < QUIET_RENAME_MS) return;
+  const stamp = stampOf(file);
+  if (stamp === "" || inodeOf(stamp) === inodeOf(known.stamp) || s.written.has(file)) return;
+  s.aloneAt = now;
+  s.pending.delete(file);
+  s.files.set(file, knownAs(file, stamp, false));
+  s.onChange([file], s.events.take(true));
+}
+
+function addFile(s: WatchState, { file, stamp, endsLine: ends }: FileStamp): void {
+  const { files } = s;
+  const before = files.get(file);
+  // It may be one of these, or a link to one.
+  if (before === undefined) for (const names of [s.unrelated, s.strangers]) names.clear();
+  if (stamp === AWAITED) {
+    // Without events only a stamp tells of a repair while the job is under way.
+    const unread = { stamp, isFolder: false, endsLine: true };
+    const known = (): Known => (s.active ? unread : knownAs(file, stampOf(file), false));
+    if (before === undefined) files.set(file, known());
+    return;
+  }
+  if (stamp !== "") s.read.add(file);
+  if (before?.stamp === AWAITED && stamp !== "" && ends !== undefined) {
+    files.set(file, { stamp, isFolder: false, endsLine: ends });
+    return;
+  }
+  if (before !== undefined && before.stamp !== AWAITED) return;
+  const known = knownAs(file, stampOf(file), false);
+  // For a job "" means that there was no file; one that has come since is news.
+  const isOther = stamp !== known.stamp && (stamp !== "" || before !== undefined);
+  files.set(file, isOther ? { ...known, stamp } : known);
+  if (!isOther) return;
+  s.touched?.add(file);
+  s.timers.soon();
+}
+
+/** W7: whoever asked for a look wants to know, and may not ask again. */
+function lookAtUnsaid(s: WatchState, list: readonly FileStamp[]): void {
+  if (s.unsaid.size === 0) return;
+  const late = list.filter(({ file, stamp }) => stamp !== AWAITED && s.unsaid.delete(file));
+  const files = late.map(({ file }) => file);
+  if (files.length > 0) look(s, false, files);
+}
+
+/** When to look next. */
+interface LookTimers {
+  /** When an event is followed by none for QUIET_RENAME_MS. */
+  soon(): void;
+  /** For what waits; the earliest wish counts. */
+  within(waitMs: number): void;
+  close(): void;
+}
+
+/** Calls `onTime` for each wish, and slowly by itself; never if it is not `active`. */
+function createTimers(active: boolean, onTime: (isSlow: boolean) => void): LookTimers {
+  if (!active) return { soon() {}, within() {}, close() {} };
+  let timer: NodeJS.Timeout | null = null;
+  let waitingSince = 0;
+  let later: NodeJS.Timeout | null = null;
+  let laterAt = Number.POSITIVE_INFINITY;
+  let slow: NodeJS.Timeout;
+  const lookSlowly = (pauseMs: number): void => {
+    slow = setTimeout(() => {
+      const startedAt = performance.now();
+      onTime(true);
+      lookSlowly(Math.max(LOOK_INTERVAL_MS, (performance.now() - startedAt) / LOOK_SHARE_MAX));
+    }, pauseMs);
+    slow.unref();
+  };
+  lookSlowly(LOOK_INTERVAL_MS);
+  return {
+    soon() {
+      if (timer === null) waitingSince = performance.now();
+      else clearTimeout(timer);
+      const leftMs = WAIT_MS_MAX - (performance.now() - waitingSince);
+      const waitMs = Math.max(0, Math.min(QUIET_RENAME_MS, leftMs));
+      timer = setTimeout(() => {
+        timer = null;
+        onTime(false);
+      }, waitMs);
+    },
+    within(waitMs) {
+      const at = performance.now() + waitMs;
+      if (at >= laterAt) return;
+      if (later !== null) clearTimeout(later);
+      laterAt = at;
+      later = setTimeout(() => {
+        later = null;
+        laterAt = Number.POSITIVE_INFINITY;
+        onTime(false);
+      }, Math.ceil(waitMs));
+    },
+    close() {
+      clearTimeout(slow);
+      if (timer !== null) clearTimeout(timer);
+      if (later !== null) clearTimeout(later);
+    },
+  };
+}
+
+/** Folders that the operating system watches for us. */
+interface WatchedPlaces {
+  add(places: Iterable<string>): void;
+  /** Watches no others any more. */
+  retain(places: ReadonlySet<string>): void;
+  close(): void;
+}
+
+function createPlaces(
+  active: boolean,
+  onEvent: (place: string, event: "rename" | "change", name: string | null) => void,
+  /** A watch begins or ends, so events may be missing. A new folder often gets the inode of the old one. */
+  onGap: (place: string) => void,
+): WatchedPlaces {
+  const watchers = new Map<string, FSWatcher>();
+  const drop = (place: string): void => {
+    watchers.get(place)?.close();
+    watchers.delete(place);
+    onGap(place);
+  };
+  const add = (place: string): void => {
+    if (!active || watchers.has(place)) return;
+    try {
+      const watcher = watch(place, { persistent: false }, (event, name) => {
+        // The folder itself may have gone, and a watch does not pass to a new one of its name.
+        if (event === "rename" && name === basename(place) && watchers.has(place)) {
+          drop(place);
+          add(place);
+        }
+        onEvent(place, event, name);
+      });
+      watcher.on("error", () => drop(place));
+      watchers.set(place, watcher);
+      onGap(place);
+    } catch {
+      // A folder that is not there, or too many watches: the slow look serves alone.
+    }
+  };
+  return {
+    add(places) {
+      for (const place of places) add(place);
+    },
+    retain(places) {
+      for (const place of [...watchers.keys()]) if (!places.has(place)) drop(place);
+    },
+    close() {
+      for (const watcher of watchers.values()) watcher.close();
+      watchers.clear();
+    },
+  };
+}
+
+function knownAs(file: string, stamp: string, isFolder: boolean): Known {
+  return { stamp, isFolder, endsLine: !isFolder && stamp !== "" && endsLine(file) };
+}
+
+/** The folders of files; neighbours mostly stand together. */
+function placesOf(list: readonly FileStamp[]): ReadonlySet<string> {
+  const places = new Set<string>();
+  let last = "";
+  for (const { file } of list) {
+    if (last !== "" && file.startsWith(last) && file.indexOf(sep, last.length) < 0) continue;
+    const place = dirname(file);
+    places.add(place);
+    last = place.endsWith(sep) ? place : `${place}${sep}`;
+  }
+  return places;
+}
+
+function isGone(path: string): boolean {
+  return lstatSync(path, { throwIfNoEntry: false }) === undefined;
+}
+
+function inodeOf(stamp: string): string {
+  return stamp.slice(stamp.lastIndexOf("-") + 1);
+}
+
+/** Whether the last octet of a file is a newline; not so for what cannot be read. */
+function endsLine(file: string): boolean {
+  try {
+    const fd = openRegular(file);
+    try {
+      const octet = new Uint8Array(1);
+      const { size } = fstatSync(fd);
+      return size > 0 && readSync(fd, octet, 0, 1, size - 1) === 1 && octet[0] === 0x0a;
+    } finally {
+      closeSync(fd);
+    }
+  } catch {
+    return false;
+  }
+}

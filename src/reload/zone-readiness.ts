@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The part of `/readyz` that concerns zones. A table can be in force and still return SERVFAIL: zones
+ * without data are in it as placeholders, and such a table is saved like any other.
+ */
+import { isBusy } from "../control/publication.ts";
+import type { ControlCore } from "../control/state.ts";
+import type { Memory } from "../dataplane/memory.ts";
+import { currentRoot } from "../table/publish.ts";
+import { readZoneHeader, type TableImage, type ZoneEntry } from "../table/table-image.ts";
+import { NO_REVISION } from "./unserved-text.ts";
+
+interface ZoneReadinessInput {
+  readonly memory: Pick<Memory, "control">;
+  readonly loop: { readonly core: ControlCore; readonly publisher: { readonly image: TableImage } };
+  readonly isConfigured: () => boolean;
+  readonly awaitsRevision: () => boolean;
+}
+
+/** The function returns why the server is not ready, or null. */
+export function createZoneReadiness(input: ZoneReadinessInput): () => string | null {
+  // A zone that is added to a running server must not take its address out of service.
+  let isStarting = true;
+  return () => {
+    const { core, publisher } = input.loop;
+    if (currentRoot(input.memory.control) === 0) return "no table is in force";
+    const isConfigured = input.isConfigured();
+    const hasData = isConfigured ? hasZoneInForce(core) : hasZoneWithData(publisher.image);
+    if (!hasData && input.awaitsRevision()) return NO_REVISION;
+    const unpublished = isStarting ? countUnpublished(core) : 0;
+    if (unpublished > 0) return `zones that wait for their first publication: ${unpublished}`;
+    const wanted = isConfigured ? core.zones.size : publisher.image.zoneCount;
+    if (!hasData && wanted > 0) return `none of the ${wanted} zones could be loaded`;
+    if (hasData) isStarting = false;
+    return null;
+  };
+}
+
+/** Zones that wait for something that may never come, such as a missing map, do not count. */
+function countUnpublished(core: ControlCore): number {
+  if (!isBusy(core)) return 0;
+  return [...core.zones.waiting.values()].filter(({ inForce }) => !inForce).length;
+}
+
+function hasZoneInForce({ zones }: ControlCore): boolean {
+  for (const { inForce } of zones.values()) if (inForce) return true;
+  return false;
+}
+
+function hasZoneWithData({ index, views }: TableImage): boolean {
+  const hasData = ({ header }: ZoneEntry): boolean =>
+    readZoneHeader(views, header.ref).negativeSoa.length > 0;
+  return index.some(({ zones }) => [...zones.values()].some(hasData));
+}

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { chdir, cwd } from "node:process";
+import { test } from "node:test";
+import { loadConfig } from "../../../src/config/load.ts";
+import { guessFolder, guessNode } from "../../../src/reload/guess.ts";
+import { CONFIG_PLACES } from "../../../src/terminal/verb-rows.ts";
+import { createFolder } from "../../support/control.ts";
+
+const TEXTS: readonly string[] = [
+  "zones: {}\n",
+  "node: { state: ./elsewhere, limits: { tableMiB: 32 } }\nzones: {}\n",
+  "# first\nzones: {}\nnode:\n  # a comment\n\n  state: /var/lib/x\n# another\n  limits:\n    tableMiB: 64\n",
+  "zones: {}\nnode:\n  workers: 1\n",
+  '{ "node": { "workers": 1 }, "zones": {} }\n',
+];
+
+test("the guess is what the configuration says", (t) => {
+  const { write } = createFolder(t);
+  for (const text of TEXTS) {
+    const file = write("azimuth.yaml", text);
+    const { node } = loadConfig(file, { defaultCountryFile: "" }).value!;
+    const { stateFolder: folder, limits } = node;
+    const expected = { file, folder, tableMiB: limits.tableMiB, hasTable: false, hasXdp: false };
+    assert.deepEqual(guessNode([file]), expected, text);
+    assert.deepEqual(guessNode(["--config", file]), expected, text);
+  }
+});
+
+test("the state folder is found in a configuration with errors", (t) => {
+  const { folder, write } = createFolder(t);
+  const found = (text: string) => guessFolder(write("azimuth.yaml", text));
+  assert.equal(found("node:\n  state: /var/lib/x # here\n  listen: [\nzones: {}\n"), "/var/lib/x");
+  assert.equal(found('node: { state: "my state", listen: [ }\n'), `${folder}/my state`);
+  assert.equal(found("zonse: [\n"), `${folder}/state`);
+  assert.equal(guessFolder(`${folder}/none`), null);
+});
+
+test("a configuration in UTF-16 is looked at, too", (t) => {
+  const { folder } = createFolder(t);
+  const file = `${folder}/azimuth.yaml`;
+  writeFileSync(file, Buffer.from("\ufeffnode:\r\n  state: /var/lib/x\r\n", "utf16le"));
+  assert.equal(guessNode([file])?.folder, "/var/lib/x");
+  writeFileSync(
+    file,
+    Buffer.from("\ufeffnode:\r\n  state: /var/lib/x\r\n  listen: [\r\n", "utf16le"),
+  );
+  assert.equal(guessFolder(file), "/var/lib/x");
+});
+
+test("without a configuration to see there is no guess; the usual places are looked at", (t) => {
+  const { folder, write } = createFolder(t);
+  assert.equal(guessNode([`${folder}/none`]), null);
+  const many = write("many", "node: { limits: { tableMiB: many } }\n");
+  assert.equal(guessNode([many])?.tableMiB, 1024);
+  // The memories of the program at XDP are made once.
+  const xdp = write("xdp", "node: { xdp: { interfaces: [eth0] } }\n");
+  assert.equal(guessNode([xdp])?.hasXdp, true);
+  const before = cwd();
+  t.after(() => chdir(before));
+  chdir(folder);
+  write(CONFIG_PLACES[0], "node: { state: here }\n");
+  assert.equal(guessNode([])?.folder, `${cwd()}/here`);
+});

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { test } from "node:test";
+import { LAST_GOOD_NAME } from "../../../src/reload/last-good.ts";
+import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
+import { ask } from "../../support/daemon-client.ts";
+import { startWeb } from "../../support/daemon-web.ts";
+
+const steered = (probePort: number) => ({
+  pops: { fra: { latitude: 50.11, longitude: 8.68 } },
+  probes: { web: { kind: "http", intervalMs: 10_000, timeoutMs: 1500, retries: 0 } },
+  pools: {
+    web: {
+      probes: ["web"],
+      endpoints: { fra1: { pop: "fra", v4: "192.0.2.1", probeAddress: "127.0.0.1", probePort } },
+    },
+  },
+  maps: { world: { default: "EU" } },
+  policies: { nearest: { map: "world", pool: "web" } },
+  zones: {
+    "example.org": { file: "zone", steer: { www: "nearest" } },
+    "example.net": { file: "zone" },
+  },
+});
+
+test("a start is not ready while a steered zone waits for its first probe", async (t) => {
+  const web = await startWeb(t);
+  await web.become("silent");
+  const site = createSite(t, steered(web.port));
+  site.write("zone", zoneText(1));
+  const server = await startTestDaemon(site);
+  await until("it is ready", async () => (await server.api("/readyz")).status === 200);
+  assert.deepEqual(await ask(server.v4, "www.example.org."), ["192.0.2.1"]);
+});
+
+test("a steered zone that is added later leaves the server ready", async (t) => {
+  const web = await startWeb(t);
+  await web.become("silent");
+  const site = createSite(t, { zones: { "example.net": { file: "zone" } } });
+  site.write("zone", zoneText(1));
+  const server = await startTestDaemon(site);
+  await until("it is ready", async () => (await server.api("/readyz")).status === 200);
+  site.configure(steered(web.port));
+  const statuses = new Set();
+  await until("the new zone is served", async () => {
+    statuses.add((await server.api("/readyz")).status);
+    return (await ask(server.v4, "www.example.org.")).length > 0;
+  });
+  assert.deepEqual([...statuses], [200]);
+});
+
+test("a saved table of placeholders does not make a server ready", async (t) => {
+  const site = createSite(t, { zones: { "example.org": { file: "missing" } } });
+  await (await startTestDaemon(site)).stop();
+  rmSync(site.path(`state/${LAST_GOOD_NAME}`));
+  site.configure({ zones: { "example.org": { fiel: "missing" } } });
+  const { status, body } = await (await startTestDaemon(site)).api("/readyz");
+  assert.deepEqual([status, body.reasons], [503, ["none of the 1 zones could be loaded"]]);
+});
