@@ -15,6 +15,7 @@ import { Command, Option } from "commander";
 import { unreachable } from "../base/assert.ts";
 import type { ExplainQuery, ZoneAction } from "../control/documents.ts";
 import type { ForcedAction } from "../control/forced-order.ts";
+import { runTest, runWhatIf } from "../features/what-if/run.ts";
 import { parseMoment } from "../resource/moment.ts";
 import type { Actions } from "../terminal/actions.ts";
 import { chooseConfig } from "../terminal/config-path.ts";
@@ -58,7 +59,6 @@ import {
   runZones,
 } from "./run-server.ts";
 import { runTop } from "./run-top.ts";
-import { runTest, runWhatIf } from "./run-trial.ts";
 import { runUpgrade } from "./run-upgrade.ts";
 import {
   type MasterFile,

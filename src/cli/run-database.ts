@@ -3,6 +3,7 @@
 import { hash } from "node:crypto";
 import { resolve } from "node:path";
 import type { DatabaseChange } from "../control/databases.ts";
+import { whatIfText } from "../features/what-if/run.ts";
 import type {
   DatabaseOutcome,
   DatabaseStatus,
@@ -14,7 +15,6 @@ import { ask, fetchDocument, type ServerContext, tellForeign } from "../terminal
 import { type Cell, cell, printable, tableText } from "../terminal/table.ts";
 import { isColoured } from "../terminal/terminal.ts";
 import { exitCodes } from "../terminal/verb-rows.ts";
-import { whatIfText } from "./run-trial.ts";
 
 export async function runDatabaseList(context: VerbContext, config: string): Promise<number> {
   const found = await context.actions.databases(config);

@@ -5,6 +5,7 @@
  */
 
 import { UPGRADE_WAIT_SECS } from "../control/documents.ts";
+import { trialVerbs } from "../features/what-if/commands.ts";
 import {
   color,
   config,
@@ -19,7 +20,6 @@ import { acmeGroup, acmeVerbs } from "./acme-verbs.ts";
 import { databaseGroup, databaseVerbs } from "./database-verbs.ts";
 import { fleetVerbs } from "./fleet-verbs.ts";
 import { forcedVerbs, forceGroup, subjectArgument } from "./forced-verbs.ts";
-import { trialVerbs } from "./trial-verbs.ts";
 import { zoneGroup, zonesRow, zoneVerbs } from "./zone-verbs.ts";
 
 export const exitRows: readonly (readonly [number, string])[] = [

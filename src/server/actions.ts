@@ -244,14 +244,15 @@ export function createActions(early: Early | null): Actions {
     explainPast: async (config, query, atMs) => {
       return (await import("../reload/offline.ts")).explainPast(config, query, atMs);
     },
-    whatIf: async (wish) => (await import("./what-if.ts")).whatIf(wish),
+    whatIf: async (wish) => (await import("../features/what-if/what-if.ts")).whatIf(wish),
     lostAddresses: async (wish) => (await import("./revision-losses.ts")).revisionLosses(wish),
     databases: async (config) => (await import("./database-verbs.ts")).listDatabases(config),
     changeDatabase: async (config, wish) => {
       return (await import("./database-verbs.ts")).changeDatabase(config, wish);
     },
     readFile: async (file) => (await import("./database-verbs.ts")).octetsOf(file),
-    test: async (config, file) => (await import("./expectations.ts")).testConfig(config, file),
+    test: async (config, file) =>
+      (await import("../features/what-if/expectations.ts")).testConfig(config, file),
     checkZone: async (wish) => {
       const { checkZoneFile, withText } = await import("./offline-zone.ts");
       return withText(wish, (text) => checkZoneFile(wish, text));

@@ -19,6 +19,7 @@ import { existsSync } from "node:fs";
 import { hasError, severityOf } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import type { DatabaseConfig } from "../config/node/databases.ts";
+import { whatIf } from "../features/what-if/what-if.ts";
 import { databaseIn } from "../io/database-archive.ts";
 import {
   candidateOf,
@@ -38,7 +39,6 @@ import { readToken } from "../net/token-file.ts";
 import { beginZoneFile } from "../state/zone-file.ts";
 import { FILE_SIZE_MAX } from "../system/file.ts";
 import type { DatabaseOutcome, WhatIfReport } from "../terminal/actions.ts";
-import { whatIf } from "./what-if.ts";
 
 /** The largest databases have a gigabyte or two: minutes on a slow line. */
 const DOWNLOAD_MS = 1_800_000;

@@ -14,6 +14,7 @@ import type { ReadText } from "../../src/features/import/draft.ts";
 import { importGdnsd } from "../../src/features/import/gdnsd/convert.ts";
 import { importKnot } from "../../src/features/import/knot/convert.ts";
 import { importNsd } from "../../src/features/import/nsd/convert.ts";
+import { parseQueryList } from "../../src/features/what-if/query-list.ts";
 import { readLatencies } from "../../src/geo/latency.ts";
 import { parseLocation } from "../../src/geo/location.ts";
 import { parseLogged, parsePrefix } from "../../src/geo/prefix.ts";
@@ -22,7 +23,6 @@ import { parseMoment } from "../../src/resource/moment.ts";
 import { parseServer } from "../../src/resource/server-address.ts";
 import { parseWeekly } from "../../src/resource/weekly.ts";
 import { parseTree } from "../../src/revision/revision.ts";
-import { parseQueryList } from "../../src/server/query-list.ts";
 import { readHead } from "../../workers/stream/https-query.ts";
 import type { FuzzCase } from "../support/fuzz.ts";
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { tryConfig } from "../../../src/features/what-if/trial.ts";
+import { whatIf } from "../../../src/features/what-if/what-if.ts";
 import { checkConfig, explainConfig } from "../../../src/reload/offline.ts";
 import { createScorer } from "../../../src/reload/offline-strategies.ts";
-import { tryConfig } from "../../../src/server/trial.ts";
-import { whatIf } from "../../../src/server/what-if.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../support/trial.ts";
 
 const WITH_STRATEGY = TRIAL_CONFIG.replace("state: state }", "state: state, strategies: own }");

@@ -3,7 +3,7 @@
  * Computes the load that the clients of a trial cause at each endpoint, and the resulting
  * utilisation of the POPs.
  */
-import type { SteeredName } from "../resource/types.ts";
+import type { SteeredName } from "../../resource/types.ts";
 import type { SampleClient } from "./samples.ts";
 import type { Trial } from "./trial.ts";
 

@@ -5,24 +5,24 @@
  * load.
  */
 
-import { explain } from "../answer/explain.ts";
-import { createSelector, type Selection } from "../answer/select.ts";
-import type { Fault } from "../base/faults.ts";
-import { atSite, serverPlace } from "../config/site.ts";
-import { configuredSubjects, findSubject } from "../control/forced-order.ts";
-import { composeQuery } from "../dns/compose.ts";
-import { typeNumber } from "../dns/iana.ts";
-import { isMessage, readMessage } from "../dns/message.ts";
-import { nameToText } from "../dns/names.ts";
-import { rdataToText } from "../dns/rdata.ts";
-import type { ForcedState } from "../health/verdict.ts";
-import { type Compiled, compileAll } from "../reload/compiled.ts";
-import { kernelOver } from "../reload/explainer.ts";
-import { createScorer } from "../reload/offline-strategies.ts";
-import { applyPeriods } from "../resource/periods.ts";
-import type { SteeredName } from "../resource/types.ts";
-import { type MapNetworks, networksOf } from "../table/map-networks.ts";
-import { currentRoot } from "../table/publish.ts";
+import { explain } from "../../answer/explain.ts";
+import { createSelector, type Selection } from "../../answer/select.ts";
+import type { Fault } from "../../base/faults.ts";
+import { atSite, serverPlace } from "../../config/site.ts";
+import { configuredSubjects, findSubject } from "../../control/forced-order.ts";
+import { composeQuery } from "../../dns/compose.ts";
+import { typeNumber } from "../../dns/iana.ts";
+import { isMessage, readMessage } from "../../dns/message.ts";
+import { nameToText } from "../../dns/names.ts";
+import { rdataToText } from "../../dns/rdata.ts";
+import type { ForcedState } from "../../health/verdict.ts";
+import { type Compiled, compileAll } from "../../reload/compiled.ts";
+import { kernelOver } from "../../reload/explainer.ts";
+import { createScorer } from "../../reload/offline-strategies.ts";
+import { applyPeriods } from "../../resource/periods.ts";
+import type { SteeredName } from "../../resource/types.ts";
+import { type MapNetworks, networksOf } from "../../table/map-networks.ts";
+import { currentRoot } from "../../table/publish.ts";
 import type { SampleClient } from "./samples.ts";
 
 /** From one look at the load to the next: longer than the control plane waits. Milliseconds. */

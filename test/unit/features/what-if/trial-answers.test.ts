@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { changedPart, moveTexts } from "../../../src/server/trial-answers.ts";
+import { changedPart, moveTexts } from "../../../../src/features/what-if/trial-answers.ts";
 
 const fra1 = { endpoint: "web/fra1", pop: "fra", data: "192.0.2.1" };
 const fra2 = { endpoint: "web/fra2", pop: "fra", data: "192.0.2.2" };

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { trialVerbs } from "../../../src/cli/trial-verbs.ts";
-import { run } from "./fake.ts";
+import { trialVerbs } from "../../../../src/features/what-if/commands.ts";
+import { run } from "../../cli/fake.ts";
 
 test("the verbs that try a configuration have their help, and never ask a server", async () => {
   for (const { name, options } of trialVerbs) {

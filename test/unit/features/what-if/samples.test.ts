@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sampleClients } from "../../../src/server/samples.ts";
-import type { MapNetworks } from "../../../src/table/map-networks.ts";
+import { sampleClients } from "../../../../src/features/what-if/samples.ts";
+import type { MapNetworks } from "../../../../src/table/map-networks.ts";
 
 const DEFAULT = 0;
 const COUNTRY = 2 << 24;

@@ -8,8 +8,8 @@
  * Damaged packets are passed over, too, since the last one of a capture is often incomplete.
  */
 
-import { EdnsOption } from "../dns/iana.ts";
-import { isMessage, readClientSubnet, readMessage } from "../dns/message.ts";
+import { EdnsOption } from "../../dns/iana.ts";
+import { isMessage, readClientSubnet, readMessage } from "../../dns/message.ts";
 
 /** What stands before the IP header, by the number of the link type (tcpdump.org/linktypes.html). */
 const LINK_HEADERS: Readonly<Record<number, number>> = {

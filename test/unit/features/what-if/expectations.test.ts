@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { testConfig } from "../../../src/server/expectations.ts";
-import { TRIAL_CONFIG, trialFolder } from "../../support/trial.ts";
+import { testConfig } from "../../../../src/features/what-if/expectations.ts";
+import { TRIAL_CONFIG, trialFolder } from "../../../support/trial.ts";
 
 async function run(t: Parameters<typeof trialFolder>[0], text: string) {
   const { write, folder } = trialFolder(t);

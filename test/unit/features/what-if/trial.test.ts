@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createExplainer } from "../../../src/reload/explainer.ts";
-import { tryConfig } from "../../../src/server/trial.ts";
-import { createPrng, nextRandom } from "../../support/prng.ts";
-import { trialFolder } from "../../support/trial.ts";
+import { tryConfig } from "../../../../src/features/what-if/trial.ts";
+import { createExplainer } from "../../../../src/reload/explainer.ts";
+import { createPrng, nextRandom } from "../../../support/prng.ts";
+import { trialFolder } from "../../../support/trial.ts";
 
 test("what a trial selects is what explain says and select gives, for any client and any outage", async (t) => {
   const { write, folder } = trialFolder(t);

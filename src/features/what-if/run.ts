@@ -6,11 +6,11 @@ import type {
   WhatIfCase,
   WhatIfReport,
   WhatIfWish,
-} from "../terminal/actions.ts";
-import { jsonText, tellFaults, type VerbContext } from "../terminal/context.ts";
-import { type Cell, cell, paint, printable, tableText } from "../terminal/table.ts";
-import { isColoured } from "../terminal/terminal.ts";
-import { exitCodes } from "../terminal/verb-rows.ts";
+} from "../../terminal/actions.ts";
+import { jsonText, tellFaults, type VerbContext } from "../../terminal/context.ts";
+import { type Cell, cell, paint, printable, tableText } from "../../terminal/table.ts";
+import { isColoured } from "../../terminal/terminal.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
 
 /** Names that a heading lists; of more it gives the number. */
 const NAMES_MAX = 3;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { WhatIfReport } from "../../../src/terminal/actions.ts";
-import { run } from "./fake.ts";
+import type { WhatIfReport } from "../../../../src/terminal/actions.ts";
+import { run } from "../../cli/fake.ts";
 
 const report: WhatIfReport = {
   ...{ clients: "networks", skippedLines: 2, gone: [], added: ["new.example."] },

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { explainConfig } from "../../../src/reload/offline.ts";
-import { whatIf } from "../../../src/server/what-if.ts";
-import type { WhatIfWish } from "../../../src/terminal/actions.ts";
-import { zoneText } from "../../support/daemon.ts";
-import { TRIAL_CONFIG, trialFolder } from "../../support/trial.ts";
+import { whatIf } from "../../../../src/features/what-if/what-if.ts";
+import { explainConfig } from "../../../../src/reload/offline.ts";
+import type { WhatIfWish } from "../../../../src/terminal/actions.ts";
+import { zoneText } from "../../../support/daemon.ts";
+import { TRIAL_CONFIG, trialFolder } from "../../../support/trial.ts";
 
 const near = (a: number, b: number): boolean => Math.abs(a - b) < 0.02;
 

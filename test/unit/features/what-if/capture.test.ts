@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { addressFromText, addressText } from "../../../src/dns/address.ts";
-import { composeQuery } from "../../../src/dns/compose.ts";
-import { capturedClients, isCapture } from "../../../src/server/capture.ts";
+import { addressFromText, addressText } from "../../../../src/dns/address.ts";
+import { composeQuery } from "../../../../src/dns/compose.ts";
+import { capturedClients, isCapture } from "../../../../src/features/what-if/capture.ts";
 
 const query = composeQuery({ name: "www.example.org.", type: "A" });
 const withSubnet = composeQuery({ name: "www.example.org.", type: "A", ecs: "198.51.100.0/24" });

@@ -12,16 +12,16 @@
  * Names with the same policies before and after are one case, because their results would be equal.
  */
 
-import { SITE_REGION } from "../geo/location.ts";
-import type { SteeredName } from "../resource/types.ts";
-import type { MapNetworks } from "../table/map-networks.ts";
+import { SITE_REGION } from "../../geo/location.ts";
+import type { SteeredName } from "../../resource/types.ts";
+import type { MapNetworks } from "../../table/map-networks.ts";
 import type {
   Refusal,
   WhatIfCase,
   WhatIfMove,
   WhatIfReport,
   WhatIfWish,
-} from "../terminal/actions.ts";
+} from "../../terminal/actions.ts";
 import { asksSite } from "./expectations.ts";
 import { fullness, loadsOf } from "./fullness.ts";
 import { readQueryList } from "./query-list.ts";

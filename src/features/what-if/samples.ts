@@ -8,9 +8,9 @@
  * better data can provide a list of clients (`query-list.ts`).
  */
 
-import { v4Octets } from "../geo/prefix.ts";
-import { usedLeaves } from "../geo/sizes.ts";
-import type { MapNetworks } from "../table/map-networks.ts";
+import { v4Octets } from "../../geo/prefix.ts";
+import { usedLeaves } from "../../geo/sizes.ts";
+import type { MapNetworks } from "../../table/map-networks.ts";
 
 export interface SampleClient {
   /** 4 or 16 octets. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that try a configuration before it is in force. */
-import { color, config, configArgument, json, type VerbRow } from "../terminal/verb-rows.ts";
+import { color, config, configArgument, json, type VerbRow } from "../../terminal/verb-rows.ts";
 
 export const trialVerbs = [
   {
