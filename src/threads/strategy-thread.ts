@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The thread of the operator's own strategies: how it is started, and its messages. A server keeps
- * one running for each file (workers/control/strategy-file.ts). Commands that try a configuration use
+ * one running for each file (src/features/strategies/strategy-file.ts). Commands that try a configuration use
  * one for all files, for a few requests (strategies.ts).
  */
 import { readdirSync, statSync } from "node:fs";

@@ -17,6 +17,7 @@ import { sharedCredentialFiles } from "../../src/config/load.ts";
 import { localForcedOf } from "../../src/control/forced.ts";
 import { isBusy } from "../../src/control/publication.ts";
 import type { ControlCore } from "../../src/control/state.ts";
+import type { Strategies } from "../../src/features/strategies/service.ts";
 import type { ConfigurationState } from "../../src/reload/configuration.ts";
 import type { Loop } from "../../src/reload/loop.ts";
 import { faultLine } from "../../src/reload/unserved-text.ts";
@@ -26,7 +27,6 @@ import type { ClusterNews, RevisionLoaded } from "../../src/threads/messages.ts"
 import type { ClusterService } from "./cluster.ts";
 import type { ClusterCertificates } from "./cluster-certificates.ts";
 import { createServedDigester } from "./served-digest.ts";
-import type { Strategies } from "./strategies.ts";
 
 /** Servers send each other their reports every second, so these must be short. */
 const REASONS_MAX = 10;

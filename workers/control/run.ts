@@ -21,6 +21,7 @@ import { createPublisher, type Publisher } from "../../src/dataplane/publisher.t
 import type { ThreadReport, XdpStatus } from "../../src/dataplane/threads.ts";
 import type { SecondaryStatus } from "../../src/dataplane/transfer-link.ts";
 import { nameFromText } from "../../src/dns/names.ts";
+import { createStrategies, type StrategiesOptions } from "../../src/features/strategies/service.ts";
 import type { LoadFigures } from "../../src/health/types.ts";
 import { createCatalogs } from "../../src/reload/catalogs.ts";
 import { createChangedFiles } from "../../src/reload/changed-files.ts";
@@ -81,7 +82,6 @@ import { createProbeWatch, type ProbeWatch } from "./probe-watch.ts";
 import { createResolverService } from "./resolvers.ts";
 import { createRevisions } from "./revisions.ts";
 import { openWithStaged } from "./staged-revision.ts";
-import { createStrategies, type StrategiesOptions } from "./strategies.ts";
 import { createTicks } from "./ticks.ts";
 import { createTransferHandlers, type ReportTargets } from "./transfer-reports.ts";
 import { createTransitionLog } from "./transition-log.ts";

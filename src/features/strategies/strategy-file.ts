@@ -14,11 +14,11 @@
 import { hash } from "node:crypto";
 import { basename } from "node:path";
 import type { Worker } from "node:worker_threads";
-import { reasonOf } from "../../src/base/reason.ts";
-import type { StrategyQuestion } from "../../src/control/strategies.ts";
-import type { StrategyAnswer } from "../../src/plugins/strategy.ts";
-import { readRegular } from "../../src/system/file.ts";
-import { type StrategyReport, startStrategyThread } from "../../src/threads/strategy-thread.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { StrategyQuestion } from "../../control/strategies.ts";
+import type { StrategyAnswer } from "../../plugins/strategy.ts";
+import { readRegular } from "../../system/file.ts";
+import { type StrategyReport, startStrategyThread } from "../../threads/strategy-thread.ts";
 
 /** G3: the first wait and the longest. Milliseconds. */
 const RETRY_MS = 5000;

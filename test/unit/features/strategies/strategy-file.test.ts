@@ -6,7 +6,7 @@ import {
   createStrategyFile,
   type Failure,
   runFile,
-} from "../../../../workers/control/strategy-file.ts";
+} from "../../../../src/features/strategies/strategy-file.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 

@@ -10,12 +10,12 @@ import {
   type StrategyQuestion,
   strategyQuestions,
   wantedStrategies,
-} from "../../src/control/strategies.ts";
-import type { Loop } from "../../src/reload/loop.ts";
-import type { Log } from "../../src/telemetry/log.ts";
-import type { Family } from "../../src/telemetry/metrics.ts";
-import type { TransitionRing } from "../../src/telemetry/transitions.ts";
-import { STRATEGY_ANSWER_MS, strategyFiles } from "../../src/threads/strategy-thread.ts";
+} from "../../control/strategies.ts";
+import type { Loop } from "../../reload/loop.ts";
+import type { Log } from "../../telemetry/log.ts";
+import type { Family } from "../../telemetry/metrics.ts";
+import type { TransitionRing } from "../../telemetry/transitions.ts";
+import { STRATEGY_ANSWER_MS, strategyFiles } from "../../threads/strategy-thread.ts";
 import {
   closeFile,
   createStrategyFile,

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { createCore, step } from "../../../../src/control/core.ts";
 import type { ControlEvent } from "../../../../src/control/event.ts";
+import { createStrategies } from "../../../../src/features/strategies/service.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
-import { createStrategies } from "../../../../workers/control/strategies.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 
