@@ -24,7 +24,7 @@ const NEEDED = [22, 18];
 const RECOMMENDED = 24;
 /** Set for the Node that we start, so that a wrong package cannot make us start it again and again. */
 const MARK = "AZIMUTH_LAUNCHED";
-/** How many descriptors a server gets from the one that it takes over from (src/server/handover.ts). */
+/** How many descriptors a server gets from the one that it takes over from (src/server/upgrade/handover.ts). */
 const HANDED = "AZIMUTH_HANDOVER";
 /** How often the process that it started looks whether the launcher is there. Milliseconds. */
 const LAUNCHER_LOOK_MS = 1000;

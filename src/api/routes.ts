@@ -22,6 +22,7 @@ import {
 } from "../control/forced-order.ts";
 import { typeNumber } from "../dns/iana.ts";
 import { isNameText, lowerName, nameFromText, nameToText } from "../dns/names.ts";
+import { upgradeRoutes } from "../features/upgrade/routes.ts";
 import { parseAddress, parsePrefix } from "../geo/prefix.ts";
 import { digestTag } from "../http/condition.ts";
 import { pageQuery, pageReply } from "../http/paging.ts";
@@ -45,7 +46,6 @@ import { latencyRoutes } from "./latency-routes.ts";
 import { overviewRoutes } from "./overview-routes.ts";
 import { recordRoutes, zoneFileReply } from "./record-routes.ts";
 import { redirectRoutes } from "./redirect-routes.ts";
-import { upgradeRoutes } from "./upgrade-routes.ts";
 
 /** The newest this many, unless the query says otherwise: two screens. */
 const TRANSITIONS_DEFAULT = 100;

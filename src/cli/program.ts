@@ -15,6 +15,7 @@ import { Command, Option } from "commander";
 import { unreachable } from "../base/assert.ts";
 import type { ExplainQuery, ZoneAction } from "../control/documents.ts";
 import type { ForcedAction } from "../control/forced-order.ts";
+import { runUpgrade } from "../features/upgrade/run.ts";
 import { runTest, runWhatIf } from "../features/what-if/run.ts";
 import { parseMoment } from "../resource/moment.ts";
 import type { Actions } from "../terminal/actions.ts";
@@ -59,7 +60,6 @@ import {
   runZones,
 } from "./run-server.ts";
 import { runTop } from "./run-top.ts";
-import { runUpgrade } from "./run-upgrade.ts";
 import {
   type MasterFile,
   runZoneAction,

@@ -33,9 +33,9 @@ import { untilReleased } from "../threads/claim.ts";
 import { isAlive, threadEntries } from "../threads/entries.ts";
 import type { LastGood } from "../threads/messages.ts";
 import { type Early } from "./early.ts";
-import type { Predecessor } from "./handover.ts";
 import { type Daemon, type DaemonOptions, startDaemon } from "./supervisor.ts";
 import type { ServiceManager } from "./systemd.ts";
+import type { Predecessor } from "./upgrade/handover.ts";
 
 /** The longest that `azimuth stop` waits: a large table is saved before the end. Milliseconds. */
 const END_WAIT_MS = 60_000;
@@ -59,7 +59,7 @@ export async function start(configFile: string, given: Start = {}): Promise<Daem
   await tellFaults(known?.faults ?? []);
   const { lastGood, isGood } = read;
   if (given.predecessor) {
-    const { checkTakeover } = await import("./takeover.ts");
+    const { checkTakeover } = await import("./upgrade/takeover.ts");
     checkTakeover(file, isGood ? lastGood : null, given.predecessor.offer.stateFolder);
   }
   const node = read.node ?? (await salvagedNode(file, configFile));
@@ -209,7 +209,7 @@ async function announce(
 async function findPredecessor(): Promise<Predecessor | null> {
   const { AZIMUTH_HANDOVER } = process.env;
   if (AZIMUTH_HANDOVER === undefined) return null;
-  return (await import("./handover.ts")).meetPredecessor(process.env);
+  return (await import("./upgrade/handover.ts")).meetPredecessor(process.env);
 }
 
 /** systemd, if it started this program and waits for word of it. */

@@ -7,7 +7,7 @@ import type { BoundAddress } from "../system/address.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { ListeningReport } from "../threads/messages.ts";
 import type { Listeners } from "./listeners.ts";
-import type { ReaderThreads } from "./reader-threads.ts";
+import type { ReaderThreads } from "./threads/readers.ts";
 
 /** The longest that a new address waits. A look costs less than a millisecond. */
 const LOOK_MS = 2000;

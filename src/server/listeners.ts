@@ -20,9 +20,9 @@ import { reservePorts } from "../dataplane/reserve.ts";
 import type { ListenAddress, StreamSettings } from "../dataplane/threads.ts";
 import type { BoundAddress } from "../system/address.ts";
 import { claimAddresses, refuseAddress, whyMissing } from "../threads/claim.ts";
-import type { Inheritance } from "./inheritance.ts";
 import { type MachineAddress, machineAddresses } from "./machine-addresses.ts";
-import type { Wanted } from "./reader-threads.ts";
+import type { Wanted } from "./threads/readers.ts";
+import type { Inheritance } from "./upgrade/inheritance.ts";
 
 /** DNS over UDP and TCP, over TLS, over HTTPS, and behind balancers. */
 const ROLES = ["udp", "tls", "https", "proxy"] as const;

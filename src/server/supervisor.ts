@@ -39,22 +39,22 @@ import { claimFolder, Unwritable } from "../threads/claim.ts";
 import type { Entries } from "../threads/entries.ts";
 import type { LastGood } from "../threads/messages.ts";
 import { createSupervisedThreads } from "../threads/supervised-threads.ts";
-import { type ControlThread, createControlThread } from "./control-thread.ts";
 import { chooseDataPlane } from "./data-plane.ts";
 import { connectionsWithin, descriptorLimit } from "./descriptor-limit.ts";
 import type { Early } from "./early.ts";
-import type { Predecessor } from "./handover.ts";
-import type { Inheritance } from "./inheritance.ts";
 import { createListenerWatch } from "./listener-watch.ts";
 import { type Listeners, openListeners } from "./listeners.ts";
 import { beginLoading } from "./loading.ts";
-import { createRaftThread } from "./raft-thread.ts";
-import { createReaderThreads } from "./reader-threads.ts";
-import { spareOf, startReaders } from "./start-readers.ts";
-import { createTransferThread } from "./transfer-thread.ts";
-import type { Upgrader } from "./upgrade.ts";
+import { createRaftThread } from "./threads/cluster.ts";
+import { type ControlThread, createControlThread } from "./threads/control.ts";
+import { createReaderThreads } from "./threads/readers.ts";
+import { spareOf, startReaders } from "./threads/start-readers.ts";
+import { createTransferThread } from "./threads/transfer.ts";
+import { createXdpThread, prepareXdp, type XdpGround } from "./threads/xdp.ts";
+import type { Predecessor } from "./upgrade/handover.ts";
+import type { Inheritance } from "./upgrade/inheritance.ts";
+import type { Upgrader } from "./upgrade/upgrade.ts";
 import { refuseSystem } from "./usable.ts";
-import { createXdpThread, prepareXdp, type XdpGround } from "./xdp-thread.ts";
 
 export interface Daemon {
   /** Bound addresses: those asked for, with ports that the system chose. */
@@ -132,7 +132,7 @@ async function takeOver({ predecessor = null, node }: DaemonOptions): Promise<In
   if (stateFolder !== node.stateFolder) {
     throw new Error("node.state has changed; restart the server to use another state folder");
   }
-  const { createInheritance } = await import("./inheritance.ts");
+  const { createInheritance } = await import("./upgrade/inheritance.ts");
   return createInheritance(sockets, await predecessor.take(version));
 }
 
@@ -225,7 +225,7 @@ async function startThreads(
   let api: readonly string[] = [];
   // Not at the start, which it would delay; and not when it is needed: other files may lie there then.
   const upgrader = serving.then(async () => {
-    const { createUpgrader } = await import("./upgrade.ts");
+    const { createUpgrader } = await import("./upgrade/upgrade.ts");
     return createUpgrader(options, { ...threads, memory, claim, cookieSecret, api: () => api });
   });
   try {

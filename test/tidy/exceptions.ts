@@ -9,7 +9,7 @@ export const longFiles: Readonly<Record<string, string>> = {
 /** Functions longer than 70 lines: how long each may be, and why. A number here may only fall. */
 export const longFunctions: Readonly<Record<string, readonly [lines: number, reason: string]>> = {
   "src/compile/compilers.ts createCompilers": [240, "the queue of one pool of threads"],
-  "src/server/control-thread.ts createControlThread": [106, "the life of one thread"],
+  "src/server/threads/control.ts createControlThread": [106, "the life of one thread"],
   "src/transfer/pack.ts createPacker": [
     146,
     "each record of a transfer passes here: all steps share one buffer and one position",
@@ -40,7 +40,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/cli/fleet-remote.ts": "test/unit/cli/run-fleet.test.ts asks over HTTP",
   "src/resource/edit.ts": "test/unit/config/edit.test.ts compares it with whole loads",
   "src/telemetry/mishaps.ts": "test/unit/telemetry/guard.test.ts counts in several threads",
-  "src/server/start-readers.ts":
+  "src/server/threads/start-readers.ts":
     "every test of a whole server; its order in test/e2e/restart.test.ts",
   "src/server/listener-watch.ts": "test/slow/addresses.test.ts adds and removes addresses",
   "src/zone/strict.ts": "test/unit/reload/offline-released.test.ts has a zone for each warning",
@@ -53,14 +53,15 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/cli/fleet-verbs.ts": "rows; test/unit/cli/verbs.test.ts checks those of all verbs",
   "src/config/node/schema-cluster.ts": "rows; test/unit/config/node/cluster.test.ts reads them",
   "src/system/descriptors.ts": "test/e2e/upgrade.test.ts hands sockets of both kinds over",
-  "src/server/upgrade.ts": "test/e2e/upgrade.test.ts has one program take over and one fail",
+  "src/server/upgrade/upgrade.ts":
+    "test/e2e/upgrade.test.ts has one program take over and one fail",
   "workers/raft/follow-install.ts": "test/unit/workers/raft/run-follow.test.ts installs revisions",
   "workers/raft/follow-kept.ts": "test/unit/workers/raft/receiver.test.ts starts from it",
   "workers/raft/follow-link.ts": "test/unit/workers/raft/sources.test.ts connects to servers",
   "workers/raft/publishing.ts": "test/unit/workers/raft/run-follow.test.ts follows whole clusters",
   "workers/raft/revision-news.ts": "test/unit/workers/raft/run-follow.test.ts gets revisions",
   "workers/raft/subscriber-port.ts": "test/unit/workers/raft/run-follow.test.ts has a relay",
-  "src/server/raft-thread.ts": "test/e2e/cluster.test.ts runs it in three servers",
+  "src/server/threads/cluster.ts": "test/e2e/cluster.test.ts runs it in three servers",
   "workers/raft/index.ts": "a thread entry; test/e2e/cluster.test.ts runs it",
   "workers/raft/changes.ts": "test/unit/workers/raft/agreement.test.ts asks for all of them",
   "workers/raft/driver.ts": "test/unit/workers/raft/run.test.ts runs whole clusters",

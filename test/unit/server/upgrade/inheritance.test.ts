@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { closeSync, openSync } from "node:fs";
 import { test } from "node:test";
-import type { ListenAddress, OpenSocket } from "../../../src/dataplane/threads.ts";
-import { createInheritance } from "../../../src/server/inheritance.ts";
+import type { ListenAddress, OpenSocket } from "../../../../src/dataplane/threads.ts";
+import { createInheritance } from "../../../../src/server/upgrade/inheritance.ts";
 
 const V4: ListenAddress = { host: "192.0.2.1", port: 53, family: 4 };
 const V6: ListenAddress = { host: "2001:db8::1", port: 53, family: 6 };

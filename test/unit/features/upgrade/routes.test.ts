@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { upgradeRoutes } from "../../../src/api/upgrade-routes.ts";
-import { noUpgrade, type UpgradeWish } from "../../../src/control/documents.ts";
-import { view } from "./sample.ts";
+import { noUpgrade, type UpgradeWish } from "../../../../src/control/documents.ts";
+import { upgradeRoutes } from "../../../../src/features/upgrade/routes.ts";
+import { view } from "../../api/sample.ts";
 
 const [begin, status] = upgradeRoutes;
 const request = { params: {}, accept: "", caller: "", role: "admin" } as const;

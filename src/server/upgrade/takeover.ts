@@ -6,12 +6,12 @@
  * there, with its last good configuration, keys and certificates in memory. It goes on unless the
  * new program can do everything that it does.
  */
-import { type Fault, severityOf } from "../base/faults.ts";
-import { refuseRemoval } from "../control/removals.ts";
-import { fileFaults } from "../reload/certificates.ts";
-import { findLastGood } from "../reload/last-good.ts";
-import { requireRoom } from "../threads/claim.ts";
-import type { LastGood } from "../threads/messages.ts";
+import { type Fault, severityOf } from "../../base/faults.ts";
+import { refuseRemoval } from "../../control/removals.ts";
+import { fileFaults } from "../../reload/certificates.ts";
+import { findLastGood } from "../../reload/last-good.ts";
+import { requireRoom } from "../../threads/claim.ts";
+import type { LastGood } from "../../threads/messages.ts";
 
 /** Throws with a reason for people. `loaded` is null if the configuration has errors. */
 export function checkTakeover(file: string, loaded: LastGood | null, stateFolder: string): void {

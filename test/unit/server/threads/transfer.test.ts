@@ -6,14 +6,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { type MessagePort, Worker } from "node:worker_threads";
-import type { NodeConfig } from "../../../src/config/node.ts";
-import { createMemory } from "../../../src/dataplane/memory.ts";
-import { EPOCH_MAX } from "../../../src/layout/limits.ts";
-import { createTransferThread } from "../../../src/server/transfer-thread.ts";
-import { observedBy } from "../../../src/table/publish.ts";
-import { createLog } from "../../../src/telemetry/log.ts";
-import { createSupervisedThreads } from "../../../src/threads/supervised-threads.ts";
-import { until } from "../../support/daemon.ts";
+import type { NodeConfig } from "../../../../src/config/node.ts";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
+import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
+import { createTransferThread } from "../../../../src/server/threads/transfer.ts";
+import { observedBy } from "../../../../src/table/publish.ts";
+import { createLog } from "../../../../src/telemetry/log.ts";
+import { createSupervisedThreads } from "../../../../src/threads/supervised-threads.ts";
+import { until } from "../../../support/daemon.ts";
 
 const code = (text: string): URL => new URL(`data:text/javascript,${encodeURIComponent(text)}`);
 

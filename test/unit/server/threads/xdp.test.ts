@@ -2,16 +2,16 @@
 /** With a thread of a few lines in place of the one that loads the program. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { NodeConfig } from "../../../src/config/node.ts";
-import { createMemory } from "../../../src/dataplane/memory.ts";
-import type { NativeAddon } from "../../../src/dataplane/native.ts";
-import type { XdpStatus } from "../../../src/dataplane/threads.ts";
-import { EPOCH_MAX } from "../../../src/layout/limits.ts";
-import { createXdpThread, prepareXdp } from "../../../src/server/xdp-thread.ts";
-import { observedBy } from "../../../src/table/publish.ts";
-import { createLog } from "../../../src/telemetry/log.ts";
-import { createSupervisedThreads } from "../../../src/threads/supervised-threads.ts";
-import { until } from "../../support/daemon.ts";
+import type { NodeConfig } from "../../../../src/config/node.ts";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
+import type { NativeAddon } from "../../../../src/dataplane/native.ts";
+import type { XdpStatus } from "../../../../src/dataplane/threads.ts";
+import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
+import { createXdpThread, prepareXdp } from "../../../../src/server/threads/xdp.ts";
+import { observedBy } from "../../../../src/table/publish.ts";
+import { createLog } from "../../../../src/telemetry/log.ts";
+import { createSupervisedThreads } from "../../../../src/threads/supervised-threads.ts";
+import { until } from "../../../support/daemon.ts";
 
 const log = createLog({ thread: "test", level: "silent" });
 const node = (...interfaces: readonly string[]) =>

@@ -9,8 +9,8 @@
  */
 
 import { Worker } from "node:worker_threads";
-import type { NodeConfig } from "../config/node.ts";
-import { counterBlock, type Memory } from "../dataplane/memory.ts";
+import type { NodeConfig } from "../../config/node.ts";
+import { counterBlock, type Memory } from "../../dataplane/memory.ts";
 import type {
   DataPlane,
   ListenAddress,
@@ -23,17 +23,17 @@ import type {
   ReadReply,
   StreamSettings,
   TlsReport,
-} from "../dataplane/threads.ts";
-import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../layout/gen/control.ts";
-import { READER_STATE_ABSENT, READER_STATE_STARTING } from "../layout/gen/enums.ts";
-import { otlpOf } from "../reload/node-settings.ts";
-import { includesAddress } from "../system/address.ts";
-import { version } from "../system/version.ts";
-import { goOffline } from "../table/publish.ts";
-import { isAlive } from "../threads/entries.ts";
-import { firstMessage, type SupervisedThreads } from "../threads/supervised-threads.ts";
-import type { Inheritance } from "./inheritance.ts";
-import type { TransferThread } from "./transfer-thread.ts";
+} from "../../dataplane/threads.ts";
+import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../layout/gen/control.ts";
+import { READER_STATE_ABSENT, READER_STATE_STARTING } from "../../layout/gen/enums.ts";
+import { otlpOf } from "../../reload/node-settings.ts";
+import { includesAddress } from "../../system/address.ts";
+import { version } from "../../system/version.ts";
+import { goOffline } from "../../table/publish.ts";
+import { isAlive } from "../../threads/entries.ts";
+import { firstMessage, type SupervisedThreads } from "../../threads/supervised-threads.ts";
+import type { Inheritance } from "../upgrade/inheritance.ts";
+import type { TransferThread } from "./transfer.ts";
 
 /** By the role of the UDP sockets, where a role has both transports. */
 export type Wanted = Readonly<Record<"udp" | "tls" | "https" | "proxy", readonly ListenAddress[]>>;

@@ -11,20 +11,20 @@
  *   U4  With a full or read-only state folder no thread is ended: it would forget what it cannot save.
  */
 import { randomUUID } from "node:crypto";
-import { reasonOf } from "../base/reason.ts";
-import { noUpgrade, UPGRADE_WAIT_SECS, type UpgradeStatus } from "../control/documents.ts";
-import { addCounters, readCounters } from "../dataplane/counter-values.ts";
-import { counterBlock, type Memory } from "../dataplane/memory.ts";
-import { COUNTER_BLOCK_WORDS } from "../layout/gen/counters.ts";
-import { findVersion, version } from "../system/version.ts";
-import { requireRoom, serverIn, untilReleased } from "../threads/claim.ts";
-import type { UpgradeOrder } from "../threads/messages.ts";
-import type { SupervisedThreads } from "../threads/supervised-threads.ts";
-import type { ControlThread } from "./control-thread.ts";
+import { reasonOf } from "../../base/reason.ts";
+import { noUpgrade, UPGRADE_WAIT_SECS, type UpgradeStatus } from "../../control/documents.ts";
+import { addCounters, readCounters } from "../../dataplane/counter-values.ts";
+import { counterBlock, type Memory } from "../../dataplane/memory.ts";
+import { COUNTER_BLOCK_WORDS } from "../../layout/gen/counters.ts";
+import { findVersion, version } from "../../system/version.ts";
+import { requireRoom, serverIn, untilReleased } from "../../threads/claim.ts";
+import type { UpgradeOrder } from "../../threads/messages.ts";
+import type { SupervisedThreads } from "../../threads/supervised-threads.ts";
+import type { Claim, DaemonOptions } from "../supervisor.ts";
+import type { ControlThread } from "../threads/control.ts";
+import type { ReaderThreads } from "../threads/readers.ts";
 import type { Counts, Offer } from "./handover.ts";
-import type { ReaderThreads } from "./reader-threads.ts";
 import { renumbered, type Successor, startSuccessor } from "./successor.ts";
-import type { Claim, DaemonOptions } from "./supervisor.ts";
 
 /** Threads that write into the state folder, or need what does, in the order in which they end. */
 const WRITERS = ["transfer", "raft", "control", "prober", "xdp"] as const;

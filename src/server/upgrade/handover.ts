@@ -15,7 +15,7 @@
  */
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import type { OpenSocket } from "../dataplane/threads.ts";
+import type { OpenSocket } from "../../dataplane/threads.ts";
 
 /**
  * In the environment of the new program: how many descriptors it gets, from LINK_DESCRIPTOR on.

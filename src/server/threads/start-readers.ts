@@ -7,16 +7,16 @@
  */
 import { setImmediate as nextTurn, setTimeout as pause } from "node:timers/promises";
 import type { Worker } from "node:worker_threads";
-import { reservePorts } from "../dataplane/reserve.ts";
-import { publishTable, type TableRead } from "../dataplane/saved/saved.ts";
-import type { BoundAddress } from "../system/address.ts";
-import { spareThread } from "../threads/entries.ts";
-import type { SupervisedThreads } from "../threads/supervised-threads.ts";
-import type { Inheritance } from "./inheritance.ts";
-import type { Listeners } from "./listeners.ts";
-import { type Loading, verify, withdraw } from "./loading.ts";
-import type { ReaderThreads } from "./reader-threads.ts";
-import type { Daemon, DaemonOptions } from "./supervisor.ts";
+import { reservePorts } from "../../dataplane/reserve.ts";
+import { publishTable, type TableRead } from "../../dataplane/saved/saved.ts";
+import type { BoundAddress } from "../../system/address.ts";
+import { spareThread } from "../../threads/entries.ts";
+import type { SupervisedThreads } from "../../threads/supervised-threads.ts";
+import type { Listeners } from "../listeners.ts";
+import { type Loading, verify, withdraw } from "../loading.ts";
+import type { Daemon, DaemonOptions } from "../supervisor.ts";
+import type { Inheritance } from "../upgrade/inheritance.ts";
+import type { ReaderThreads } from "./readers.ts";
 
 /**
  * Without a saved table there is nothing to answer at first, and to start all threads would take the

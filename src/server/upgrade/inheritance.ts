@@ -13,13 +13,13 @@
  *       than before, some get several sockets of an address.
  */
 import { closeSync } from "node:fs";
-import { addCounters } from "../dataplane/counter-values.ts";
+import { addCounters } from "../../dataplane/counter-values.ts";
 import type {
   ListenAddress,
   OpenSocket,
   SocketRole,
   StreamSettings,
-} from "../dataplane/threads.ts";
+} from "../../dataplane/threads.ts";
 import type { Counts } from "./handover.ts";
 
 export interface Inheritance {

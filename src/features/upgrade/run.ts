@@ -6,11 +6,11 @@
  * a while, and the server that answers at the end, old or new, reports the result.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { UpgradeStatus } from "../control/documents.ts";
-import { jsonText } from "../terminal/context.ts";
-import { request, type ServerContext, tellForeign, tellRefusal } from "../terminal/request.ts";
-import { printable } from "../terminal/table.ts";
-import { exitCodes } from "../terminal/verb-rows.ts";
+import type { UpgradeStatus } from "../../control/documents.ts";
+import { jsonText } from "../../terminal/context.ts";
+import { request, type ServerContext, tellForeign, tellRefusal } from "../../terminal/request.ts";
+import { printable } from "../../terminal/table.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
 
 const PATH = "/api/v1/upgrade";
 const LOOK_MS = 100;

@@ -9,16 +9,16 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
-import type { NodeConfig } from "../config/node.ts";
-import { CLUSTER_FAILURE_NAME, JOINED_FILE } from "../revision/revision.ts";
+import type { NodeConfig } from "../../config/node.ts";
+import { CLUSTER_FAILURE_NAME, JOINED_FILE } from "../../revision/revision.ts";
 import type {
   ClusterNews,
   ControlCommand,
   RaftCommand,
   RaftData,
   RaftReport,
-} from "../threads/messages.ts";
-import type { SupervisedThread, SupervisedThreads } from "../threads/supervised-threads.ts";
+} from "../../threads/messages.ts";
+import type { SupervisedThread, SupervisedThreads } from "../../threads/supervised-threads.ts";
 
 export interface RaftThread {
   start(): void;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startSuccessor } from "../../../src/server/successor.ts";
-import { createFolder } from "../../support/control.ts";
+import { startSuccessor } from "../../../../src/server/upgrade/successor.ts";
+import { createFolder } from "../../../support/control.ts";
 
 test("the time that the old program takes is not taken from the new one", async (t) => {
   const { write } = createFolder(t);

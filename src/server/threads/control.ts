@@ -8,9 +8,9 @@
  * (messages.ts).
  */
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
-import type { NodeConfig } from "../config/node.ts";
-import type { Log } from "../telemetry/log.ts";
-import { type Entries, isAlive } from "../threads/entries.ts";
+import type { NodeConfig } from "../../config/node.ts";
+import type { Log } from "../../telemetry/log.ts";
+import { type Entries, isAlive } from "../../threads/entries.ts";
 import type {
   ClusterNews,
   ControlCommand,
@@ -18,12 +18,12 @@ import type {
   ControlReport,
   LastGood,
   UpgradeOrder,
-} from "../threads/messages.ts";
+} from "../../threads/messages.ts";
 import {
   firstMessage,
   type SupervisedThread,
   type SupervisedThreads,
-} from "../threads/supervised-threads.ts";
+} from "../../threads/supervised-threads.ts";
 
 /** The control thread speaks every five seconds; after this silence it hangs. Milliseconds. */
 const SILENCE_MS_MAX = 30_000;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for upgrades, in which a running server hands over to a new one. */
 import * as z from "zod";
-import { UPGRADE_WAIT_SECS } from "../control/documents.ts";
-import { jsonReply, problemReply } from "../http/problem.ts";
-import { noQuery, one, type RouteRow, route } from "../http/route.ts";
+import { UPGRADE_WAIT_SECS } from "../../control/documents.ts";
+import { jsonReply, problemReply } from "../../http/problem.ts";
+import { noQuery, one, type RouteRow, route } from "../../http/route.ts";
 
 const WAIT_SECS_MAX = 3600;
 

@@ -5,16 +5,16 @@
  * all queries.
  */
 import { Worker } from "node:worker_threads";
-import type { NodeConfig } from "../config/node.ts";
-import { createSeenMemory } from "../dataplane/mapped.ts";
-import type { Memory, SharedMemory } from "../dataplane/memory.ts";
-import type { LoadedNative } from "../dataplane/native.ts";
-import type { XdpData, XdpReport, XdpStatus } from "../dataplane/threads.ts";
-import { XDP_OUTCOME_WORDS } from "../dataplane/xdp.ts";
-import type { BoundAddress } from "../system/address.ts";
-import { goOffline } from "../table/publish.ts";
-import type { Log } from "../telemetry/log.ts";
-import type { SupervisedThreads } from "../threads/supervised-threads.ts";
+import type { NodeConfig } from "../../config/node.ts";
+import { createSeenMemory } from "../../dataplane/mapped.ts";
+import type { Memory, SharedMemory } from "../../dataplane/memory.ts";
+import type { LoadedNative } from "../../dataplane/native.ts";
+import type { XdpData, XdpReport, XdpStatus } from "../../dataplane/threads.ts";
+import { XDP_OUTCOME_WORDS } from "../../dataplane/xdp.ts";
+import type { BoundAddress } from "../../system/address.ts";
+import { goOffline } from "../../table/publish.ts";
+import type { Log } from "../../telemetry/log.ts";
+import type { SupervisedThreads } from "../../threads/supervised-threads.ts";
 
 /** What the program stands on. */
 export interface XdpGround {

@@ -3,15 +3,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { loadConfig } from "../../../src/config/load.ts";
-import type { NodeConfig } from "../../../src/config/node.ts";
-import { createMemory } from "../../../src/dataplane/memory.ts";
-import { createControlThread } from "../../../src/server/control-thread.ts";
-import { createLog } from "../../../src/telemetry/log.ts";
-import { spareThread } from "../../../src/threads/entries.ts";
-import { createSupervisedThreads } from "../../../src/threads/supervised-threads.ts";
-import { createFolder } from "../../support/control.ts";
-import { until } from "../../support/daemon.ts";
+import { loadConfig } from "../../../../src/config/load.ts";
+import type { NodeConfig } from "../../../../src/config/node.ts";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
+import { createControlThread } from "../../../../src/server/threads/control.ts";
+import { createLog } from "../../../../src/telemetry/log.ts";
+import { spareThread } from "../../../../src/threads/entries.ts";
+import { createSupervisedThreads } from "../../../../src/threads/supervised-threads.ts";
+import { createFolder } from "../../../support/control.ts";
+import { until } from "../../../support/daemon.ts";
 
 const code = (text: string): URL => new URL(`data:text/javascript,${encodeURIComponent(text)}`);
 

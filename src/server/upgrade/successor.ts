@@ -6,10 +6,10 @@ import { Socket } from "node:net";
 import { dirname, join, resolve } from "node:path";
 import type { Duplex } from "node:stream";
 import { getSystemErrorName } from "node:util";
-import { reasonOf } from "../base/reason.ts";
-import type { UpgradeWish } from "../control/documents.ts";
-import { loadNative } from "../dataplane/native.ts";
-import type { OpenSocket } from "../dataplane/threads.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { UpgradeWish } from "../../control/documents.ts";
+import { loadNative } from "../../dataplane/native.ts";
+import type { OpenSocket } from "../../dataplane/threads.ts";
 import {
   createLink,
   HANDOVER_VARIABLE,

@@ -2,7 +2,11 @@
 import assert from "node:assert/strict";
 import { duplexPair } from "node:stream";
 import { test } from "node:test";
-import { createLink, type ToPredecessor, type ToSuccessor } from "../../../src/server/handover.ts";
+import {
+  createLink,
+  type ToPredecessor,
+  type ToSuccessor,
+} from "../../../../src/server/upgrade/handover.ts";
 
 test("each end hears what the other says, early or late, and that it has ended", async () => {
   const [one, other] = duplexPair();

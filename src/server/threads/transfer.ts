@@ -11,17 +11,17 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
-import type { NodeConfig } from "../config/node.ts";
-import type { Memory } from "../dataplane/memory.ts";
-import type { ReaderOrder } from "../dataplane/threads.ts";
-import { JOURNAL_FOLDER } from "../dataplane/transfer-link.ts";
-import { goOffline } from "../table/publish.ts";
-import type { TransferCommand, TransferData, TransferMessage } from "../threads/messages.ts";
+import type { NodeConfig } from "../../config/node.ts";
+import type { Memory } from "../../dataplane/memory.ts";
+import type { ReaderOrder } from "../../dataplane/threads.ts";
+import { JOURNAL_FOLDER } from "../../dataplane/transfer-link.ts";
+import { goOffline } from "../../table/publish.ts";
+import type { TransferCommand, TransferData, TransferMessage } from "../../threads/messages.ts";
 import {
   firstMessage,
   type SupervisedThread,
   type SupervisedThreads,
-} from "../threads/supervised-threads.ts";
+} from "../../threads/supervised-threads.ts";
 
 export interface TransferThread {
   /**

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadConfig } from "../../../src/config/load.ts";
-import { packLastGood, writeLastGood } from "../../../src/reload/last-good.ts";
-import { checkTakeover } from "../../../src/server/takeover.ts";
-import { createFolder } from "../../support/control.ts";
+import { loadConfig } from "../../../../src/config/load.ts";
+import { packLastGood, writeLastGood } from "../../../../src/reload/last-good.ts";
+import { checkTakeover } from "../../../../src/server/upgrade/takeover.ts";
+import { createFolder } from "../../../support/control.ts";
 
 test("no program takes over with less than the running one has", (t) => {
   const { folder, write } = createFolder(t);

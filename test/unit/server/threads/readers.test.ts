@@ -1,15 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { loadConfig } from "../../../src/config/load.ts";
-import { createMemory } from "../../../src/dataplane/memory.ts";
-import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../../src/layout/gen/control.ts";
-import { READER_STATE_ABSENT, READER_STATE_SERVING } from "../../../src/layout/gen/enums.ts";
-import { createReaderThreads, shareOf } from "../../../src/server/reader-threads.ts";
-import { createLog } from "../../../src/telemetry/log.ts";
-import { spareThread, threadEntries } from "../../../src/threads/entries.ts";
-import { createSupervisedThreads } from "../../../src/threads/supervised-threads.ts";
-import { createFolder } from "../../support/control.ts";
+import { loadConfig } from "../../../../src/config/load.ts";
+import { createMemory } from "../../../../src/dataplane/memory.ts";
+import {
+  CONTROL_BLOCK_SIZE,
+  READER_SIZE,
+  READER_STATE,
+} from "../../../../src/layout/gen/control.ts";
+import { READER_STATE_ABSENT, READER_STATE_SERVING } from "../../../../src/layout/gen/enums.ts";
+import { createReaderThreads, shareOf } from "../../../../src/server/threads/readers.ts";
+import { createLog } from "../../../../src/telemetry/log.ts";
+import { spareThread, threadEntries } from "../../../../src/threads/entries.ts";
+import { createSupervisedThreads } from "../../../../src/threads/supervised-threads.ts";
+import { createFolder } from "../../../support/control.ts";
 
 test("connections of the node are divided among its TCP threads", () => {
   assert.deepEqual(
