@@ -15,13 +15,13 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { decode } from "@msgpack/msgpack";
+import type { Published } from "../src/features/cluster/follow/frames.ts";
+import { type FollowLink, openFollowLink } from "../src/features/cluster/follow/link.ts";
 import { createAuthorities } from "../src/net/authorities.ts";
 import { type Cluster, changeFiles, createCluster } from "../test/support/cluster.ts";
 import { zoneText } from "../test/support/daemon.ts";
 import { ask } from "../test/support/daemon-client.ts";
 import { makeSubscriber, untilFollowing } from "../test/support/follow.ts";
-import type { Published } from "../workers/raft/follow-frames.ts";
-import { type FollowLink, openFollowLink } from "../workers/raft/follow-link.ts";
 import { cpuMsOf, inFolder, percentile, round, say, storeResults, tableText } from "./kit.ts";
 import { compileProgram } from "./server.ts";
 

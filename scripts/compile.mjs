@@ -20,7 +20,7 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const ENTRIES = [
   "src/server/main.ts",
   "src/dataplane/native.ts",
-  ...["control", "databases", "prober", "raft", "strategy", "stream", "transfer", "udp", "xdp"].map(
+  ...["cluster", "control", "databases", "prober", "strategy", "stream", "transfer", "udp", "xdp"].map(
     (one) => `workers/${one}/index.ts`,
   ),
   "workers/compiler.ts",

@@ -5,9 +5,9 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
+import { askFleet } from "../../src/features/cluster/client.ts";
 import { makeSelfSigned } from "../../src/net/self-signed.ts";
 import type { FleetDocument } from "../../src/revision/documents.ts";
-import { askFleet } from "../../src/server/fleet-client.ts";
 
 const HERE = import.meta.dirname;
 const AZIMUTH = join(HERE, "../../bin/azimuth.mjs");

@@ -22,6 +22,7 @@ import {
 } from "../control/forced-order.ts";
 import { typeNumber } from "../dns/iana.ts";
 import { isNameText, lowerName, nameFromText, nameToText } from "../dns/names.ts";
+import { fleetRoutes } from "../features/cluster/routes.ts";
 import { upgradeRoutes } from "../features/upgrade/routes.ts";
 import { parseAddress, parsePrefix } from "../geo/prefix.ts";
 import { digestTag } from "../http/condition.ts";
@@ -41,7 +42,6 @@ import { PASSER_BY } from "./access.ts";
 import { acmeRoutes } from "./acme-routes.ts";
 import { anycastRoutes } from "./anycast-routes.ts";
 import { databaseRoutes } from "./database-routes.ts";
-import { fleetRoutes } from "./fleet-routes.ts";
 import { latencyRoutes } from "./latency-routes.ts";
 import { overviewRoutes } from "./overview-routes.ts";
 import { recordRoutes, zoneFileReply } from "./record-routes.ts";

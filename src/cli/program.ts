@@ -15,6 +15,13 @@ import { Command, Option } from "commander";
 import { unreachable } from "../base/assert.ts";
 import type { ExplainQuery, ZoneAction } from "../control/documents.ts";
 import type { ForcedAction } from "../control/forced-order.ts";
+import { runApply } from "../features/cluster/run.ts";
+import {
+  type ClusterOptions,
+  type FleetVerbName,
+  runOnCluster,
+  stagesWish,
+} from "../features/cluster/run-cluster.ts";
 import { runUpgrade } from "../features/upgrade/run.ts";
 import { runTest, runWhatIf } from "../features/what-if/run.ts";
 import { parseMoment } from "../resource/moment.ts";
@@ -33,12 +40,6 @@ import { valueLast } from "./acme-verbs.ts";
 import { completionScript, type Shell } from "./completion.ts";
 import type { databaseVerbs } from "./database-verbs.ts";
 import { runAcmeAdd, runAcmeList, runAcmeRemove } from "./run-acme.ts";
-import {
-  type ClusterOptions,
-  type FleetVerbName,
-  runOnCluster,
-  stagesWish,
-} from "./run-cluster.ts";
 import { runCheck, runCompile, runExplainOffline, runImport } from "./run-config.ts";
 import {
   changeDatabaseOf,
@@ -47,7 +48,6 @@ import {
   runDatabaseChange,
   runDatabaseList,
 } from "./run-database.ts";
-import { runApply } from "./run-fleet.ts";
 import { runEndpoints, runForced } from "./run-forced.ts";
 import {
   runAudit,

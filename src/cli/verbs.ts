@@ -5,6 +5,7 @@
  */
 
 import { UPGRADE_WAIT_SECS } from "../control/documents.ts";
+import { fleetVerbs } from "../features/cluster/commands.ts";
 import { trialVerbs } from "../features/what-if/commands.ts";
 import {
   color,
@@ -18,7 +19,6 @@ import {
 } from "../terminal/verb-rows.ts";
 import { acmeGroup, acmeVerbs } from "./acme-verbs.ts";
 import { databaseGroup, databaseVerbs } from "./database-verbs.ts";
-import { fleetVerbs } from "./fleet-verbs.ts";
 import { forcedVerbs, forceGroup, subjectArgument } from "./forced-verbs.ts";
 import { zoneGroup, zonesRow, zoneVerbs } from "./zone-verbs.ts";
 

@@ -82,7 +82,7 @@ export async function start(configFile: string, given: Start = {}): Promise<Daem
 async function repairCluster(file: string): Promise<readonly string[]> {
   const folder = guessFolder(file);
   if (folder === null || !existsSync(join(folder, "cluster"))) return [];
-  return (await import("./repair.ts")).repairShared(folder);
+  return (await import("../features/cluster/repair.ts")).repairShared(folder);
 }
 
 interface Reading {
@@ -245,7 +245,8 @@ export function createActions(early: Early | null): Actions {
       return (await import("../reload/offline.ts")).explainPast(config, query, atMs);
     },
     whatIf: async (wish) => (await import("../features/what-if/what-if.ts")).whatIf(wish),
-    lostAddresses: async (wish) => (await import("./revision-losses.ts")).revisionLosses(wish),
+    lostAddresses: async (wish) =>
+      (await import("../features/cluster/revision-losses.ts")).revisionLosses(wish),
     databases: async (config) => (await import("./database-verbs.ts")).listDatabases(config),
     changeDatabase: async (config, wish) => {
       return (await import("./database-verbs.ts")).changeDatabase(config, wish);
@@ -270,9 +271,10 @@ export function createActions(early: Early | null): Actions {
       return (await import("../features/import/check.ts")).withErrors(report);
     },
     askFleet: async (socket, question) => {
-      return (await import("./fleet-client.ts")).askFleet(socket, question);
+      return (await import("../features/cluster/client.ts")).askFleet(socket, question);
     },
-    sharedFiles: async (config) => (await import("./fleet-client.ts")).sharedFiles(config),
+    sharedFiles: async (config) =>
+      (await import("../features/cluster/client.ts")).sharedFiles(config),
     apiAddress: async (config) => {
       const { salvageNode } = await import("../config/salvage.ts");
       const { api = null } = salvageNode(config) ?? {};

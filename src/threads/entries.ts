@@ -33,7 +33,7 @@ export function threadEntries(): Entries {
     strategy: entry("strategy/index"),
     verifier: entry("verifier"),
     xdp: entry("xdp/index"),
-    raft: entry("raft/index"),
+    raft: entry("cluster/index"),
   };
 }
 

@@ -219,7 +219,7 @@ export interface BeliefsReport {
 /** Cluster → main. */
 export type RaftReport =
   | FollowedReport
-  /** `figures`: its metrics, which it goes on writing (workers/raft/figures.ts). */
+  /** `figures`: its metrics, which it goes on writing (src/features/cluster/thread/figures.ts). */
   | { readonly kind: "ready"; readonly figures: SharedArrayBuffer }
   /** The files of this revision are in place. Also sent at the start. */
   | { readonly kind: "revision"; readonly revision: number }

@@ -6,9 +6,9 @@ import { hash } from "node:crypto";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { askFleet } from "../../src/features/cluster/client.ts";
 import { makeSelfSigned } from "../../src/net/self-signed.ts";
 import type { FleetAnswers, FleetDocument, FleetQuestion } from "../../src/revision/documents.ts";
-import { askFleet } from "../../src/server/fleet-client.ts";
 import { freePort } from "./ports.ts";
 
 export interface ClusterOptions {

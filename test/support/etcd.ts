@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import type { EtcdConfig } from "../../src/config/node/cluster.ts";
-import { createEtcdClient, EtcdError } from "../../src/io/etcd.ts";
+import { createEtcdClient, EtcdError } from "../../src/features/cluster/etcd/client.ts";
 import { newAuthority } from "./certificates.ts";
 import { until } from "./daemon.ts";
 import { findDaemon } from "./peers.ts";

@@ -14,8 +14,14 @@ export const longFunctions: Readonly<Record<string, readonly [lines: number, rea
     146,
     "each record of a transfer passes here: all steps share one buffer and one position",
   ],
-  "workers/raft/driver.ts createDriver": [131, "one member: its log, timer and entries"],
-  "workers/raft/link.ts createLink": [106, "the life of one connection, made again and again"],
+  "src/features/cluster/raft/driver.ts createDriver": [
+    131,
+    "one member: its log, timer and entries",
+  ],
+  "src/features/cluster/raft/link.ts createLink": [
+    106,
+    "the life of one connection, made again and again",
+  ],
   "workers/stream/dns.ts serveFrames": [
     85,
     "each query over TCP passes here: all steps share what one connection has under way",
@@ -36,8 +42,8 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/announce/main.ts": "test/slow/anycast.test.ts sends it signals",
   "src/api/anycast-routes.ts": "test/e2e/anycast.test.ts: reports and orders",
   "src/config/node/schema-anycast.ts": "rows; test/unit/config/node/anycast.test.ts reads them",
-  "src/api/fleet-routes.ts": "test/unit/cli/run-fleet.test.ts asks each of them",
-  "src/cli/fleet-remote.ts": "test/unit/cli/run-fleet.test.ts asks over HTTP",
+  "src/features/cluster/routes.ts": "test/unit/features/cluster/run.test.ts asks each of them",
+  "src/features/cluster/remote.ts": "test/unit/features/cluster/run.test.ts asks over HTTP",
   "src/resource/edit.ts": "test/unit/config/edit.test.ts compares it with whole loads",
   "src/telemetry/mishaps.ts": "test/unit/telemetry/guard.test.ts counts in several threads",
   "src/server/threads/start-readers.ts":
@@ -49,35 +55,56 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/cli/database-verbs.ts": "rows; test/unit/cli/verbs.test.ts checks those of all verbs",
   "src/config/node/schema-databases.ts": "rows; test/unit/config/node/databases.test.ts reads them",
   "workers/databases/index.ts": "a thread entry; test/e2e/reload.test.ts runs it",
-  "src/cli/fleet-text.ts": "test/unit/cli/run-fleet.test.ts prints all of them",
-  "src/cli/fleet-verbs.ts": "rows; test/unit/cli/verbs.test.ts checks those of all verbs",
+  "src/features/cluster/text.ts": "test/unit/features/cluster/run.test.ts prints all of them",
+  "src/features/cluster/commands.ts": "rows; test/unit/cli/verbs.test.ts checks those of all verbs",
   "src/config/node/schema-cluster.ts": "rows; test/unit/config/node/cluster.test.ts reads them",
   "src/system/descriptors.ts": "test/e2e/upgrade.test.ts hands sockets of both kinds over",
   "src/server/upgrade/upgrade.ts":
     "test/e2e/upgrade.test.ts has one program take over and one fail",
-  "workers/raft/follow-install.ts": "test/unit/workers/raft/run-follow.test.ts installs revisions",
-  "workers/raft/follow-kept.ts": "test/unit/workers/raft/receiver.test.ts starts from it",
-  "workers/raft/follow-link.ts": "test/unit/workers/raft/sources.test.ts connects to servers",
-  "workers/raft/publishing.ts": "test/unit/workers/raft/run-follow.test.ts follows whole clusters",
-  "workers/raft/revision-news.ts": "test/unit/workers/raft/run-follow.test.ts gets revisions",
-  "workers/raft/subscriber-port.ts": "test/unit/workers/raft/run-follow.test.ts has a relay",
+  "src/features/cluster/follow/install.ts":
+    "test/unit/features/cluster/follow/run.test.ts installs revisions",
+  "src/features/cluster/follow/kept.ts":
+    "test/unit/features/cluster/follow/receiver.test.ts starts from it",
+  "src/features/cluster/follow/link.ts":
+    "test/unit/features/cluster/follow/sources.test.ts connects to servers",
+  "src/features/cluster/publish/publishing.ts":
+    "test/unit/features/cluster/follow/run.test.ts follows whole clusters",
+  "src/features/cluster/publish/revision-news.ts":
+    "test/unit/features/cluster/follow/run.test.ts gets revisions",
+  "src/features/cluster/publish/subscriber-port.ts":
+    "test/unit/features/cluster/follow/run.test.ts has a relay",
   "src/server/threads/cluster.ts": "test/e2e/cluster.test.ts runs it in three servers",
-  "workers/raft/index.ts": "a thread entry; test/e2e/cluster.test.ts runs it",
-  "workers/raft/changes.ts": "test/unit/workers/raft/agreement.test.ts asks for all of them",
-  "workers/raft/driver.ts": "test/unit/workers/raft/run.test.ts runs whole clusters",
-  "workers/raft/etcd-session.ts": "test/unit/workers/raft/agreement.test.ts runs whole clusters",
-  "workers/raft/forced.ts": "test/unit/workers/raft/agreement.test.ts runs whole clusters",
-  "workers/raft/etcd-state.ts": "test/unit/workers/raft/agreement.test.ts runs whole clusters",
-  "workers/raft/news.ts": "test/unit/workers/raft/agreement.test.ts hears it",
-  "workers/raft/submit.ts": "test/unit/workers/raft/run.test.ts runs whole clusters",
-  "workers/raft/install.ts": "test/unit/workers/raft/run.test.ts runs whole clusters",
-  "workers/raft/knowledge.ts": "test/unit/workers/raft/history.test.ts runs whole clusters",
-  "workers/raft/log-origin.ts": "test/unit/workers/raft/history.test.ts restores a backup",
-  "workers/raft/files.ts": "test/unit/workers/raft/store.test.ts keeps and damages them",
-  "workers/raft/link.ts": "test/unit/workers/raft/run.test.ts runs whole clusters",
-  "workers/raft/membership.ts": "test/unit/workers/raft/run.test.ts adds and removes a server",
-  "workers/raft/operators.ts": "test/unit/workers/raft/run.test.ts runs whole clusters",
-  "workers/raft/peer-questions.ts": "test/unit/workers/raft/run.test.ts runs whole clusters",
+  "workers/cluster/index.ts": "a thread entry; test/e2e/cluster.test.ts runs it",
+  "src/features/cluster/thread/changes.ts":
+    "test/unit/features/cluster/thread/agreement.test.ts asks for all of them",
+  "src/features/cluster/raft/driver.ts":
+    "test/unit/features/cluster/raft/run.test.ts runs whole clusters",
+  "src/features/cluster/etcd/session.ts":
+    "test/unit/features/cluster/thread/agreement.test.ts runs whole clusters",
+  "src/features/cluster/thread/forced.ts":
+    "test/unit/features/cluster/thread/agreement.test.ts runs whole clusters",
+  "src/features/cluster/etcd/state.ts":
+    "test/unit/features/cluster/thread/agreement.test.ts runs whole clusters",
+  "src/features/cluster/thread/news.ts":
+    "test/unit/features/cluster/thread/agreement.test.ts hears it",
+  "src/features/cluster/raft/submit.ts":
+    "test/unit/features/cluster/raft/run.test.ts runs whole clusters",
+  "src/features/cluster/raft/install.ts":
+    "test/unit/features/cluster/raft/run.test.ts runs whole clusters",
+  "src/features/cluster/thread/knowledge.ts":
+    "test/unit/features/cluster/raft/history.test.ts runs whole clusters",
+  "src/features/cluster/raft/log-origin.ts":
+    "test/unit/features/cluster/raft/history.test.ts restores a backup",
+  "src/features/cluster/thread/files.ts":
+    "test/unit/features/cluster/thread/store.test.ts keeps and damages them",
+  "src/features/cluster/raft/link.ts":
+    "test/unit/features/cluster/raft/run.test.ts runs whole clusters",
+  "src/features/cluster/raft/membership.ts":
+    "test/unit/features/cluster/raft/run.test.ts adds and removes a server",
+  "src/features/cluster/thread/operators.ts":
+    "test/unit/features/cluster/raft/run.test.ts runs whole clusters",
+  "src/features/cluster/raft/peer-questions.ts":
+    "test/unit/features/cluster/raft/run.test.ts runs whole clusters",
   "src/raft/election.ts": "test/unit/raft/raft.test.ts: clusters, scenarios and wrong variants",
   "src/raft/replication.ts": "test/unit/raft/raft.test.ts, as election.ts",
   "src/raft/state.ts": "test/unit/raft/raft.test.ts, as election.ts",

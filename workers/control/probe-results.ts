@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Passes on what the prober finds. */
 import type { MessagePort } from "node:worker_threads";
+import type { ClusterService } from "../../src/features/cluster/control/cluster.ts";
 import type { ProberReport } from "../../src/health/types.ts";
 import type { Loop } from "../../src/reload/loop.ts";
-import type { ClusterService } from "./cluster.ts";
 import type { LatencyService } from "./latencies.ts";
 import type { ProbeWatch } from "./probe-watch.ts";
 

@@ -21,6 +21,13 @@ import { createPublisher, type Publisher } from "../../src/dataplane/publisher.t
 import type { ThreadReport, XdpStatus } from "../../src/dataplane/threads.ts";
 import type { SecondaryStatus } from "../../src/dataplane/transfer-link.ts";
 import { nameFromText } from "../../src/dns/names.ts";
+import { watchClusterCertificates } from "../../src/features/cluster/control/certificates.ts";
+import {
+  type ClusterService,
+  createClusterService,
+} from "../../src/features/cluster/control/cluster.ts";
+import { createRevisions } from "../../src/features/cluster/control/revisions.ts";
+import { openWithStaged } from "../../src/features/cluster/control/staged-revision.ts";
 import { createStrategies, type StrategiesOptions } from "../../src/features/strategies/service.ts";
 import type { LoadFigures } from "../../src/health/types.ts";
 import { createCatalogs } from "../../src/reload/catalogs.ts";
@@ -59,8 +66,6 @@ import { type AnswerCounter, createAnswerCounter } from "./answer-counter.ts";
 import { createAnycastService } from "./anycast.ts";
 import { createApiService } from "./api.ts";
 import { createChallengeService } from "./challenges.ts";
-import { type ClusterService, createClusterService } from "./cluster.ts";
-import { watchClusterCertificates } from "./cluster-certificates.ts";
 import { createDatabases } from "./databases.ts";
 import type { ForcedServiceOptions } from "./forced-states.ts";
 import { createKeptDelays } from "./kept-delays.ts";
@@ -80,8 +85,6 @@ import { type OtlpService, openOtlp, tracedReloads } from "./otlp.ts";
 import { listenToProber } from "./probe-results.ts";
 import { createProbeWatch, type ProbeWatch } from "./probe-watch.ts";
 import { createResolverService } from "./resolvers.ts";
-import { createRevisions } from "./revisions.ts";
-import { openWithStaged } from "./staged-revision.ts";
 import { createTicks } from "./ticks.ts";
 import { createTransferHandlers, type ReportTargets } from "./transfer-reports.ts";
 import { createTransitionLog } from "./transition-log.ts";

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Warns before `apply` and `rollback` if names would lose their addresses.
+ *
+ * To remove a name is an ordinary change, and scripts do it with `--yes`. So a loss stops the command
+ * only where the operator has asked for care: with `--keep-addresses`, or in a staged rollout.
+ */
+import type { RevisionFiles } from "../../revision/documents.ts";
+import { SHARED_CONFIG_NAME } from "../../revision/revision.ts";
+import type { LossWish } from "../../terminal/actions.ts";
+import { request, type ServerContext } from "../../terminal/request.ts";
+import { printable } from "../../terminal/table.ts";
+
+export interface GuardOptions {
+  readonly keepAddresses?: true;
+  readonly staged?: true;
+  readonly force?: true;
+}
+
+/** Losses that are printed; of more the number is given. */
+const SHOWN_MAX = 20;
+
+/** Prints the losses; false if the change must not be made. */
+export async function guardAddresses(
+  context: ServerContext,
+  revisions: Pick<LossWish, "before" | "after" | "read">,
+  { keepAddresses, staged, force }: GuardOptions,
+): Promise<boolean> {
+  const { actions, terminal } = context;
+  const [old, next] = [configOf(revisions.before), configOf(revisions.after)];
+  if (old === undefined || old === next || actions.lostAddresses === undefined) return true;
+  const tell = (line: string): void => terminal.err(`azimuth: ${printable(line)}\n`);
+  const losses = await actions.lostAddresses({ ...revisions, ...(await presentHealth(context)) });
+  if ("error" in losses) {
+    tell(`cannot tell whether names lose addresses: ${losses.error}`);
+    return keepAddresses === undefined;
+  }
+  for (const { text } of losses.slice(0, SHOWN_MAX)) tell(`warning: after this change, ${text}`);
+  if (losses.length > SHOWN_MAX) tell(`warning: and ${losses.length - SHOWN_MAX} more such losses`);
+  if (losses.length === 0 || force || !(keepAddresses || staged)) return true;
+  tell("nothing was changed, because names would lose addresses. If this is intended, use --force");
+  return false;
+}
+
+function configOf(files: RevisionFiles["files"]): string | undefined {
+  return files.find(([path]) => path === SHARED_CONFIG_NAME)?.[1];
+}
+
+/** If the server does not say, all endpoints count as healthy. */
+async function presentHealth(
+  context: ServerContext,
+): Promise<Pick<LossWish, "endpoints" | "forced">> {
+  const readers = await context.actions.readers();
+  const get = async (path: string): Promise<unknown> => {
+    const said = await request(context, path);
+    return said.kind === "document" ? said.document : null;
+  };
+  const endpoints = readers.endpoints(await get("/api/v1/endpoints"));
+  const forced = readers.status(await get("/api/v1/status"))?.forced;
+  if (endpoints === null || forced === undefined) {
+    const note = "the health of endpoints is not known, so the preview takes them as healthy";
+    context.terminal.err(`azimuth: ${note}\n`);
+  }
+  return { endpoints: endpoints ?? [], forced: forced ?? [] };
+}

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The commands for clusters, which are servers that share one configuration. */
+import { type OptionRow, ofServer, type VerbRow } from "../../terminal/verb-rows.ts";
+
+const yes: OptionRow = { flags: "-y, --yes", doc: "Do not ask." };
+const reason: OptionRow = { flags: "--reason <text>", doc: "Reason, which `history` shows." };
+const dryRun: OptionRow = { flags: "--dry-run", doc: "Only show what would change." };
+const keepAddresses: OptionRow = {
+  flags: "--keep-addresses",
+  doc: "Refuse the change if a steered name would lose its IPv4 or IPv6 addresses.",
+};
+const force: OptionRow = { flags: "--force", doc: "Go on even if names lose addresses." };
+
+const refused =
+  "the configuration has an error, names would lose addresses (with --keep-addresses or --staged), somebody else has changed it meanwhile, or no majority of the servers can be reached";
+
+export const fleetVerbs = [
+  {
+    name: "apply",
+    summary: "bring a configuration into force on all servers of a cluster",
+    doc: "Checks the configuration, shows what would change, asks for confirmation, and sends it to all servers with its zone files. The section `node` is left out, because it differs on each machine. The command works on any server of the cluster.",
+    arguments: [
+      {
+        name: "file",
+        required: false,
+        doc: "New configuration. Default: that of this server.",
+      },
+    ],
+    options: [
+      yes,
+      reason,
+      dryRun,
+      keepAddresses,
+      force,
+      {
+        flags: "--staged",
+        doc: "Give it to a part of the clients first. `azimuth rollout` shows how it proceeds.",
+      },
+      {
+        flags: "--stages <percentages>",
+        doc: "Stages of --staged, such as 5,30,100. Default: node.cluster.rollout.",
+      },
+      {
+        flags: "--stage-time <duration>",
+        doc: "Time for each stage, such as 10m. Default: node.cluster.rollout.",
+      },
+      ...ofServer,
+    ],
+    negative: refused,
+    examples: [
+      { line: "azimuth apply new.yaml --reason maintenance", doc: "change all servers" },
+      {
+        line: "azimuth apply new.yaml --staged --stages 5,30,100 --stage-time 10m",
+        doc: "change them for 5 % of the clients first",
+      },
+      { line: "azimuth apply azimuth.yaml --yes", doc: "the same from a script" },
+    ],
+  },
+  {
+    name: "rollback",
+    summary: "bring an earlier revision into force again",
+    doc: "Makes a new revision with the files of an earlier one. A revision that is being rolled out is withdrawn first.",
+    arguments: [{ name: "revision", required: true, doc: "Number of the revision." }],
+    options: [yes, reason, dryRun, keepAddresses, force, ...ofServer],
+    negative: refused,
+    examples: [{ line: "azimuth rollback 11", doc: "return to revision 11" }],
+  },
+  {
+    name: "rollout",
+    summary: "show the revision that is rolled out in stages",
+    doc: "Prints how many clients have it, when the next stage begins, and what the guards of each server measure. Without a rollout, prints how the last one ended.",
+    arguments: [],
+    options: ofServer,
+    negative: "the last revision was withdrawn",
+    examples: [{ line: "azimuth rollout", doc: "the present stage" }],
+  },
+  {
+    name: "rollout promote",
+    summary: "give the revision to more clients now",
+    doc: "Begins the next stage at once. The guards go on. With --after a command that is repeated, or that two people give, skips no stage.",
+    arguments: [],
+    options: [
+      {
+        flags: "--to <percentage>",
+        doc: "Percentage of the clients. 100 brings the revision into force. Default: the next stage.",
+      },
+      {
+        flags: "--after <percentage>",
+        doc: "Percentage that `azimuth rollout` has shown. If the rollout is elsewhere by now, nothing changes.",
+      },
+      reason,
+      ...ofServer,
+    ],
+    negative:
+      "there is no rollout, it is not where --after says, or no majority of the servers can be reached",
+    examples: [
+      { line: "azimuth rollout promote --after 5", doc: "begin the stage after that of 5 %" },
+      { line: "azimuth rollout promote --to 100", doc: "bring it into force now" },
+    ],
+  },
+  {
+    name: "rollout abort",
+    summary: "withdraw the revision that is rolled out",
+    doc: "All clients get the revision in force again.",
+    arguments: [],
+    options: [reason, ...ofServer],
+    negative: "there is no rollout, or no majority of the servers can be reached",
+    examples: [{ line: "azimuth rollout abort --reason weights", doc: "end the rollout" }],
+  },
+  {
+    name: "history",
+    summary: "list the revisions of the shared configuration",
+    doc: "The latest one comes first. The last 100 are kept.",
+    arguments: [],
+    options: ofServer,
+    negative: "the server refused the request",
+    examples: [{ line: "azimuth history", doc: "who changed what, when and why" }],
+  },
+  {
+    name: "diff",
+    summary: "show what a revision has changed",
+    doc: "With one number, compares the revision with the previous one. With two numbers, compares the first with the second.",
+    arguments: [
+      { name: "revision", required: true, doc: "Number of the revision." },
+      { name: "other", required: false, doc: "Number of the second revision." },
+    ],
+    options: ofServer,
+    negative: "there is no such revision",
+    examples: [
+      { line: "azimuth diff 12", doc: "what revision 12 changed" },
+      { line: "azimuth diff 9 12", doc: "what changed from revision 9 to 12" },
+    ],
+  },
+  {
+    name: "fleet",
+    summary: "show the servers of the cluster",
+    doc: "Prints which server leads, which can be reached, and which revision each has in force. Then come the servers that follow the cluster. On one of those the command prints whom it follows, and how old its health of endpoints is.",
+    arguments: [],
+    options: ofServer,
+    negative:
+      "no change is possible, a server does not serve all of the latest revision, or servers serve different data",
+    examples: [{ line: "azimuth fleet", doc: "all servers, with their revisions" }],
+  },
+  {
+    name: "fleet add",
+    summary: "add a server to the cluster",
+    doc: "Also changes the address of a server, and adds a removed one again. Its certificate must be in the file `node.cluster.ca` of the others.",
+    arguments: [
+      { name: "member", required: true, doc: "Name of the server, its `node.name`." },
+      {
+        name: "address",
+        required: false,
+        doc: "Address and port where the others reach it. Default: its previous one.",
+      },
+    ],
+    options: ofServer,
+    negative: "the server is in the cluster already, or no majority of the servers can be reached",
+    examples: [{ line: "azimuth fleet add ns4 192.0.2.54:5301", doc: "add a fourth server" }],
+  },
+  {
+    name: "fleet remove",
+    summary: "remove a server from the cluster",
+    doc: "The server goes on answering with its last revision, but gets no more changes.",
+    arguments: [{ name: "member", required: true, doc: "Name of the server." }],
+    options: ofServer,
+    negative: "there is no such server, or the others would not be a majority without it",
+    examples: [{ line: "azimuth fleet remove ns2", doc: "go on without ns2" }],
+  },
+] as const satisfies readonly VerbRow[];

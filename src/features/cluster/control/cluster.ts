@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The cluster as the control thread sees it: common forced states, the probe results of the other
+ * servers, and requests to the raft thread. Without `node.cluster` it does nothing.
+ */
+import { join } from "node:path";
+import type { ForcedService } from "../../../../workers/control/forced-states.ts";
+import type { NodeConfig } from "../../../config/node.ts";
+import type { ForcedReply, ForcedWish } from "../../../control/documents.ts";
+import { type AnswerTotals, createRolloutMeter } from "../../../control/rollout-figures.ts";
+import type { ControlCore } from "../../../control/state.ts";
+import { counterBlock } from "../../../dataplane/memory.ts";
+import type { ReaderInfo } from "../../../dataplane/threads.ts";
+import { reportOf, targetList } from "../../../health/agree.ts";
+import type { Outcome } from "../../../health/types.ts";
+import { CONTROL_SOCKET_NAME } from "../../../http/socket.ts";
+import {
+  COUNTER_FORMERR,
+  COUNTER_NAME_ERROR,
+  COUNTER_NOERROR,
+  COUNTER_NOTIMP,
+  COUNTER_REFUSED,
+  COUNTER_SERVFAIL,
+  COUNTER_YXDOMAIN,
+} from "../../../layout/gen/counters.ts";
+import type { Loop } from "../../../reload/loop.ts";
+import type { FleetQuestion, FleetReply } from "../../../revision/documents.ts";
+import type { Family } from "../../../telemetry/metrics.ts";
+import type { TransitionInput, TransitionRing } from "../../../telemetry/transitions.ts";
+import type {
+  ClusterNews,
+  ControlCommand,
+  RolloutMoved,
+  StagedRevision,
+} from "../../../threads/messages.ts";
+import { clusterFamilies } from "../thread/figures.ts";
+import { createBeliefReporter } from "./beliefs.ts";
+import { createSharedForced } from "./shared-forced.ts";
+
+/** How often the figures of a rollout are sent. Milliseconds. */
+const MEASURE_MS = 5000;
+
+export interface ClusterService {
+  ask(question: FleetQuestion): Promise<FleetReply>;
+  force(wish: ForcedWish): ForcedReply | Promise<ForcedReply>;
+  /** False for a command that is about something else. */
+  take(command: ControlCommand): boolean;
+  /** Results of probes. */
+  probed(outcomes: readonly Outcome[]): void;
+  /** Says what this server believes of endpoints if that has changed, and measures a rollout. */
+  tick(): void;
+  families(): readonly Family[];
+  /** The clock of the cluster is so much ahead of that of this server. */
+  clockOffsetMs(): number;
+}
+
+export interface ClusterServiceOptions {
+  readonly node: Pick<NodeConfig, "name" | "cluster" | "stateFolder">;
+  readonly readers: readonly Pick<ReaderInfo, "reader">[];
+  readonly xdpReader: number | null;
+  readonly loop: Pick<Loop, "core" | "feed" | "publisher">;
+  readonly transitions: Pick<TransitionRing, "record">;
+  readonly forced: ForcedService;
+  readonly now: () => number;
+  readonly post: (news: ClusterNews) => void;
+  /** A part of the clients is to get this revision; null: no longer. */
+  readonly onStaged: (staged: StagedRevision | null) => void;
+}
+
+export function createClusterService(options: ClusterServiceOptions): ClusterService {
+  const { node, loop, forced, now, post } = options;
+  const { core } = loop;
+  const { name, cluster = null, stateFolder } = node;
+  const sharesVerdicts = cluster?.verdicts === "majority";
+  const speaking =
+    cluster !== null && "speaksFor" in cluster ? { speaksFor: cluster.speaksFor } : {};
+  const follows = cluster !== null && "follow" in cluster && sharesVerdicts;
+  const believe = cluster === null ? () => {} : createBeliefReporter(core, post);
+  let figures: SharedArrayBuffer | null = null;
+  let lastReport = "";
+  const ask = async (question: FleetQuestion): Promise<FleetReply> => {
+    if (cluster === null) return { kind: "unreachable", detail: "this server has no cluster" };
+    const { askFleet } = await import("../client.ts");
+    return askFleet(join(stateFolder, CONTROL_SOCKET_NAME), question);
+  };
+  const stage = createStageMeter(options);
+  // Before there is a configuration: nothing of it is to be probed here.
+  if (follows) loop.feed({ kind: "followed", now: now(), followed: null });
+  const shared = createSharedForced({
+    core,
+    forced,
+    name,
+    ask: cluster === null ? null : ask,
+    follows: cluster !== null && "follow" in cluster ? cluster.follow.map((one) => one.name) : [],
+  });
+  return {
+    ask,
+    force: shared.order,
+    clockOffsetMs: shared.clockOffsetMs,
+    take(command) {
+      if (command.kind === "cluster-figures") figures = command.figures;
+      else if (command.kind === "shared-forced") shared.agreed(command);
+      else if (command.kind === "cluster-clock") shared.setClock(command.offsetMs);
+      else if (command.kind === "vantages") {
+        const vantages = command.vantages && { ...command.vantages, name, ...speaking };
+        if (sharesVerdicts && !follows) loop.feed({ kind: "vantages", now: now(), vantages });
+      } else if (command.kind === "followed") {
+        const { kind, unixMs, ...followed } = command;
+        const at = now() - Math.max(0, Date.now() - unixMs);
+        if (follows) loop.feed({ kind, now: now(), followed: { ...followed, at } });
+      } else if (command.kind === "staged") {
+        stage.revision = command.staged?.revision ?? null;
+        options.onStaged(command.staged);
+      } else if (command.kind === "rollout-moved") options.transitions.record(turnOf(command));
+      else return false;
+      return true;
+    },
+    probed: stage.probed,
+    tick() {
+      if (cluster !== null) stage.look();
+      believe();
+      if (!sharesVerdicts || follows) return;
+      const { probes: latencies } = core.measured;
+      const report = {
+        ...reportOf(targetList(core.probed), core.tracks),
+        ...(latencies ? { latencies } : {}),
+        ...speaking,
+      };
+      const text = JSON.stringify(report);
+      if (text === lastReport) return;
+      lastReport = text;
+      post({ kind: "vantage", report });
+    },
+    families: () => [
+      ...(figures === null ? [] : clusterFamilies(figures)),
+      ...(follows ? [doubtedFamily(core), ownProbesFamily(core)] : []),
+    ],
+  };
+}
+
+/** Reports what the guards of a rollout compare, now and then. */
+function createStageMeter(options: ClusterServiceOptions) {
+  const { loop, now, post } = options;
+  const meter = createRolloutMeter(loop.core);
+  let measuredAt = Number.NEGATIVE_INFINITY;
+  const stage = {
+    /** The staged revision; null without one. */
+    revision: null as number | null,
+    probed: (outcomes: readonly Outcome[]): void => meter.probed(outcomes, now()),
+    look(): void {
+      if (now() < measuredAt + MEASURE_MS) return;
+      measuredAt = now();
+      const figures = meter.look(totalsOf(options), stage.revision, now());
+      if (figures !== null) post({ kind: "stage-figures", figures });
+    },
+  };
+  return stage;
+}
+
+function doubtedFamily({ following }: Pick<ControlCore, "following">): Family {
+  return {
+    name: "azimuth_cluster_doubted_targets",
+    help: "Failures reported by the cluster that this server does not believe yet, and probes itself.",
+    type: "gauge",
+    samples: [{ labels: {}, value: following?.doubted.size ?? 0 }],
+  };
+}
+
+function ownProbesFamily({ following }: Pick<ControlCore, "following">): Family {
+  return {
+    name: "azimuth_cluster_own_probes",
+    help: "1 while this server probes all endpoints itself, because the health from the cluster is old.",
+    type: "gauge",
+    samples: [{ labels: {}, value: following?.alone ? 1 : 0 }],
+  };
+}
+
+function turnOf({ revision, from, to, reason }: RolloutMoved): TransitionInput {
+  const stateOf = (percent: number): string => (percent === 0 ? "not served" : `${percent} %`);
+  const turn = { from: stateOf(from), to: to === 0 ? "withdrawn" : stateOf(to), reason };
+  return { atMs: Date.now(), kind: "rollout", subject: `revision ${revision}`, ...turn };
+}
+
+/** Answers of all threads. */
+function totalsOf({ readers, xdpReader, loop }: ClusterServiceOptions): AnswerTotals {
+  const { shared } = loop.publisher.memory;
+  const all = [...readers.map(({ reader }) => reader), ...(xdpReader === null ? [] : [xdpReader])];
+  const blocks = all.map((reader) => counterBlock(shared, reader));
+  const sum = (counters: readonly number[]): number =>
+    blocks.reduce((total, block) => total + counters.reduce((all, at) => all + block[at]!, 0), 0);
+  return { answers: sum(ANSWER_COUNTERS), servfail: sum([COUNTER_SERVFAIL]) };
+}
+
+/** Answers to usual queries, by RCODE. */
+const ANSWER_COUNTERS = [
+  ...[COUNTER_NOERROR, COUNTER_FORMERR, COUNTER_SERVFAIL, COUNTER_NAME_ERROR],
+  ...[COUNTER_NOTIMP, COUNTER_REFUSED, COUNTER_YXDOMAIN],
+];

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Loads revisions of the shared configuration, and reports to the cluster what this server serves.
+ *
+ * The reports follow the state, not the command. So they stay true when a compilation takes long, when
+ * a missing database or secret arrives, and when a zone breaks later.
+ *
+ * Invariants
+ *   E1  A revision is reported only when its text was read, and nothing of it waits for a compiler or
+ *       for publication.
+ *   E2  Faults of secondary zones and of the machine's own files are not faults of a revision.
+ */
+import { type Fault, severityOf } from "../../../base/faults.ts";
+import { sameValue } from "../../../base/same-value.ts";
+import { isStagedId } from "../../../base/staged-id.ts";
+import { sharedCredentialFiles } from "../../../config/load.ts";
+import { localForcedOf } from "../../../control/forced.ts";
+import { isBusy } from "../../../control/publication.ts";
+import type { ControlCore } from "../../../control/state.ts";
+import type { ConfigurationState } from "../../../reload/configuration.ts";
+import type { Loop } from "../../../reload/loop.ts";
+import { faultLine } from "../../../reload/unserved-text.ts";
+import type { ServerReport } from "../../../revision/served.ts";
+import { version } from "../../../system/version.ts";
+import type { ClusterNews, RevisionLoaded } from "../../../threads/messages.ts";
+import type { Strategies } from "../../strategies/service.ts";
+import type { ClusterCertificates } from "./certificates.ts";
+import type { ClusterService } from "./cluster.ts";
+import { createServedDigester } from "./served-digest.ts";
+
+/** Servers send each other their reports every second, so these must be short. */
+const REASONS_MAX = 10;
+/** A look visits all zones, and may take this part of the time at most. */
+const LOOK_SHARE_MAX = 1 / 20;
+
+export interface Revisions {
+  load(revision: number): Promise<void>;
+  /** Reports what has changed. */
+  tick(): void;
+}
+
+export interface RevisionsParts {
+  readonly configuration: { readonly state: ConfigurationState };
+  readonly loop: Pick<Loop, "core" | "publisher" | "last" | "isCompiling">;
+  readonly cluster: Pick<ClusterService, "clockOffsetMs">;
+  readonly certificates: Pick<ClusterCertificates, "warnings">;
+  readonly strategies: Pick<Strategies, "versions">;
+  readonly post: (news: ClusterNews) => void;
+}
+
+export function createRevisions(parts: RevisionsParts, reload: () => Promise<unknown>): Revisions {
+  const { configuration, loop } = parts;
+  const { state } = configuration;
+  const { core, publisher, last } = loop;
+  const digester = createServedDigester(core, () => publisher.image);
+  const post = onChange(parts.post);
+  /** The revision that the cluster has sent last. */
+  let wanted = 0;
+  let loading = 0;
+  /** What the last complete look has depended on. */
+  let seen: readonly unknown[] = [];
+  let nextLookAt = 0;
+
+  const look = (): void => {
+    const { loaded, faults, credentialFaults } = state;
+    if (!loaded.node.cluster) return;
+    const expiring = parts.certificates.warnings();
+    const offsetMs = parts.cluster.clockOffsetMs();
+    const strategies = parts.strategies.versions();
+    const counts = [offsetMs, wanted, expiring, last.publications, last.compilations];
+    const present = [
+      ...counts,
+      strategies,
+      loaded,
+      faults,
+      credentialFaults,
+      core.desired,
+      core.refusal,
+      core.forced,
+    ];
+    if (present.every((one, i) => one === seen[i])) return;
+    const { revision = 0 } = loaded;
+    // E1. A later revision was read by chance, and its own command follows.
+    const isAhead = wanted > 0 && revision > wanted && !state.isRefused;
+    if (loading > 0 || isBusy(core) || loop.isCompiling() || isAhead) return;
+    const startedAt = performance.now();
+    if (wanted > 0) post({ kind: "loaded", ...loadedOf(wanted, state, core) });
+    const isCompared = revision > 0 && state.isConfigured;
+    const digests = isCompared ? digester(loaded.state, strategies) : null;
+    const localForced = localForcedOf(core.forced);
+    const report: ServerReport = {
+      digest: digests && { revision, version, ...digests },
+      warnings: [...expiring, ...linesOf(machineFaults(state, wanted)), ...clockLines(offsetMs)],
+      ...(localForced.length > 0 && { localForced }),
+    };
+    post({ kind: "serving", report });
+    if (!isCompared || digests !== null) seen = present;
+    nextLookAt = startedAt + (performance.now() - startedAt) / LOOK_SHARE_MAX;
+  };
+  return {
+    async load(revision) {
+      wanted = revision;
+      loading += 1;
+      await reload().finally(() => {
+        loading -= 1;
+      });
+      // Also if nothing has changed: the thread of the cluster may be a new one.
+      post.forget();
+      seen = [];
+      look();
+    },
+    tick(): void {
+      if (performance.now() >= nextLookAt) look();
+    },
+  };
+}
+
+function clockLines(offsetMs: number): readonly string[] {
+  if (offsetMs === 0) return [];
+  const secs = Math.round(Math.abs(offsetMs) / 1000);
+  return [`its clock is ${secs} s ${offsetMs > 0 ? "behind" : "ahead of"} that of the cluster`];
+}
+
+function loadedOf(revision: number, state: ConfigurationState, core: ControlCore): RevisionLoaded {
+  if (state.loaded.revision !== revision || !state.isConfigured) {
+    const reasons = linesOf(state.faults);
+    const unread = [`the files of revision ${revision} are not in the state folder`];
+    return { revision, inForce: false, reasons: reasons.length > 0 ? reasons : unread };
+  }
+  const faults = [...core.refusal, ...state.credentialFaults.filter(isOfRevision(state))];
+  for (const [id, map] of core.maps) if (!isStagedId(id)) faults.push(...map.faults);
+  for (const { zone, phase, faults: own } of core.zones.values()) {
+    if (phase === "loaded" || zone.transfer.primaries.length > 0) continue;
+    faults.push(...own.filter(isError).slice(0, 1));
+  }
+  return { revision, inForce: core.refusal.length === 0, reasons: linesOf(faults) };
+}
+
+/** E2. With the wanted revision in force, an error of the configuration is one of section `node`. */
+function machineFaults(state: ConfigurationState, wanted: number): readonly Fault[] {
+  const isShared = isOfRevision(state);
+  const ofFiles = state.credentialFaults.filter((one) => !isShared(one));
+  return (state.loaded.revision ?? 0) === wanted ? [...state.faults, ...ofFiles] : ofFiles;
+}
+
+function isOfRevision({ loaded }: ConfigurationState): (fault: Fault) => boolean {
+  const files = new Set(sharedCredentialFiles(loaded.state));
+  return ({ place }) => files.has(place.file);
+}
+
+const isError = (fault: Fault): boolean => severityOf(fault) === "error";
+
+function linesOf(faults: readonly Fault[]): readonly string[] {
+  const errors = faults.filter(isError);
+  if (errors.length <= REASONS_MAX) return errors.map(faultLine);
+  const first = errors.slice(0, REASONS_MAX - 1).map(faultLine);
+  return [...first, `and ${errors.length - first.length} more errors`];
+}
+
+/** Posts news only if it differs from the last of its kind. */
+function onChange(post: (news: ClusterNews) => void) {
+  const posted = new Map<ClusterNews["kind"], ClusterNews>();
+  const postNew = (news: ClusterNews): void => {
+    if (sameValue(posted.get(news.kind), news)) return;
+    posted.set(news.kind, news);
+    post(news);
+  };
+  return Object.assign(postNew, { forget: () => posted.clear() });
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The digests by which `azimuth fleet` compares servers (src/revision/served.ts). Zones and maps are read
+ * from the table, so the digests show what clients get, whatever the files say.
+ *
+ * Left out is what may differ between sound servers:
+ *   - the records of secondary zones, which each server transfers at its own time
+ *   - serials, which an ACME challenge raises on one server for good
+ *   - maps with learned resolvers, paths of files, and the place of the server
+ */
+import { createHash, hash } from "node:crypto";
+import { subjectText } from "../../../control/forced.ts";
+import { type ControlCore, type MapRecord, served } from "../../../control/state.ts";
+import { nameToText } from "../../../dns/names.ts";
+import { SEGMENT_SIZE } from "../../../layout/gen/table.ts";
+import type { DesiredState } from "../../../resource/types.ts";
+import type { ServedPart } from "../../../revision/served.ts";
+import { DIGEST_SIZE, digestText } from "../../../table/digest.ts";
+import { segmentLength } from "../../../table/reader.ts";
+import {
+  type IndexEntries,
+  readZoneHeader,
+  type TableImage,
+  type ZoneEntry,
+} from "../../../table/table-image.ts";
+import { apexShard, zoneSoa } from "../../../table/zone-records.ts";
+
+/** One call reads zones for so long: probes and plans need this thread too. Milliseconds. */
+const SLICE_MS = 20;
+/** The serial and the four times at the end of an SOA (RFC 1035 §3.3.13). Bytes. */
+const SOA_NUMBERS_SIZE = 20;
+const SERIAL_SIZE = 4;
+/** Keys of the configuration that can have the path of a file. */
+const PATH_KEY = /^(file|ca|certificate|key)$|(File|Folder)$/;
+
+/**
+ * `strategies`: the versions of those in use, which are files of each machine.
+ * Null: there are more zones to read, and the next call goes on with them.
+ */
+export type ServedDigester = (
+  loaded: DesiredState,
+  strategies: string,
+) => Record<ServedPart, string> | null;
+
+/** `loaded`: the configuration as it was read, without the members of catalogs. */
+export function createServedDigester(core: ControlCore, image: () => TableImage): ServedDigester {
+  /** A change makes a new shard of the index. A new configuration may give zones other roles. */
+  let known = {
+    zones: [] as DesiredState["zones"],
+    rows: "",
+    shards: new WeakMap<IndexEntries, bigint>(),
+  };
+  let steering = { of: null as DesiredState | null, digest: "" };
+  return ({ zones }, strategies) => {
+    if (known.zones !== zones) known = { zones, rows: digestOf(zones), shards: new WeakMap() };
+    const until = performance.now() + SLICE_MS;
+    let records = 0n;
+    for (const shard of image().index) {
+      if (!known.shards.has(shard)) {
+        if (performance.now() > until) return null;
+        known.shards.set(shard, shardDigest(core, image(), shard));
+      }
+      records ^= known.shards.get(shard)!;
+    }
+    const { desired } = served(core);
+    if (steering.of !== desired) steering = { of: desired, digest: steeringDigest(desired) };
+    return {
+      zones: digestOf([known.rows, records.toString(16)]),
+      steering: digestOf([steering.digest, strategies]),
+      maps: mapsDigest(core, desired, image()),
+      drains: drainsDigest(core),
+    };
+  };
+}
+
+/** Independent of the order of zones, and of how the index divides them. */
+function shardDigest(core: ControlCore, image: TableImage, { zones }: IndexEntries): bigint {
+  let all = 0n;
+  for (const entry of zones.values()) {
+    const zone = core.zones.get(nameToText(entry.apex))?.zone;
+    const isReceived = zone !== undefined && zone.transfer.primaries.length > 0;
+    if (!isReceived) all ^= zoneDigest(image, entry);
+  }
+  return all;
+}
+
+function zoneDigest({ views }: TableImage, { apex, policies, header: place }: ZoneEntry): bigint {
+  const header = readZoneHeader(views, place.ref);
+  const digest = createHash("sha256").update(apex).update(policies.join());
+  if (header.negativeSoa.length > 0) {
+    const shard = apexShard(header);
+    const ref = header.shardRefs[shard]!;
+    // The head of a segment has the digest of its content, and so depends on the serial.
+    const content = Buffer.from(
+      views.u8.subarray(ref + SEGMENT_SIZE, ref + segmentLength(views, ref)),
+    );
+    const numbers = zoneSoa(views, header).rdatas[0]!.subarray(-SOA_NUMBERS_SIZE);
+    for (let at = content.indexOf(numbers); at >= 0; at = content.indexOf(numbers, at + 1)) {
+      content.fill(0, at, at + SERIAL_SIZE);
+    }
+    header.shardDigests.fill(0, shard * DIGEST_SIZE, (shard + 1) * DIGEST_SIZE);
+    digest.update(content).update(header.shardDigests).update(header.denialDigests);
+  }
+  return digest.digest().readBigUInt64BE();
+}
+
+function steeringDigest({ pops, pools, probes, loads = [], maps, policies }: DesiredState): string {
+  const anywhere = policies.map(({ site: _site, ...policy }) => policy);
+  return digestOf([pops, pools, probes, loads, maps, anywhere]);
+}
+
+function mapsDigest(core: ControlCore, { maps }: DesiredState, image: TableImage): string {
+  const learned = new Set(maps.filter((map) => map.learnsResolvers).map(({ id }) => id));
+  const compiled = image.maps.filter(({ id }) => !learned.has(id));
+  const lines = compiled.map(({ id, digest }) => `${id} ${digestText(digest)}`);
+  for (const [id, { latencies }] of core.maps) {
+    if (latencies.size > 0 && !learned.has(id)) lines.push(`${id} ${latenciesDigest(latencies)}`);
+  }
+  return digestOf(lines.sort());
+}
+
+/** A list may be long, and changes only when its map is compiled. */
+const listDigests = new WeakMap<MapRecord["latencies"], string>();
+
+/** The list of latencies of a map is a file of each machine, and is not in the table. */
+function latenciesDigest(latencies: MapRecord["latencies"]): string {
+  if (!listDigests.has(latencies)) {
+    const lines = [...latencies].map(([pair, ms]) => `${pair} ${ms}`);
+    listDigests.set(latencies, hash("sha256", lines.sort().join()));
+  }
+  return listDigests.get(latencies)!;
+}
+
+function drainsDigest({ forced }: ControlCore): string {
+  const shared = forced.filter((one) => one.shared === true);
+  return digestOf(shared.map((one) => `${subjectText(one)} ${one.state}`).sort());
+}
+
+/** 16 hexadecimal digits: enough against accidents, and short enough to read. */
+function digestOf(value: unknown): string {
+  const withoutPaths = (key: string, one: unknown): unknown =>
+    typeof one === "string" && one.startsWith("/") && PATH_KEY.test(key) ? "/" : one;
+  return hash("sha256", JSON.stringify(value, withoutPaths)).slice(0, 16);
+}

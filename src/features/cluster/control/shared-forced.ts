@@ -1,0 +1,291 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Forced states of a cluster: a command on one server applies to all, which get the complete list.
+ *
+ * Invariants
+ *   F1  Without a majority a command applies to this server only, and the reply reports that. If it
+ *       is repeated later, it applies to all servers.
+ *   F2  Only a majority can end a common state, or tell that there is none: a part of a split network
+ *       may take endpoints out of service, but must not bring back what the others keep out. `force
+ *       up` does that for one server.
+ *   F3  If a subject has a state of this server and a common one, the later one applies.
+ *   F4  A server that follows a cluster decides for itself alone, as in F1 and F2, and names the
+ *       servers that decide for all.
+ *   F5  A command is checked against the list that a majority has confirmed, and counts only if the
+ *       cluster has changed nothing since. Otherwise it is checked again. So the guards (D2 of
+ *       forced-states.ts) hold for commands on different servers too.
+ *   F6  The guards hold for each server of the cluster, with the states that it alone has.
+ *   F7  Times in the common list are by the clock of the cluster (src/features/cluster/thread/clock.ts).
+ */
+
+import type { ForcedPlan, ForcedService } from "../../../../workers/control/forced-states.ts";
+import type { ForcedReply, ForcedWish } from "../../../control/documents.ts";
+import { expireForced, SERVER, shiftForced, subjectText } from "../../../control/forced.ts";
+import { parseSubject } from "../../../control/forced-order.ts";
+import type { ControlCore } from "../../../control/state.ts";
+import type { ForcedState } from "../../../health/verdict.ts";
+import type { LocalForced } from "../../../revision/changes.ts";
+import type {
+  AgreedForced,
+  FleetAnswers,
+  FleetDocument,
+  FleetQuestion,
+  FleetReply,
+} from "../../../revision/documents.ts";
+import { createTurns } from "../thread/news.ts";
+
+export interface SharedForcedService {
+  order(wish: ForcedWish): ForcedReply | Promise<ForcedReply>;
+  /** The cluster has agreed on this list. */
+  agreed(list: AgreedForced): void;
+  /** The clock of the cluster is so much ahead of that of this server. */
+  setClock(offsetMs: number): void;
+  clockOffsetMs(): number;
+}
+
+export interface SharedForcedOptions {
+  readonly core: Pick<ControlCore, "forced">;
+  readonly forced: Omit<ForcedService, "tick">;
+  /** Null without a cluster. */
+  readonly ask: Ask | null;
+  /** Of this server. */
+  readonly name: string;
+  /** Servers of the cluster that this one only follows; none if it belongs to the cluster. */
+  readonly follows?: readonly string[];
+  readonly unixNow?: () => number;
+}
+
+type Ask = (question: FleetQuestion) => Promise<FleetReply>;
+type States = readonly ForcedState[];
+
+/** Each try fails only if another change has succeeded. */
+const TRIES_MAX = 50;
+
+export function createSharedForced(options: SharedForcedOptions): SharedForcedService {
+  const { forced, ask, follows = [] } = options;
+  const common = createCommonList(options);
+  const inTurn = createTurns();
+  const orderShared = async (context: Context, wish: ForcedWish): Promise<ForcedReply> => {
+    if (follows.length > 0) return orderFollowing(context, wish);
+    // Without a majority each command waits for seconds, and must not wait for others too.
+    const said = await context.ask({ kind: "forced-list" });
+    if (said.kind !== "answer") return orderAlone(context, wish, said.detail);
+    return inTurn(() => orderForAll(context, wish));
+  };
+  return {
+    order(wish) {
+      if (ask === null || wish.dryRun || wish.action === "resume") return forced.order(wish);
+      // Its anycast address is withdrawn here, and goes on elsewhere.
+      if (wish.subject === SERVER.id && isAboutServer(forced.plan(wish))) return forced.order(wish);
+      return orderShared({ ...options, ask, common }, wish);
+    },
+    agreed: common.announced,
+    setClock: common.setClock,
+    clockOffsetMs: common.offsetMs,
+  };
+}
+
+/** A POP or pool may have the same name. */
+function isAboutServer(plan: ReturnType<ForcedService["plan"]>): boolean {
+  return "refusal" in plan || plan.subject === SERVER.id;
+}
+
+interface Context extends SharedForcedOptions {
+  readonly ask: Ask;
+  readonly common: ReturnType<typeof createCommonList>;
+}
+
+/** Keeps the list of the cluster in force. It comes by two ways, either of which may be late. */
+function createCommonList({ core, forced, name, unixNow = Date.now }: SharedForcedOptions) {
+  let latest: AgreedForced | null = null;
+  let confirmedIndex = 0;
+  let offsetMs = 0;
+  const states = (): States => {
+    if (latest === null) return core.forced.filter((one) => one.shared === true);
+    const rows = latest.list.map(({ state }) => ({
+      ...(state as ForcedState),
+      shared: true as const,
+    }));
+    return expireForced(shiftForced(rows, -offsetMs), unixNow());
+  };
+  const common = {
+    states,
+    /** Who ends states at the moment; "" if it is nobody on this server. */
+    author: "",
+    /** `own`: the states of this server from now on. */
+    put(own: States = core.forced): void {
+      const next = mergeForced(own, states());
+      if (JSON.stringify(next) === JSON.stringify(core.forced)) return;
+      const by = common.author === "" ? `on another server than ${name}` : `by ${common.author}`;
+      forced.replace(next, `ended ${by}`);
+    },
+    announced(list: AgreedForced): void {
+      if (list.index < confirmedIndex) return;
+      latest = list;
+      common.put();
+    },
+    confirmed(list: AgreedForced, own?: States): void {
+      confirmedIndex = Math.max(confirmedIndex, list.index);
+      if (list.index >= (latest?.index ?? 0)) latest = list;
+      common.put(own);
+    },
+    setClock(next: number): void {
+      offsetMs = next;
+      common.put();
+    },
+    offsetMs: () => offsetMs,
+    /** F7. */
+    toCluster: (state: ForcedState): ForcedState => shiftForced([state], offsetMs)[0]!,
+  };
+  return common;
+}
+
+/** F3: what this server alone has, beside what all have. */
+function mergeForced(before: States, agreed: States): States {
+  const shared = new Map(agreed.map((one) => [subjectText(one), one]));
+  const own = before.filter((one) => {
+    const other = shared.get(subjectText(one));
+    return one.shared !== true && (other === undefined || (other.since ?? 0) < (one.since ?? 0));
+  });
+  return overlay(own, agreed);
+}
+
+function overlay(first: States, second: States): States {
+  const taken = new Set(first.map(subjectText));
+  return [...first, ...second.filter((one) => !taken.has(subjectText(one)))];
+}
+
+/** F5. */
+async function orderForAll(context: Context, wish: ForcedWish): Promise<ForcedReply> {
+  const { core, forced, ask, common } = context;
+  for (let tries = 0; tries < TRIES_MAX; tries += 1) {
+    const read = await ask({ kind: "forced-list" });
+    if (read.kind !== "answer") return orderAlone(context, wish, read.detail);
+    const { others, ...list } = read.value as FleetAnswers["forced-list"];
+    common.confirmed(list);
+    const plan = forced.plan(wish);
+    if ("refusal" in plan) return plan;
+    const { subject } = plan;
+    const state = plan.states.find((one) => subjectText(one) === subject) ?? null;
+    const left = state === null ? remainingText(others, subject) : [];
+    if (state === null && !common.states().some((one) => isMeant(one, subject))) {
+      const reply = forced.order(wish);
+      return left.length === 0 ? reply : withScope(reply, false, left);
+    }
+    const refusal = wish.force ? null : refusalElsewhere(context, others, subject, state);
+    if (refusal !== null) return refusal;
+    common.author = state === null ? wish.author : "";
+    try {
+      const said = await ask({
+        kind: "forced",
+        subject: subject === "all" ? null : subject,
+        state: state && common.toCluster(state),
+        base: list.index,
+      });
+      if (said.kind !== "answer") return orderAlone(context, wish, said.detail);
+      const outcome = said.value as FleetAnswers["forced"];
+      if (outcome.kind === "conflict") continue;
+      common.confirmed(outcome, without(core.forced, subject));
+      return withScope(plan.reply(), left.length === 0, left);
+    } finally {
+      common.author = "";
+    }
+  }
+  return refuse("nothing was changed, because other changes of the cluster were faster: try again");
+}
+
+type Others = FleetAnswers["forced-list"]["others"];
+
+/** F6. `state` null: that of the subject ends. */
+function refusalElsewhere(
+  { core, forced, common }: Context,
+  others: Others,
+  subject: ForcedPlan["subject"],
+  state: ForcedState | null,
+): ForcedReply | null {
+  const before = common.states();
+  const after = [...without(before, subject), ...(state === null ? [] : [state])];
+  const hasOwn = core.forced.some((one) => one.shared !== true);
+  const servers = [...(hasOwn ? [{ name: "the other servers", states: [] }] : []), ...others];
+  for (const { name, states } of servers) {
+    const own = states.flatMap(stateOf);
+    const left = state === null ? own : without(own, subject);
+    const refusal = forced.guard(subject, overlay(own, before), overlay(left, after), name);
+    if (refusal !== null) return refusal;
+  }
+  return null;
+}
+
+function stateOf({ subject, state }: LocalForced): States {
+  const { scope = null, id = "" } = parseSubject(subject) ?? {};
+  if (scope === null) return [];
+  return [{ scope, id, state, source: "verb", author: "", reason: "", since: null, until: null }];
+}
+
+/** What the end of common states leaves on other servers. */
+function remainingText(others: Others, subject: string): readonly string[] {
+  return others.flatMap(({ name, states }) => {
+    const left = states.filter((one) => subject === "all" || one.subject === subject);
+    const list = left.map((one) => `${one.subject} ${one.state}`).join(", ");
+    return list === "" ? [] : [`${name} alone still has ${list}. Run the command on ${name}`];
+  });
+}
+
+/** F4. */
+async function orderFollowing(context: Context, wish: ForcedWish): Promise<ForcedReply> {
+  const there = context.follows!.join(" or ");
+  if (!isEnd(wish)) {
+    const why = `it only follows the cluster. For all servers run the command on ${there}`;
+    return countsHere(context, context.forced.order(wish), why);
+  }
+  const said = await context.ask({ kind: "fleet" });
+  const trouble = said.kind === "answer" ? (said.value as FleetDocument).trouble : said.detail;
+  return endAlone(context, wish, trouble, `end it on ${there}`);
+}
+
+/** F1, F2. */
+function orderAlone(context: Context, wish: ForcedWish, trouble: string): ForcedReply {
+  if (isEnd(wish))
+    return endAlone(context, wish, trouble, `they cannot agree on its end: ${trouble}`);
+  const why = `${trouble}. Repeat the command later for all servers`;
+  return countsHere(context, context.forced.order(wish), why);
+}
+
+/** F2. `trouble`: why the common list may be outdated; "" if it is not. */
+function endAlone(context: Context, wish: ForcedWish, trouble: string, why: string): ForcedReply {
+  const { core, forced, common, name } = context;
+  // A common state returns that one of this server has hidden.
+  const plan = forced.plan(wish, (states) => overlay(states, common.states()));
+  if ("refusal" in plan) return plan;
+  const meant = core.forced.filter((one) => isMeant(one, plan.subject));
+  if (meant.some((one) => one.shared === true)) {
+    return refuse(
+      `all servers of the cluster have this state: ${why}. For this server alone, use \`azimuth force up\``,
+    );
+  }
+  if (meant.length === 0 && trouble !== "") {
+    return refuse(`${name} has no such state, but cannot tell whether the cluster has: ${trouble}`);
+  }
+  if (meant.length > 0) forced.replace(plan.states, `ended by ${wish.author}`);
+  return trouble === "" ? plan.reply() : countsHere(context, plan.reply(), trouble);
+}
+
+const isEnd = ({ action }: ForcedWish): boolean => action === "undrain" || action === "auto";
+
+const isMeant = (one: ForcedState, subject: string): boolean =>
+  subject === "all" || subjectText(one) === subject;
+
+const without = (states: States, subject: string): States =>
+  states.filter((one) => !isMeant(one, subject));
+
+const refuse = (refusal: string): ForcedReply => ({ refusal, reasons: [], unknown: false });
+
+function countsHere({ name }: Context, reply: ForcedReply, why: string): ForcedReply {
+  return withScope(reply, false, [`this counts on ${name} alone, because ${why}`]);
+}
+
+/** Adds whether it counts on all servers. */
+function withScope(reply: ForcedReply, shared: boolean, more: readonly string[]): ForcedReply {
+  if ("refusal" in reply) return reply;
+  return { result: { ...reply.result, warnings: [...reply.result.warnings, ...more], shared } };
+}

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the steered names that a staged revision leaves without an address, with the health that this
+ * server knows.
+ *
+ * The whole revision is judged, also what comes only with the last stage, such as another policy for a
+ * name. Zone files are not read here, so a name that is no longer steered is left to `azimuth apply`.
+ */
+import { forcedTable } from "../../../control/forced.ts";
+import { lostAddresses, type PresentHealth } from "../../../control/lost-addresses.ts";
+import { believedTracks } from "../../../control/plan.ts";
+import type { ControlCore } from "../../../control/state.ts";
+import { applyPeriods } from "../../../resource/periods.ts";
+import type { DesiredState } from "../../../resource/types.ts";
+
+/** Losses that are reported to the other servers. */
+const REPORTED_MAX = 5;
+
+export function stagedLosses(
+  core: ControlCore,
+  inForce: DesiredState,
+  staged: DesiredState,
+): readonly string[] {
+  const tracks = believedTracks(core);
+  const forced = [...forcedTable(core.desired, core.forced, core.drains).values()];
+  const health: PresentHealth = {
+    statusOf: ({ key }) => tracks.get(key)?.status ?? "unknown",
+    forced: forced.filter(({ source }) => source !== "configuration"),
+  };
+  const before = { state: applyPeriods(inForce, Date.now()).state, hasRecords: () => false };
+  const after = { state: applyPeriods(staged, Date.now()).state, hasRecords: () => true };
+  // Endpoints that are down are the matter of the guard `success`, which allows for chance.
+  const losses = lostAddresses(before, after, health).filter(({ isEmpty }) => isEmpty);
+  return losses.slice(0, REPORTED_MAX).map(({ text }) => text);
+}

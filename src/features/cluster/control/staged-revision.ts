@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Serves a staged revision to a part of the clients, beside the configuration in force.
+ *
+ * Invariants
+ *   R1  A staged revision that cannot be served changes nothing: it is withdrawn, and the cluster
+ *       hears why.
+ *   R2  A restart goes on with the same revision and the same share, before the cluster can be asked.
+ *       Otherwise these clients would go back and forth.
+ *   R3  The report that it is served names the addresses that it loses, so no stage ends before these
+ *       are known. Health changes, so they are looked for again until the rollout is over.
+ */
+import { readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { type Fault, severityOf } from "../../../base/faults.ts";
+import { reasonOf } from "../../../base/reason.ts";
+import { isStagedId } from "../../../base/staged-id.ts";
+import { loadConfig } from "../../../config/load.ts";
+import type { ControlCore } from "../../../control/state.ts";
+import type { Catalogs } from "../../../reload/catalogs.ts";
+import {
+  type Configuration,
+  type ConfigurationOptions,
+  openConfiguration,
+} from "../../../reload/configuration.ts";
+import { isSettled } from "../../../reload/settled.ts";
+import { faultLine } from "../../../reload/unserved-text.ts";
+import { type Staged, type WithStaged, withStaged } from "../../../resource/staged.ts";
+import type { DesiredState } from "../../../resource/types.ts";
+import { STAGE_FILE } from "../../../revision/revision.ts";
+import { writePieces } from "../../../state/zone-file.ts";
+import { defaultCountryFile } from "../../../system/default-country.ts";
+import type { Log } from "../../../telemetry/log.ts";
+import type { ClusterNews, ControlData, StagedRevision } from "../../../threads/messages.ts";
+import { stagedLosses } from "./staged-losses.ts";
+
+interface StagedRevisionService {
+  /** What is wanted, with the staged revision for its share of the clients. */
+  extend(state: DesiredState): DesiredState;
+  /** Null: there is no staged revision any more. Resolves when that is in force, or refused. */
+  order(order: StagedRevision | null): Promise<void>;
+}
+
+interface StagedRevisionOptions {
+  readonly configFile: string;
+  readonly stateFolder: string;
+  readonly log: Log;
+  readonly core: () => ControlCore;
+  /** Applies the configuration once more. */
+  readonly apply: () => void;
+  readonly report: (loaded: StageLoaded) => void;
+}
+
+type StageLoaded = Omit<Extract<ClusterNews, { readonly kind: "stage-loaded" }>, "kind">;
+
+/** From one look for lost addresses to the next. Milliseconds. */
+const LOSSES_MS = 5000;
+
+interface Current {
+  readonly order: StagedRevision;
+  readonly staged: Staged;
+}
+
+/** The configuration, with the revision that a part of the clients gets. */
+export function openWithStaged(
+  data: ControlData,
+  catalogs: Pick<Catalogs, "extend">,
+  options: Omit<ConfigurationOptions, "data" | "catalogs"> & Pick<StagedRevisionOptions, "core">,
+  post: (loaded: Extract<ClusterNews, { readonly kind: "stage-loaded" }>) => void,
+): { readonly opened: Configuration; readonly onStaged: StagedRevisionService["order"] } {
+  const { core, ...others } = options;
+  const { configFile, node } = data;
+  const staged = createStagedRevision({
+    ...{ configFile, stateFolder: node.stateFolder, log: others.log, core },
+    apply: () => opened.apply(),
+    report: (loaded) => post({ kind: "stage-loaded", ...loaded }),
+  });
+  const extend = (state: DesiredState): DesiredState => staged.extend(catalogs.extend(state));
+  const opened = openConfiguration({ data, catalogs: { extend }, ...others });
+  return { opened, onStaged: staged.order };
+}
+
+export function createStagedRevision(options: StagedRevisionOptions): StagedRevisionService {
+  const { apply, log, report, stateFolder } = options;
+  const file = join(stateFolder, STAGE_FILE);
+  let current = kept(options, file);
+  let last: {
+    readonly from: DesiredState;
+    readonly by: Current;
+    readonly to: WithStaged;
+  } | null = null;
+  const put = (next: Current | null): void => {
+    current = next;
+    try {
+      if (next === null) rmSync(file, { force: true });
+      else writePieces(file, [Buffer.from(JSON.stringify(next.order))]);
+    } catch (error) {
+      // A withdrawal must not wait for the disk. After a restart the cluster sends the share again.
+      log.warn({ reason: reasonOf(error) }, `${file} cannot be changed`);
+    }
+    apply();
+  };
+  let timer: NodeJS.Timeout | undefined;
+  /** R3. `told`: the losses of the last report. */
+  const reportServed = (served: Current, told: string | null = null): void => {
+    if (current !== served) return;
+    const losses = last ? stagedLosses(options.core(), last.from, served.staged.state) : [];
+    const { policies = [] } = last?.to ?? {};
+    const loaded = { ...served.order, inForce: true, reasons: [], policies };
+    if (losses.join() !== told) report(losses.length === 0 ? loaded : { ...loaded, losses });
+    clearTimeout(timer);
+    timer = setTimeout(reportServed, LOSSES_MS, served, losses.join()).unref();
+  };
+  const refuse = (order: StagedRevision, reasons: readonly string[]): void => {
+    log.error({ revision: order.revision, reasons }, "the staged revision was refused");
+    const { revision, share } = order;
+    report({ revision, share, inForce: false, reasons, policies: [] });
+  };
+  return {
+    extend(from) {
+      if (current === null) return from;
+      if (last?.from !== from || last.by !== current) {
+        last = { from, by: current, to: withStaged(from, current.staged) };
+      }
+      return last.to.state;
+    },
+    async order(order) {
+      if (order === null) {
+        if (current !== null) put(null);
+        return;
+      }
+      const isKnown = JSON.stringify(order) === JSON.stringify(current?.order);
+      const next = isKnown ? current! : read(options, order);
+      if (!("staged" in next)) {
+        if (current !== null) put(null);
+        refuse(order, next.map(faultLine));
+        return;
+      }
+      if (!isKnown) put(next);
+      await isSettled(options.core());
+      // Another one has come meanwhile, and is reported by its own call.
+      if (current !== next) return;
+      const reasons = refusalOf(options.core());
+      if (reasons.length === 0) reportServed(next);
+      else {
+        put(null);
+        refuse(order, reasons);
+      }
+    },
+  };
+}
+
+/** Why the table does not have it. */
+function refusalOf({ refusal, maps }: ControlCore): readonly string[] {
+  const ofMaps = [...maps].flatMap(([id, { faults }]) => (isStagedId(id) ? faults : []));
+  return [...refusal, ...ofMaps].filter((one) => severityOf(one) === "error").map(faultLine);
+}
+
+function read(
+  { configFile }: StagedRevisionOptions,
+  order: StagedRevision,
+): Current | readonly Fault[] {
+  const { revision, folder: stagedFolder, share } = order;
+  const options = { defaultCountryFile: defaultCountryFile(), served: true, stagedFolder };
+  const { value, faults } = loadConfig(configFile, options);
+  if (value === null) return faults;
+  const parts = Math.min(255, Math.max(1, Math.round(share * 256)));
+  return { order, staged: { revision, state: value.state, share: parts } };
+}
+
+/** R2. What cannot be read any more is left out: the cluster sends it again. */
+function kept(options: StagedRevisionOptions, file: string): Current | null {
+  try {
+    const found = read(options, JSON.parse(readFileSync(file, "utf8")) as StagedRevision);
+    return "staged" in found ? found : null;
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code !== "ENOENT") options.log.warn({ reason: reasonOf(error) }, `${file} is left out`);
+    return null;
+  }
+}

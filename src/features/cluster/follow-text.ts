@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Servers that follow a cluster, as text for people. */
+import type { FleetDocument } from "../../revision/documents.ts";
+import { progressOf } from "../../revision/progress.ts";
+import type { FollowingDocument, SubscriberDocument } from "../../revision/subscribers.ts";
+import { type Cell, cell, tableText } from "../../terminal/table.ts";
+
+/** Rows that are shown; JSON has all. */
+const SHOWN_MAX = 40;
+
+/** Those that lack something first; "" without any. */
+export function subscribersText(
+  { subscribers = [], revision }: FleetDocument,
+  colour: boolean,
+  timeText: (iso: string) => string,
+): string {
+  if (subscribers.length === 0) return "";
+  const isWell = (one: SubscriberDocument): boolean =>
+    one.revision === revision && one.reasons.length === 0 && (one.differs ?? []).length === 0;
+  const sorted = subscribers.toSorted((a, b) => Number(isWell(a)) - Number(isWell(b)));
+  const rows = sorted
+    .slice(0, SHOWN_MAX)
+    .map((one): Cell[] => [
+      cell(one.name),
+      cell(one.follows),
+      cell(one.revision, one.revision === revision ? "plain" : "warn"),
+      cell(timeText(one.since)),
+      cell(one.generation),
+      cell(one.reasons.join("; "), "bad"),
+    ]);
+  const columns = [
+    ...[
+      { heading: "SERVER" },
+      { heading: "FOLLOWS" },
+      { heading: "REVISION", right: true } as const,
+    ],
+    ...[{ heading: "SINCE" }, { heading: "GENERATION" }, { heading: "" }],
+  ];
+  const rest = subscribers.length - rows.length;
+  const count = subscribers.filter((one) => progressOf(one, revision) === "serves").length;
+  const more = rest > 0 ? `and ${rest} more; --json lists all\n` : "";
+  const all = `${subscribers.length} servers that follow the cluster`;
+  const sum = `${count} of ${all} have revision ${revision}.\n`;
+  return `\n${tableText(columns, rows, colour)}${more}${sum}`;
+}
+
+/** Of a server that follows a cluster itself. */
+export function followingText(
+  name: string,
+  { server, generation, ageSecs, doubted, refused, inForce }: FollowingDocument,
+  revision: number,
+): string {
+  const whom = server === null ? "reaches no server that it could follow" : `follows ${server}`;
+  const health =
+    ageSecs === null
+      ? "It has no health of endpoints yet."
+      : `The health of endpoints is ${ageSecs} s old (generation ${generation}).`;
+  const doubts = doubted === 0 ? "" : `It doubts ${doubted} failures, and probes them itself.\n`;
+  const refusals = refused === 0 ? "" : `It has refused ${refused} messages since its start.\n`;
+  const has = (inForce ?? revision) === revision ? "has" : "does not serve all of";
+  return `${name} ${whom}, and ${has} revision ${revision}.\n${health}\n${doubts}${refusals}`;
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What subscribers and the servers that they follow send each other. */
+
+import type { Beliefs } from "../../../health/beliefs.ts";
+import type { SavedFleet } from "../../../revision/changes.ts";
+import type { Generation } from "../../../revision/generation.ts";
+import type { SubscriberStatus } from "../../../revision/subscribers.ts";
+
+/** The first frame of a subscriber: what it has already. */
+export interface FollowHello {
+  readonly kind: "follow";
+  readonly protocol: number;
+  readonly name: string;
+  /** Of the state of the fleet; 0 for none. */
+  readonly index: number;
+}
+
+/** Subscriber → server. */
+export type SubscriberFrame =
+  | FollowHello
+  /** Its own status first, and then those of its own subscribers. */
+  | { readonly kind: "report"; readonly statuses: readonly SubscriberStatus[] }
+  | { readonly kind: "ask"; readonly id: number; readonly question: PieceQuestion };
+
+export interface PieceQuestion {
+  readonly kind: "piece";
+  readonly digest: string;
+  readonly at: number;
+}
+
+/** Server → subscriber. */
+export type PublisherFrame =
+  | Signed
+  /** Files that the next revision has and the last one had not: nobody needs to ask for them. */
+  | { readonly kind: "files"; readonly files: readonly Uint8Array[] }
+  | {
+      readonly kind: "answer";
+      readonly id: number;
+      readonly value: unknown;
+      readonly error: string;
+    };
+
+/** A message of a server of the cluster. Relays pass it on as it is. */
+export interface Signed {
+  readonly kind: "signed";
+  readonly author: string;
+  /** Its certificate, and those of intermediate authorities (DER). */
+  readonly certificates: readonly Uint8Array[];
+  readonly signature: Uint8Array;
+  /** A `Published`, encoded. */
+  readonly payload: Uint8Array;
+}
+
+export type Published =
+  | ({ readonly kind: "table" } & StateTable)
+  /** `saved` has the latest revision alone. */
+  | { readonly kind: "revision"; readonly saved: SavedFleet };
+
+export interface StateTable {
+  readonly generation: Generation;
+  readonly beliefs: Beliefs;
+  /** When it was published, by the clock of the cluster (clock.ts). Not given by earlier versions. */
+  readonly atMs?: number;
+}

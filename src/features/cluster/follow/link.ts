@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+/** One connection of a subscriber to a server that it follows. It ends once, and is not opened again. */
+import { connect, type SecureContext } from "node:tls";
+import type { NamedAddress } from "../../../config/node/cluster.ts";
+import { receiveFrames, sendFrame } from "../../../net/frames.ts";
+import type { SubscriberStatus } from "../../../revision/subscribers.ts";
+import {
+  certificateTrouble,
+  FRAME_MAX,
+  PROTOCOL,
+  type Questions,
+  SILENCE_MS,
+  settle,
+} from "../raft/link.ts";
+import type { PieceQuestion, PublisherFrame, SubscriberFrame } from "./frames.ts";
+
+export interface FollowLink {
+  readonly server: string;
+  isOpen(): boolean;
+  ask(question: PieceQuestion): Promise<unknown>;
+  report(statuses: readonly SubscriberStatus[]): void;
+  close(): void;
+}
+
+export interface FollowLinkOptions {
+  /** Of this server. */
+  readonly name: string;
+  /** Of the revision that it has. */
+  readonly index: number;
+  readonly context: SecureContext;
+  readonly onFrame: (frame: Exclude<PublisherFrame, { kind: "answer" }>) => void;
+  /** What is wrong with the certificate of this server; "" for nothing. */
+  readonly ownTrouble: () => string;
+  /** With the reason, "" for none. */
+  readonly onEnd: (reason: string) => void;
+}
+
+const UNANSWERED =
+  "it has ended the connection without an answer: its file `ca` may lack the authority of this server, or it has not yet reached its cluster";
+
+export function openFollowLink(
+  { name: server, address }: NamedAddress,
+  { name, index, context, onFrame, ownTrouble, onEnd }: FollowLinkOptions,
+): FollowLink {
+  const waiting: Questions = new Map();
+  let lastId = 0;
+  let isOpen = false;
+  let reason = "";
+  let hasAnswered = false;
+  const socket = connect({
+    ...{ host: address.address, port: address.port, servername: server },
+    ...{ secureContext: context, minVersion: "TLSv1.3" },
+  });
+  const send = (frame: SubscriberFrame): void => {
+    // What is written before would arrive ahead of the greeting.
+    if (isOpen && socket.writable) sendFrame(socket, frame);
+  };
+  socket.setNoDelay(true);
+  socket.setTimeout(SILENCE_MS, () => socket.destroy());
+  socket.on("secureConnect", () => {
+    // From here on the silence of tables counts, and not that of the connection (sources.ts).
+    socket.setTimeout(0);
+    isOpen = true;
+    send({ kind: "follow", protocol: PROTOCOL, name, index });
+  });
+  socket.on("error", (error) => {
+    reason = certificateTrouble(error) || error.message;
+  });
+  socket.on("close", () => {
+    // With TLS 1.3 a server refuses a certificate after the handshake, and does not say why.
+    if (isOpen && !hasAnswered) reason = ownTrouble() || UNANSWERED;
+    isOpen = false;
+    for (const { reject } of waiting.values()) reject(new Error(`${server} cannot be reached`));
+    onEnd(reason);
+  });
+  receiveFrames(socket, FRAME_MAX, (value) => {
+    hasAnswered = true;
+    if (typeof value !== "object" || value === null) {
+      socket.destroy(new Error("not a message"));
+      return;
+    }
+    const frame = value as PublisherFrame;
+    if (frame.kind === "answer") settle(waiting, frame);
+    else onFrame(frame);
+  });
+  return {
+    server,
+    isOpen: () => isOpen,
+    ask: (question) =>
+      new Promise((resolve, reject) => {
+        if (!isOpen) {
+          reject(new Error(`${server} cannot be reached`));
+          return;
+        }
+        lastId += 1;
+        waiting.set(lastId, { resolve, reject });
+        send({ kind: "ask", id: lastId, question });
+      }),
+    report: (statuses) => send({ kind: "report", statuses }),
+    close: () => void socket.destroy(),
+  };
+}

@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides when a relay passes on the revision from its disk. After a start that may be an old one, and a
+ * subscriber that is further behind would serve it on its way to the latest.
+ */
+
+import type { SubscriberBoard } from "../publish/subscribers.ts";
+import type { KeptState } from "./kept.ts";
+
+export interface RelayOffer extends Pick<SubscriberBoard, "revision" | "table"> {
+  /** Tables that come from now on are from the cluster, and not from the disk. */
+  begin(): void;
+  /** The cluster cannot be reached: the revision on disk is the best there is. */
+  release(): void;
+}
+
+/** `present` gives the number of the revision on disk. */
+export function createRelayOffer(
+  board: Pick<SubscriberBoard, "revision" | "table">,
+  kept: Pick<KeptState, "kept" | "marks">,
+  present: () => number,
+): RelayOffer {
+  let isHeld = false;
+  const release = (): void => {
+    const { revision: signed } = kept.kept;
+    if (isHeld && signed !== null) board.revision({ index: kept.marks().index, signed, files: [] });
+    isHeld = false;
+  };
+  return {
+    release,
+    begin() {
+      isHeld = true;
+    },
+    revision(news) {
+      isHeld = false;
+      board.revision(news);
+    },
+    table(signed) {
+      if (kept.marks().generation.revision <= present()) release();
+      board.table(signed);
+    },
+  };
+}

@@ -1,0 +1,345 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The cluster thread with `node.cluster.follow`: this server takes over the configuration and the health
+ * of endpoints, and has no vote. It starts from its disk, and keeps its configuration while nobody
+ * can be reached.
+ *
+ * With `listen` it is a relay: it passes on what it gets, with the signatures of the cluster.
+ */
+import { join } from "node:path";
+import type { FollowCluster } from "../../../config/node/follow.ts";
+import { currentNumber } from "../../../revision/changes.ts";
+import type { FleetDocument, FleetQuestion } from "../../../revision/documents.ts";
+import { generationText } from "../../../revision/generation.ts";
+import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
+import { NO_REPORT } from "../../../revision/served.ts";
+import type { SubscriberStatus } from "../../../revision/subscribers.ts";
+import { createLog, type Log } from "../../../telemetry/log.ts";
+import type {
+  BeliefsReport,
+  RaftCommand,
+  RaftData,
+  RaftReport,
+} from "../../../threads/messages.ts";
+import { createVerifier, identityTrouble } from "../publish/signatures.ts";
+import { createIdentity, listenToSubscribers } from "../publish/subscriber-port.ts";
+import {
+  createSubscriberBoard,
+  type SubscriberBoard,
+  subscriberDocument,
+} from "../publish/subscribers.ts";
+import type { Agreement } from "../thread/agreement.ts";
+import { announceUrgent } from "../thread/catch-up.ts";
+import { createChangeService } from "../thread/changes.ts";
+import { followClock } from "../thread/clock.ts";
+import { createFigureBoard, type Figures } from "../thread/figures.ts";
+import {
+  REFUSES,
+  type Served,
+  type ServedNews,
+  servedAfter,
+  standingOf,
+  staysText,
+} from "../thread/fleet-status.ts";
+import { createNews, createTurns, type News } from "../thread/news.ts";
+import { listenToOperators } from "../thread/operators.ts";
+import { forgetRevisions, openStore, type Store, StoreDamaged } from "../thread/store.ts";
+import type { PieceQuestion } from "./frames.ts";
+import { installSigned } from "./install.ts";
+import { type KeptState, openKeptState } from "./kept.ts";
+import { createReceiver, isOfSystem, type Receiver, type RevisionMessage } from "./receiver.ts";
+import { createRelayOffer } from "./relay-offer.ts";
+import { openSources, type Sources } from "./sources.ts";
+
+/** How often this server reports itself: a server ends connections that are silent for 5 s. Milliseconds. */
+const REPORT_MS = 2000;
+/** A relay passes on news of its subscribers after this time: `azimuth apply` waits for them. */
+const GATHER_MS = 100;
+/** Health that has not changed is written so rarely: with the loads there is always something new. */
+const SAVE_MS = 60_000;
+
+/** Runs until told to stop. */
+export async function runFollow(
+  data: RaftData & { readonly cluster: FollowCluster },
+  post: (report: RaftReport) => void,
+  onCommand: (handle: (command: RaftCommand) => void) => void,
+): Promise<void> {
+  const { stateFolder } = data;
+  const log = createLog({ thread: "raft", level: data.logLevel });
+  const store = await openFollowedStore(stateFolder, log);
+  const kept = openKeptState(stateFolder, store.state.index, (text) => log.error(text));
+  const figures = createFigureBoard();
+  const parts = await assemble(data, store, kept, post, log);
+  const closeOperators = await listenToOperators(
+    join(stateFolder, CLUSTER_SOCKET_NAME),
+    createAnswers(data, store, () => fleetOf(data.name, store, kept, parts)),
+  );
+  let savedAt = performance.now();
+  const look = setInterval(() => {
+    parts.report();
+    figures.write(figuresOf(store, kept, parts));
+    if (performance.now() - savedAt < SAVE_MS) return;
+    kept.save();
+    savedAt = performance.now();
+  }, REPORT_MS);
+  post({ kind: "ready", figures: figures.shared });
+  await new Promise<void>((resolve) => {
+    onCommand((command) => {
+      if (command.kind === "stop") resolve();
+      else if (command.kind === "beliefs") parts.onBeliefs(command);
+      else if (command.kind === "loaded" || command.kind === "serving") parts.onServed(command);
+    });
+  });
+  clearInterval(look);
+  kept.save();
+  await closeOperators();
+  await parts.close();
+}
+
+/** What the disk has damaged comes again. */
+async function openFollowedStore(stateFolder: string, log: Log): Promise<Store> {
+  try {
+    return await openStore(stateFolder);
+  } catch (error) {
+    if (!(error instanceof StoreDamaged)) throw error;
+    log.warn(
+      `revisions on disk are damaged, and are taken over again: ${join(stateFolder, "cluster")}`,
+    );
+    forgetRevisions(stateFolder);
+    return openStore(stateFolder);
+  }
+}
+
+interface Parts {
+  readonly receiver: Receiver;
+  readonly sources: Sources;
+  readonly board: SubscriberBoard;
+  readonly trouble: () => string;
+  readonly served: () => Served;
+  /** Failures that are not believed yet. */
+  readonly doubted: () => number;
+  report(): void;
+  onBeliefs(report: BeliefsReport): void;
+  onServed(news: ServedNews): void;
+  close(): Promise<void>;
+}
+
+async function assemble(
+  { name, cluster }: Parameters<typeof runFollow>[0],
+  store: Store,
+  kept: KeptState,
+  post: (report: RaftReport) => void,
+  log: Log,
+): Promise<Parts> {
+  const { follow, relays, files } = cluster;
+  const news = createNews(store, post);
+  const inTurn = createTurns();
+  const board = createSubscriberBoard(name, store, { onNews: gathered(() => report()) });
+  const offer = createRelayOffer(board, kept, () => currentNumber(store.state));
+  let trouble = "";
+  let doubted = 0;
+  let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
+  const install = (message: RevisionMessage): Promise<void> =>
+    inTurn(async () => {
+      const { published, signed, files: given } = message;
+      await installAndAnnounce(sources, store, message, news, post);
+      offer.revision({ index: published.saved.index, signed, files: given });
+    });
+  const receiver = createReceiver({
+    ...{ kept, install, announce: post, forward: offer.table },
+    verify: createVerifier({ authors: follow.map((one) => one.name), ca: files.ca }),
+    alive: () => sources.alive(),
+    revision: () => currentNumber(store.state),
+    onTime: followClock(post, log),
+    onRefused: (reason) => log.error(`refused: ${reason}`),
+    onReset: () => sources.link()?.close(),
+  });
+  const context = createIdentity(files);
+  await inTurn(news.begin);
+  receiver.begin();
+  offer.begin();
+  const closeRelay = await listenToSubscribers(name, cluster.listen, context, board.add);
+  const sources = openSources({
+    ...{ name, relays, follow, context, onFrame: receiver.take },
+    newerThanNow: receiver.newerThanNow,
+    index: () => kept.marks().index,
+    ownTrouble: () => identityTrouble(name, files),
+    onTrouble(text) {
+      trouble = text;
+      if (text !== "") offer.release();
+      if (text === "") log.info("the cluster publishes again");
+      else log.warn(`${text}${staysText(store.state)}`);
+    },
+  });
+  const report = (): void => {
+    const own = statusOf(served, receiver.refused(), doubted, kept);
+    sources.link()?.report([own, ...board.statuses()]);
+  };
+  return {
+    ...{ receiver, sources, board, report },
+    ...{ trouble: () => trouble, served: () => served, doubted: () => doubted },
+    onBeliefs(own) {
+      ({ doubted } = own);
+      keepBeliefs(kept, own);
+    },
+    onServed(one) {
+      served = servedAfter(served, one);
+      report();
+      if (one.kind === "loaded") void inTurn(() => news.loaded(one));
+    },
+    async close() {
+      sources.close();
+      await closeRelay();
+    },
+  };
+}
+
+function keepBeliefs(kept: KeptState, { revision, beliefs }: BeliefsReport): void {
+  // Before it has taken anything over, it believes nothing.
+  if (revision === 0) return;
+  kept.keep({ own: { revision, digest: beliefs.digest, statuses: beliefs.statuses } });
+  kept.save();
+}
+
+/** Calls `act` once for all calls within GATHER_MS. */
+function gathered(act: () => void): () => void {
+  let isDue = false;
+  return () => {
+    if (isDue) return;
+    isDue = true;
+    setTimeout(() => {
+      isDue = false;
+      act();
+    }, GATHER_MS).unref();
+  };
+}
+
+/** What this server reports of itself. The server that gets it adds both names. */
+function statusOf(
+  served: Served,
+  { reason: refusal, revision: notTaken }: ReturnType<Receiver["refused"]>,
+  doubted: number,
+  kept: KeptState,
+): SubscriberStatus {
+  const doubts = `it doubts ${doubted} failures, and probes these endpoints itself`;
+  const reasons = [
+    ...served.reasons,
+    ...(refusal === "" ? [] : [`${REFUSES} ${refusal}`]),
+    ...(doubted === 0 ? [] : [doubts]),
+  ];
+  const generation = generationText(kept.marks().generation);
+  const { revision, sinceMs } = served;
+  const standing = standingOf(served, 0);
+  const refused = Math.max(standing.refused ?? 0, notTaken);
+  return { ...standing, refused, revision, sinceMs, name: "", follows: "", generation, reasons };
+}
+
+/** If the disk refuses, what is urgent is announced all the same. */
+async function installAndAnnounce(
+  sources: Sources,
+  store: Store,
+  message: RevisionMessage,
+  news: Pick<News, "all">,
+  post: (report: RaftReport) => void,
+): Promise<void> {
+  try {
+    await installBy(sources, store, message);
+    await news.all();
+  } catch (error) {
+    if (isOfSystem(error)) announceUrgent(message.published.saved, store.state, post);
+    throw error;
+  }
+}
+
+async function installBy(
+  sources: Sources,
+  store: Store,
+  { published, files }: RevisionMessage,
+): Promise<void> {
+  const link = sources.link();
+  const ask = async (question: PieceQuestion): Promise<unknown> => {
+    if (link === null) throw new Error("the connection has ended");
+    const piece = await link.ask(question);
+    // A large file may take longer than a server may be silent.
+    sources.alive();
+    return piece;
+  };
+  try {
+    await installSigned(published.saved, store, files, ask);
+  } catch (error) {
+    // The next server is told what is missing, and sends it again.
+    if (!isOfSystem(error)) link?.close();
+    throw error;
+  }
+}
+
+/** What operators may ask here: to see everything, and to change nothing. */
+function createAnswers(
+  { name, cluster }: Parameters<typeof runFollow>[0],
+  store: Store,
+  fleet: () => FleetDocument,
+): (question: unknown) => Promise<unknown> {
+  const servers = cluster.follow.map((one) => one.name).join(" or ");
+  const refusal = `${name} only follows the cluster: run this on ${servers}`;
+  const refuse = (): Promise<never> => Promise.reject(new Error(refusal));
+  const agreement: Agreement = { confirmed: refuse, submit: refuse };
+  const changes = createChangeService(store, agreement, null);
+  return async (question) => {
+    const asked = question as FleetQuestion;
+    if (asked.kind === "fleet") return fleet();
+    const isKept = (revision: number | null): boolean => revision === currentNumber(store.state);
+    if (asked.kind === "files") return isKept(asked.revision) ? changes.answer(asked) : refuse();
+    const { kind } = asked;
+    const isHere = kind === "history" || kind === "content" || kind === "piece";
+    return isHere ? changes.answer(asked) : refuse();
+  };
+}
+
+function fleetOf(
+  name: string,
+  store: Store,
+  kept: KeptState,
+  { receiver, sources, board, trouble, doubted, served }: Parts,
+): FleetDocument {
+  const { generation } = kept.marks();
+  const { table, tableMs } = kept.kept;
+  const { count: refused, reason: refusal } = receiver.refused();
+  const refuses = refusal === "" ? "" : `${name} refuses ${refusal}`;
+  // A server that sends what is refused is no silent one, whatever was wrong with the others.
+  const revision = Math.max(currentNumber(store.state), generation.revision);
+  const { reasons, report = NO_REPORT } = standingOf(served(), currentNumber(store.state));
+  const reason = (sources.link() !== null && refuses) || trouble() || refuses;
+  return {
+    ...{ name, leader: "", term: generation.term, members: [] },
+    revision,
+    trouble: reason === "" ? "" : `${reason}${staysText(store.state)}`,
+    following: {
+      server: sources.link()?.server ?? null,
+      generation: table === null ? "" : generationText(generation),
+      ageSecs: table === null ? null : Math.max(0, Math.round((Date.now() - tableMs) / 1000)),
+      ...{ doubted: doubted(), refused, refusal },
+      inForce: served().revision,
+      reasons,
+      report,
+    },
+    subscribers: board.statuses().map(subscriberDocument),
+  };
+}
+
+function figuresOf(
+  store: Store,
+  kept: KeptState,
+  { receiver, sources, board, trouble, served }: Parts,
+): Partial<Figures> {
+  const { generation, index } = kept.marks();
+  return {
+    hasLeader: trouble() === "" && sources.link() !== null ? 1 : 0,
+    term: generation.term,
+    applied: index,
+    revision: Math.max(currentNumber(store.state), generation.revision),
+    inForce: served().revision,
+    subscribers: board.count(),
+    stateAge: kept.kept.table === null ? 0 : Math.max(0, (Date.now() - kept.kept.tableMs) / 1000),
+    refused: receiver.refused().count,
+  };
+}

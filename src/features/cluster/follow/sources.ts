@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Keeps a subscriber connected to one of the servers that it may follow: first the relays nearby, then
+ * the servers of the cluster. Each subscriber begins with another one, so that they share the work.
+ *
+ * A server that publishes nothing new for SILENT_MS is left for the next one, even if its connection
+ * works: it may be cut off from the cluster itself. While all of them are silent, the cluster has no
+ * leader, and the subscriber waits longer with each round.
+ */
+import type { SecureContext } from "node:tls";
+import type { NamedAddress } from "../../../config/node/cluster.ts";
+import { type FollowLink, type FollowLinkOptions, openFollowLink } from "./link.ts";
+import { createRelayCheck, type RelayCheckOptions } from "./relay-check.ts";
+
+/** Milliseconds. */
+const SILENT_MS = { min: 3000, max: 48_000 } as const;
+/** Before the next server is called after one has refused the connection. */
+const AGAIN_MS = { min: 100, max: 3200 } as const;
+const LOOK_MS = 250;
+
+export interface Sources {
+  /** The connection in use; null if there is none at the moment. */
+  link(): FollowLink | null;
+  /** Something new has come from it. */
+  alive(): void;
+  close(): void;
+}
+
+export interface SourcesOptions
+  extends Pick<FollowLinkOptions, "name" | "onFrame" | "ownTrouble">,
+    Pick<RelayCheckOptions, "newerThanNow"> {
+  readonly relays: readonly NamedAddress[];
+  readonly follow: readonly NamedAddress[];
+  /** Of the revision that is here. */
+  readonly index: () => number;
+  /** Throws what is wrong with the certificate. */
+  readonly context: () => SecureContext;
+  /** Nothing new comes, for that reason; "": something has come again. */
+  readonly onTrouble: (text: string) => void;
+}
+
+export function openSources(options: SourcesOptions): Sources {
+  const order = [...turned(options.relays), ...turned(options.follow)];
+  let at = 0;
+  let link: FollowLink | null = null;
+  let timer: NodeJS.Timeout | null = null;
+  let newsAt = performance.now();
+  let silentMs: number = SILENT_MS.min;
+  let againMs: number = AGAIN_MS.min;
+  const tell = onChange(options.onTrouble);
+  const turnTo = (next: number, afterMs: number): void => {
+    const last = link;
+    link = null;
+    last?.close();
+    at = next;
+    if (timer !== null) clearTimeout(timer);
+    timer = setTimeout(open, afterMs);
+  };
+  /** Goes on with the next server; `why` the last one was left. */
+  const leave = (why: string, afterMs: number): void => {
+    const next = (at + 1) % order.length;
+    if (next === 0) tell(`no server sends anything new; ${order[at]!.name}: ${why}`);
+    turnTo(next, afterMs);
+  };
+  const fail = (why: string): void => {
+    leave(why, againMs * (0.5 + Math.random()));
+    againMs = Math.min(againMs * 2, AGAIN_MS.max);
+  };
+  const call = callerFor(options);
+  const open = (): void => {
+    newsAt = performance.now();
+    try {
+      const own: FollowLink = call(order[at]!, {
+        onFrame: (frame) => void (link === own && options.onFrame(frame)),
+        onEnd: (reason) => void (link === own && fail(reason || "it has ended the connection")),
+      });
+      link = own;
+    } catch (error) {
+      fail((error as Error).message);
+    }
+  };
+  const relayCheck = createRelayCheck({
+    relays: order.slice(0, options.relays.length),
+    ...{ open: call, newerThanNow: options.newerThanNow },
+    onFound: (relay) => turnTo(relay, 0),
+  });
+  const look = setInterval(() => {
+    relayCheck.look(options.relays.length > 0 && at >= options.relays.length);
+    if (link === null || performance.now() - newsAt <= silentMs) return;
+    if (at === order.length - 1) silentMs = Math.min(silentMs * 2, SILENT_MS.max);
+    leave("it publishes nothing", 0);
+  }, LOOK_MS);
+  open();
+  return {
+    link: () => (link?.isOpen() ? link : null),
+    alive() {
+      newsAt = performance.now();
+      silentMs = SILENT_MS.min;
+      againMs = AGAIN_MS.min;
+      tell("");
+    },
+    close() {
+      clearInterval(look);
+      relayCheck.close();
+      if (timer !== null) clearTimeout(timer);
+      const last = link;
+      link = null;
+      last?.close();
+    },
+  };
+}
+
+function callerFor({
+  name,
+  ownTrouble,
+  index,
+  context,
+}: SourcesOptions): RelayCheckOptions["open"] {
+  return (server, handlers) => {
+    const own = { name, index: index(), context: context(), ownTrouble };
+    return openFollowLink(server, { ...own, ...handlers });
+  };
+}
+
+/** Calls `act` only for another text than the last one. */
+function onChange(act: (text: string) => void): (text: string) => void {
+  let last = "";
+  return (text) => {
+    if (text !== last) act(text);
+    last = text;
+  };
+}
+
+/** The same list, beginning somewhere else. */
+function turned(list: readonly NamedAddress[]): readonly NamedAddress[] {
+  const first = Math.floor(Math.random() * list.length);
+  return [...list.slice(first), ...list.slice(0, first)];
+}

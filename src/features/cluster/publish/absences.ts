@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Remembers subscribers, so that one that has lost its connection is named, and does not just vanish from
+ * the list. Subscribers are not registered anywhere: a restart of this server forgets them.
+ */
+import type { AbsentSubscriber, SubscriberStatus } from "../../../revision/subscribers.ts";
+
+/** After that it counts as removed for good. Milliseconds. */
+const REMEMBERED_MS = 24 * 3600 * 1000;
+const REMEMBERED_MAX = 10_000;
+
+export interface Absences {
+  /** These are connected now, or were until a moment ago. */
+  seen(statuses: readonly SubscriberStatus[]): void;
+  /** Those that were seen, here or by `others`, and are not `present`. Sorted by name. */
+  absent(
+    present: readonly SubscriberStatus[],
+    others?: readonly AbsentSubscriber[],
+  ): readonly AbsentSubscriber[];
+}
+
+export function createAbsences(): Absences {
+  /** By name; the latest last. */
+  const known = new Map<string, AbsentSubscriber>();
+  return {
+    seen(statuses) {
+      const seenAt = new Date().toISOString();
+      for (const { name, follows, revision } of statuses) {
+        known.delete(name);
+        known.set(name, { name, follows, revision, seenAt });
+      }
+      for (const name of known.keys()) {
+        if (known.size <= REMEMBERED_MAX) break;
+        known.delete(name);
+      }
+    },
+    absent(present, others = []) {
+      const oldest = new Date(Date.now() - REMEMBERED_MS).toISOString();
+      const all = [...known.values(), ...others].filter(({ seenAt }) => seenAt > oldest);
+      const byTime = all.sort((a, b) => (a.seenAt < b.seenAt ? -1 : 1));
+      const latest = new Map(byTime.map((one) => [one.name, one]));
+      for (const { name } of present) latest.delete(name);
+      return [...latest.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+    },
+  };
+}

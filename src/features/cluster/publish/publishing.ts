@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Everything that a server of a cluster does for subscribers: the part of run.ts that is about them. */
+import { setTimeout as pause } from "node:timers/promises";
+import type { EtcdCluster } from "../../../config/node/cluster.ts";
+import { leads } from "../../../raft/raft.ts";
+import type { Raft } from "../../../raft/state.ts";
+import { currentNumber } from "../../../revision/changes.ts";
+import type { FleetDocument } from "../../../revision/documents.ts";
+import { NO_REPORT } from "../../../revision/served.ts";
+import type { AbsentSubscriber, SubscriberStatus } from "../../../revision/subscribers.ts";
+import type { Log } from "../../../telemetry/log.ts";
+import type { RaftReport } from "../../../threads/messages.ts";
+import type { StateTable } from "../follow/frames.ts";
+import type { PeerQuestion } from "../raft/peer-questions.ts";
+import type { Peers } from "../raft/peers.ts";
+import type { ClusterClock } from "../thread/clock.ts";
+import type { Store } from "../thread/store.ts";
+import { createAbsences } from "./absences.ts";
+import {
+  createStatePublisher,
+  type StatePublisher,
+  type StatePublisherOptions,
+} from "./publisher.ts";
+import { createRevisionNews } from "./revision-news.ts";
+import { createSigner } from "./signatures.ts";
+import { createIdentity, listenToSubscribers, type ServerFiles } from "./subscriber-port.ts";
+import { createSubscriberBoard, type SubscriberBoard, subscriberDocument } from "./subscribers.ts";
+
+/** How long `azimuth fleet` waits for another server's list of subscribers. Milliseconds. */
+const ANSWER_MS = 1000;
+
+/** In a status in etcd, which takes 1.5 MiB at a time: subscribers, and their bytes. */
+const IN_ETCD_MAX = 1000;
+const IN_ETCD_SIZE_MAX = 512 * 1024;
+/** Of a list with more bytes only so many keep their texts. */
+const IN_FULL_MAX = 10;
+
+/** Those of one server. */
+export interface Subscribers {
+  readonly present: readonly SubscriberStatus[];
+  readonly absent: readonly AbsentSubscriber[];
+}
+
+export interface Publishing extends StatePublisher {
+  readonly add: SubscriberBoard["add"];
+  /** What tells the main thread, and has subscribers get the same. */
+  announce(post: (report: RaftReport) => void): (report: RaftReport) => void;
+  /** Those of this server. */
+  subscribers(): readonly SubscriberStatus[];
+  absent(): readonly AbsentSubscriber[];
+  readonly count: SubscriberBoard["count"];
+  /** Adds those of all servers that can be reached. */
+  withSubscribers(fleet: () => FleetDocument): Promise<FleetDocument>;
+}
+
+export interface PublishingOptions
+  extends Pick<StatePublisherOptions, "lead" | "tick" | "sendAll"> {
+  readonly name: string;
+  readonly files: Omit<ServerFiles, "ca">;
+  readonly store: Store;
+  readonly log: Log;
+  readonly clock: Pick<ClusterClock, "now">;
+  /** Subscribers of the other servers that can be reached. */
+  readonly others: () => Promise<readonly Subscribers[]>;
+}
+
+export function createPublishing(options: PublishingOptions): Publishing {
+  const { name, files, store, log, lead, tick, sendAll } = options;
+  const absences = createAbsences();
+  const board = createSubscriberBoard(name, store, { onGone: absences.seen });
+  const sign = createSigner(name, files);
+  const tellRevision = createRevisionNews(store, sign, board);
+  /** The latest table as long as no subscriber needs it: a signature takes longer than the table. */
+  let unsigned: StateTable | null = null;
+  const passOn = (): void => {
+    if (unsigned !== null) board.table(sign({ kind: "table", ...unsigned }));
+    unsigned = null;
+  };
+  const publish = (table: StateTable): void => {
+    unsigned = { ...table, atMs: options.clock.now() };
+    if (board.count() > 0) passOn();
+  };
+  const publisher = createStatePublisher({ lead, sendAll, publish, ...(tick && { tick }) });
+  return {
+    ...publisher,
+    add(socket, hello) {
+      passOn();
+      return board.add(socket, hello);
+    },
+    subscribers: board.statuses,
+    absent: () => absences.absent(board.statuses()),
+    count: board.count,
+    announce: (post) => (report) => {
+      post(report);
+      if (!["revision", "forced", "staged"].includes(report.kind)) return;
+      tellRevision().catch((error) => log.warn(`subscribers do not get the revision: ${error}`));
+    },
+    async withSubscribers(fleet) {
+      const others = await options.others();
+      // One that has changed its server is known to both for a moment: the later revision counts.
+      const all = [...others.flatMap(({ present }) => present), ...board.statuses()];
+      all.sort((a, b) => a.revision - b.revision);
+      // Also those of other servers, which may be gone together with them.
+      absences.seen(all);
+      const absentSubscribers = absences.absent(
+        all,
+        others.flatMap(({ absent }) => absent),
+      );
+      const byName = new Map(all.map((one) => [one.name, one]));
+      const subscribers = [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+      return { ...fleet(), subscribers: subscribers.map(subscriberDocument), absentSubscribers };
+    },
+  };
+}
+
+/** With a log of the servers' own: the leader publishes, and the others pass its tables on. */
+export function publishAsLed({
+  raft,
+  peers,
+  ...options
+}: Pick<PublishingOptions, "name" | "files" | "store" | "log" | "clock"> & {
+  readonly raft: Raft;
+  /** Null while the thread starts. */
+  readonly peers: () => Peers | null;
+}): Publishing {
+  return createPublishing({
+    ...options,
+    lead() {
+      // Before that it may not have applied what the leader before it has published.
+      return leads(raft) ? { revision: currentNumber(options.store.state), term: raft.term } : null;
+    },
+    sendAll: (table) => peers()?.askAll({ kind: "table", table } satisfies PeerQuestion),
+    others: createAskOthers(peers),
+  });
+}
+
+/** A server that is slow to answer delays nobody for long: its last answer is used. */
+function createAskOthers(peers: () => Peers | null): PublishingOptions["others"] {
+  const last = new Map<string, Subscribers>();
+  const askOne = async (all: Peers, name: string): Promise<void> => {
+    const [present, absent] = await Promise.all([
+      all.ask(name, { kind: "subscribers" } satisfies PeerQuestion),
+      all.ask(name, { kind: "absent-subscribers" } satisfies PeerQuestion),
+    ]);
+    // Earlier versions do not know the second question.
+    last.set(name, { present: present ?? [], absent: absent ?? [] } as Subscribers);
+  };
+  return async () => {
+    const all = peers();
+    if (all === null) return [];
+    const asked = Promise.allSettled([...all.statuses.keys()].map((name) => askOne(all, name)));
+    await Promise.race([asked, pause(ANSWER_MS, null, { ref: false })]);
+    return [...all.statuses.keys()].flatMap((name) => last.get(name) ?? []);
+  };
+}
+
+/**
+ * The subscribers of this server for its status in etcd, where the others read them. Each write stays in
+ * the history of etcd, so nothing in it changes by itself. Of too many, those that lag are kept.
+ */
+export function subscribersForEtcd(publishing: Publishing): Subscribers {
+  const all = publishing.subscribers().toSorted((a, b) => a.revision - b.revision);
+  const present = all.slice(0, IN_ETCD_MAX).map((one) => ({ ...one, generation: "" }));
+  const isLarge = JSON.stringify(present).length > IN_ETCD_SIZE_MAX;
+  const brief = (one: SubscriberStatus) => ({
+    ...one,
+    reasons: [],
+    report: NO_REPORT,
+  });
+  return {
+    present: isLarge ? present.map((one, i) => (i < IN_FULL_MAX ? one : brief(one))) : present,
+    absent: publishing.absent().slice(0, IN_ETCD_MAX),
+  };
+}
+
+/**
+ * With an etcd no server leads: each publishes what it believes, as long as it reaches etcd. The time
+ * orders their tables, so their clocks must not be seconds apart.
+ */
+export async function publishByEtcd(
+  options: Pick<PublishingOptions, "name" | "log" | "store" | "clock" | "others">,
+  { listen, files }: NonNullable<EtcdCluster["publish"]>,
+  isConnected: () => boolean,
+): Promise<Publishing> {
+  const { name, store } = options;
+  const publishing = createPublishing({
+    ...options,
+    files,
+    lead: () => (isConnected() ? { revision: currentNumber(store.state), term: 0 } : null),
+    tick: Date.now,
+    sendAll: () => {},
+  });
+  const close = await listenToSubscribers(name, listen, createIdentity(files), publishing.add);
+  return {
+    ...publishing,
+    close() {
+      publishing.close();
+      void close();
+    },
+  };
+}

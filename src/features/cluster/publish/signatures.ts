@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Signs what a cluster publishes, with the certificate that a server of it has anyway, and checks it.
+ *
+ * A subscriber may get everything from a relay, which can delay a message, but must not be able to
+ * write one. So the connection is not enough: each message is signed by a server of the cluster.
+ *
+ * Invariants
+ *   Y1  Only the servers in `node.cluster.follow` can sign, each with a certificate for its name.
+ *   Y2  A certificate with host names stands for these alone, even if it may sign others: openssl
+ *       makes such certificates by default, and those of relays are in the same file `ca`.
+ */
+import { createPrivateKey, type KeyObject, sign, verify, X509Certificate } from "node:crypto";
+import { encode } from "@msgpack/msgpack";
+import { isCertificateFor, isValidNow, PEM_SIZE_MAX } from "../../../net/tls-files.ts";
+import { readRegular } from "../../../system/file.ts";
+import type { Published, Signed } from "../follow/frames.ts";
+
+/** Nothing else that is signed with this key begins like this. */
+const CONTEXT = new TextEncoder().encode("azimuth publishes\0");
+/** Certificates between that of a server and a trusted one. */
+const CHAIN_MAX = 4;
+const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+/** Signs as `name`. A certificate that was renewed counts from the next message on. */
+export function createSigner(
+  name: string,
+  files: { readonly certificate: string; readonly key: string },
+): (published: Published) => Signed {
+  const identity = createReader([files.certificate, files.key], ([certificate = "", key = ""]) => ({
+    certificates: certificatesIn(certificate).map(({ raw }) => Uint8Array.from(raw)),
+    key: createPrivateKey(key),
+  }));
+  return (published) => {
+    const { certificates, key } = identity();
+    const payload = encode(published);
+    const signature = Uint8Array.from(sign(digestFor(key), signedOctets(payload), key));
+    return { kind: "signed", author: name, certificates, signature, payload };
+  };
+}
+
+export interface VerifierOptions {
+  /** Y1. */
+  readonly authors: readonly string[];
+  readonly ca: string;
+}
+
+/** Gives why a message does not count; "" if it does. */
+export function createVerifier({ authors, ca }: VerifierOptions): (signed: Signed) => string {
+  const trusted = createReader([ca], ([text = ""]) => certificatesIn(text));
+  return ({ author, certificates, signature, payload }) => {
+    if (!authors.includes(author)) return `${author} is not in node.cluster.follow`;
+    try {
+      const chain = certificates.slice(0, CHAIN_MAX).map((one) => new X509Certificate(one));
+      const [own] = chain;
+      if (own === undefined || !isCertificateFor(own, author)) {
+        return `its certificate is not for ${author}`;
+      }
+      if (!isValidNow(own)) return `the certificate of ${author} is not valid at this time`;
+      if (!isTrusted(chain, trusted())) {
+        return `the file ca does not accept the certificate of ${author}`;
+      }
+      const { publicKey } = own;
+      const isSigned = verify(digestFor(publicKey), signedOctets(payload), publicKey, signature);
+      return isSigned ? "" : `the signature of ${author} is wrong`;
+    } catch (error) {
+      return `a message of ${author} is damaged: ${(error as Error).message}`;
+    }
+  };
+}
+
+/** What is wrong with the certificate by which this server calls others; "" for nothing. */
+export function identityTrouble(
+  name: string,
+  { certificate, ca }: { readonly certificate: string; readonly ca: string },
+): string {
+  try {
+    const [chain, trusted] = [certificate, ca].map((file) => {
+      const read = readRegular(file, PEM_SIZE_MAX);
+      return certificatesIn(typeof read === "string" ? "" : new TextDecoder().decode(read));
+    }) as [readonly X509Certificate[], readonly X509Certificate[]];
+    const [own] = chain;
+    if (own === undefined) return "";
+    if (!isValidNow(own)) return `${certificate} is valid from ${own.validFrom} to ${own.validTo}`;
+    if (!isCertificateFor(own, name)) return `${certificate} is not for ${name}`;
+    return isTrusted(chain, trusted) ? "" : `${ca} does not accept ${certificate}`;
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+/** Whether the first one is trusted, or issued by one that is, by way of the others. */
+function isTrusted(
+  chain: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+): boolean {
+  const fingerprints = new Set(trusted.map((one) => one.fingerprint256));
+  for (const [i, current] of chain.entries()) {
+    if (fingerprints.has(current.fingerprint256)) return true;
+    if (trusted.some((one) => isIssuedBy(current, one))) return true;
+    const next = chain[i + 1];
+    if (next === undefined || !isIssuedBy(current, next)) return false;
+  }
+  return false;
+}
+
+/** Y2. */
+function isIssuedBy(one: X509Certificate, by: X509Certificate): boolean {
+  const mayIssue = by.ca && by.subjectAltName === undefined && isValidNow(by);
+  return mayIssue && one.checkIssued(by) && one.verify(by.publicKey);
+}
+
+function digestFor({ asymmetricKeyType: type }: KeyObject): string | null {
+  return type === "ed25519" || type === "ed448" ? null : "sha256";
+}
+
+function signedOctets(payload: Uint8Array): Uint8Array {
+  return Buffer.concat([CONTEXT, payload]);
+}
+
+function certificatesIn(text: string): readonly X509Certificate[] {
+  return (text.match(PEM) ?? []).map((pem) => new X509Certificate(pem));
+}
+
+/** What `make` gives for the content of the files; the last good result while they cannot be read. */
+function createReader<T>(files: readonly string[], make: (texts: string[]) => T): () => T {
+  let last: { readonly texts: readonly string[]; readonly value: T } | null = null;
+  return () => {
+    const read = files.map((file) => readRegular(file, PEM_SIZE_MAX));
+    const texts = read.map((one) => (typeof one === "string" ? "" : new TextDecoder().decode(one)));
+    if (last !== null && texts.every((text, i) => text === last!.texts[i])) return last.value;
+    try {
+      last = { texts, value: make(texts) };
+    } catch (error) {
+      if (last === null) throw error;
+    }
+    return last.value;
+  };
+}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * A port for subscribers alone: of relays, and of servers whose cluster is kept by an etcd. Other
+ * servers take them on the port of the cluster (peers.ts).
+ */
+import type { SecureContext } from "node:tls";
+import type { ListenAddress } from "../../../config/listen.ts";
+import { createAuthorities } from "../../../net/authorities.ts";
+import { listen } from "../raft/peers.ts";
+import type { SubscriberBoard } from "./subscribers.ts";
+
+export interface ServerFiles {
+  readonly certificate: string;
+  readonly key: string;
+  readonly ca: string;
+}
+
+/** Gives the context for a connection, or throws what is wrong with the files. */
+export function createIdentity({ ca, certificate, key }: ServerFiles): () => SecureContext {
+  const authorities = createAuthorities();
+  return () => {
+    const found = authorities(ca, certificate, key);
+    if (typeof found === "string") throw new Error(found);
+    return found;
+  };
+}
+
+/** Gives what closes it; `address` null: there is none. */
+export async function listenToSubscribers(
+  name: string,
+  address: ListenAddress | null,
+  context: () => SecureContext,
+  onSubscriber: SubscriberBoard["add"],
+): Promise<() => Promise<void>> {
+  if (address === null) return async () => {};
+  // From here on the last good certificate is used if there is no other.
+  context();
+  const options = {
+    ...{ name, cluster: { listen: address }, onSubscriber },
+    ...{ onMessage: () => {}, onLeft: () => {} },
+    onQuestion: () => Promise.reject(new Error(`${name} takes no part in a cluster here`)),
+  };
+  return (await listen(context, options, () => false)).close;
+}

@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The subscribers that are connected to this server, and what they are sent.
+ *
+ * Each message is encoded once, and the same octets go to every subscriber.
+ *
+ * Invariants
+ *   B1  A subscriber that reads slowly, or never, delays nobody and costs a bounded amount of memory:
+ *       while its connection takes nothing, only the latest table and the latest revision wait for it.
+ *   B2  The latest revision goes before a table, which may be about its endpoints.
+ */
+import type { Duplex } from "node:stream";
+import { sameValue } from "../../../base/same-value.ts";
+import { LOCAL_FORCED_MAX } from "../../../control/forced.ts";
+import { encodeFrame, sendFrame } from "../../../net/frames.ts";
+import type { LocalForced } from "../../../revision/changes.ts";
+import type { ServerReport } from "../../../revision/served.ts";
+import type { SubscriberDocument, SubscriberStatus } from "../../../revision/subscribers.ts";
+import type { FollowHello, PublisherFrame, Signed, SubscriberFrame } from "../follow/frames.ts";
+import { PIECE_SIZE } from "../raft/install.ts";
+import type { Store } from "../thread/store.ts";
+
+/** Connections; more are refused, and try another server. */
+export const SUBSCRIBERS_MAX = 4096;
+/** Octets of answers that may wait in a connection: a subscriber asks for a few pieces at a time. */
+const ANSWERS_MAX = 16 * PIECE_SIZE;
+/** Statuses of others that a relay may pass on. */
+const REPORTED_MAX = 1000;
+/** Of one of them, and letters of a text. */
+const REASONS_MAX = 12;
+const TEXT_MAX = 1000;
+
+/** A revision as subscribers get it. */
+export interface RevisionNews {
+  readonly index: number;
+  readonly signed: Signed;
+  /** Those that are new with it and short; others are asked for. */
+  readonly files: readonly Uint8Array[];
+}
+
+export interface SubscriberBoard {
+  /** Takes a connection over; gives what handles its frames, or null if there are too many. */
+  add(socket: Duplex, hello: FollowHello): ((frame: SubscriberFrame) => void) | null;
+  table(signed: Signed): void;
+  revision(news: RevisionNews): void;
+  /** Of those that are connected, and of those behind them. */
+  statuses(): readonly SubscriberStatus[];
+  count(): number;
+}
+
+interface Subscriber {
+  readonly socket: Duplex;
+  statuses: readonly SubscriberStatus[];
+  /** B1. */
+  revision: readonly Buffer[] | null;
+  table: Buffer | null;
+}
+
+export interface BoardListeners {
+  /** These are no longer connected to this server, or to a relay behind it. */
+  readonly onGone?: (statuses: readonly SubscriberStatus[]) => void;
+  /** A subscriber has come, or serves something else. */
+  readonly onNews?: () => void;
+}
+
+export function createSubscriberBoard(
+  name: string,
+  store: Pick<Store, "has" | "piece">,
+  { onGone = () => {}, onNews = () => {} }: BoardListeners = {},
+): SubscriberBoard {
+  const subscribers = new Set<Subscriber>();
+  let table: Buffer | null = null;
+  let latest: { readonly index: number; readonly frame: Buffer } | null = null;
+
+  const take = (one: Subscriber, statuses: readonly SubscriberStatus[]): void => {
+    const before = one.statuses;
+    one.statuses = statuses;
+    if (sameValue(before, statuses, "generation")) return;
+    const names = new Set(statuses.map((status) => status.name));
+    onGone(before.filter((status) => !names.has(status.name)));
+    onNews();
+  };
+
+  return {
+    add(socket, hello) {
+      if (subscribers.size >= SUBSCRIBERS_MAX) return null;
+      const isBehind = latest !== null && latest.index !== hello.index;
+      const revision = isBehind ? [latest!.frame] : null;
+      const one: Subscriber = { socket, statuses: [], revision, table };
+      subscribers.add(one);
+      socket.on("close", () => {
+        subscribers.delete(one);
+        onGone(one.statuses);
+      });
+      socket.on("drain", () => flush(one));
+      flush(one);
+      return (frame) => {
+        if (frame.kind === "ask") void answer(store, one, frame);
+        else if (frame.kind === "report") {
+          // Whatever it says, it speaks for itself first.
+          const [own, ...others] = readStatuses(frame.statuses);
+          if (own !== undefined)
+            take(one, [{ ...own, name: hello.name, follows: name }, ...others]);
+        }
+      };
+    },
+    table(signed) {
+      table = encodeFrame(signed satisfies PublisherFrame);
+      for (const one of subscribers) {
+        one.table = table;
+        flush(one);
+      }
+    },
+    revision({ index, signed, files }) {
+      const frame = encodeFrame(signed satisfies PublisherFrame);
+      const first = encodeFrame({ kind: "files", files } satisfies PublisherFrame);
+      latest = { index, frame };
+      for (const one of subscribers) {
+        one.revision = files.length === 0 ? [frame] : [first, frame];
+        flush(one);
+      }
+    },
+    statuses: () => [...subscribers].flatMap((one) => one.statuses),
+    count: () => subscribers.size,
+  };
+}
+
+async function answer(
+  store: Pick<Store, "has" | "piece">,
+  { socket }: Subscriber,
+  { id, question }: Extract<SubscriberFrame, { kind: "ask" }>,
+): Promise<void> {
+  let said: PublisherFrame;
+  try {
+    const { digest, at } = question;
+    if (!store.has(digest)) throw new Error("no revision has this file");
+    const value = await store.piece(digest, at, PIECE_SIZE);
+    said = { kind: "answer", id, value, error: "" };
+  } catch (error) {
+    said = { kind: "answer", id, value: null, error: (error as Error).message };
+  }
+  if (socket.writableLength > ANSWERS_MAX) socket.destroy();
+  else if (socket.writable) sendFrame(socket, said);
+}
+
+const text = (value: unknown): string => String(value ?? "").slice(0, TEXT_MAX);
+const number = (value: unknown): number => (Number.isSafeInteger(value) ? Number(value) : 0);
+const texts = (value: unknown): readonly string[] =>
+  Array.isArray(value) ? value.slice(0, REASONS_MAX).map(text) : [];
+const fieldsOf = (value: unknown): Record<string, unknown> => ({ ...(value as object) });
+
+/** Of a server that may be a stranger to this version, or have bad intentions. */
+function readStatuses(sent: unknown): readonly SubscriberStatus[] {
+  if (!Array.isArray(sent)) return [];
+  return sent.slice(0, REPORTED_MAX).map((value) => {
+    const { name, follows, revision, sinceMs, generation, reasons, refused, report } =
+      fieldsOf(value);
+    const status = {
+      ...{ name: text(name), follows: text(follows), revision: number(revision) },
+      sinceMs: Math.min(Math.max(0, number(sinceMs)), Date.now()),
+      generation: text(generation),
+      reasons: texts(reasons),
+    };
+    // Earlier versions give neither.
+    if (typeof refused !== "number") return status;
+    return { ...status, refused: number(refused), report: readReport(report) };
+  });
+}
+
+function readReport(sent: unknown): ServerReport {
+  const { digest = null, warnings, localForced } = fieldsOf(sent);
+  const report = { digest: digest === null ? null : readDigest(digest), warnings: texts(warnings) };
+  if (!Array.isArray(localForced)) return report;
+  return { ...report, localForced: localForced.slice(0, LOCAL_FORCED_MAX).map(readLocalForced) };
+}
+
+function readLocalForced(sent: unknown): LocalForced {
+  const { subject, state } = fieldsOf(sent);
+  return { subject: text(subject), state: state === "up" || state === "down" ? state : "draining" };
+}
+
+function readDigest(sent: unknown): ServerReport["digest"] {
+  const { revision, version, zones, steering, maps, drains } = fieldsOf(sent);
+  return {
+    revision: number(revision),
+    version: text(version),
+    zones: text(zones),
+    steering: text(steering),
+    maps: text(maps),
+    drains: text(drains),
+  };
+}
+
+export function subscriberDocument({ sinceMs, ...status }: SubscriberStatus): SubscriberDocument {
+  return { ...status, since: new Date(sinceMs).toISOString() };
+}
+
+function flush(one: Subscriber): void {
+  const { socket, revision } = one;
+  if (revision !== null && isFree(socket)) {
+    one.revision = null;
+    for (const frame of revision) socket.write(frame);
+  }
+  if (one.table !== null && one.revision === null && isFree(socket)) {
+    const { table } = one;
+    one.table = null;
+    socket.write(table);
+  }
+}
+
+function isFree(socket: Duplex): boolean {
+  return socket.writable && !socket.writableNeedDrain;
+}

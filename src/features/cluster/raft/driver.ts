@@ -1,0 +1,272 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Runs the Raft core with a real clock, disk and network, and carries out the actions of each
+ * Ready.
+ *
+ * Messages that promise something wait for the log. Its writes finish in order, so these messages
+ * are sent in order too (R1 of src/raft/raft.ts). Entries are applied one after the other, in
+ * parallel with that.
+ */
+import { membersOf, snapshotAt } from "../../../raft/log.ts";
+import { found, serverOf } from "../../../raft/members.ts";
+import {
+  compact,
+  forgetProgress,
+  missLeader,
+  persisted,
+  propose,
+  proposeMembers,
+  readIndex,
+  resumeAt,
+  step,
+  takeReady,
+  tick,
+  transfer,
+  wakeAt,
+} from "../../../raft/raft.ts";
+import { follow, type Raft } from "../../../raft/state.ts";
+import type {
+  Entry,
+  HardState,
+  Members,
+  Message,
+  NodeId,
+  Ready,
+  SnapshotMeta,
+} from "../../../raft/types.ts";
+import type { LogFile } from "./log-file.ts";
+
+export interface Driver {
+  readonly raft: Raft;
+  step(message: Message): void;
+  /** A server has opened a connection. */
+  called(name: string): void;
+  /** The connection of a server has ended that had called. */
+  left(name: string): void;
+  /** The last entry that was carried out. */
+  applied(): number;
+  /** How often another server has begun to lead. */
+  leaderChanges(): number;
+  /** False if this server does not lead. */
+  propose(data: readonly Uint8Array[]): boolean;
+  proposeMembers(members: Members): void;
+  /** Begins a cluster of these servers. */
+  found(ids: readonly NodeId[]): void;
+  /** Goes on behind a saved state whose entries the log has lost. */
+  resumeAt(snapshot: SnapshotMeta): void;
+  /** Up to where the state must be for a read; null if this server does not lead, or lost its place. */
+  readIndex(): Promise<number | null>;
+  /** Resolves when entries up to `index` are applied. */
+  appliedUpTo(index: number): Promise<void>;
+  /** Gives leadership away, if it has it, and stops. `onStopped` has to end writes that wait. */
+  stop(to: string | null, onStopped?: () => void): Promise<void>;
+}
+
+export interface DriverOptions {
+  readonly raft: Raft;
+  readonly log: LogFile;
+  readonly now: () => number;
+  readonly send: (message: Message) => void;
+  readonly apply: (entry: Entry) => Promise<void>;
+  /** Up to where the log may be forgotten, of what is applied. */
+  readonly finished: (applied: number) => number;
+  /** The timer has ended so much later than it should have. Milliseconds. */
+  readonly onLate: (ms: number) => void;
+  /** The disk takes nothing: this server behaves as if it was cut off from the others. */
+  readonly isPaused?: () => boolean;
+  /** Something could not be written or applied: the thread has to end (D3 of log-file.ts). */
+  readonly fail: (error: unknown) => void;
+}
+
+/** Octets after which the log begins anew; and entries that stay, for servers that lack little. */
+const LOG_SIZE_MAX = 16 * 1024 * 1024;
+const LOG_ENTRIES_MAX = 4096;
+const KEPT_ENTRIES = 256;
+/** A new leader is there by then, or is chosen as usual. Milliseconds. */
+const HAND_OVER_MS = 100;
+
+export function createDriver(options: DriverOptions): Driver {
+  const { raft, log, now, send, isPaused = () => false } = options;
+  // A write that waited for the disk fails when the thread stops.
+  const fail = (error: unknown): void => void (isStopped || options.fail(error));
+  const reads = new Map<number, (index: number | null) => void>();
+  const applier = createApplier(raft.applied, options.apply, () => renewIfLarge(), fail);
+  const countLeaders = createLeaderCount(raft);
+  let hardState: HardState = { term: raft.term, vote: raft.vote };
+  let timer: NodeJS.Timeout | null = null;
+  let timerAt = Number.POSITIVE_INFINITY;
+  let isRenewing = false;
+  let isStopped = false;
+  let lastContext = 0;
+
+  const carryOut = (ready: Ready): void => {
+    for (const message of ready.messages) send(message);
+    hardState = ready.hardState ?? hardState;
+    const finish = (): void => {
+      persisted(raft, ready.written, now());
+      for (const message of ready.afterWrite) {
+        if (message.to === raft.id) step(raft, message, now());
+        else send(message);
+      }
+    };
+    // Most are heartbeats: with nothing on its way to disk, nothing has to be waited for.
+    const written = log.write(ready);
+    if (written === null) finish();
+    else {
+      written.then(() => {
+        if (isStopped) return;
+        finish();
+        drain();
+      }, fail);
+    }
+    if (ready.restored !== null) applier.restored(ready.restored.index);
+    if (ready.committed.length > 0) applier.add(ready.committed);
+    for (const { context, index } of ready.reads) {
+      reads.get(context)?.(index);
+      reads.delete(context);
+    }
+  };
+  const drain = (): void => {
+    for (let ready = takeReady(raft); ready !== null; ready = takeReady(raft)) carryOut(ready);
+    countLeaders();
+    arm();
+  };
+  const drainAfter = (change: () => void): void => {
+    change();
+    drain();
+  };
+  /** A heartbeat only puts the time off: the timer is left as it is, and looks again when it ends. */
+  const arm = (): void => {
+    const at = wakeAt(raft);
+    if (isStopped || (timer !== null && timerAt <= at)) return;
+    if (timer !== null) clearTimeout(timer);
+    timerAt = at;
+    timer = setTimeout(wake, delayUntil(at, now()));
+  };
+  const wake = (): void => {
+    options.onLate(Math.max(0, now() - timerAt));
+    // What has arrived while this thread was held up comes first: it may be the leader that we wait for.
+    if (raft.role !== "leader" && now() >= wakeAt(raft)) setImmediate(act);
+    else act();
+  };
+  const act = (): void => {
+    timer = null;
+    if (isStopped) return;
+    if (isPaused()) follow(raft, raft.term, "", now());
+    else tick(raft, now());
+    drain();
+  };
+  const renewIfLarge = (): void => {
+    const isLarge = log.size() > LOG_SIZE_MAX || raft.log.entries.length > LOG_ENTRIES_MAX;
+    if (!isLarge || isRenewing || isStopped) return;
+    const index = Math.min(options.finished(applier.applied()), applier.applied() - KEPT_ENTRIES);
+    if (index <= raft.log.snapshot.index) return;
+    isRenewing = true;
+    const snapshot = snapshotAt(raft.log, index);
+    const { entries, unwritten } = raft.log;
+    const rest = entries.filter((entry) => entry.index > index && entry.index < unwritten);
+    log.renew({ hardState, snapshot, entries: rest }).then(() => {
+      isRenewing = false;
+      compact(raft, index);
+    }, fail);
+  };
+  drain();
+
+  return {
+    ...{ raft, applied: applier.applied, leaderChanges: countLeaders },
+    step(message) {
+      if (isStopped || isPaused()) return;
+      step(raft, message, now());
+      drain();
+    },
+    called: (name) => forgetProgress(raft, (id) => serverOf(id) === name),
+    left(name) {
+      if (isStopped || raft.leader === "" || serverOf(raft.leader) !== name) return;
+      missLeader(raft, now());
+      drain();
+    },
+    propose(data) {
+      const isTaken = data.every((one) => propose(raft, one, now()) !== null);
+      drain();
+      return isTaken;
+    },
+    proposeMembers: (members) => drainAfter(() => proposeMembers(raft, members, now())),
+    found: (ids) => drainAfter(() => found(raft, ids, now())),
+    resumeAt: (snapshot) => drainAfter(() => resumeAt(raft, snapshot, now())),
+    readIndex: () =>
+      new Promise((resolve) => {
+        lastContext += 1;
+        if (readIndex(raft, lastContext, now())) reads.set(lastContext, resolve);
+        else resolve(null);
+        drain();
+      }),
+    appliedUpTo: applier.upTo,
+    async stop(to, onStopped = () => {}) {
+      if (to !== null && raft.role === "leader" && membersOf(raft.log).voters.includes(to)) {
+        transfer(raft, to, now());
+        drain();
+        await new Promise((resolve) => setTimeout(resolve, HAND_OVER_MS));
+      }
+      isStopped = true;
+      if (timer !== null) clearTimeout(timer);
+      onStopped();
+      await applier.idle();
+      await log.close();
+    },
+  };
+}
+
+/** Timers count whole milliseconds, and may end up to one early: the thread would wake twice. */
+function delayUntil(at: number, now: number): number {
+  return Math.max(1, Math.ceil(at - now) + 1);
+}
+
+/** Applies entries one after the other, beside all else. `onDone` is called after each batch. */
+function createApplier(
+  first: number,
+  apply: DriverOptions["apply"],
+  onDone: () => void,
+  fail: DriverOptions["fail"],
+) {
+  let waiting: { readonly index: number; readonly resolve: () => void }[] = [];
+  let applying: Promise<void> = Promise.resolve();
+  let applied = first;
+  const applyAll = async (entries: readonly Entry[]): Promise<void> => {
+    for (const entry of entries) {
+      await apply(entry);
+      applied = entry.index;
+      const done = waiting.filter(({ index }) => index <= applied);
+      waiting = waiting.filter(({ index }) => index > applied);
+      for (const { resolve } of done) resolve();
+    }
+    onDone();
+  };
+  return {
+    applied: () => applied,
+    add(entries: readonly Entry[]): void {
+      applying = applying.then(() => applyAll(entries)).catch(fail);
+    },
+    /** The state of another server has come, up to this entry. */
+    restored(index: number): void {
+      applied = Math.max(applied, index);
+    },
+    upTo: (index: number): Promise<void> =>
+      new Promise((resolve) => {
+        if (index <= applied) resolve();
+        else waiting.push({ index, resolve });
+      }),
+    idle: () => applying,
+  };
+}
+
+/** Looks who leads, and gives how often that was another one than before. */
+function createLeaderCount(raft: Raft): () => number {
+  let last = raft.leader;
+  let changes = 0;
+  return () => {
+    if (raft.leader === "" || raft.leader === last) return changes;
+    if (last !== "") changes += 1;
+    last = raft.leader;
+    return changes;
+  };
+}

@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The connection from this server to another one of the cluster. It is opened again whenever it
+ * ends.
+ */
+import { connect, type SecureContext, type TLSSocket } from "node:tls";
+import { encodeFrame, receiveFrames, sendFrame } from "../../../net/frames.ts";
+import type { Message } from "../../../raft/types.ts";
+import type { FollowHello } from "../follow/frames.ts";
+import { everySecond } from "../thread/pulse.ts";
+import type { ClusterServer } from "./servers.ts";
+
+/** What servers send each other. */
+export type Frame =
+  | { readonly kind: "hello"; readonly protocol: number; readonly name: string }
+  | { readonly kind: "raft"; readonly message: Message }
+  | { readonly kind: "ask"; readonly id: number; readonly question: unknown }
+  | {
+      readonly kind: "answer";
+      readonly id: number;
+      readonly value: unknown;
+      readonly error: string;
+    }
+  /** The caller belongs to no cluster, and follows this one (subscribers.ts). */
+  | FollowHello
+  /** The caller is no server of this cluster, or is one no more. */
+  | { readonly kind: "stranger" };
+
+/** Raised when servers could no longer understand each other. */
+export const PROTOCOL = 1;
+/** Octets: an entry, or a piece of a file, has far less. */
+export const FRAME_MAX = 16 * 1024 * 1024;
+/** A connection on which nothing arrives for so long has ended, whatever is sent. Milliseconds. */
+export const SILENCE_MS = 5000;
+/** Octets that may wait in a connection before messages are dropped; they are sent again anyway. */
+const WAITING_MAX = 4 * 1024 * 1024;
+const AGAIN_MS = { min: 100, max: 2000 } as const;
+/** Codes for which Node.js recommends options of its own. */
+const UNTRUSTED = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/;
+
+export interface Link {
+  readonly server: ClusterServer;
+  ask(question: unknown): Promise<unknown>;
+  send(message: Message): void;
+  /** Does not wait for the next try: that server has called, so it can be reached. */
+  callNow(): void;
+  close(): void;
+}
+
+export interface LinkOptions {
+  /** Of this server. */
+  readonly name: string;
+  /** The question that is asked every second (C3 of peers.ts). */
+  readonly look: unknown;
+  /** Throws what is wrong with the certificate. */
+  readonly context: () => SecureContext;
+  readonly onTrouble: (name: string, text: string) => void;
+  /** Gets each answer to `look`, and null when the server cannot be reached any more. */
+  readonly onStatus: (name: string, status: unknown) => void;
+  /** That server does not take this one for a server of its cluster. */
+  readonly onRefused: (name: string) => void;
+}
+
+/**
+ * Tells whether nothing has arrived for too long; to be asked every second. A timeout of the socket would be
+ * set anew with each message, which takes as long as the message, and would count what is sent.
+ */
+export function watchSilence(socket: TLSSocket): () => boolean {
+  let { bytesRead } = socket;
+  let since = performance.now();
+  return () => {
+    if (socket.bytesRead === bytesRead) return performance.now() - since > SILENCE_MS;
+    ({ bytesRead } = socket);
+    since = performance.now();
+    return false;
+  };
+}
+
+export function createLink(server: ClusterServer, options: LinkOptions): Link {
+  const { name, address } = server;
+  const { context, onStatus, onRefused } = options;
+  const waiting: Questions = new Map();
+  let calling: TLSSocket | null = null;
+  /** The same when it can be used. */
+  let socket: TLSSocket | null = null;
+  let timer: NodeJS.Timeout | null = null;
+  let againMs: number = AGAIN_MS.min;
+  let isClosed = false;
+  let lastId = 0;
+  const frameOf = createFramer();
+  let trouble = "";
+
+  const gone = (): void => {
+    onStatus(name, null);
+    for (const { reject } of waiting.values()) reject(new Error(`${name} cannot be reached`));
+    waiting.clear();
+  };
+  const ask = (question: unknown): Promise<unknown> =>
+    new Promise((resolve, reject) => {
+      if (socket === null || !socket.writable) {
+        reject(new Error(`${name} cannot be reached`));
+        return;
+      }
+      lastId += 1;
+      waiting.set(lastId, { resolve, reject });
+      sendFrame(socket, { kind: "ask", id: lastId, question });
+    });
+  const look = (): void => {
+    ask(options.look).then(
+      (status) => {
+        againMs = AGAIN_MS.min;
+        onStatus(name, status);
+      },
+      () => {},
+    );
+  };
+  const call = (): void => {
+    timer = null;
+    let own: TLSSocket;
+    try {
+      const { address: host, port } = address;
+      const secureContext = context();
+      own = connect({ host, port, servername: name, secureContext, minVersion: "TLSv1.3" });
+    } catch (error) {
+      tell((error as Error).message);
+      again();
+      return;
+    }
+    calling = own;
+    let stopLooking = (): void => {};
+    own.setNoDelay(true);
+    own.setTimeout(SILENCE_MS, () => own.destroy());
+    own.on("secureConnect", () => {
+      own.setTimeout(0);
+      socket = own;
+      trouble = "";
+      sendFrame(own, { kind: "hello", protocol: PROTOCOL, name: options.name } satisfies Frame);
+      look();
+      const isSilent = watchSilence(own);
+      stopLooking = everySecond(() => (isSilent() ? own.destroy() : look()));
+    });
+    own.on("error", (error) => tell(certificateTrouble(error)));
+    own.on("close", () => {
+      stopLooking();
+      socket = null;
+      gone();
+      again();
+    });
+    receiveFrames(own, FRAME_MAX, (value) => {
+      const frame = value as Frame;
+      if (frame.kind === "stranger") onRefused(name);
+      if (frame.kind === "answer") settle(waiting, frame);
+    });
+  };
+  const tell = (text: string): void => {
+    if (text === "" || text === trouble) return;
+    trouble = text;
+    options.onTrouble(name, text);
+  };
+  const again = (): void => {
+    if (isClosed) return;
+    timer = setTimeout(call, againMs);
+    againMs = Math.min(againMs * 2, AGAIN_MS.max);
+  };
+  call();
+  return {
+    server,
+    ask,
+    send(message: Message): void {
+      if (socket?.writable && socket.writableLength < WAITING_MAX) socket.write(frameOf(message));
+    },
+    callNow(): void {
+      if (timer === null || isClosed) return;
+      clearTimeout(timer);
+      call();
+    },
+    close(): void {
+      isClosed = true;
+      if (timer !== null) clearTimeout(timer);
+      calling?.destroy();
+    },
+  };
+}
+
+/** Those that wait for an answer, by id. */
+export type Questions = Map<number, Pick<PromiseWithResolvers<unknown>, "resolve" | "reject">>;
+
+export function settle(
+  waiting: Questions,
+  answer: Extract<Frame, { readonly kind: "answer" }>,
+): void {
+  const asked = waiting.get(answer.id);
+  waiting.delete(answer.id);
+  if (answer.error === "") asked?.resolve(answer.value);
+  else asked?.reject(new Error(answer.error));
+}
+
+/** At rest the heartbeats that want no reply are the same value, and are encoded once. */
+function createFramer(): (message: Message) => Buffer {
+  let last: { readonly message: Message; readonly octets: Buffer } | null = null;
+  return (message) => {
+    if (last?.message === message) return last.octets;
+    const octets = encodeFrame({ kind: "raft", message } satisfies Frame);
+    if (message.kind === "append" && message.quiet) last = { message, octets };
+    return octets;
+  };
+}
+
+/** That a server is not there is nothing new, and gives ""; that it has a wrong certificate is. */
+export function certificateTrouble({ code = "", message }: NodeJS.ErrnoException): string {
+  if (UNTRUSTED.test(code)) return "neither its certificate nor its authority is in the file `ca`";
+  return /CERT|TLS|SSL/.test(code) ? message : "";
+}

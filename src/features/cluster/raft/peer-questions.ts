@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The requests between servers of a cluster, in addition to Raft messages. */
+import { setTimeout as pause } from "node:timers/promises";
+import { decode } from "@msgpack/msgpack";
+import { serverOf } from "../../../raft/members.ts";
+import type { Entry } from "../../../raft/types.ts";
+import { type Command, type SavedFleet, savedOf } from "../../../revision/changes.ts";
+import type { StateTable } from "../follow/frames.ts";
+import type { Publishing } from "../publish/publishing.ts";
+import { type DatedVantage, isOutsider, type Known, troubleOf } from "../thread/fleet-status.ts";
+import type { Store } from "../thread/store.ts";
+import type { VantageBoard } from "../thread/vantages.ts";
+import type { Driver } from "./driver.ts";
+import { PIECE_SIZE } from "./install.ts";
+import type { Leadership } from "./submit.ts";
+
+/** The longest that a read waits until this server has what the leader has. Milliseconds. */
+const CATCH_UP_MS = 5000;
+
+export type PeerQuestion =
+  | { readonly kind: "status" }
+  /** `base`: see `propose`. Earlier versions ignore it. */
+  | {
+      readonly kind: "propose";
+      readonly data: readonly Uint8Array[];
+      readonly base?: number | null;
+    }
+  | { readonly kind: "time" }
+  | { readonly kind: "read" }
+  | { readonly kind: "vantage"; readonly report: DatedVantage }
+  | { readonly kind: "state" }
+  /** What the leader believes of endpoints; for the subscribers of the server that gets it. */
+  | { readonly kind: "table"; readonly table: StateTable }
+  /** Those that follow that server. */
+  | { readonly kind: "subscribers" }
+  /** Those that have followed it lately. */
+  | { readonly kind: "absent-subscribers" }
+  | { readonly kind: "piece"; readonly digest: string; readonly at: number };
+
+export type AskPeer = (to: string, question: PeerQuestion) => Promise<unknown>;
+
+/** What this server knows that others may ask for. */
+export interface Answering {
+  readonly driver: Driver;
+  readonly store: Store;
+  readonly vantages: VantageBoard;
+  readonly known: () => Known;
+  readonly own: () => Known["own"];
+  readonly publishing: Pick<Publishing, "take" | "subscribers" | "absent">;
+}
+
+/** How changes reach the leader, which may be this server. */
+export function leadershipOf(
+  name: string,
+  driver: Driver,
+  ask: AskPeer,
+  known: () => Known,
+): Leadership {
+  return {
+    leader: () =>
+      driver.raft.leader === "" || isOutsider(known()) || known().diskTrouble
+        ? ""
+        : serverOf(driver.raft.leader),
+    trouble: () => troubleOf(known()),
+    state: () => known().state,
+    propose: async (leader, data, base) =>
+      leader === name
+        ? propose(driver, known().state.index, data, base)
+        : (await ask(leader, { kind: "propose", data, base: base ?? null })) === true,
+    async catchUp(leader) {
+      const asked = leader === name ? driver.readIndex() : ask(leader, { kind: "read" });
+      const index = await asked.catch(() => null);
+      if (typeof index !== "number") return false;
+      const isThere = driver.appliedUpTo(index).then(() => true);
+      return Promise.race([isThere, pause(CATCH_UP_MS, false)]);
+    },
+  };
+}
+
+/**
+ * Refuses entries that must directly follow the state with the index `base`, if they might not. The leader
+ * decides this, and not the entry: servers of earlier versions would apply it in any case.
+ */
+function propose(
+  driver: Driver,
+  index: number,
+  data: readonly Uint8Array[],
+  base: number | null = null,
+): boolean {
+  const mayChange = (entry: Entry): boolean =>
+    entry.index > driver.applied() &&
+    entry.kind === "data" &&
+    (decode(entry.data) as Command).kind !== "part";
+  if (base !== null && (base !== index || driver.raft.log.entries.some(mayChange))) return false;
+  return driver.propose(data);
+}
+
+export async function answerPeer(
+  from: string,
+  question: PeerQuestion,
+  { driver, store, vantages, known, own, publishing }: Answering,
+): Promise<unknown> {
+  switch (question.kind) {
+    case "table":
+      if (!known().foreign.includes(from)) publishing.take(question.table);
+      return null;
+    case "subscribers":
+      return publishing.subscribers();
+    case "absent-subscribers":
+      return publishing.absent();
+    case "vantage":
+      vantages.take(from, question.report);
+      return null;
+    case "status":
+      return own();
+    case "propose":
+      return propose(driver, store.state.index, question.data, question.base);
+    case "time":
+      return Date.now();
+    case "read":
+      return driver.readIndex();
+    case "state":
+      return savedOf(store.state) satisfies SavedFleet;
+    case "piece":
+      return store.piece(question.digest, question.at, PIECE_SIZE);
+  }
+}

@@ -1,0 +1,267 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Connections between the servers of a cluster: TLS 1.3, with a certificate on both sides.
+ *
+ * Each server opens a connection to every other server for its own messages, and uses the
+ * connections of the others only for replies. So the servers need not agree which one connects, and
+ * a new connection does not depend on the old one.
+ *
+ * Invariants
+ *   C1  The name of a server is accepted only with a certificate for it from the cluster's
+ *       authority.
+ *   C2  The latest connection from a server is the one that counts: once it is open, no message of
+ *       an older one is accepted. Founding a cluster depends on this (run.ts).
+ *   C3  A server is asked for its status every second. One that does not answer counts as
+ *       unreachable, even if its connection is open.
+ */
+import { checkServerIdentity, createServer, type SecureContext, type TLSSocket } from "node:tls";
+import type { RaftCluster } from "../../../config/node/cluster.ts";
+import { createAuthorities } from "../../../net/authorities.ts";
+import { receiveFrames, sendFrame } from "../../../net/frames.ts";
+import type { Message } from "../../../raft/types.ts";
+import { refuseAddress } from "../../../threads/claim.ts";
+import type { SubscriberFrame } from "../follow/frames.ts";
+import { SUBSCRIBERS_MAX, type SubscriberBoard } from "../publish/subscribers.ts";
+import { everySecond } from "../thread/pulse.ts";
+import {
+  createLink,
+  FRAME_MAX,
+  type Frame,
+  type Link,
+  type LinkOptions,
+  PROTOCOL,
+  SILENCE_MS,
+  watchSilence,
+} from "./link.ts";
+import type { ClusterServer } from "./servers.ts";
+
+/** More than servers and subscribers have, and few enough for strangers who never finish a handshake. */
+const CALLERS_MAX = 256 + SUBSCRIBERS_MAX;
+
+export interface Peers {
+  /** Sends a message to the server of that name, if it can be reached. */
+  send(name: string, message: Message): void;
+  /** Rejects if it cannot be reached, or says why not. */
+  ask(name: string, question: unknown): Promise<unknown>;
+  /** Asks all that can be reached; nobody waits for the answers. */
+  askAll(question: unknown): void;
+  /** Speaks to these servers from now on, and to no others. */
+  follow(servers: readonly ClusterServer[]): void;
+  /** What each server that can be reached has said about itself last. */
+  readonly statuses: ReadonlyMap<string, unknown>;
+  /** Of others: since when they can be reached, or cannot. Milliseconds of UNIX time. */
+  readonly since: ReadonlyMap<string, number>;
+  /** What is wrong with the certificates of servers that cannot be reached. */
+  readonly troubles: ReadonlyMap<string, string>;
+  /** Servers that do not take this one for one of theirs. */
+  readonly refusedBy: ReadonlySet<string>;
+  close(): Promise<void>;
+}
+
+export interface PeersOptions extends Pick<LinkOptions, "name" | "look" | "onTrouble"> {
+  readonly cluster: RaftCluster;
+  readonly onMessage: (message: Message) => void;
+  /** A server of the cluster has opened a connection. */
+  readonly onCall?: (name: string) => void;
+  /** The connection that counts of a server has ended: its process too, most likely. */
+  readonly onLeft: (name: string) => void;
+  /** Answers `question` of another server; what it throws is sent as the reason. */
+  readonly onQuestion: (name: string, question: unknown) => Promise<unknown>;
+  readonly onSubscriber: SubscriberBoard["add"];
+}
+
+/** What a server needs to take calls. */
+export type ListenerOptions = Omit<PeersOptions, "cluster" | "look" | "onTrouble"> & {
+  readonly cluster: Pick<RaftCluster, "listen">;
+};
+
+/** Rejects if the certificate cannot be used, or the address cannot be had. */
+export async function openPeers(options: PeersOptions): Promise<Peers> {
+  const { cluster, name } = options;
+  const authorities = createAuthorities();
+  const { ca, certificate, key } = cluster.files;
+  const context = () => {
+    const found = authorities(ca, certificate, key);
+    if (typeof found === "string") throw new Error(found);
+    return found;
+  };
+  context();
+  const statuses = new Map<string, unknown>();
+  const since = new Map<string, number>();
+  const refusedBy = new Set<string>();
+  const troubles = new Map<string, string>();
+  const links = new Map<string, Link>();
+  const onStatus = (of: string, status: unknown): void => {
+    if (statuses.has(of) !== (status !== null)) since.set(of, Date.now());
+    if (status === null) statuses.delete(of);
+    else {
+      statuses.set(of, status);
+      for (const known of [refusedBy, troubles]) known.delete(of);
+    }
+  };
+  const onRefused = (by: string): void => void refusedBy.add(by);
+  const onTrouble = (of: string, text: string): void => {
+    troubles.set(of, text);
+    options.onTrouble(of, text);
+  };
+  const onCall = (caller: string): void => {
+    links.get(caller)?.callNow();
+    options.onCall?.(caller);
+  };
+  const server = await listen(context, { ...options, onCall }, (caller) => links.has(caller));
+  const drop = (link: Link): void => {
+    links.delete(link.server.name);
+    link.close();
+    for (const known of [statuses, since, refusedBy, troubles]) known.delete(link.server.name);
+  };
+  const follow = (servers: readonly ClusterServer[]): void => {
+    const wanted = new Map(servers.map((one) => [one.name, one]));
+    wanted.delete(name);
+    for (const link of [...links.values()]) {
+      const next = wanted.get(link.server.name);
+      if (next === undefined || !isSameAddress(next, link.server)) drop(link);
+    }
+    for (const one of wanted.values()) {
+      if (links.has(one.name)) continue;
+      since.set(one.name, Date.now());
+      links.set(one.name, createLink(one, { ...options, context, onStatus, onRefused, onTrouble }));
+    }
+    server.dismissStrangers();
+  };
+  follow(cluster.servers);
+  return {
+    ...{ statuses, since, refusedBy, troubles, follow },
+    send: (to, message) => links.get(to)?.send(message),
+    ask: (to, question) =>
+      links.get(to)?.ask(question) ?? Promise.reject(new Error(`${to} is unknown`)),
+    askAll(question) {
+      for (const link of links.values()) link.ask(question).catch(() => {});
+    },
+    async close() {
+      for (const link of links.values()) link.close();
+      await server.close();
+    },
+  };
+}
+
+function isSameAddress({ address: a }: ClusterServer, { address: b }: ClusterServer): boolean {
+  return a.address === b.address && a.port === b.port;
+}
+
+export interface Listener {
+  /** Ends connections of servers that are known no more. */
+  dismissStrangers(): void;
+  close(): Promise<void>;
+}
+
+/** Takes calls of the others. */
+export async function listen(
+  context: () => SecureContext,
+  options: ListenerOptions,
+  isKnown: (name: string) => boolean,
+): Promise<Listener> {
+  const callers = new Map<string, TLSSocket>();
+  /** All connections, and whether each is silent. */
+  const sockets = new Map<TLSSocket, () => boolean>();
+  const server = createServer({
+    minVersion: "TLSv1.3",
+    handshakeTimeout: SILENCE_MS,
+    requestCert: true,
+    rejectUnauthorized: true,
+    // The only one that the server has: a certificate that was renewed counts for the next connection,
+    // and who does not say which server is meant gets none.
+    SNICallback: (_, done) => done(null, context()),
+  });
+  server.maxConnections = CALLERS_MAX;
+  server.on("tlsClientError", () => {});
+  server.on("secureConnection", (socket) => {
+    sockets.set(socket, watchSilence(socket));
+    socket.on("close", () => sockets.delete(socket));
+    receiveCalls(socket, options, callers, isKnown);
+  });
+  const stopLooking = everySecond(() => {
+    for (const [socket, isSilent] of sockets) if (isSilent()) socket.destroy();
+  });
+  const { address: host, port, family } = options.cluster.listen;
+  await new Promise<void>((resolve, reject) => {
+    server.once("error", reject);
+    server.listen({ host, port, ipv6Only: family === 6 && host !== "::" }, () => resolve());
+  }).catch((error) => refuseAddress({ host, port, family }, "TCP, node.cluster", error));
+  return {
+    dismissStrangers() {
+      for (const [caller, socket] of callers) if (!isKnown(caller)) dismiss(socket);
+    },
+    close: () =>
+      new Promise((resolve) => {
+        stopLooking();
+        server.close(() => resolve());
+        for (const socket of sockets.keys()) socket.destroy();
+      }),
+  };
+}
+
+function dismiss(socket: TLSSocket): void {
+  sendFrame(socket, { kind: "stranger" } satisfies Frame);
+  socket.end();
+}
+
+/** Takes what one server sends. `callers`: the latest connection of each. */
+function receiveCalls(
+  socket: TLSSocket,
+  { name, onMessage, onCall, onLeft, onQuestion, onSubscriber }: ListenerOptions,
+  callers: Map<string, TLSSocket>,
+  isKnown: (name: string) => boolean,
+): void {
+  let caller = "";
+  let subscriber: ReturnType<SubscriberBoard["add"]> = null;
+  socket.setNoDelay(true);
+  socket.on("error", () => {});
+  socket.on("close", () => {
+    if (callers.get(caller) !== socket) return;
+    callers.delete(caller);
+    onLeft(caller);
+  });
+  const greet = (frame: Extract<Frame, { kind: "hello" | "follow" }>): void => {
+    const isItself = checkServerIdentity(frame.name, socket.getPeerCertificate()) === undefined;
+    if (frame.protocol !== PROTOCOL || frame.name === name || !isItself) socket.destroy();
+    else if (frame.kind === "follow") {
+      subscriber = onSubscriber(socket, frame);
+      if (subscriber === null) socket.destroy();
+    } else if (!isKnown(frame.name)) dismiss(socket);
+    else {
+      caller = frame.name;
+      // C2.
+      callers.get(caller)?.destroy();
+      callers.set(caller, socket);
+      onCall?.(caller);
+    }
+  };
+  receiveFrames(socket, FRAME_MAX, (value) => {
+    const frame = value as Frame;
+    // Of a stranger that was told so.
+    if (!socket.writable) return;
+    if (typeof value !== "object" || value === null) {
+      socket.destroy();
+      return;
+    }
+    if (subscriber !== null) subscriber(value as SubscriberFrame);
+    else if (frame.kind === "hello" || frame.kind === "follow") greet(frame);
+    else if (caller === "") socket.destroy();
+    else if (frame.kind === "raft") onMessage(frame.message);
+    else if (frame.kind === "ask") void answer(socket, frame, onQuestion(caller, frame.question));
+  });
+}
+
+async function answer(
+  socket: TLSSocket,
+  { id }: Extract<Frame, { kind: "ask" }>,
+  work: Promise<unknown>,
+): Promise<void> {
+  let said: Frame;
+  try {
+    said = { kind: "answer", id, value: await work, error: "" };
+  } catch (error) {
+    said = { kind: "answer", id, value: null, error: (error as Error).message };
+  }
+  if (socket.writable) sendFrame(socket, said);
+}

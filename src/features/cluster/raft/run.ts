@@ -1,0 +1,329 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Connects the parts of the cluster thread: log, Raft core, connections, revisions, operators.
+ *
+ * The cluster has its own thread, because a leader that is late by a third of a second is replaced.
+ * DNS answers never wait for it: this thread writes files, and the server loads them as usual.
+ *
+ * Founding a cluster: the first server by name founds it, when all others are reachable and none of
+ * them has a log. Before they answer, the others have dropped all messages that the first server
+ * may have sent before a restart (C2 of peers.ts). So there is never a second cluster.
+ */
+import { join } from "node:path";
+import { decode } from "@msgpack/msgpack";
+import type { RaftCluster } from "../../../config/node/cluster.ts";
+import { lastIndex, membersOf, snapshotAt, termAt } from "../../../raft/log.ts";
+import { serverOf } from "../../../raft/members.ts";
+import { createRaft, leads } from "../../../raft/raft.ts";
+import type { Raft } from "../../../raft/state.ts";
+import type { Entry, Message, Timing } from "../../../raft/types.ts";
+import { type Command, finishedIndex } from "../../../revision/changes.ts";
+import type { FleetQuestion } from "../../../revision/documents.ts";
+import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
+import { createLog, type Log } from "../../../telemetry/log.ts";
+import type { RaftCommand, RaftData, RaftReport } from "../../../threads/messages.ts";
+import { type Publishing, publishAsLed } from "../publish/publishing.ts";
+import { type CatchUp, createCatchUp, createDrainFetcher, isBehind } from "../thread/catch-up.ts";
+import { createChangeService } from "../thread/changes.ts";
+import { createClusterClock, createPeerTime } from "../thread/clock.ts";
+import { createDisk, type Disk } from "../thread/disk.ts";
+import { createFigureBoard, type Figures } from "../thread/figures.ts";
+import {
+  ableToSave,
+  fleetDocument,
+  isOutsider,
+  type Known,
+  latestNumber,
+  rolloutOf,
+  type ServedNews,
+  withDifferences,
+} from "../thread/fleet-status.ts";
+import { createForcedAgreement, isAboutForced } from "../thread/forced.ts";
+import { createKnowledge } from "../thread/knowledge.ts";
+import { createNews, createTurns, type News } from "../thread/news.ts";
+import { listenToOperators } from "../thread/operators.ts";
+import { everySecond } from "../thread/pulse.ts";
+import { createRolloutService } from "../thread/rollout.ts";
+import { openStore, type Store } from "../thread/store.ts";
+import { createVantageBoard } from "../thread/vantages.ts";
+import { createDriver, type Driver } from "./driver.ts";
+import { resumePoint } from "./history.ts";
+import { installFrom } from "./install.ts";
+import { openLogFile } from "./log-file.ts";
+import { openLogOrigin } from "./log-origin.ts";
+import { changeServer, lookAtMembers } from "./membership.ts";
+import {
+  type Answering,
+  type AskPeer,
+  answerPeer,
+  leadershipOf,
+  type PeerQuestion,
+} from "./peer-questions.ts";
+import { openPeers, type Peers } from "./peers.ts";
+import { createSubmitter, type Submitter } from "./submit.ts";
+
+/**
+ * Milliseconds. `lan`: a silent leader is replaced in 0.4 s; one whose process has ended at once. A
+ * cluster at rest spends most of its time on heartbeats, so there are only two in `electionMs`.
+ */
+const TIMINGS: Readonly<Record<RaftCluster["profile"], Timing>> = {
+  lan: { electionMs: 300, spreadMs: 150, heartbeatMs: 150, snapshotMs: 30_000 },
+  wan: { electionMs: 1000, spreadMs: 1000, heartbeatMs: 150, snapshotMs: 60_000 },
+};
+
+const now = (): number => performance.now();
+
+/** Runs until told to stop. */
+export async function runRaft(
+  data: RaftData & { readonly cluster: RaftCluster },
+  post: (report: RaftReport) => void,
+  onCommand: (handle: (command: RaftCommand) => void) => void,
+): Promise<void> {
+  const { stateFolder } = data;
+  const log = createLog({ thread: "raft", level: data.logLevel });
+  const store = await openStore(stateFolder);
+  const savedAtStart = store.state.index;
+  const parts = await assemble(data, store, post, log);
+  const { board, driver, peers, changes, known, publishing, rollout } = parts;
+  const closeOperators = await listenToOperators(
+    join(stateFolder, CLUSTER_SOCKET_NAME),
+    async (question) => {
+      const asked = question as FleetQuestion;
+      if (asked.kind === "fleet") {
+        return withDifferences(await publishing.withSubscribers(() => fleetDocument(known())));
+      }
+      if (asked.kind === "rollout") return rollout.document(fleetDocument(known()).trouble);
+      if (isAboutForced(asked)) return parts.forced.answer(asked);
+      if (asked.kind === "move") return rollout.move(asked);
+      return asked.kind === "server"
+        ? changeServer(asked, changes, known())
+        : changes.answer(asked);
+    },
+  );
+  const look = (): void => {
+    const present = known();
+    peers.follow(parts.connected(present));
+    parts.lookAtHistory(present);
+    resumeIfLost(driver, present, savedAtStart, log);
+    lookAtMembers(driver, present, now());
+    const figures = figuresOf(driver, present, rollout.withdrawn());
+    board.write({ ...figures, subscribers: publishing.count() });
+    parts.vantages.look();
+    parts.forced.look(driver.raft.leader !== "");
+    rollout.look();
+    if (present.diskTrouble) parts.fetchDrains(present).catch(() => {});
+  };
+  const stopLooking = everySecond(look);
+  post({ kind: "ready", figures: board.shared });
+  await new Promise<void>((resolve) => {
+    onCommand((command) => {
+      if (command.kind === "stop") resolve();
+      else if (command.kind === "vantage") parts.vantages.change(command.report);
+      else if (command.kind === "beliefs") publishing.change(command.beliefs);
+      else if (command.kind === "loaded" || command.kind === "serving") parts.onServed(command);
+      else rollout.take(command);
+    });
+  });
+  stopLooking();
+  publishing.close();
+  await closeOperators();
+  const others = [...known().statuses.values()].map(({ id }) => id);
+  const next = membersOf(driver.raft.log).voters.find((id) => others.includes(id)) ?? null;
+  await driver.stop(next, parts.disk.close);
+  await peers.close();
+}
+
+/** Makes all parts of the thread; from then on it takes part. */
+async function assemble(
+  data: Parameters<typeof runRaft>[0],
+  store: Store,
+  post: (report: RaftReport) => void,
+  log: Log,
+) {
+  const { name, cluster } = data;
+  const { state } = store;
+  const board = createFigureBoard();
+  const disk = createDisk(log);
+  const { file, origin, raft } = await openRaft(data, state.index, board.synced, disk);
+  const catchUp = createCatchUp(raft);
+  let peers: Peers | null = null;
+  const present = () => ({ peers, vantage: vantages.own(), stage: rollout.own() });
+  const knowledge = createKnowledge({ name, cluster, state, raft, origin, log, disk, present });
+  const { known, own, passes } = knowledge;
+  const { files } = cluster;
+  const peerTime = createPeerTime(name, known, () => peers);
+  const clock = createClusterClock(peerTime, post, log);
+  const publishing = publishAsLed({ name, files, store, raft, log, clock, peers: () => peers });
+  const news = createNews(store, publishing.announce(post), post);
+  const inTurn = createTurns();
+  await news.begin(true);
+  const later = Promise.withResolvers<Peers>();
+  const driver = createDriver({
+    ...{ raft, log: file, now, fail },
+    onLate: board.late,
+    isPaused: () => disk.trouble() !== "",
+    send: (message) => passes(message) && peers?.send(serverOf(message.to), message),
+    finished: (applied) => finishedIndex(state, applied),
+    apply: (entry) =>
+      inTurn(() => applyEntry(entry, { store, raft, news, submitter, disk, catchUp })),
+  });
+  const ask: AskPeer = async (to, question) => (await later.promise).ask(to, question);
+  const askAll = (question: PeerQuestion): void => peers?.askAll(question);
+  const vantages = openVantages(known, askAll, post);
+  const submitter = createSubmitter(leadershipOf(name, driver, ask, known));
+  const changes = createChangeService(store, submitter, cluster.rollout);
+  const forced = createForcedAgreement(data, submitter, { store, clock, news, log, known, raft });
+  const rollout = createRolloutService({
+    ...{ name, state, log, now, tell: post, submit: changes.moveRollout },
+    ...{ confirmed: submitter.confirmed, statuses: () => ableToSave(known().statuses) },
+    decides: () => leads(raft),
+  });
+  const install = async (message: Message): Promise<void> => {
+    const from = (question: unknown) => ask(serverOf(message.from), question as PeerQuestion);
+    await inTurn(() => disk.persist(() => installFrom(from, store).then(news.all)));
+    driver.step(message);
+  };
+  // A cluster of one elects itself without a message.
+  resumeIfLost(driver, known(), state.index, log);
+  const answering = { driver, store, vantages, known, own, publishing };
+  const connecting = { knowledge, publishing, install, log, catchUp, disk, news };
+  peers = await connect(data, answering, connecting);
+  peers.follow(knowledge.connected());
+  later.resolve(peers);
+  const onServed = (served: ServedNews): void => {
+    knowledge.take(served);
+    if (served.kind === "loaded") void inTurn(() => news.loaded(served));
+  };
+  const fetchDrains = createDrainFetcher(ask, post, rollout.unload);
+  const made = { driver, peers, changes, vantages, publishing, rollout, forced };
+  return { ...knowledge, board, disk, fetchDrains, ...made, onServed };
+}
+
+interface Connecting {
+  readonly knowledge: ReturnType<typeof createKnowledge>;
+  readonly publishing: Publishing;
+  /** Takes the state of the server that has sent this snapshot. */
+  readonly install: (message: Message) => Promise<void>;
+  readonly log: Log;
+  readonly catchUp: CatchUp;
+  readonly disk: Disk;
+  readonly news: News;
+}
+
+/** Listens to the other servers and to subscribers. */
+function connect(
+  { name, cluster }: Parameters<typeof runRaft>[0],
+  answering: Answering,
+  { knowledge, publishing, install, log, catchUp, disk, news }: Connecting,
+): Promise<Peers> {
+  const { driver } = answering;
+  return openPeers({
+    ...{ name, cluster, onCall: driver.called, onLeft: driver.left },
+    look: { kind: "status" } satisfies PeerQuestion,
+    onMessage: (message) => {
+      // Others are for an earlier life of this server.
+      if (message.to !== driver.raft.id || !knowledge.passes(message)) return;
+      catchUp.hear(message);
+      if (message.kind !== "snapshot") driver.step(message);
+      else if (disk.trouble() === "")
+        install(message).catch((error) => log.warn(`no state from ${message.from}: ${error}`));
+    },
+    onQuestion: (from, question) => answerPeer(from, question as PeerQuestion, answering),
+    onSubscriber: (socket, hello) => {
+      const isCurrent = knowledge.belongs() && !news.isHeld() && !isBehind(knowledge.known());
+      return isCurrent ? publishing.add(socket, hello) : null;
+    },
+    onTrouble: (to, text) => log.error(`no connection to ${to}: ${text}`),
+  });
+}
+
+/** The core, as the log on disk has left it. */
+async function openRaft(
+  { name, cluster, stateFolder }: Parameters<typeof runRaft>[0],
+  applied: number,
+  onSync: (ms: number) => void,
+  disk: Disk,
+) {
+  const folder = join(stateFolder, "cluster/log");
+  const origin = openLogOrigin(folder);
+  const file = await openLogFile(folder, onSync, origin.suspect, disk.persist);
+  const { incarnation, ...kept } = file.content;
+  const id = `${name}/${incarnation}`;
+  const timing = TIMINGS[cluster.profile];
+  const raft = createRaft({ id, timing, random: Math.random, ...kept, now: now() });
+  // Entries are applied after they are written. An empty log has a new id, which has confirmed nothing.
+  if (lastIndex(raft.log) > 0 && lastIndex(raft.log) < applied) origin.suspect();
+  return { file, origin, raft };
+}
+
+/** H4 of history.ts. */
+function resumeIfLost(driver: Driver, known: Known, savedAtStart: number, log: Log): void {
+  const snapshot = isOutsider(known) ? null : resumePoint(known, savedAtStart);
+  if (snapshot === null) return;
+  log.warn("no server has the lost end of the log; it goes on with the saved revisions");
+  driver.resumeAt(snapshot);
+}
+
+/** What the servers find out about endpoints. */
+function openVantages(
+  known: () => Known,
+  askAll: (question: PeerQuestion) => void,
+  post: (report: RaftReport) => void,
+) {
+  return createVantageBoard({
+    count: () => known().servers.length,
+    statuses: () => known().statuses,
+    sendAll: (report) => askAll({ kind: "vantage", report }),
+    tell: (vantages) => post({ kind: "vantages", vantages }),
+  });
+}
+
+/** Carries out an entry of the log that is agreed on. */
+async function applyEntry(entry: Entry, applying: Applying): Promise<void> {
+  const { store, raft, news, submitter, disk, catchUp } = applying;
+  const command = entry.kind === "data" ? (decode(entry.data) as Command) : null;
+  // A snapshot may have replaced the log meanwhile; then the state is beyond this entry.
+  const isInLog = termAt(raft.log, entry.index) === entry.term;
+  const snapshot = isInLog ? snapshotAt(raft.log, entry.index) : null;
+  const outcome =
+    command === null ? null : await store.apply(entry.index, command, snapshot, disk.persist);
+  await disk.persist(() => news.after(outcome, catchUp.isLast(entry)));
+  if (outcome !== null) submitter.settle(outcome);
+}
+
+interface Applying {
+  readonly store: Store;
+  readonly raft: Raft;
+  readonly news: News;
+  readonly submitter: Submitter;
+  readonly disk: Disk;
+  readonly catchUp: CatchUp;
+}
+
+function figuresOf(
+  driver: Driver,
+  { servers, raft, state, own, statuses }: Known,
+  withdrawn: number,
+): Partial<Figures> {
+  return {
+    isLeader: raft.role === "leader" ? 1 : 0,
+    hasLeader: raft.leader === "" ? 0 : 1,
+    term: raft.term,
+    commit: raft.commit,
+    applied: driver.applied(),
+    leaderChanges: driver.leaderChanges(),
+    servers: servers.length,
+    reachable: 1 + statuses.size,
+    revision: latestNumber(state, statuses),
+    inForce: own.revision,
+    rolloutShare: (rolloutOf(state)?.percent ?? 0) / 100,
+    withdrawn,
+  };
+}
+
+/** Ends this thread, which begins again with what is on disk (D3 of log-file.ts). */
+function fail(error: unknown): void {
+  setImmediate(() => {
+    throw error;
+  });
+}

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Agreement by the log of the servers: the leader makes the entries, whoever that is. */
+import { setTimeout as pause } from "node:timers/promises";
+import { encode } from "@msgpack/msgpack";
+import {
+  type Command,
+  currentNumber,
+  type FleetState,
+  type Outcome,
+} from "../../../revision/changes.ts";
+import type { Agreement } from "../thread/agreement.ts";
+
+/** Commands that are sent at once. */
+const PARTS_AT_ONCE = 16;
+/** The longest that a change waits for a leader, and for its result. Milliseconds. */
+const LEADER_WAIT_MS = 5000;
+const RESULT_WAIT_MS = 15_000;
+/** After this a change is sent again: its leader may have lost its place. */
+const RESEND_MS = 4000;
+const LOOK_MS = 20;
+
+/** How changes reach the leader, which may be this server. */
+export interface Leadership {
+  /** "" while there is none that a majority follows. */
+  leader(): string;
+  /** False if that server does not lead any more, or has more than the state with the index `base`. */
+  propose(leader: string, data: readonly Uint8Array[], base?: number): Promise<boolean>;
+  /** What this server has applied. */
+  state(): Pick<FleetState, "index" | "revisions">;
+  /** Resolves when everything is applied that was committed before; false if nobody can tell. */
+  catchUp(leader: string): Promise<boolean>;
+  /** Why there is no leader, for people. */
+  trouble(): string;
+}
+
+export interface Submitter extends Agreement {
+  /** What came of an entry. */
+  settle(outcome: Outcome): void;
+}
+
+export function createSubmitter(leadership: Leadership): Submitter {
+  const waiting = new Map<string, (outcome: Outcome) => void>();
+
+  /** The leader, after a majority has confirmed it and this server has all that was committed before. */
+  const confirmed = async (): Promise<string> => {
+    const until = performance.now() + LEADER_WAIT_MS;
+    do {
+      const leader = leadership.leader();
+      if (leader !== "" && (await leadership.catchUp(leader))) return leader;
+      await pause(LOOK_MS);
+    } while (performance.now() < until);
+    throw new Error(leadership.trouble());
+  };
+
+  /** Has these entries made; gives what came of the last one, which has this request. */
+  const submit: Agreement["submit"] = async (commands, request, base) => {
+    const until = performance.now() + RESULT_WAIT_MS;
+    let isSent = false;
+    try {
+      while (performance.now() < until) {
+        const outcome = new Promise<Outcome>((resolve) => waiting.set(request, resolve));
+        const leader = await confirmed();
+        const state = leadership.state();
+        if (base !== undefined && base !== state.index) {
+          // The change in between may be this one.
+          const conflict = { kind: "conflict", request, current: currentNumber(state) } as const;
+          return await Promise.race([outcome, conflict]);
+        }
+        isSent = true;
+        if (!(await sendAll(leadership, leader, commands, base))) continue;
+        const found = await Promise.race([outcome, pause(RESEND_MS, null)]);
+        if (found !== null && found.kind !== "incomplete") return found;
+      }
+    } catch (error) {
+      if (!isSent) throw error;
+    } finally {
+      waiting.delete(request);
+    }
+    // A1.
+    throw new Error(
+      "the change was sent, but no majority has confirmed it: it may still be made. Look at `azimuth history` before you repeat it",
+    );
+  };
+
+  return {
+    confirmed,
+    submit,
+    settle(outcome: Outcome): void {
+      const { request } = "revision" in outcome ? outcome.revision : outcome;
+      waiting.get(request)?.(outcome);
+    },
+  };
+}
+
+/** False if the leader has lost its place, or cannot be reached any more. */
+async function sendAll(
+  leadership: Leadership,
+  leader: string,
+  commands: readonly Command[],
+  base: number | undefined,
+): Promise<boolean> {
+  for (let at = 0; at < commands.length; at += PARTS_AT_ONCE) {
+    const some = commands.slice(at, at + PARTS_AT_ONCE).map((one) => encode(one));
+    const isTaken = await leadership.propose(leader, some, base).catch(() => false);
+    if (isTaken) continue;
+    await pause(LOOK_MS);
+    return false;
+  }
+  return true;
+}

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Sends cluster commands over the API of a server on another machine, instead of the cluster's
+ * local socket.
+ */
+import { hash } from "node:crypto";
+import { setTimeout as pause } from "node:timers/promises";
+import { PART_MAX } from "../../revision/changes.ts";
+import {
+  type ChangeResult,
+  type FleetQuestion,
+  type FleetReply,
+  type HistoryRow,
+  type RevisionDocument,
+  type RevisionFiles,
+} from "../../revision/documents.ts";
+import type { FileDigest, Revision } from "../../revision/revision.ts";
+import type { Readers } from "../../terminal/actions.ts";
+import {
+  askRemote,
+  type Method,
+  type RemoteServer,
+  type ServerReply,
+} from "../../terminal/client.ts";
+
+type Ask = (
+  method: Method,
+  path: string,
+  body?: object,
+  headers?: Readonly<Record<string, string>>,
+) => Promise<ServerReply>;
+
+/** A server that gets too many requests wants some time. Milliseconds. */
+const AGAIN_MS = 1000;
+const TRIES = 10;
+
+export async function askFleetRemote(
+  server: RemoteServer,
+  question: FleetQuestion,
+  readers: Readers,
+): Promise<FleetReply> {
+  const user = "author" in question ? question.author : "";
+  const ask: Ask = async (method, path, body, headers) => {
+    for (let left = TRIES; ; left -= 1) {
+      const said = await askRemote(server, method, path, user, body, headers);
+      if (said.kind !== "problem" || said.status !== 429 || left === 0) return said;
+      await pause(AGAIN_MS);
+    }
+  };
+  try {
+    return { kind: "answer", value: await answer(ask, question, readers) };
+  } catch (error) {
+    if (error instanceof Refused) return error.reply;
+    throw error;
+  }
+}
+
+/** What ends a question that takes several requests. */
+class Refused extends Error {
+  readonly reply: FleetReply;
+  constructor(reply: FleetReply) {
+    super();
+    this.reply = reply;
+  }
+}
+
+async function answer(ask: Ask, question: FleetQuestion, readers: Readers): Promise<unknown> {
+  switch (question.kind) {
+    case "fleet":
+      return read(await ask("GET", "/api/v1/fleet"), readers.fleet);
+    case "history": {
+      const revisions = read(await ask("GET", "/api/v1/revisions"), readers.revisions);
+      return revisions.map(historyRowOf);
+    }
+    case "rollout":
+      return read(await ask("GET", "/api/v1/rollout"), readers.rollout);
+    case "move": {
+      const { percent, after, author, reason } = question;
+      const wish = { author, reason, ...(percent && { percent }), ...(after && { after }) };
+      const said =
+        percent === 0
+          ? await ask("DELETE", `/api/v1/rollout?${new URLSearchParams({ author, reason })}`)
+          : await ask("POST", "/api/v1/rollout", wish);
+      return read(said, readers.rollout);
+    }
+    case "files": {
+      const path = `/api/v1/revisions/${question.revision ?? "latest"}`;
+      return filesOf(read(await ask("GET", path), readers.revision));
+    }
+    case "content":
+      return Promise.all(question.digests.map((digest) => fetchFile(ask, digest, readers)));
+    case "change":
+      for (const octets of question.contents) await sendFile(ask, octets);
+      return change(ask, question, readers);
+    case "server": {
+      const { name, address, author, removed } = question;
+      const path = `/api/v1/fleet/${encodeURIComponent(name)}`;
+      const said = removed
+        ? await ask("DELETE", `${path}?${new URLSearchParams({ author })}`)
+        : await ask("PUT", path, { address, author });
+      read(said, readers.condition);
+      return { kind: "done" };
+    }
+    case "piece":
+    case "keep":
+      throw new TypeError("files are asked for as a whole");
+  }
+}
+
+function read<T>(said: ServerReply, reader: (value: unknown) => T | null): T {
+  if (said.kind === "unreachable") {
+    throw new Refused({ kind: "unreachable", detail: `no server answers: ${said.reason}` });
+  }
+  if (said.kind === "problem") {
+    const detail = [said.detail, ...said.reasons].join("\n  ");
+    throw new Refused({ kind: "refused", detail });
+  }
+  const document = reader(said.document);
+  if (document !== null) return document;
+  throw new Refused({ kind: "refused", detail: "the server has another version" });
+}
+
+function revisionOf({ number, at, author, reason }: RevisionDocument): Revision {
+  return { number, atMs: Date.parse(at ?? ""), author, reason, request: "", tree: "" };
+}
+
+function historyRowOf(document: RevisionDocument): HistoryRow {
+  return { ...revisionOf(document), rollout: document.rollout };
+}
+
+function filesOf(document: RevisionDocument): RevisionFiles {
+  const files = (document.files ?? []).map(({ path, digest }) => [path, digest] as const);
+  return { revision: document.number === 0 ? null : revisionOf(document), files };
+}
+
+async function fetchFile(ask: Ask, digest: FileDigest, readers: Readers): Promise<Uint8Array> {
+  let octets = new Uint8Array(0);
+  for (let offset = 0; offset === 0 || offset < octets.length; offset += PART_MAX) {
+    const said = await ask("GET", `/api/v1/revisions/files/${digest}?offset=${offset}`);
+    const { size, data } = read(said, readers.filePart);
+    if (offset === 0) octets = new Uint8Array(size);
+    octets.set(Buffer.from(data, "base64"), offset);
+  }
+  return octets;
+}
+
+async function sendFile(ask: Ask, octets: Uint8Array): Promise<void> {
+  const path = `/api/v1/revisions/files/${hash("sha256", octets)}`;
+  const size = octets.length;
+  for (let offset = 0; offset === 0 || offset < size; offset += PART_MAX) {
+    const data = Buffer.from(octets.subarray(offset, offset + PART_MAX)).toString("base64");
+    read(await ask("PUT", path, { size, offset, data }), (done) => done);
+  }
+}
+
+async function change(
+  ask: Ask,
+  { base, author, reason, files, staged }: Extract<FleetQuestion, { readonly kind: "change" }>,
+  readers: Readers,
+): Promise<ChangeResult> {
+  const rows = files.map(([path, digest]) => ({ path, digest }));
+  const body = { author, reason, files: rows, ...(staged && { staged }) };
+  const said = await ask("POST", "/api/v1/revisions", body, { "if-match": `"${base}"` });
+  if (said.kind === "problem" && said.status === 412) {
+    const latest = read(await ask("GET", "/api/v1/revisions/latest"), readers.revision);
+    return { kind: "conflict", current: latest.number };
+  }
+  return { kind: "accepted", revision: revisionOf(read(said, readers.revision)) };
+}

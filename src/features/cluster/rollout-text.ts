@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A rollout as text for people. */
+import type { RolloutDocument } from "../../revision/documents.ts";
+import { type Cell, cell, paint, printable, tableText } from "../../terminal/table.ts";
+import { timeText } from "./text.ts";
+
+/** What clients get of a revision that changes no policy. */
+export const NOT_STAGED =
+  "It changes no steering, so it makes no difference before it is in force for all clients.";
+const POLICIES_SHOWN = 5;
+
+export function rolloutText(rollout: RolloutDocument, colour: boolean): string {
+  const { revision, percent } = rollout;
+  if (revision === 0) return "No revision was rolled out in stages yet.\n";
+  if (percent === 100 || percent === 0) {
+    const what = percent === 0 ? "was withdrawn" : "is in force for all clients";
+    const line = `Revision ${revision} ${what}${momentText(rollout, percent === 0 ? "at" : "since")}.`;
+    const late = rollout.obstacles.map((one) => `Waits: ${printable(one)}\n`).join("");
+    return `${paint(printable(line), percent === 0 ? "bad" : "good", colour)}\n${late}`;
+  }
+  const lines = [
+    `Revision ${revision} is in force for ${percent} % of the clients${momentText(rollout, "since")}.`,
+    ...changesText(rollout),
+    nextText(rollout),
+    ...rollout.obstacles.map((one) => `Waits: ${one}`),
+  ];
+  return `${lines.map((line) => `${printable(line)}\n`).join("")}${serversText(rollout, colour)}`;
+}
+
+/** A change that is not steering is tried by nobody before it is in force: an operator has to know. */
+function changesText({ policies }: RolloutDocument): readonly string[] {
+  if (policies === undefined) return [];
+  if (policies.length === 0) return [NOT_STAGED];
+  const more =
+    policies.length > POLICIES_SHOWN ? ` and ${policies.length - POLICIES_SHOWN} more` : "";
+  return [`Policies that it changes: ${policies.slice(0, POLICIES_SHOWN).join(", ")}${more}.`];
+}
+
+/** ` since 2026-12-20 09:10:11Z, by ada: reason`. */
+function momentText({ since, movedBy, why }: RolloutDocument, word: "at" | "since"): string {
+  const time = since === null ? "" : ` ${word} ${timeText(since)}`;
+  return `${time}${movedBy === "" ? "" : `, by ${movedBy}`}${why === "" ? "" : `: ${why}`}`;
+}
+
+/** The command names the share that its reader sees, so it skips no stage if somebody else was faster. */
+function nextText({ next, percent: now }: RolloutDocument): string {
+  const command = `\`azimuth rollout promote --after ${now}\``;
+  if (next === null) return `It stays so until ${command}.`;
+  const { percent, inSecs } = next;
+  const share = percent === 100 ? "All clients" : `${percent} %`;
+  const wait =
+    inSecs === 0
+      ? "as soon as nothing stands in the way"
+      : `in ${durationText(inSecs)} at the earliest`;
+  return `${share} get it ${wait}, or now by ${command}.`;
+}
+
+function serversText({ servers }: RolloutDocument, colour: boolean): string {
+  const rows = servers.flatMap(({ name, percent, guards }): Cell[][] => {
+    const about = [cell(name, "bold"), cell(`${percent} %`)];
+    if (guards.length === 0) return [[...about, cell(""), cell("")]];
+    return guards.map(({ guard, holds, text }, i) => [
+      ...(i === 0 ? about : [cell(""), cell("")]),
+      cell(guard, holds ? "good" : "bad"),
+      cell(text),
+    ]);
+  });
+  const columns = [
+    { heading: "SERVER" },
+    { heading: "CLIENTS", right: true } as const,
+    ...[{ heading: "GUARD" }, { heading: "MEASURED" }],
+  ];
+  return tableText(columns, rows, colour);
+}
+
+/** `1h 5m`, `40s`: the two largest units. */
+function durationText(secs: number): string {
+  const parts = [
+    [Math.floor(secs / 86_400), "d"],
+    [Math.floor(secs / 3600) % 24, "h"],
+    [Math.floor(secs / 60) % 60, "m"],
+    [secs % 60, "s"],
+  ] as const;
+  const first = parts.findIndex(([count]) => count > 0);
+  const shown = parts.slice(first, first + 2).filter(([count]) => count > 0);
+  return shown.map(([count, unit]) => `${count}${unit}`).join(" ");
+}

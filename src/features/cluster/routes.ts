@@ -1,0 +1,368 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The cluster over HTTP: its servers, and the revisions of the configuration that they share.
+ *
+ * A revision names its files by digest. Files that the servers do not have yet are sent first, in
+ * parts, since a request is small and a zone may be large. The number of the latest revision is its
+ * ETag: with `If-Match` a new one is created only if there is no later one (RFC 9110 §13.1.1).
+ */
+import * as z from "zod";
+import { AUTHOR_MAX, isPlainText, REASON_MAX } from "../../control/forced-order.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { list, noQuery, one, type RouteRow, route } from "../../http/route.ts";
+import type { ControlView } from "../../http/view.ts";
+import { idField } from "../../resource/fields.ts";
+import { CHANGE_SIZE_MAX } from "../../revision/changes.ts";
+import type {
+  ChangeResult,
+  FilePart,
+  FleetAnswers,
+  FleetQuestion,
+  FleetReply,
+  HistoryRow,
+  MoveWish,
+  RevisionDocument,
+  RevisionFiles,
+} from "../../revision/documents.ts";
+import { busyText, STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../../revision/rollout.ts";
+
+const digest = z.string().regex(/^[0-9a-f]{64}$/, "is not a SHA-256 digest in hexadecimal");
+const author = z
+  .string()
+  .max(AUTHOR_MAX)
+  .refine(isPlainText, "has control characters")
+  .default("")
+  .describe("Name of the person or program that makes the change.");
+
+const serverBody = z.strictObject({
+  address: z
+    .string()
+    .max(64)
+    .default("")
+    .describe("Address and port where the others reach it. Without it, the one that it had."),
+  author,
+});
+
+const reason = z
+  .string()
+  .max(REASON_MAX)
+  .refine(isPlainText, "has control characters")
+  .default("")
+  .describe("Reason, which the history shows.");
+
+const stagedBody = z
+  .strictObject({
+    stages: z
+      .array(z.int().min(1).max(100))
+      .refine((stages) => stagesTrouble(stages) === "", STAGES_WANTED)
+      .optional()
+      .describe("Percentages of the clients in ascending order, such as `[5, 30, 100]`."),
+    stageSecs: z.int().min(1).max(STAGE_SECS_MAX).optional().describe("Seconds for each stage."),
+    force: z.boolean().optional().describe("Go on even if steered names lose addresses."),
+  })
+  .describe(
+    "Roll the revision out in stages. What is not given is in `node.cluster.rollout` of the server.",
+  );
+
+const moveBody = z.strictObject({
+  author,
+  reason,
+  percent: z
+    .int()
+    .min(1)
+    .max(100)
+    .optional()
+    .describe("Percentage of the clients. Without it, the next stage."),
+  after: z
+    .int()
+    .min(1)
+    .max(99)
+    .optional()
+    .describe(
+      "Percentage of the clients that you have seen. If another one has the revision now, nothing changes, and the status is 422.",
+    ),
+});
+
+const revisionBody = z.strictObject({
+  author,
+  reason,
+  staged: stagedBody.optional(),
+  files: z
+    .array(z.strictObject({ path: z.string().min(1).max(4096), digest }))
+    .min(1)
+    .describe("All files of the revision, `azimuth.yaml` among them."),
+});
+
+const partBody = z.strictObject({
+  size: z.int().min(0).max(CHANGE_SIZE_MAX).describe("Bytes of the whole file."),
+  offset: z.int().min(0).describe("Bytes before this part; the parts are sent in order."),
+  data: z.base64("is not base64").describe("The part in base64."),
+});
+
+const offsetQuery = z.strictObject({
+  offset: z.coerce.number().int().min(0).default(0).describe("Bytes before the part."),
+});
+
+const noCluster = one("Problem", "This server has no cluster, or there is no such thing.", 404);
+const noMajority = one("Problem", "No majority of the servers can be reached, see `detail`.", 503);
+const refused = one("Problem", "The request was refused, see `detail`.", 422);
+const serverParam = { server: "Name of the server." };
+const fileParam = { digest: "SHA-256 of the file, in hexadecimal." };
+
+const stagedRoutes: readonly RouteRow[] = [
+  route({
+    id: "getRollout",
+    method: "GET",
+    role: "read",
+    path: "/api/v1/rollout",
+    doc: "The revision that is rolled out in stages, or else the last one that was.",
+    query: noQuery,
+    replies: [one("Rollout", "The rollout; revision 0 if there was none."), noCluster],
+    handle: (view) => answer(view, { kind: "rollout" }, jsonReply),
+  }),
+  route({
+    id: "promoteRollout",
+    method: "POST",
+    role: "admin",
+    path: "/api/v1/rollout",
+    doc: "Gives the revision to more clients. At 100 percent it is in force.",
+    query: noQuery,
+    body: moveBody,
+    replies: [one("Rollout", "The servers have agreed."), noCluster, refused],
+    handle: (view, _, { caller }, { percent = null, ...given }) =>
+      moveRollout(view, caller, { percent, ...given }),
+  }),
+  route({
+    id: "abortRollout",
+    method: "DELETE",
+    role: "admin",
+    path: "/api/v1/rollout",
+    doc: "Withdraws the revision: all clients get the one in force.",
+    query: z.strictObject({ author, reason }),
+    replies: [one("Rollout", "The servers have agreed."), noCluster, refused],
+    handle: (view, given, { caller }) => moveRollout(view, caller, { percent: 0, ...given }),
+  }),
+];
+
+export const fleetRoutes: readonly RouteRow[] = [
+  route({
+    id: "getFleet",
+    method: "GET",
+    role: "read",
+    path: "/api/v1/fleet",
+    doc: "The servers of the cluster, as this one sees them.",
+    query: noQuery,
+    replies: [one("Fleet", "The servers."), noCluster, noMajority],
+    handle: (view) => answer(view, { kind: "fleet" }, jsonReply),
+  }),
+  route({
+    id: "addServer",
+    method: "PUT",
+    role: "admin",
+    path: "/api/v1/fleet/:server",
+    doc: "Takes a server into the cluster, or gives it another address.",
+    params: serverParam,
+    query: noQuery,
+    body: serverBody,
+    replies: [one("Condition", "The servers have agreed."), noCluster, refused],
+    handle: (view, _, { params, caller }, { address, ...given }) =>
+      changeServer(view, params["server"]!, {
+        address,
+        removed: false,
+        author: authorOf(given.author, caller),
+      }),
+  }),
+  route({
+    id: "removeServer",
+    method: "DELETE",
+    role: "admin",
+    path: "/api/v1/fleet/:server",
+    doc: "Removes a server from the cluster. It goes on answering with its last revision.",
+    params: serverParam,
+    query: z.strictObject({ author }),
+    replies: [one("Condition", "The servers have agreed."), noCluster, refused],
+    handle: (view, query, { params, caller }) =>
+      changeServer(view, params["server"]!, {
+        address: "",
+        removed: true,
+        author: authorOf(query.author, caller),
+      }),
+  }),
+  route({
+    id: "listRevisions",
+    method: "GET",
+    role: "read",
+    path: "/api/v1/revisions",
+    doc: "Revisions of the shared configuration, the latest last.",
+    query: noQuery,
+    replies: [list("Revision", "The revisions."), noCluster],
+    handle: (view) =>
+      answer(view, { kind: "history" }, (revisions) => jsonReply(revisions.map(revisionOf))),
+  }),
+  route({
+    id: "createRevision",
+    tagOf: "own",
+    method: "POST",
+    role: "admin",
+    path: "/api/v1/revisions",
+    doc: "Makes a new revision. The reply is sent when a majority of the servers has it.",
+    query: noQuery,
+    body: revisionBody,
+    replies: [
+      one("Revision", "The new revision."),
+      noCluster,
+      one("Problem", "Another revision is being rolled out, see `detail`.", 409),
+      one("Problem", "There is a later revision than that of `If-Match`.", 412),
+      noMajority,
+    ],
+    handle: createRevision,
+  }),
+  route({
+    id: "getRevision",
+    method: "GET",
+    role: "read",
+    path: "/api/v1/revisions/:revision",
+    doc: "One revision with the digests of its files. `latest` is confirmed by a majority of the servers.",
+    params: { revision: "Number of the revision, or `latest`." },
+    query: noQuery,
+    replies: [
+      one(
+        "Revision",
+        "The revision; number 0 if there is none yet. The header ETag has its number.",
+      ),
+      noCluster,
+      noMajority,
+    ],
+    handle(view, _, { params }) {
+      const text = params["revision"]!;
+      if (text !== "latest" && !/^[1-9]\d{0,8}$/.test(text)) {
+        return fieldReply("revision", `${JSON.stringify(text)} is no number of a revision.`);
+      }
+      const revision = text === "latest" ? null : Number(text);
+      return answer(view, { kind: "files", revision }, filesReply, revision === null ? 503 : 404);
+    },
+  }),
+  route({
+    id: "getFile",
+    method: "GET",
+    role: "admin",
+    path: "/api/v1/revisions/files/:digest",
+    doc: "A part of a file that a revision has.",
+    params: fileParam,
+    query: offsetQuery,
+    replies: [one("FilePart", "The part."), noCluster],
+    handle: (view, { offset }, { params }) =>
+      digest.safeParse(params["digest"]).success
+        ? answer(view, { kind: "piece", digest: params["digest"]!, offset }, partReply, 404)
+        : fieldReply("digest", "It is not a SHA-256 digest in hexadecimal."),
+  }),
+  route({
+    id: "putFile",
+    method: "PUT",
+    role: "admin",
+    path: "/api/v1/revisions/files/:digest",
+    doc: "Sends a part of a file for the next revision.",
+    params: fileParam,
+    query: noQuery,
+    body: partBody,
+    replies: [one("Condition", "The server has the part."), noCluster, refused],
+    handle(view, _, { params }, { data, ...part }) {
+      if (!digest.safeParse(params["digest"]).success) {
+        return fieldReply("digest", "It is not a SHA-256 digest in hexadecimal.");
+      }
+      const octets = Uint8Array.from(Buffer.from(data, "base64"));
+      const question = { kind: "keep", digest: params["digest"]!, ...part, data: octets } as const;
+      return answer(view, question, doneReply, 422);
+    },
+  }),
+  ...stagedRoutes,
+];
+
+/** What the cluster says, as a reply; `status` of what it refuses. */
+async function answer<K extends FleetQuestion["kind"]>(
+  view: ControlView,
+  question: Extract<FleetQuestion, { readonly kind: K }>,
+  reply: (value: FleetAnswers[K]) => Reply,
+  status = 503,
+): Promise<Reply> {
+  const said: FleetReply = await view.fleet(question);
+  if (said.kind === "answer") return reply(said.value as FleetAnswers[K]);
+  return problemReply(said.kind === "refused" ? status : 404, `${said.detail}.`);
+}
+
+const doneReply = (): Reply => jsonReply({ ok: true, reasons: [] });
+
+/** What a client says of itself is beside what it has proved. */
+function authorOf(said: string, caller: string): string {
+  if (caller === "") return said;
+  return said === "" ? caller : `${said} (${caller})`;
+}
+
+function changeServer(
+  view: ControlView,
+  name: string,
+  wish: { readonly address: string; readonly removed: boolean; readonly author: string },
+): Reply | Promise<Reply> {
+  if (!idField.safeParse(name).success) {
+    return fieldReply("server", `${JSON.stringify(name)} is no name of a server.`);
+  }
+  return answer(view, { kind: "server", name, ...wish }, doneReply, 422);
+}
+
+function moveRollout(view: ControlView, caller: string, wish: MoveWish): Promise<Reply> {
+  const author = authorOf(wish.author, caller);
+  return answer(view, { kind: "move", ...wish, author }, jsonReply, 422);
+}
+
+function revisionOf({ number, atMs, author, reason, rollout }: HistoryRow): RevisionDocument {
+  const about = { number, at: new Date(atMs).toISOString(), author, reason };
+  if (rollout === undefined) return about;
+  return { ...about, rollout: { percent: rollout.percent, why: rollout.why } };
+}
+
+function filesReply({ revision, files }: RevisionFiles): Reply {
+  const about =
+    revision === null ? { number: 0, at: null, author: "", reason: "" } : revisionOf(revision);
+  const rows = files.map(([path, digest]) => ({ path, digest }));
+  return { ...jsonReply({ ...about, files: rows }), headers: { etag: `"${about.number}"` } };
+}
+
+function partReply({ size, offset, data }: FilePart): Reply {
+  return jsonReply({ size, offset, data: Buffer.from(data).toString("base64") });
+}
+
+async function createRevision(
+  view: ControlView,
+  _: object,
+  { caller, ifMatch }: { readonly caller: string; readonly ifMatch?: string | undefined },
+  body: z.infer<typeof revisionBody>,
+): Promise<Reply> {
+  const given = /^\s*"(\d{1,9})"\s*$/.exec(ifMatch ?? "")?.[1];
+  if (ifMatch !== undefined && ifMatch.trim() !== "*" && given === undefined) {
+    return fieldReply("If-Match", 'If-Match must be the ETag of a revision, such as "7", or *.');
+  }
+  const make = (base: number): Promise<Reply> => {
+    const files = body.files.map((one) => [one.path, one.digest] as const);
+    const who = { author: authorOf(body.author, caller), reason: body.reason };
+    const { staged } = body;
+    const wish = { kind: "change", base, ...who, files, contents: [], staged } as const;
+    return answer(view, wish, (result) => resultReply(base, result));
+  };
+  if (given !== undefined) return make(Number(given));
+  const latest = await view.fleet({ kind: "files", revision: null });
+  if (latest.kind !== "answer") return answer(view, { kind: "files", revision: null }, filesReply);
+  return make((latest.value as RevisionFiles).revision?.number ?? 0);
+}
+
+function resultReply(base: number, result: ChangeResult): Reply {
+  if (result.kind === "conflict") {
+    const detail = `Revision ${result.current} was made meanwhile, and the change is for revision ${base}.`;
+    return problemReply(412, detail);
+  }
+  if (result.kind === "busy") {
+    const { revision, percent } = result;
+    return problemReply(409, `${busyText(revision, percent)}.`);
+  }
+  const { revision } = result;
+  return { ...jsonReply(revisionOf(revision)), headers: { etag: `"${revision.number}"` } };
+}

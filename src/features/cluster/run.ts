@@ -1,0 +1,395 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The commands for clusters: apply, rollback, history, diff, fleet.
+ *
+ * A change applies only to the revision that was compared and shown. If there is a later one when
+ * the change arrives, the servers refuse it.
+ */
+import { setTimeout as pause } from "node:timers/promises";
+import { hasError } from "../../base/faults.ts";
+import type {
+  FleetAnswers,
+  FleetDocument,
+  FleetQuestion,
+  RevisionFiles,
+  RolloutDocument,
+  StagesWish,
+} from "../../revision/documents.ts";
+import { conditionOf, progressOf } from "../../revision/progress.ts";
+import type { FileDigest } from "../../revision/revision.ts";
+import { busyText } from "../../revision/rollout.ts";
+import { diffTexts } from "../../revision/text-diff.ts";
+import { jsonText, tellFaults } from "../../terminal/context.ts";
+import type { ServerContext } from "../../terminal/request.ts";
+import { printable } from "../../terminal/table.ts";
+import { isColoured } from "../../terminal/terminal.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
+import { type GuardOptions, guardAddresses } from "./address-guard.ts";
+import { askFleetRemote } from "./remote.ts";
+import { NOT_STAGED, rolloutText } from "./rollout-text.ts";
+import { differenceLines, inForceLines, obstacleLines } from "./served-text.ts";
+import { diffText, fleetText, historyText } from "./text.ts";
+
+export interface ChangeOptions extends GuardOptions {
+  readonly yes?: true;
+  readonly reason?: string;
+  readonly dryRun?: true;
+}
+
+/** An exit code that ends the verb: people have been told why. */
+class Ended extends Error {
+  readonly code: number;
+  constructor(code: number) {
+    super();
+    this.code = code;
+  }
+}
+
+/** The longest that a change is watched on its way into force. Milliseconds. */
+const WATCH_MS = 30_000;
+/** The same where the end of the wait is a failure: large zones and servers that start take their time. */
+const SERVED_MS = 120_000;
+const LOOK_MS = 200;
+/** A difference that lasts so long is not that of a change on its way. Milliseconds. */
+const SETTLE_MS = 4000;
+/** A running server that was added is connected by then. */
+const CONNECT_MS = 3000;
+/** Octets of a file whose difference is shown. */
+const SHOWN_MAX = 16 * 1024 * 1024;
+
+/** `staged`: only a part of the clients gets it at first. */
+export function runApply(
+  context: ServerContext,
+  config: string,
+  options: ChangeOptions,
+  staged?: StagesWish,
+): Promise<number> {
+  return endWith(async () => {
+    const { actions, terminal } = context;
+    const { faults } = await actions.check(config, true);
+    tellFaults(context, faults);
+    if (hasError(faults)) return exitCodes.NEGATIVE;
+    const shared = await actions.sharedFiles(config);
+    if ("error" in shared) {
+      terminal.err(`azimuth: ${printable(shared.error)}\n`);
+      return exitCodes.NEGATIVE;
+    }
+    const contents = new Map(shared.files.map(({ digest, octets }) => [digest, octets]));
+    const files = shared.files.map(({ path, digest }) => [path, digest] as const);
+    return propose(context, { files, contents, reason: "", staged, ends: null }, options);
+  });
+}
+
+export function runRollback(
+  context: ServerContext,
+  revision: number,
+  options: ChangeOptions,
+): Promise<number> {
+  return endWith(async () => {
+    const { files } = await ask(context, { kind: "files", revision });
+    const reason = `return to revision ${revision}`;
+    const rollout = await ask(context, { kind: "rollout" });
+    const ends = rollout.percent > 0 && rollout.percent < 100 ? rollout : null;
+    if (ends?.revision === revision) {
+      context.terminal.err(
+        `azimuth: revision ${revision} is being rolled out. \`azimuth rollout promote --to 100\` gives it to all clients, \`azimuth rollout abort\` to none\n`,
+      );
+      return exitCodes.NEGATIVE;
+    }
+    return propose(context, { files, contents: new Map(), reason, ends }, options);
+  });
+}
+
+export function runHistory(context: ServerContext): Promise<number> {
+  return endWith(async () => {
+    show(context, await ask(context, { kind: "history" }), historyText);
+    return exitCodes.GOOD;
+  });
+}
+
+export function runFleet(context: ServerContext): Promise<number> {
+  return endWith(async () => {
+    const fleet = await fleetWhen(context, SETTLE_MS, (one) => conditionOf(one) !== "unsettled");
+    show(context, fleet, fleetText);
+    return conditionOf(fleet) === "sound" ? exitCodes.GOOD : exitCodes.NEGATIVE;
+  });
+}
+
+/** Takes a server in, or removes it (`address` null), and follows it until that is done. */
+export function runFleetServer(
+  context: ServerContext,
+  name: string,
+  address: string | null,
+): Promise<number> {
+  return endWith(async () => {
+    const { terminal } = context;
+    const removed = address === null;
+    const author = terminal.user();
+    await ask(context, { kind: "server", name, address: address ?? "", removed, author });
+    const since = Date.now();
+    for (;;) {
+      const { members, revision } = await ask(context, { kind: "fleet" });
+      const member = members.find((one) => one.name === name);
+      const role = member?.role ?? null;
+      const progress = member && progressOf(member, revision);
+      const isMember = role === "leader" || role === "follower" || role === "member";
+      const isDone = removed ? role === null : isMember && progress !== "pending";
+      // Nobody knows when it is started.
+      const waitMs = role === "unreachable" && !removed ? CONNECT_MS : WATCH_MS;
+      if (!isDone && Date.now() < since + waitMs) {
+        await pause(LOOK_MS);
+        continue;
+      }
+      const lacks = !removed && isMember && progress !== "serves";
+      if (context.json) terminal.out(jsonText({ server: name, role }));
+      else if (!lacks) terminal.out(`${printable(serverText(name, removed, isDone))}\n`);
+      if (!lacks) return exitCodes.GOOD;
+      const text = `${name} belongs to the cluster, but does not serve revision ${revision}`;
+      terminal.err(`azimuth: ${printable([text, ...(member?.reasons ?? [])].join(": "))}\n`);
+      return exitCodes.NEGATIVE;
+    }
+  });
+}
+
+function serverText(name: string, removed: boolean, isDone: boolean): string {
+  if (removed) return `${name} does not belong to the cluster any more.`;
+  return isDone
+    ? `${name} belongs to the cluster, and has everything.`
+    : `${name} is taken in as soon as it can be reached.`;
+}
+
+export function runDiff(
+  context: ServerContext,
+  first: number,
+  second: number | null,
+): Promise<number> {
+  return endWith(async () => {
+    const [from, to] =
+      second === null ? [await revisionBefore(context, first), first] : [first, second];
+    const filesOf = (revision: number): Promise<RevisionFiles> =>
+      revision === 0
+        ? Promise.resolve({ revision: null, files: [] })
+        : ask(context, { kind: "files", revision });
+    const before = await filesOf(from);
+    const after = await filesOf(to);
+    await showChanges(context, before.files, after.files, new Map());
+    return exitCodes.GOOD;
+  });
+}
+
+/** The one that this one has replaced: revisions that were withdrawn do not count. */
+async function revisionBefore(context: ServerContext, revision: number): Promise<number> {
+  const history = await ask(context, { kind: "history" });
+  const before = history.findLast(
+    ({ number, rollout }) => number < revision && (rollout?.percent ?? 100) === 100,
+  );
+  return before?.number ?? revision - 1;
+}
+
+type Files = RevisionFiles["files"];
+
+interface Proposal {
+  readonly files: Files;
+  readonly contents: ReadonlyMap<FileDigest, Uint8Array>;
+  readonly reason: string;
+  readonly staged?: StagesWish | undefined;
+  /** A rollout that has to end before. */
+  readonly ends: RolloutDocument | null;
+}
+
+/** Shows what would change, asks, and changes it. */
+async function propose(
+  context: ServerContext,
+  next: Proposal,
+  { yes, dryRun, reason = next.reason, ...guards }: ChangeOptions,
+): Promise<number> {
+  const { terminal } = context;
+  const before = await ask(context, { kind: "files", revision: null });
+  const base = before.revision?.number ?? 0;
+  const { files, contents, staged, ends } = next;
+  const isChange = await showChanges(context, before.files, files, contents);
+  if (ends !== null && !context.json) {
+    const { revision, percent } = ends;
+    terminal.out(`Revision ${revision}, which ${percent} % of the clients have, is withdrawn.\n`);
+  }
+  if (!isChange && ends === null) {
+    if (context.json) terminal.out(jsonText({ revision: before.revision, changed: false }));
+    else terminal.out(`Nothing changes: revision ${base} has the same files.\n`);
+    // A second attempt must not hide that a server has refused the first.
+    return dryRun ? exitCodes.GOOD : watch(context, base);
+  }
+  const read = async (digest: FileDigest): Promise<Uint8Array> =>
+    contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
+  const revisions = { before: before.files, after: files, read };
+  if (!(await guardAddresses(context, revisions, guards))) return exitCodes.NEGATIVE;
+  if (dryRun) return exitCodes.GOOD;
+  if (!yes && !(await isWanted(context, staged !== undefined))) return exitCodes.NEGATIVE;
+  const author = terminal.user();
+  if (ends !== null) await ask(context, { kind: "move", percent: 0, author, reason });
+  if (!isChange) {
+    if (context.json) terminal.out(jsonText({ revision: before.revision, changed: false }));
+    else terminal.out(`Revision ${base} is in force for all clients.\n`);
+    return watch(context, base);
+  }
+  const known = new Set(before.files.map(([, digest]) => digest));
+  const fresh = [...contents].filter(([digest]) => !known.has(digest)).map(([, octets]) => octets);
+  const wish = { kind: "change", base, author, reason, files, contents: fresh, staged } as const;
+  const result = await ask(context, wish);
+  if (result.kind === "busy") {
+    terminal.err(`azimuth: ${busyText(result.revision, result.percent)}\n`);
+    return exitCodes.NEGATIVE;
+  }
+  if (result.kind === "conflict") {
+    terminal.err(
+      `azimuth: revision ${result.current} was made meanwhile. \`azimuth diff ${base} ${result.current}\` shows it; then apply again\n`,
+    );
+    return exitCodes.NEGATIVE;
+  }
+  const { number } = result.revision;
+  if (context.json) terminal.out(jsonText({ revision: result.revision, changed: true }));
+  else terminal.out(`Revision ${number} is agreed on.\n`);
+  return staged === undefined ? watch(context, number) : watchFirstStage(context, number);
+}
+
+async function isWanted({ terminal }: ServerContext, isStaged: boolean): Promise<boolean> {
+  const what = isStaged ? "Give this to some of the clients now?" : "Apply this to all servers?";
+  const reply = await terminal.ask?.(`${what} [y/N] `);
+  if (reply === undefined)
+    terminal.err("azimuth: there is no terminal to ask for confirmation; use --yes\n");
+  return /^y(es)?$/i.test(reply?.trim() ?? "");
+}
+
+/**
+ * Waits until every server that can be reached serves a revision or refuses it, also those that follow the
+ * cluster. One that cannot be reached is named, and is no failure: it gets the revision when it is back.
+ */
+export async function watch(context: ServerContext, revision: number): Promise<number> {
+  const { terminal } = context;
+  const statesOf = ({ members, subscribers = [] }: FleetDocument) =>
+    new Set([...members, ...subscribers].map((one) => progressOf(one, revision)));
+  const fleet = await fleetWhen(context, SERVED_MS, (one) => !statesOf(one).has("pending"));
+  if (!context.json) {
+    for (const line of inForceLines(fleet, revision)) terminal.out(`${printable(line)}\n`);
+  }
+  for (const line of [...obstacleLines(fleet, revision), ...differenceLines(fleet)]) {
+    terminal.err(`azimuth: ${printable(line)}\n`);
+  }
+  const states = statesOf(fleet);
+  return states.has("refuses") || states.has("pending") ? exitCodes.NEGATIVE : exitCodes.GOOD;
+}
+
+/** The state of the cluster as soon as it `holds`, or after `waitMs`. */
+async function fleetWhen(
+  context: ServerContext,
+  waitMs: number,
+  holds: (fleet: FleetDocument) => boolean,
+): Promise<FleetDocument> {
+  const until = Date.now() + waitMs;
+  for (;;) {
+    const fleet = await ask(context, { kind: "fleet" });
+    if (holds(fleet) || Date.now() >= until) return fleet;
+    await pause(LOOK_MS);
+  }
+}
+
+/** A server may refuse the revision, and so end its rollout at once. */
+async function watchFirstStage(context: ServerContext, revision: number): Promise<number> {
+  const { terminal } = context;
+  const rollout = await watchStage(context, revision);
+  if (rollout.revision === revision && rollout.percent === 0) {
+    terminal.err(`azimuth: ${rolloutText(rollout, false)}`);
+    return exitCodes.NEGATIVE;
+  }
+  for (const one of rollout.obstacles) terminal.err(`azimuth: ${printable(one)}\n`);
+  if (isAwaited(rollout, revision)) return exitCodes.NEGATIVE;
+  // A rollout goes on without servers that cannot be reached or cannot save it.
+  const fleet = await ask(context, { kind: "fleet" });
+  for (const line of obstacleLines(fleet, fleet.revision)) {
+    terminal.err(`azimuth: ${printable(line)}\n`);
+  }
+  if (!context.json) {
+    const { percent, policies } = rollout;
+    terminal.out(`${percent} % of the clients get it now. \`azimuth rollout\` shows the rest.\n`);
+    if (policies?.length === 0) terminal.out(`${NOT_STAGED}\n`);
+  }
+  return exitCodes.GOOD;
+}
+
+/** Follows a rollout until every server that can be reached serves the present share. */
+export async function watchStage(
+  context: ServerContext,
+  revision: number,
+): Promise<RolloutDocument> {
+  const until = Date.now() + WATCH_MS;
+  for (;;) {
+    const rollout = await ask(context, { kind: "rollout" });
+    if (!isAwaited(rollout, revision) || Date.now() >= until) return rollout;
+    await pause(LOOK_MS);
+  }
+}
+
+/** A server that can be reached gives the revision to another share than was agreed on. */
+export function isAwaited(rollout: RolloutDocument, revision: number): boolean {
+  const { percent, servers, obstacles } = rollout;
+  if (rollout.revision !== revision) return false;
+  return percent === 0 ? obstacles.length > 0 : servers.some((one) => one.percent !== percent);
+}
+
+/** Prints the difference of each file; false if there is none. `contents`: what is not on the servers. */
+async function showChanges(
+  context: ServerContext,
+  before: Files,
+  after: Files,
+  contents: ReadonlyMap<FileDigest, Uint8Array>,
+): Promise<boolean> {
+  const [old, next] = [new Map(before), new Map(after)];
+  const paths = [...new Set([...old.keys(), ...next.keys()])]
+    .filter((path) => old.get(path) !== next.get(path))
+    .sort();
+  const textOf = async (digest: FileDigest | undefined): Promise<string> => {
+    if (digest === undefined) return "";
+    const octets =
+      contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
+    return octets.length > SHOWN_MAX
+      ? `${octets.length} bytes, SHA-256 ${digest}\n`
+      : new TextDecoder().decode(octets);
+  };
+  if (context.json) return paths.length > 0;
+  const colour = isColoured(context.terminal, "out", context.color);
+  for (const path of paths) {
+    const lines = diffTexts(await textOf(old.get(path)), await textOf(next.get(path)));
+    context.terminal.out(diffText(path, lines, colour));
+  }
+  return paths.length > 0;
+}
+
+/** Asks the cluster; ends the verb if there is no answer. */
+export async function ask<K extends FleetQuestion["kind"]>(
+  { actions, terminal, socketPath, remote = null }: ServerContext,
+  question: Extract<FleetQuestion, { readonly kind: K }>,
+): Promise<FleetAnswers[K]> {
+  const reply = await (remote === null
+    ? actions.askFleet(socketPath, question)
+    : askFleetRemote(remote, question, await actions.readers()));
+  if (reply.kind === "answer") return reply.value as FleetAnswers[K];
+  terminal.err(`azimuth: ${printable(reply.detail)}\n`);
+  throw new Ended(reply.kind === "refused" ? exitCodes.NEGATIVE : exitCodes.UNREACHABLE);
+}
+
+function show<T extends object>(
+  context: ServerContext,
+  document: T,
+  print: (document: T, colour: boolean) => string,
+): void {
+  const colour = isColoured(context.terminal, "out", context.color);
+  context.terminal.out(context.json ? jsonText(document) : print(document, colour));
+}
+
+export async function endWith(run: () => Promise<number>): Promise<number> {
+  try {
+    return await run();
+  } catch (error) {
+    if (error instanceof Ended) return error.code;
+    throw error;
+  }
+}

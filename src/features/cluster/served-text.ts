@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the servers of a cluster serve, as text for people. */
+import type { FleetDocument } from "../../revision/documents.ts";
+import { progressOf } from "../../revision/progress.ts";
+import type { ServedPart } from "../../revision/served.ts";
+
+/** Servers that are named in one line, and lines of one kind; JSON has all. */
+const NAMED_MAX = 10;
+
+const PARTS: Readonly<Record<ServedPart, string>> = {
+  zones:
+    "other zone data (updates and ACME challenges stay on one server: compare `azimuth zone dump`)",
+  steering:
+    "other pools, endpoints, policies or strategies (compare `azimuth rollout`, the clocks, and the files of strategies)",
+  maps: "other maps (compare `azimuth database list`, and lists of latencies or resolvers)",
+  drains: "other common drains (compare `azimuth status`)",
+};
+
+/** One line for each part in which some servers differ. */
+export function differenceLines({ members, subscribers = [] }: FleetDocument): readonly string[] {
+  return Object.entries(PARTS).flatMap(([part, text]) => {
+    const odd = [...members, ...subscribers].filter(({ differs }) =>
+      differs?.some((one) => one === part),
+    );
+    if (odd.length === 0) return [];
+    return `${namesText(odd)} ${odd.length === 1 ? "differs" : "differ"} from the rest: ${text}`;
+  });
+}
+
+/** Forced states that count on single servers. */
+export function localForcedLines({
+  name,
+  members,
+  subscribers = [],
+  following,
+}: FleetDocument): readonly string[] {
+  const servers = [...members, { name, report: following?.report }, ...subscribers];
+  const lines = servers.flatMap((one) => {
+    const states = (one.report?.localForced ?? []).map(
+      ({ subject, state }) => `${subject} ${state}`,
+    );
+    return states.length === 0 ? [] : `${one.name} alone has ${firstOf(states).join(", ")}`;
+  });
+  return firstOf(lines);
+}
+
+/** What needs attention without being wrong yet. */
+export function warningLines(fleet: FleetDocument): readonly string[] {
+  const { name, members, subscribers = [], following } = fleet;
+  const servers = [...members, ...subscribers];
+  const warnings = [...servers, { name, report: following?.report }].flatMap((one) =>
+    (one.report?.warnings ?? []).map((text) => `${one.name}: ${text}`),
+  );
+  const version = members.find((one) => one.name === name)?.report?.digest?.version;
+  const others = servers.filter(
+    ({ revision, report }) =>
+      revision > 0 && (report === undefined || (report.digest?.version ?? version) !== version),
+  );
+  const isMixed = version !== undefined && others.length > 0;
+  const mixed = `Not compared with ${name}, because of another version: ${namesText(others)}`;
+  return [...firstOf(warnings), ...(isMixed ? [mixed] : []), ...absenceLines(fleet)];
+}
+
+/** Where a revision is in force: the servers of the cluster by name, and a count of the others. */
+export function inForceLines(
+  { members, subscribers = [] }: FleetDocument,
+  revision: number,
+): readonly string[] {
+  const there = members.filter((one) => progressOf(one, revision) === "serves");
+  const count = subscribers.filter((one) => progressOf(one, revision) === "serves").length;
+  const names = there.map(({ name }) => name).join(", ");
+  const all = `${subscribers.length} connected servers that follow the cluster`;
+  return [
+    ...(names === "" ? [] : [`It is in force on ${names}.`]),
+    ...(subscribers.length === 0 ? [] : [`It is in force on ${count} of ${all}.`]),
+  ];
+}
+
+/** Where a revision is not in force, and why. */
+export function obstacleLines(fleet: FleetDocument, revision: number): readonly string[] {
+  const linesOf = (one: Parameters<typeof progressOf>[0] & { readonly name: string }): string[] => {
+    const progress = progressOf(one, revision);
+    if (progress === "serves") return [];
+    if (progress === "unreachable") return [`${one.name}: cannot be reached, and gets it later`];
+    const late = progress === "pending" ? ["does not serve it yet"] : [];
+    return [`${one.name}: ${[...late, ...one.reasons].join("; ")}`];
+  };
+  const { members, subscribers = [] } = fleet;
+  return [
+    ...members.flatMap(linesOf),
+    ...firstOf(subscribers.flatMap(linesOf)),
+    ...absenceLines(fleet),
+  ];
+}
+
+function absenceLines({ absentSubscribers = [] }: FleetDocument): readonly string[] {
+  return firstOf(
+    absentSubscribers.map(({ name, follows, revision, seenAt }) => {
+      const last = `it had revision ${revision} from ${follows} at ${seenAt.slice(0, 19)}Z`;
+      return `${name}: cannot be reached, and gets changes later (${last})`;
+    }),
+  );
+}
+
+function namesText(servers: readonly { readonly name: string }[]): string {
+  return firstOf(servers.map(({ name }) => name)).join(", ");
+}
+
+function firstOf(texts: readonly string[]): readonly string[] {
+  const rest = texts.length - NAMED_MAX;
+  return rest > 0 ? [...texts.slice(0, NAMED_MAX), `and ${rest} more`] : texts;
+}

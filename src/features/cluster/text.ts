@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Documents of a cluster as text for people. */
+import type { FleetDocument, FleetMember, HistoryRow } from "../../revision/documents.ts";
+import type { DiffLine } from "../../revision/text-diff.ts";
+import { type Cell, cell, paint, type Style, tableText } from "../../terminal/table.ts";
+import { followingText, subscribersText } from "./follow-text.ts";
+import { differenceLines, localForcedLines, warningLines } from "./served-text.ts";
+
+const ROLES: Readonly<Record<FleetMember["role"], Style>> = {
+  leader: "good",
+  follower: "good",
+  member: "good",
+  learner: "warn",
+  unreachable: "bad",
+};
+
+export function fleetText(fleet: FleetDocument, colour: boolean): string {
+  const { members, revision, trouble } = fleet;
+  // With an etcd the servers need no addresses of each other.
+  const hasAddress = members.some(({ address }) => address !== "");
+  const rows = members.map((one): Cell[] => [
+    cell(one.name, one.name === fleet.name ? "bold" : "plain"),
+    ...(hasAddress ? [cell(one.address)] : []),
+    cell(one.role, ROLES[one.role]),
+    cell(one.since === null ? "" : timeText(one.since)),
+    cell(
+      one.role === "unreachable" ? "" : one.revision,
+      one.revision === revision ? "plain" : "warn",
+    ),
+    cell(one.revisionSince === null ? "" : timeText(one.revisionSince)),
+  ]);
+  const columns = [
+    { heading: "SERVER" },
+    ...(hasAddress ? [{ heading: "ADDRESS" }] : []),
+    ...[{ heading: "STATE" }, { heading: "SINCE" }],
+    ...[{ heading: "REVISION", right: true } as const, { heading: "SINCE" }],
+  ];
+  const notes = [
+    ...(trouble === "" ? [] : [trouble]),
+    ...members.flatMap(({ name, reasons }) => reasons.map((reason) => `${name}: ${reason}`)),
+    ...(fleet.following?.reasons ?? []),
+    ...differenceLines(fleet),
+    ...localForcedLines(fleet),
+  ];
+  const lines = [
+    ...notes.map((note) => `${paint(note, "bad", colour)}\n`),
+    ...warningLines(fleet).map((note) => `${paint(note, "warn", colour)}\n`),
+  ].join("");
+  const { following } = fleet;
+  const table =
+    following === undefined
+      ? tableText(columns, rows, colour)
+      : followingText(fleet.name, following, revision);
+  return `${table}${lines}${rolloutLine(fleet)}${subscribersText(fleet, colour, timeText)}`;
+}
+
+function rolloutLine({ rollout = null }: FleetDocument): string {
+  if (rollout === null) return "";
+  const { revision, percent } = rollout;
+  return `Revision ${revision} is in force for ${percent} % of the clients: see \`azimuth rollout\`.\n`;
+}
+
+export function historyText(revisions: readonly HistoryRow[], colour: boolean): string {
+  if (revisions.length === 0) return "There is no revision yet.\n";
+  const hasRollouts = revisions.some(({ rollout }) => rollout !== undefined);
+  const rows = revisions
+    .toReversed()
+    .map(({ number, atMs, author, reason, rollout }): Cell[] => [
+      cell(number, "bold"),
+      cell(timeText(new Date(atMs).toISOString())),
+      cell(author),
+      cell(reason),
+      ...(hasRollouts ? [rolloutCell(rollout)] : []),
+    ]);
+  const columns = [
+    { heading: "REVISION", right: true } as const,
+    ...[{ heading: "TIME" }, { heading: "AUTHOR" }, { heading: "REASON" }],
+    ...(hasRollouts ? [{ heading: "ROLLOUT" }] : []),
+  ];
+  return tableText(columns, rows, colour);
+}
+
+function rolloutCell(rollout: HistoryRow["rollout"]): Cell {
+  if (rollout === undefined) return cell("");
+  const { percent, why } = rollout;
+  if (percent > 0) return cell(`${percent} % of clients`, percent === 100 ? "good" : "warn");
+  return cell(`withdrawn${why === "" ? "" : `: ${why}`}`, "bad");
+}
+
+const SIGNS: Readonly<Record<DiffLine["sign"], Style>> = {
+  " ": "plain",
+  "-": "bad",
+  "+": "good",
+  "@": "dim",
+};
+
+export function diffText(path: string, lines: readonly DiffLine[], colour: boolean): string {
+  const shown = lines.map(({ sign, text }) => `${paint(`${sign}${text}`, SIGNS[sign], colour)}\n`);
+  return `${paint(path, "bold", colour)}\n${shown.join("")}`;
+}
+
+/** To the second: `2026-12-20 09:10:11Z`. */
+export function timeText(iso: string): string {
+  return `${iso.slice(0, 19).replace("T", " ")}Z`;
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Gathers what a server of a cluster knows of itself and of the others. */
+import type { RaftCluster } from "../../../config/node/cluster.ts";
+import { lastIndex } from "../../../raft/log.ts";
+import type { Raft } from "../../../raft/state.ts";
+import type { Message } from "../../../raft/types.ts";
+import type { FleetState } from "../../../revision/changes.ts";
+import type { Log } from "../../../telemetry/log.ts";
+import { hasCaughtUp, historyOf, isForeign, mayElect } from "../raft/history.ts";
+import type { LogOrigin } from "../raft/log-origin.ts";
+import type { Peers } from "../raft/peers.ts";
+import { connectedServers, currentServers } from "../raft/servers.ts";
+import type { Disk } from "./disk.ts";
+import {
+  historyTrouble,
+  isOutsider,
+  type Known,
+  type Served,
+  type ServedNews,
+  type ServerStatus,
+  servedAfter,
+} from "./fleet-status.ts";
+
+const SUSPECT =
+  "the log of the cluster is a copy or has lost its end; it is compared with the others";
+
+export interface KnowledgeOptions {
+  readonly name: string;
+  readonly cluster: RaftCluster;
+  readonly state: FleetState;
+  readonly raft: Raft;
+  readonly origin: LogOrigin;
+  readonly log: Log;
+  readonly disk: Pick<Disk, "trouble">;
+  /** What changes from time to time. */
+  readonly present: () => { readonly peers: Peers | null } & Pick<
+    ServerStatus,
+    "vantage" | "stage"
+  >;
+}
+
+export function createKnowledge(options: KnowledgeOptions) {
+  const { name, cluster, state, raft, origin, log } = options;
+  const startedAtMs = Date.now();
+  let served: Served = { revision: 0, sinceMs: startedAtMs, reasons: [] };
+  let logged = "";
+  let hasMetMajority = false;
+  if (origin.isSuspect()) log.warn(SUSPECT);
+  const own = () => {
+    const { peers: _, ...measured } = options.present();
+    const isMember = lastIndex(raft.log) > 0;
+    const ofState = { history: historyOf(raft, state), servers: state.servers };
+    const diskTrouble = options.disk.trouble();
+    return { ...served, id: raft.id, isMember, diskTrouble, ...ofState, ...measured };
+  };
+  const known = (): Known => {
+    const { peers } = options.present();
+    const status = own();
+    const statuses = new Map<string, ServerStatus>();
+    const foreign: string[] = [];
+    for (const [of, other] of (peers?.statuses ?? []) as Iterable<[string, ServerStatus]>) {
+      if (isForeign(other.history, status.history, state)) foreign.push(of);
+      else statuses.set(of, other);
+    }
+    return {
+      ...{ name, raft, state, startedAtMs, statuses, foreign },
+      own: status,
+      diskTrouble: status.diskTrouble,
+      isSuspect: origin.isSuspect(),
+      servers: currentServers(cluster.servers, state.servers),
+      since: peers?.since ?? new Map(),
+      troubles: peers?.troubles ?? new Map(),
+      refusedBy: peers?.refusedBy ?? new Set(),
+    };
+  };
+  const belongs = (now: Known): boolean => {
+    hasMetMajority ||= 2 * (now.statuses.size + 1) > now.servers.length;
+    return hasMetMajority && !isOutsider(now);
+  };
+  return {
+    own,
+    known,
+    /** Whom to speak with. */
+    connected: (now = known()) => connectedServers(cluster.servers, latestServers(now), raft),
+    /** Whether a message may be sent or taken in. */
+    passes(message: Message): boolean {
+      if (message.kind !== "prevote" && message.kind !== "vote") return true;
+      const now = known();
+      return !isOutsider(now) && mayElect(message, now);
+    },
+    /** Its state is known to be that of this cluster, and so may be passed on to subscribers. */
+    belongs: (): boolean => belongs(known()),
+    /** To be called now and then. */
+    lookAtHistory(now: Known): void {
+      belongs(now);
+      if (now.isSuspect && hasCaughtUp(raft, now.statuses)) origin.accept();
+      const trouble = historyTrouble(now);
+      if (trouble !== "" && trouble !== logged) log.error(trouble);
+      logged = trouble;
+    },
+    take(news: ServedNews): void {
+      served = servedAfter(served, news);
+    },
+  };
+}
+
+/**
+ * By the server that is furthest ahead. The leader may have been added while this one was away, and only
+ * the leader could send the entry that says so.
+ */
+function latestServers({ own, state, statuses }: Known): FleetState["servers"] {
+  const indexOf = ({ history }: ServerStatus): number => history?.committed.index ?? 0;
+  const latest = [...statuses.values()].reduce((a, b) => (indexOf(b) > indexOf(a) ? b : a), own);
+  const newer = (latest.servers ?? []).filter(({ removed }) => !removed);
+  return [...state.servers.filter(({ name }) => !newer.some((one) => one.name === name)), ...newer];
+}

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Announces to the main thread what servers have agreed on. */
+import { currentNumber, type Outcome, type SavedFleet } from "../../../revision/changes.ts";
+import type { RaftReport, RevisionLoaded, StagedRevision } from "../../../threads/messages.ts";
+import { isDiskError } from "./disk.ts";
+import type { Store } from "./store.ts";
+
+/** What the main thread hears of the state. */
+export interface News {
+  revision(): void;
+  /** Puts the files of the revision in force in place, and announces it if it is another one. */
+  show(): Promise<void>;
+  /** `saved`: a later state than that of the store. */
+  forced(saved?: Pick<SavedFleet, "index" | "forced">): void;
+  /** The revision that is rolled out in stages, or its share, may be another one. */
+  staged(): Promise<void>;
+  /** An entry was carried out; `isLast`: there is no later one. */
+  after(outcome: Outcome | null, isLast: boolean): Promise<void>;
+  /** The state is there as a whole; a server that has lost it has nothing to tell. */
+  all(): Promise<void>;
+  /** `all` for a start, unless the state may be an old one of a catch-up `isByEntries`, or the disk is full. */
+  begin(isByEntries?: boolean): Promise<void>;
+  /** Nothing was announced since the start. */
+  isHeld(): boolean;
+  /** What came of a revision. */
+  loaded(loaded: RevisionLoaded): Promise<void>;
+}
+
+type Post = (report: RaftReport) => void;
+
+/** `postHere`: for what subscribers are not to hear. */
+export function createNews(store: Store, post: Post, postHere: Post = post): News {
+  let announced = 0;
+  const revision = (): void => {
+    announced = currentNumber(store.state);
+    post({ kind: "revision", revision: announced });
+  };
+  const show = async (): Promise<void> => {
+    // After the list of revisions was lost, the files of the same revision may be in place already.
+    if ((await store.show()) || announced !== currentNumber(store.state)) revision();
+  };
+  const forced: News["forced"] = ({ index, forced: list } = store.state) =>
+    post({ kind: "forced", index, list });
+  /** What has changed in the state, and is not announced yet. */
+  const pending = new Set<"revision" | "forced" | "all">();
+  const stages = createStageNews(store, post);
+  const all = async (): Promise<void> => {
+    if ((await store.show()) || currentNumber(store.state) > 0) revision();
+    // Also to a control thread that has heard of a rollout from an earlier thread than this.
+    stages.tell(await store.showStaged());
+    if (store.state.index > 0) forced();
+    pending.clear();
+  };
+  return {
+    revision,
+    show,
+    forced,
+    staged: stages.look,
+    all,
+    isHeld: () => pending.has("all"),
+    async after(outcome: Outcome | null, isLast: boolean): Promise<void> {
+      if (outcome?.kind === "accepted" || outcome?.kind === "moved") pending.add("revision");
+      if (outcome?.kind === "done") pending.add("forced");
+      // A server that catches up goes straight to the latest state.
+      if (!isLast) return;
+      if (pending.has("all")) return all();
+      if (pending.has("revision")) {
+        await show();
+        await stages.look();
+      }
+      if (pending.has("forced")) forced();
+      pending.clear();
+    },
+    async begin(isByEntries = false): Promise<void> {
+      const [current, shown] = [currentNumber(store.state), store.shown()];
+      pending.add("all");
+      const wasCatchingUp = isByEntries && current > 0 && shown !== current;
+      if (!wasCatchingUp) await all().catch(ignoreDiskError);
+      // What is on disk stays in service. A higher number is that of an earlier cluster.
+      const isOnDisk = pending.has("all") && shown > 0 && shown <= current;
+      if (isOnDisk) postHere({ kind: "revision", revision: shown });
+    },
+    async loaded({ revision: number, inForce }: RevisionLoaded): Promise<void> {
+      stages.loaded(number);
+      if (pending.has("all") || pending.has("revision")) return;
+      try {
+        if (stages.isTold()) await stages.look();
+        // Nothing in force needs the files that only older revisions had.
+        const isLatest = inForce && number === currentNumber(store.state);
+        if (isLatest && store.tidy()) revision();
+      } catch (error) {
+        // Files that stay are not served, and go with the next revision.
+        ignoreDiskError(error);
+      }
+    },
+  };
+}
+
+function ignoreDiskError(error: unknown): void {
+  if (!isDiskError(error)) throw error;
+}
+
+/** The part about the revision that is rolled out in stages. */
+function createStageNews(store: Store, post: Post) {
+  let told: StagedRevision | null = null;
+  let loadedLast = 0;
+  const tell = (staged: StagedRevision | null): void => {
+    told = staged;
+    post({ kind: "staged", staged });
+  };
+  return {
+    tell,
+    isTold: (): boolean => told !== null,
+    loaded(revision: number): void {
+      loadedLast = revision;
+    },
+    async look(): Promise<void> {
+      const next = await store.showStaged();
+      // Its clients keep it until the server has loaded it for all of them.
+      const isAwaited =
+        told?.revision === currentNumber(store.state) && told.revision !== loadedLast;
+      if (next === null && isAwaited) return;
+      if (next?.revision !== told?.revision || next?.share !== told?.share) tell(next);
+    },
+  };
+}
+
+/** One after the other, whoever asks. */
+export function createTurns(): <T>(act: () => Promise<T>) => Promise<T> {
+  let last: Promise<unknown> = Promise.resolve();
+  return (act) => {
+    const own = last.then(act);
+    last = own.catch(() => {});
+    return own;
+  };
+}

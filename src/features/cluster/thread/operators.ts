@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The socket of the cluster in the state folder: every process that can open it may change the
+ * configuration.
+ *
+ * Requests are answered in the order in which they arrive.
+ */
+import { once } from "node:events";
+import { chmodSync, rmSync } from "node:fs";
+import { createServer, type Socket } from "node:net";
+import { receiveFrames, sendFrame } from "../../../net/frames.ts";
+import { CHANGE_SIZE_MAX } from "../../../revision/changes.ts";
+import { isDiskError } from "./disk.ts";
+
+const RETRY_MS = 5000;
+
+/** Rejects if the socket cannot be had, unless the disk is the reason. Gives the function that closes it. */
+export async function listenToOperators(
+  path: string,
+  answer: (question: unknown) => Promise<unknown>,
+): Promise<() => Promise<void>> {
+  const sockets = new Set<Socket>();
+  const server = createServer((socket) => {
+    sockets.add(socket);
+    socket.on("error", () => {});
+    socket.on("close", () => sockets.delete(socket));
+    let last: Promise<void> = Promise.resolve();
+    receiveFrames(socket, 2 * CHANGE_SIZE_MAX, (question) => {
+      last = last.then(async () => {
+        const reply = await answer(question).then(
+          (value) => ({ value, error: "" }),
+          (error: Error) => ({ value: null, error: error.message }),
+        );
+        if (socket.writable) sendFrame(socket, reply);
+      });
+    });
+  });
+  let retry: NodeJS.Timeout | undefined;
+  const listen = async (): Promise<void> => {
+    try {
+      // What a killed server has left; the state folder is ours.
+      rmSync(path, { force: true });
+      await once(server.listen(path), "listening");
+      chmodSync(path, 0o600);
+    } catch (error) {
+      if (!isDiskError(error)) throw error;
+      server.close();
+      // Health and drains need no socket. The log has the reason, from those who save the state.
+      retry = setTimeout(() => void listen().catch(() => {}), RETRY_MS);
+    }
+  };
+  await listen();
+  return () =>
+    new Promise((resolve) => {
+      clearTimeout(retry);
+      server.close(() => resolve());
+      for (const socket of sockets) socket.destroy();
+    });
+}

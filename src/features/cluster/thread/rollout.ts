@@ -1,0 +1,307 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Rolls a revision out in stages: reports what this server makes of it, and moves it on or withdraws
+ * it if this is the server that decides (src/revision/rollout-progress.ts).
+ *
+ * With the servers' own log the leader decides. With an etcd it is the first server by name that is
+ * there. Two that decide at the same time do no harm (O2 of src/revision/rollout.ts).
+ */
+import { type FleetState, type RolledOut, stagedRevision } from "../../../revision/changes.ts";
+import type { MoveWish, RolloutDocument } from "../../../revision/documents.ts";
+import type { Revision } from "../../../revision/revision.ts";
+import {
+  isRunning,
+  nextStage,
+  placeText,
+  type Rollout,
+  type RolloutMove,
+} from "../../../revision/rollout.ts";
+import type { StageFigures } from "../../../revision/rollout-guard.ts";
+import {
+  decideStage,
+  guardsOf,
+  lateWithdrawals,
+  leftMs,
+  obstacles,
+  type StageServer,
+  type StageStatus,
+  type StageWatch,
+} from "../../../revision/rollout-progress.ts";
+import type { Log } from "../../../telemetry/log.ts";
+import type { ClusterNews, RolloutMoved } from "../../../threads/messages.ts";
+import type { ServerStatus } from "./fleet-status.ts";
+
+/** Time in which nothing was looked at, because the machine slept, is no time of a stage. */
+const ELAPSED_MS_MAX = 2000;
+/** Until a move that failed is tried again. Milliseconds. */
+const RETRY_MS = 5000;
+
+export interface RolloutService {
+  /** For the status of this server; null without a rollout. */
+  own(): StageStatus | null;
+  /** News of the control thread. */
+  take(news: Extract<ClusterNews, { readonly kind: "stage-loaded" | "stage-figures" }>): void;
+  /** This server serves the revision no more, although its state does not have the withdrawal yet. */
+  unload(): void;
+  /** To be called often. */
+  look(): void;
+  /** `trouble`: why nothing can be changed now; "" if changes are taken. */
+  document(trouble: string): RolloutDocument;
+  /** Moves the rollout on, or withdraws the revision; throws with the reason if that cannot be. */
+  move(wish: MoveWish): Promise<RolloutDocument>;
+  /** How many revisions were withdrawn since the start of this thread. */
+  withdrawn(): number;
+}
+
+export interface RolloutOptions {
+  readonly name: string;
+  readonly state: Pick<FleetState, "revisions">;
+  readonly log: Log;
+  /** Milliseconds, by a clock that nobody sets. */
+  readonly now: () => number;
+  /** Of the others that can be reached. */
+  readonly statuses: () => ReadonlyMap<string, ServerStatus>;
+  /** Whether this server is to decide now. */
+  readonly decides: () => boolean;
+  /** Resolves when this server has everything that was agreed on before; rejects if nobody can tell. */
+  readonly confirmed: () => Promise<unknown>;
+  /** Resolves when a majority has the move; false if another one was faster. */
+  readonly submit: (move: RolloutMove) => Promise<boolean>;
+  readonly tell: (moved: RolloutMoved) => void;
+}
+
+export function createRolloutService(options: RolloutOptions): RolloutService {
+  const { name, state, log, now, submit } = options;
+  const own = createOwnStage(state);
+  const notice = createNotice(state, options);
+  let watch: StageWatch | null = null;
+  let lookedAt = now();
+  let busyUntil = Number.NEGATIVE_INFINITY;
+  /** Why the last move failed; it is logged once. */
+  let trouble = "";
+
+  const servers = (): readonly StageServer[] => {
+    const others = [...options.statuses()].map(([of, { stage = null }]) => ({ name: of, stage }));
+    return [{ name, stage: own.status() }, ...others].sort((a, b) => (a.name < b.name ? -1 : 1));
+  };
+  const carryOut = (revision: RolledOut, percent: number, reason: string): void => {
+    const { number, rollout } = revision;
+    busyUntil = Number.POSITIVE_INFINITY;
+    const who = { author: "", reason, atMs: Date.now() };
+    submit({ revision: number, step: rollout.step, percent, ...who }).then(
+      () => {
+        busyUntil = Number.NEGATIVE_INFINITY;
+        trouble = "";
+      },
+      ({ message }: Error) => {
+        busyUntil = now() + RETRY_MS;
+        if (message !== trouble) log.warn(`the rollout of revision ${number} waits: ${message}`);
+        trouble = message;
+      },
+    );
+  };
+  return {
+    own: own.status,
+    take: own.take,
+    unload: own.unload,
+    look() {
+      const elapsedMs = Math.min(ELAPSED_MS_MAX, now() - lookedAt);
+      lookedAt = now();
+      notice.look();
+      own.look(elapsedMs);
+      const revision = stagedRevision(state);
+      if (revision === null || !options.decides()) {
+        watch = null;
+        return;
+      }
+      const decision = decideStage(revision, servers(), watch, elapsedMs);
+      watch = decision.watch;
+      if (decision.move === null || now() < busyUntil) return;
+      carryOut(revision, decision.move.percent, decision.move.reason);
+    },
+    document: (trouble) => documentOf(state.revisions, servers(), trouble),
+    async move(wish) {
+      await options.confirmed();
+      const revision = stagedRevision(state);
+      if (revision === null) {
+        throw new Error(`no revision is being rolled out${placeOf(state.revisions, ": ")}`);
+      }
+      const { number, rollout } = revision;
+      const percent = wantedPercent(revision, wish);
+      const who = { author: wish.author, reason: wish.reason, atMs: Date.now() };
+      if (!(await submit({ revision: number, step: rollout.step, percent, ...who }))) {
+        throw new Error(`somebody else was faster${placeOf(state.revisions, ": ")}`);
+      }
+      return documentOf(state.revisions, servers());
+    },
+    withdrawn: notice.withdrawn,
+  };
+}
+
+/** Throws if the wish does not fit to where the rollout is now. */
+function wantedPercent({ number, rollout }: RolledOut, { percent, after }: MoveWish): number {
+  const { percent: now } = rollout;
+  // What is undefined arrives as null.
+  if ((after ?? now) !== now) {
+    throw new Error(`${placeText(number, now)}, not ${after} %: nothing was changed`);
+  }
+  const wanted = percent ?? nextStage(rollout) ?? 100;
+  if (wanted === 0 || (wanted > now && wanted <= 100)) return wanted;
+  throw new Error(
+    `${now} % of the clients have revision ${number} already: give a higher percentage`,
+  );
+}
+
+/** What this server makes of the revision. */
+function createOwnStage(state: Pick<FleetState, "revisions">) {
+  let loaded: Extract<ClusterNews, { readonly kind: "stage-loaded" }> | null = null;
+  let figures: StageFigures | null = null;
+  /** `step` alone does not tell rollouts apart: each begins with the same one. */
+  let held = { revision: 0, step: 0, ms: 0 };
+  const heldFor = ({ number, rollout }: RolledOut): number =>
+    held.revision === number && held.step === rollout.step ? held.ms : 0;
+  const servedPercent = (): number => (loaded?.inForce ? Math.round(loaded.share * 100) : 0);
+  return {
+    take(news: Parameters<RolloutService["take"]>[0]): void {
+      if (news.kind === "stage-figures") ({ figures } = news);
+      else loaded = news;
+    },
+    unload(): void {
+      loaded = null;
+    },
+    look(elapsedMs: number): void {
+      const revision = stagedRevision(state);
+      if (revision === null) {
+        figures = null;
+        return;
+      }
+      const { number, rollout } = revision;
+      const { step, percent } = rollout;
+      if (held.revision !== number) figures = null;
+      const isBegun = held.revision === number && held.step === step;
+      const isServed = loaded?.revision === number && servedPercent() === percent;
+      held = {
+        revision: number,
+        step,
+        ms: heldFor(revision) + (isBegun && isServed ? elapsedMs : 0),
+      };
+    },
+    status(): StageStatus | null {
+      const revision = stagedRevision(state);
+      if (revision === null) return null;
+      if (loaded?.revision !== revision.number) return null;
+      const { inForce, reasons, policies } = loaded;
+      // As a refusal, a loss ends the rollout at once, also if a server of an older release decides.
+      const losses = revision.rollout.limits.allowsLoss ? [] : (loaded.losses ?? []);
+      const percent = servedPercent();
+      return {
+        revision: revision.number,
+        percent,
+        isRefused: !inForce || losses.length > 0,
+        reasons: [...reasons, ...losses],
+        policies,
+        heldMs: heldFor(revision),
+        figures,
+      };
+    },
+  };
+}
+
+/** Notices where each rollout has moved, whoever made the move. */
+function createNotice(
+  state: Pick<FleetState, "revisions">,
+  { log, tell }: Pick<RolloutOptions, "log" | "tell">,
+) {
+  const startedAtMs = Date.now();
+  const rollouts = (): ReadonlyMap<number, Rollout> =>
+    new Map(state.revisions.flatMap(({ number, rollout }) => (rollout ? [[number, rollout]] : [])));
+  let seen = rollouts();
+  let withdrawn = 0;
+  const announce = (revision: number, from: number, rollout: Rollout): void => {
+    const { percent } = rollout;
+    const reason = reasonOf(rollout);
+    tell({ kind: "rollout-moved", revision, from, to: percent, reason });
+    const fields = reason === "" ? {} : { reason };
+    if (percent > 0) log.info(fields, `revision ${revision} goes to ${percent} % of clients`);
+    else {
+      withdrawn += 1;
+      log.warn(fields, `revision ${revision} was withdrawn`);
+    }
+  };
+  return {
+    withdrawn: () => withdrawn,
+    look(): void {
+      // Between two looks one rollout may end and others begin.
+      const present = rollouts();
+      const latest = Math.max(...present.keys());
+      for (const [number, rollout] of present) {
+        const before = seen.get(number);
+        // A server that catches up also gets rollouts that had ended before its start.
+        const isHistory = !before && number < latest && rollout.movedAtMs < startedAtMs;
+        if (before?.step === rollout.step || isHistory) continue;
+        announce(number, before?.percent ?? 0, rollout);
+      }
+      seen = present;
+    },
+  };
+}
+
+function reasonOf({ movedBy, why }: Rollout): string {
+  return [movedBy === "" ? "" : `by ${movedBy}`, why].filter((one) => one !== "").join(": ");
+}
+
+/** Of the last rollout; "" if there was none. */
+function placeOf(revisions: readonly Revision[], before: string): string {
+  const last = revisions.findLast(({ rollout }) => rollout !== undefined);
+  return last?.rollout === undefined
+    ? ""
+    : `${before}${placeText(last.number, last.rollout.percent)}`;
+}
+
+function documentOf(
+  revisions: readonly Revision[],
+  servers: readonly StageServer[],
+  trouble = "",
+): RolloutDocument {
+  const found = revisions.findLast(({ rollout }) => rollout !== undefined);
+  if (found?.rollout === undefined) return NO_ROLLOUT;
+  const { number, rollout } = found;
+  const isOn = isRunning(rollout);
+  const next = isOn ? nextStage(rollout) : null;
+  const serving = servers.find(({ stage }) => stage?.revision === number && !stage.isRefused);
+  return {
+    ...{ revision: number, author: found.author, reason: found.reason },
+    at: iso(found.atMs),
+    percent: rollout.percent,
+    since: iso(rollout.movedAtMs),
+    movedBy: rollout.movedBy,
+    why: rollout.why,
+    stages: rollout.stages,
+    stageSecs: rollout.stageMs / 1000,
+    next:
+      next === null
+        ? null
+        : { percent: next, inSecs: Math.ceil(leftMs(number, rollout, servers) / 1000) },
+    ...(isOn && { policies: serving?.stage?.policies }),
+    obstacles: isOn
+      ? [...(trouble === "" ? [] : [trouble]), ...obstacles(number, rollout, servers)]
+      : lateWithdrawals(number, rollout, servers),
+    servers: isOn
+      ? servers.map(({ name, stage }) => {
+          const isIts = stage?.revision === number;
+          return {
+            name,
+            percent: isIts ? stage.percent : 0,
+            guards: isIts ? guardsOf(stage, rollout) : [],
+          };
+        })
+      : [],
+  };
+}
+
+const NO_ROLLOUT: RolloutDocument = {
+  ...{ revision: 0, author: "", reason: "", at: null, percent: 0, since: null },
+  ...{ movedBy: "", why: "", stages: [], stageSecs: 0, next: null, obstacles: [], servers: [] },
+};
+
+const iso = (ms: number): string => new Date(ms).toISOString();

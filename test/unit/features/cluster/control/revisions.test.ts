@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { type Fault, fault } from "../../../../../src/base/faults.ts";
+import { createCore, NOTHING_DESIRED } from "../../../../../src/control/core.ts";
+import type { ZoneRecord } from "../../../../../src/control/state.ts";
+import { putZone } from "../../../../../src/control/zone-table.ts";
+import { createRevisions } from "../../../../../src/features/cluster/control/revisions.ts";
+import { reloadAll } from "../../../../../src/reload/settled.ts";
+import { createArena } from "../../../../../src/table/arena.ts";
+import { createImage } from "../../../../../src/table/table-image.ts";
+import type { ClusterNews } from "../../../../../src/threads/messages.ts";
+import { createZoneActions } from "../../../../../workers/control/zone-actions.ts";
+
+const faultIn = (file: string): Fault =>
+  fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, "gone");
+
+/** A server that has read revision 7, on a clock that runs fast. */
+function openServer(t: TestContext) {
+  let now = 0;
+  t.mock.method(performance, "now", () => now);
+  const core = createCore();
+  const last = { publications: 0, compilations: 0 };
+  const desired = { ...NOTHING_DESIRED, keys: [{ secretFile: "/secret" }] };
+  const none: readonly Fault[] = [];
+  const loaded = { node: { cluster: {} }, state: desired, revision: 7 };
+  const state = {
+    loaded,
+    isConfigured: true,
+    isRefused: false,
+    faults: none,
+    credentialFaults: none,
+    unapplied: [],
+  };
+  const jobs = { count: 0 };
+  const news: ClusterNews[] = [];
+  const parts = {
+    configuration: { state, reload: () => true },
+    files: { look() {} },
+    loop: {
+      core,
+      last,
+      isCompiling: () => jobs.count > 0,
+      publisher: { image: createImage(createArena(new Uint8Array(0))) },
+    },
+    cluster: { clockOffsetMs: () => 0 },
+    strategies: { versions: () => "" },
+    certificates: { warnings: () => none },
+    post: (one: ClusterNews) => news.push(one),
+  };
+  const revisions = createRevisions(parts as never, async () => {});
+  return {
+    parts,
+    jobs,
+    state,
+    revisions,
+    pass(ms: number): void {
+      now += ms;
+      revisions.tick();
+    },
+    setZone(record: Partial<ZoneRecord>, primaries: readonly string[] = []): void {
+      const zone = { apex: "example.org.", steered: [], transfer: { primaries } };
+      const sound = { zone, phase: "loaded", faults: [], waiting: null, compiling: false };
+      putZone(core.zones, zone.apex, { ...sound, ...record } as ZoneRecord);
+      last.compilations += 1;
+    },
+    /** Revision, whether its configuration is used, and the number of errors. */
+    reports: () =>
+      news.flatMap((one) =>
+        one.kind === "loaded" ? `${one.revision} ${one.inForce} ${one.reasons.length}` : [],
+      ),
+    warnings: () => news.findLast((one) => one.kind === "serving")?.report.warnings,
+  };
+}
+
+test("E1: a revision is reported when it is compiled, and again when a zone breaks or is repaired", async (t) => {
+  const { revisions, pass, setZone, reports } = openServer(t);
+  setZone({ compiling: true });
+  await revisions.load(7);
+  pass(60_000);
+  assert.deepEqual(reports(), []);
+  for (const record of [{}, { phase: "stale", faults: [faultIn("/zone")] } as const, {}, {}]) {
+    setZone(record);
+    pass(250);
+  }
+  assert.deepEqual(reports(), ["7 true 0", "7 true 1", "7 true 0"]);
+});
+
+test("E1: a revision that was refused is reported once more when it can be used", async (t) => {
+  const { revisions, state, pass, reports } = openServer(t);
+  Object.assign(state, { isRefused: true, faults: [faultIn("/azimuth.yaml")] });
+  await revisions.load(8);
+  Object.assign(state, { isRefused: false, faults: [], loaded: { ...state.loaded, revision: 8 } });
+  pass(250);
+  assert.deepEqual(reports(), ["8 false 1", "8 true 0"]);
+});
+
+test("E2: a missing secret of the revision counts, a file of the machine and a secondary zone do not", async (t) => {
+  const { revisions, state, pass, setZone, reports, warnings } = openServer(t);
+  setZone({ phase: "failed", faults: [faultIn("/zone")] }, ["primary"]);
+  state.credentialFaults = [faultIn("/secret"), faultIn("/token")];
+  await revisions.load(7);
+  state.credentialFaults = [faultIn("/token")];
+  pass(250);
+  assert.deepEqual(reports(), ["7 true 1", "7 true 0"]);
+  assert.deepEqual(warnings(), ["/token error FILE_UNREADABLE gone"]);
+});
+
+test("a reload fails while its zones are still compiled", async (t) => {
+  const { parts, pass, setZone } = openServer(t);
+  setZone({ compiling: true });
+  const reloaded = reloadAll(parts as never);
+  pass(60_000);
+  const { ok, reasons } = await reloaded;
+  assert.equal(ok, false);
+  assert.match(reasons.join(), /still running/);
+});
+
+test("a flush is refused in a cluster", async (t) => {
+  const { loop } = openServer(t).parts;
+  const desired = () => ({ zones: [{ apex: "example.org." }] });
+  const transfer = { ask: () => assert.fail("it was flushed") };
+  const actions = createZoneActions({ desired, loop, transfer, hasCluster: true } as never);
+  const result = await actions.order("example.org.", "flush");
+  assert.match(result?.reasons.join() ?? "", /not possible in a cluster/);
+});
+
+test("E1: the result of a job that another one follows is not reported", async (t) => {
+  const { revisions, jobs, pass, setZone, reports } = openServer(t);
+  jobs.count = 1;
+  setZone({ phase: "stale", faults: [faultIn("/zone")] });
+  await revisions.load(7);
+  jobs.count = 0;
+  setZone({});
+  pass(250);
+  assert.deepEqual(reports(), ["7 true 0"]);
+});

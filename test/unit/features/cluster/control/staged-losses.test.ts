@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createCore } from "../../../../../src/control/core.ts";
+import { stagedLosses } from "../../../../../src/features/cluster/control/staged-losses.ts";
+import { CONFIG, createFolder, desiredState } from "../../../../support/control.ts";
+
+test("a rollout is judged by empty answers of names that stay steered", (t) => {
+  const { folder } = createFolder(t);
+  const losses = (from: string, to: string) =>
+    stagedLosses(
+      createCore(),
+      desiredState(folder),
+      desiredState(folder, CONFIG.replaceAll(from, to)),
+    );
+  assert.deepEqual(losses("www: nearest", "www: { policy: nearest, types: [AAAA] }"), []);
+  assert.deepEqual(losses("probes: [web]", "probes: [web]\n    drain: true"), []);
+  assert.deepEqual(losses("v4: ", "v6: 64:ff9b::"), [
+    "www.example.org.: all clients get no IPv4 address",
+  ]);
+});

@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { hash } from "node:crypto";
+import { test } from "node:test";
+import type { Access } from "../../../../src/api/app.ts";
+import { startApi } from "../../../../src/api/server.ts";
+import { makeSelfSigned } from "../../../../src/net/self-signed.ts";
+import type { FleetQuestion, FleetReply } from "../../../../src/revision/documents.ts";
+import { NO_REPORT } from "../../../../src/revision/served.ts";
+import type { Actions } from "../../../../src/terminal/actions.ts";
+import { logOf, view } from "../../api/sample.ts";
+import { run } from "../../cli/fake.ts";
+import { clusterOf } from "../../cli/fake-cluster.ts";
+
+test("apply shows the change, asks, and says where it is in force", async () => {
+  const cluster = clusterOf(["a\nb\n"], "a\nc\n");
+  const questions: string[] = [];
+  const ask = (reply: string) => async (question: string) => {
+    questions.push(question);
+    return reply;
+  };
+  const words = "apply new.yaml --socket s --reason weights";
+  const no = await run(words, cluster.actions, { ask: ask("") });
+  assert.deepEqual([no.code, cluster.texts.length, questions.length], [1, 1, 1]);
+  assert.equal(no.out, "azimuth.yaml\n a\n-b\n+c\n");
+  const yes = await run(words, cluster.actions, { ask: ask("y") });
+  assert.equal(yes.code, 0);
+  assert.match(yes.out, /Revision 2 is agreed on\.\nIt is in force on ns1, ns2\.\n$/);
+  const change = cluster.asked.find(({ kind }) => kind === "change");
+  assert.ok(change?.kind === "change" && change.reason === "weights" && change.author === "ops");
+  assert.match((await run(`${words} --yes`, cluster.actions)).out, /^Nothing changes: revision 2/);
+});
+
+test("a script that cannot be asked has to say yes, and --dry-run changes nothing", async () => {
+  const cluster = clusterOf(["a"], "b");
+  const { code, err } = await run("apply --socket s", cluster.actions);
+  assert.deepEqual(
+    [code, err],
+    [1, "azimuth: there is no terminal to ask for confirmation; use --yes\n"],
+  );
+  assert.equal((await run("apply --socket s --dry-run", cluster.actions)).code, 0);
+  assert.equal(cluster.texts.length, 1);
+});
+
+test("a change that somebody else has made meanwhile is refused, with how to see it", async () => {
+  const cluster = clusterOf(["a"], "b");
+  const ask = async () => {
+    cluster.texts.push("c");
+    return "yes";
+  };
+  const { code, err } = await run("apply --socket s", cluster.actions, { ask });
+  assert.equal(code, 1);
+  assert.match(err, /revision 2 was made meanwhile\. `azimuth diff 1 2` shows it/);
+});
+
+test("rollback, diff, history and fleet", async () => {
+  const cluster = clusterOf(["a", "b"], "a");
+  const back = await run("rollback 1 --yes --socket s", cluster.actions);
+  assert.match(back.out, /-b\n\+a\nRevision 3 is agreed on/);
+  assert.equal((await run("diff 1 --socket s", cluster.actions)).out, "azimuth.yaml\n+a\n");
+  assert.equal((await run("diff 2 1 --socket s", cluster.actions)).out, "azimuth.yaml\n-b\n+a\n");
+  const history = await run("history --socket s", cluster.actions);
+  assert.match(history.out, /REVISION .*\n +3 .*ada +more\n +2 /);
+  const fleet = await run("fleet --socket s", cluster.actions);
+  assert.equal(fleet.code, 0);
+  assert.match(fleet.out, /ns2 +192\.0\.2\.1:5301 +follower +2026-12-20 10:00:00Z +3\n/);
+  const none = await run("fleet --socket s");
+  assert.deepEqual([none.code, none.err], [3, "azimuth: no cluster\n"]);
+});
+
+test("fleet add and fleet remove say when it is done", async () => {
+  const cluster = clusterOf(["a"]);
+  const { actions } = cluster;
+  const added = await run("fleet add ns4 192.0.2.4:5301 --socket s", actions);
+  assert.deepEqual(
+    [added.code, added.out],
+    [0, "ns4 belongs to the cluster, and has everything.\n"],
+  );
+  const [wish] = cluster.asked;
+  assert.deepEqual(wish, {
+    kind: "server",
+    name: "ns4",
+    address: "192.0.2.4:5301",
+    removed: false,
+    author: "ops",
+  });
+  const gone = await run("fleet remove ns4 --socket s --json", actions);
+  assert.deepEqual(JSON.parse(gone.out), { server: "ns4", role: null });
+  assert.equal((await run("fleet add a/b --socket s", actions)).code, 2);
+});
+
+test("the same verbs ask a server on another machine over its API", async (t) => {
+  const cluster = clusterOf(["a"], "b\n");
+  const ask = async (question: FleetQuestion): Promise<FleetReply> => {
+    cluster.asked.push(question);
+    return { kind: "answer", value: cluster.answer(question) };
+  };
+  const { certificate: cert, key } = makeSelfSigned(["127.0.0.1"]);
+  const access: Access = {
+    ofToken: (token) => (token === "t" ? { name: "token ci", role: "admin" } : null),
+    ofCertificate: () => null,
+    tls: () => ({ cert, key }),
+    requestsPerSecond: () => 100,
+  };
+  const api = await startApi({
+    view: view({ fleet: ask }),
+    socketPath: null,
+    log: logOf(),
+    access,
+    listen: { host: "127.0.0.1", port: 0 },
+  });
+  t.after(() => api.close());
+  const url = api.addresses[0]!;
+  const actionsWith = (token: string | null): Partial<Actions> => ({
+    sharedFiles: cluster.actions.sharedFiles!,
+    openRemote: async () => ({ url, token, ca: null, pinned: [] }),
+  });
+  const there = (words: string, token: string | null = "t") =>
+    run(`${words} --server ${url}`, actionsWith(token));
+  const applied = await there("apply --yes --reason more");
+  assert.match(applied.out, /^azimuth.yaml\n-a\n\+b\nRevision 2 is agreed on\.\nIt is in force on/);
+  assert.deepEqual([applied.code, cluster.kept], [0, ["b\n"]]);
+  const change = cluster.asked.findLast(({ kind }) => kind === "change");
+  assert.equal(change?.kind === "change" && change.author, "ops (token ci)");
+  assert.match((await there("history")).out, / 2 .*ada +more\n/);
+  assert.match((await there("fleet")).out, /ns2 +192\.0\.2\.1:5301 +follower/);
+  cluster.texts.push("d");
+  await there("apply --yes --staged --stages 7,100");
+  assert.match((await there("rollout")).out, /^Revision 9 is in force for 7 %/);
+  assert.equal((await there("rollout promote --after 100")).code, 2);
+  assert.match(
+    (await there("rollout promote --after 7 --to 50")).out,
+    /50 % .*by ops \(token ci\)/,
+  );
+  const promoted = cluster.asked.findLast(({ kind }) => kind === "move");
+  assert.ok(promoted?.kind === "move" && promoted.after === 7);
+  const busy = await there("apply --yes");
+  assert.match(busy.err, /revision 9 is being rolled out.*promote --to 100/);
+  assert.match((await there("rollout abort --reason slow")).out, /withdrawn.*ci\): slow/);
+  assert.match((await there("fleet remove ns2")).out, /^ns2 does not belong/);
+  assert.match((await there("fleet remove ns1", null)).err, /needs the role admin/);
+
+  // Somebody else is quicker.
+  const late = await fetch(`${url}/api/v1/revisions`, {
+    method: "POST",
+    headers: {
+      "content-type": "application/json",
+      "if-match": '"1"',
+      authorization: "Bearer t",
+    },
+    body: JSON.stringify({ files: [{ path: "azimuth.yaml", digest: hash("sha256", "b\n") }] }),
+  });
+  assert.equal(late.status, 412);
+});
+
+test("apply waits for followers, and fails if one refuses a part, also when it is repeated", async () => {
+  const cluster = clusterOf(["a"], "b");
+  const edge = {
+    name: "edge1",
+    follows: "relay",
+    since: "2026-12-20T10:00:00.000Z",
+    generation: "",
+    revision: 1,
+    report: NO_REPORT,
+  };
+  let looks = 0;
+  const askFleet: Actions["askFleet"] = async (_, question) => {
+    const value = cluster.answer(question);
+    if (question.kind !== "fleet") return { kind: "answer", value };
+    looks += 1;
+    const state =
+      looks === 1 ? { refused: 0, reasons: [] } : { refused: 2, reasons: ["no secret"] };
+    const absentSubscribers = [{ ...edge, name: "edge2", seenAt: edge.since }];
+    return {
+      kind: "answer",
+      value: { ...(value as object), subscribers: [{ ...edge, ...state }], absentSubscribers },
+    };
+  };
+  const actions = { ...cluster.actions, askFleet };
+  for (const _ of ["first", "again"]) {
+    const { code, out, err } = await run("apply --yes --socket s", actions);
+    assert.equal(code, 1);
+    assert.match(out, /It is in force on 0 of 1 connected servers that follow/);
+    assert.match(err, /^azimuth: edge1: no secret\nazimuth: edge2: cannot be reached/);
+  }
+  assert.equal((await run("fleet --socket s", actions)).code, 1);
+});

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { differenceLines, warningLines } from "../../../../src/features/cluster/served-text.ts";
+import type { FleetDocument, FleetMember } from "../../../../src/revision/documents.ts";
+import { NO_REPORT } from "../../../../src/revision/served.ts";
+
+const digest = { revision: 3, version: "0.3.0", zones: "", steering: "", maps: "", drains: "" };
+const report = { ...NO_REPORT, digest };
+
+function fleetOf(...members: readonly Partial<FleetMember>[]): FleetDocument {
+  const rows = members.map((one, i) => ({ name: `ns${i + 1}`, revision: 3, ...one }));
+  return { name: "ns1", revision: 3, members: rows } as unknown as FleetDocument;
+}
+
+test("servers that differ are named with the part", () => {
+  const fleet = fleetOf({ differs: [] }, { differs: ["maps"] }, { differs: ["zones", "maps"] });
+  const [zones, maps, ...rest] = differenceLines(fleet);
+  assert.match(zones!, /^ns3 differs from the rest: other zone data/);
+  assert.match(maps!, /^ns2, ns3 differ from the rest: other maps/);
+  assert.deepEqual(rest, []);
+});
+
+test("warnings have the name of their server, and other versions are named as not compared", () => {
+  const warned = { ...report, warnings: ["a certificate expires"] };
+  const newer = { ...report, digest: { ...digest, version: "0.4.0" } };
+  assert.deepEqual(warningLines(fleetOf({ report }, { report: warned }, { report: newer }, {})), [
+    "ns2: a certificate expires",
+    "Not compared with ns1, because of another version: ns3, ns4",
+  ]);
+});
