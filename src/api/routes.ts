@@ -24,6 +24,7 @@ import { typeNumber } from "../dns/iana.ts";
 import { isNameText, lowerName, nameFromText, nameToText } from "../dns/names.ts";
 import { fleetRoutes } from "../features/cluster/routes.ts";
 import { upgradeRoutes } from "../features/upgrade/routes.ts";
+import { recordRoutes, zoneFileReply } from "../features/zones/routes.ts";
 import { parseAddress, parsePrefix } from "../geo/prefix.ts";
 import { digestTag } from "../http/condition.ts";
 import { pageQuery, pageReply } from "../http/paging.ts";
@@ -44,7 +45,6 @@ import { anycastRoutes } from "./anycast-routes.ts";
 import { databaseRoutes } from "./database-routes.ts";
 import { latencyRoutes } from "./latency-routes.ts";
 import { overviewRoutes } from "./overview-routes.ts";
-import { recordRoutes, zoneFileReply } from "./record-routes.ts";
 import { redirectRoutes } from "./redirect-routes.ts";
 
 /** The newest this many, unless the query says otherwise: two screens. */

@@ -24,6 +24,13 @@ import {
 } from "../features/cluster/run-cluster.ts";
 import { runUpgrade } from "../features/upgrade/run.ts";
 import { runTest, runWhatIf } from "../features/what-if/run.ts";
+import {
+  type MasterFile,
+  runZoneAction,
+  runZoneCheck,
+  runZoneDiff,
+  runZoneDump,
+} from "../features/zones/run.ts";
 import { parseMoment } from "../resource/moment.ts";
 import type { Actions } from "../terminal/actions.ts";
 import { chooseConfig } from "../terminal/config-path.ts";
@@ -60,13 +67,6 @@ import {
   runZones,
 } from "./run-server.ts";
 import { runTop } from "./run-top.ts";
-import {
-  type MasterFile,
-  runZoneAction,
-  runZoneCheck,
-  runZoneDiff,
-  runZoneDump,
-} from "./run-zone.ts";
 import {
   exitRows,
   helpHeadings,

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The table of all commands, one row each. The parser, its help and the page
- * docs/reference/gen/cli.md are generated from it. Those for one zone are in `zone-verbs.ts`.
+ * docs/reference/gen/cli.md are generated from it. Those for one zone are in `src/features/zones/commands.ts`.
  */
 
 import { UPGRADE_WAIT_SECS } from "../control/documents.ts";
 import { fleetVerbs } from "../features/cluster/commands.ts";
 import { trialVerbs } from "../features/what-if/commands.ts";
+import { zoneGroup, zonesRow, zoneVerbs } from "../features/zones/commands.ts";
 import {
   color,
   config,
@@ -20,7 +21,6 @@ import {
 import { acmeGroup, acmeVerbs } from "./acme-verbs.ts";
 import { databaseGroup, databaseVerbs } from "./database-verbs.ts";
 import { forcedVerbs, forceGroup, subjectArgument } from "./forced-verbs.ts";
-import { zoneGroup, zonesRow, zoneVerbs } from "./zone-verbs.ts";
 
 export const exitRows: readonly (readonly [number, string])[] = [
   [exitCodes.GOOD, "Success."],

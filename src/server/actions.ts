@@ -255,11 +255,11 @@ export function createActions(early: Early | null): Actions {
     test: async (config, file) =>
       (await import("../features/what-if/expectations.ts")).testConfig(config, file),
     checkZone: async (wish) => {
-      const { checkZoneFile, withText } = await import("./offline-zone.ts");
+      const { checkZoneFile, withText } = await import("../features/zones/offline.ts");
       return withText(wish, (text) => checkZoneFile(wish, text));
     },
     diffZone: async (wish) => {
-      const { diffZoneFile, withText } = await import("./offline-zone.ts");
+      const { diffZoneFile, withText } = await import("../features/zones/offline.ts");
       return withText(wish, (text) => diffZoneFile(wish, text));
     },
     importConfig: async (from, file, zonesFolder) => {

@@ -3,7 +3,6 @@
 import { createReader } from "../../src/agent/latencies.ts";
 import { readReply } from "../../src/announce/bird.ts";
 import { tokenOf } from "../../src/api/access.ts";
-import { readRecordData } from "../../src/api/record-data.ts";
 import { parseSelector, sumSeries } from "../../src/base/prometheus.ts";
 import { parseListen } from "../../src/config/listen.ts";
 import { parseDuration, parseRate, parseSubject } from "../../src/control/forced-order.ts";
@@ -15,6 +14,7 @@ import { importGdnsd } from "../../src/features/import/gdnsd/convert.ts";
 import { importKnot } from "../../src/features/import/knot/convert.ts";
 import { importNsd } from "../../src/features/import/nsd/convert.ts";
 import { parseQueryList } from "../../src/features/what-if/query-list.ts";
+import { readRecordData } from "../../src/features/zones/record-data.ts";
 import { readLatencies } from "../../src/geo/latency.ts";
 import { parseLocation } from "../../src/geo/location.ts";
 import { parseLogged, parsePrefix } from "../../src/geo/prefix.ts";

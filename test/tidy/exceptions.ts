@@ -29,7 +29,7 @@ export const longFunctions: Readonly<Record<string, readonly [lines: number, rea
   "workers/transfer/notifier.ts createNotifier": [104, "the sockets and tasks of NOTIFY"],
   "workers/transfer/out.ts createOutgoing": [165, "one transfer from request to last message"],
   "workers/transfer/run.ts runTransfer": [137, "wires all parts of the thread"],
-  "workers/transfer/update-store.ts createUpdateStore": [109, "one journal and its states"],
+  "src/features/zones/update-store.ts createUpdateStore": [109, "one journal and its states"],
   "workers/transfer/zone-versions.ts createZoneVersions": [95, "one comparison of two tables"],
 };
 
@@ -138,14 +138,14 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "test/unit/workers/transfer/secondaries.test.ts: with, without and after control",
   "src/threads/transfer/reply-edns.ts": "test/rfc/rfc7873.test.ts asks the thread in every opcode",
   "src/threads/transfer/served-soa.ts": "test/rfc/rfc1995.test.ts asks for what it gives",
-  "workers/transfer/update-in.ts": "test/rfc/rfc2136.test.ts runs it with nsupdate as its client",
-  "workers/transfer/change.ts":
+  "src/features/zones/update-in.ts": "test/rfc/rfc2136.test.ts runs it with nsupdate as its client",
+  "src/features/zones/change.ts":
     "test/rfc/rfc2136.test.ts asks by UPDATE, test/e2e/acme.test.ts over the API",
   "workers/control/challenge-place.ts": "test/e2e/acme.test.ts asks for every kind of place",
   "workers/control/challenges.ts": "test/e2e/acme.test.ts adds, removes and restarts",
   "src/api/acme-routes.ts": "test/unit/api/routes.test.ts calls each row",
-  "src/api/record-routes.ts": "test/e2e/records.test.ts asks for each of them",
-  "workers/control/records.ts": "test/e2e/records.test.ts reads a zone in parts",
+  "src/features/zones/routes.ts": "test/e2e/records.test.ts asks for each of them",
+  "src/features/zones/records.ts": "test/e2e/records.test.ts reads a zone in parts",
   "src/api/grpc/frames.ts": "test/fuzz/parsers.test.ts cuts and changes streams of frames",
   "src/api/grpc/methods.ts": "test/e2e/grpc.test.ts calls each kind of method",
   "src/api/grpc/standard.ts": "test/e2e/grpc.test.ts: grpcurl asks for both services",
@@ -161,7 +161,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/reload/changed-files.ts": "test/e2e/reload.test.ts edits every kind of file",
   "workers/control/run.ts": "test/unit/workers/control/index.test.ts starts the whole thread",
   "src/reload/settled.ts": "test/unit/reload/configuration.test.ts reloads and waits",
-  "workers/control/zone-actions.ts": "test/e2e/zone-verbs.test.ts asks for each of them",
+  "src/features/zones/actions.ts": "test/e2e/zone-verbs.test.ts asks for each of them",
   "workers/stream/index.ts": "test/rfc/rfc7766.test.ts and others start the whole thread",
   "workers/transfer/run.ts": "test/unit/workers/transfer/index.test.ts starts the whole thread",
   "workers/stream/tls.ts": "test/rfc/rfc7858.test.ts, of a whole stream thread",

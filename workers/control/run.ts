@@ -29,6 +29,7 @@ import {
 import { createRevisions } from "../../src/features/cluster/control/revisions.ts";
 import { openWithStaged } from "../../src/features/cluster/control/staged-revision.ts";
 import { createStrategies, type StrategiesOptions } from "../../src/features/strategies/service.ts";
+import { createZoneActions } from "../../src/features/zones/actions.ts";
 import type { LoadFigures } from "../../src/health/types.ts";
 import { createCatalogs } from "../../src/reload/catalogs.ts";
 import { createChangedFiles } from "../../src/reload/changed-files.ts";
@@ -90,7 +91,6 @@ import { createTransferHandlers, type ReportTargets } from "./transfer-reports.t
 import { createTransitionLog } from "./transition-log.ts";
 import { createView } from "./view.ts";
 import { createWebhooks, type Webhooks } from "./webhooks.ts";
-import { createZoneActions } from "./zone-actions.ts";
 
 export { readFirst } from "../../src/reload/config-reader.ts";
 

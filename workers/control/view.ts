@@ -46,6 +46,7 @@ import type {
 import type { SecondaryStatus, ZoneChange } from "../../src/dataplane/transfer-link.ts";
 import { answersByZone } from "../../src/dataplane/zone-tallies.ts";
 import { nameToText } from "../../src/dns/names.ts";
+import { readRecords, zoneFile } from "../../src/features/zones/records.ts";
 import { delayOf } from "../../src/health/delay.ts";
 import { addressWithPort } from "../../src/health/targets.ts";
 import type { LoadFigures } from "../../src/health/types.ts";
@@ -91,7 +92,6 @@ import {
 } from "./metrics.ts";
 import { createOverview } from "./overview.ts";
 import type { ProbeWatch } from "./probe-watch.ts";
-import { readRecords, zoneFile } from "./records.ts";
 import type { ResolverService } from "./resolvers.ts";
 import { rememberSelections } from "./selections.ts";
 import { xdpDocument, xdpWarnings } from "./xdp-status.ts";

@@ -22,6 +22,7 @@ import type {
 import { Type } from "../../src/dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
 import { TsigError, type TsigKey } from "../../src/dns/tsig.ts";
+import { createUpdates, type Updates } from "../../src/features/zones/update-in.ts";
 import {
   COUNTER_TSIG_BAD_KEY,
   COUNTER_TSIG_BAD_SIG,
@@ -50,7 +51,6 @@ import { createNotifyHandler } from "./notify-in.ts";
 import { createOutgoing } from "./out.ts";
 import { createSecondaries } from "./secondaries.ts";
 import { createQueryHandler } from "./signed-query.ts";
-import { createUpdates, type Updates } from "./update-in.ts";
 import { createZoneVersions } from "./zone-versions.ts";
 
 const BAD_SIGNATURES: Readonly<Record<number, number>> = {

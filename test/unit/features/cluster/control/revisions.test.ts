@@ -6,11 +6,11 @@ import { createCore, NOTHING_DESIRED } from "../../../../../src/control/core.ts"
 import type { ZoneRecord } from "../../../../../src/control/state.ts";
 import { putZone } from "../../../../../src/control/zone-table.ts";
 import { createRevisions } from "../../../../../src/features/cluster/control/revisions.ts";
+import { createZoneActions } from "../../../../../src/features/zones/actions.ts";
 import { reloadAll } from "../../../../../src/reload/settled.ts";
 import { createArena } from "../../../../../src/table/arena.ts";
 import { createImage } from "../../../../../src/table/table-image.ts";
 import type { ClusterNews } from "../../../../../src/threads/messages.ts";
-import { createZoneActions } from "../../../../../workers/control/zone-actions.ts";
 
 const faultIn = (file: string): Fault =>
   fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, "gone");

@@ -12,18 +12,18 @@
  *       gets it. The journal is written first. So if the zone cannot be compiled now, the client
  *       gets SERVFAIL, and the update is served later. D2 and D3 are in change.ts.
  */
-import type { ChangeResult } from "../../src/control/documents.ts";
-import type { WantedZone, ZoneChange } from "../../src/dataplane/transfer-link.ts";
-import { Class, Rcode, Type } from "../../src/dns/iana.ts";
-import { lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
-import { apexOf } from "../../src/resource/changes.ts";
-import { hasOwnFile } from "../../src/resource/roles.ts";
-import { updatesFinder } from "../../src/state/updates-file.ts";
-import type { ZoneHeader } from "../../src/table/table-image.ts";
-import { servedZone } from "../../src/table/zone-records.ts";
-import { addressOf, askerOf, mayAsk } from "../../src/threads/transfer/asker.ts";
-import type { TransferContext, WantedChanges } from "../../src/threads/transfer/context.ts";
-import type { Asked, Handler } from "../../src/threads/transfer/requests.ts";
+import type { ChangeResult } from "../../control/documents.ts";
+import type { WantedZone, ZoneChange } from "../../dataplane/transfer-link.ts";
+import { Class, Rcode, Type } from "../../dns/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import { apexOf } from "../../resource/changes.ts";
+import { hasOwnFile } from "../../resource/roles.ts";
+import { updatesFinder } from "../../state/updates-file.ts";
+import type { ZoneHeader } from "../../table/table-image.ts";
+import { servedZone } from "../../table/zone-records.ts";
+import { addressOf, askerOf, mayAsk } from "../../threads/transfer/asker.ts";
+import type { TransferContext, WantedChanges } from "../../threads/transfer/context.ts";
+import type { Asked, Handler } from "../../threads/transfer/requests.ts";
 import { type Applied, applyChange, type Journals, type Wish } from "./change.ts";
 import { createServedUpdates } from "./update-served.ts";
 import { createUpdateStore } from "./update-store.ts";

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { readRecordData } from "../../../src/api/record-data.ts";
-import { Type } from "../../../src/dns/iana.ts";
-import { rdataToText } from "../../../src/dns/rdata.ts";
+import { Type } from "../../../../src/dns/iana.ts";
+import { rdataToText } from "../../../../src/dns/rdata.ts";
+import { readRecordData } from "../../../../src/features/zones/record-data.ts";
 
 function served(type: number, text: string): string {
   const read = readRecordData(type, text);

@@ -20,32 +20,32 @@
 import { createHash } from "node:crypto";
 import { realpathSync, statSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
-import { sameOctets } from "../../src/base/octets.ts";
-import { reasonOf } from "../../src/base/reason.ts";
-import { compileZone, stampOf, type ZoneResult } from "../../src/compile/zone.ts";
-import type { UpdateBase, WantedZone } from "../../src/dataplane/transfer-link.ts";
-import { Type } from "../../src/dns/iana.ts";
+import { sameOctets } from "../../base/octets.ts";
+import { reasonOf } from "../../base/reason.ts";
+import { compileZone, stampOf, type ZoneResult } from "../../compile/zone.ts";
+import type { UpdateBase, WantedZone } from "../../dataplane/transfer-link.ts";
+import { Type } from "../../dns/iana.ts";
 import {
   COUNTER_UPDATE_APPENDED,
   COUNTER_UPDATE_FAILED,
   COUNTER_UPDATE_FLUSHED,
   COUNTER_UPDATE_FOLDED,
-} from "../../src/layout/gen/counters.ts";
-import { openUpdates, type UpdatesFile, updatesPath } from "../../src/state/updates-file.ts";
-import { beginZoneFile } from "../../src/state/zone-file.ts";
-import { sha256 } from "../../src/system/digest.ts";
-import type { TableViews } from "../../src/table/reader.ts";
-import type { ZoneHeader } from "../../src/table/table-image.ts";
-import { zoneNode, zoneRRsets } from "../../src/table/zone-records.ts";
-import type { TransferContext } from "../../src/threads/transfer/context.ts";
-import { recordOf } from "../../src/threads/transfer/served-soa.ts";
-import { condense } from "../../src/transfer/difference.ts";
-import type { TransferStep } from "../../src/transfer/receive.ts";
-import { diffOfSteps, patchRRsets } from "../../src/transfer/steps.ts";
-import { stepOfUpdate, stepsAfter } from "../../src/transfer/updates.ts";
-import type { ZoneDiff } from "../../src/zone/diff.ts";
-import { masterFile } from "../../src/zone/master.ts";
-import type { RRset } from "../../src/zone/records.ts";
+} from "../../layout/gen/counters.ts";
+import { openUpdates, type UpdatesFile, updatesPath } from "../../state/updates-file.ts";
+import { beginZoneFile } from "../../state/zone-file.ts";
+import { sha256 } from "../../system/digest.ts";
+import type { TableViews } from "../../table/reader.ts";
+import type { ZoneHeader } from "../../table/table-image.ts";
+import { zoneNode, zoneRRsets } from "../../table/zone-records.ts";
+import type { TransferContext } from "../../threads/transfer/context.ts";
+import { recordOf } from "../../threads/transfer/served-soa.ts";
+import { condense } from "../../transfer/difference.ts";
+import type { TransferStep } from "../../transfer/receive.ts";
+import { diffOfSteps, patchRRsets } from "../../transfer/steps.ts";
+import { stepOfUpdate, stepsAfter } from "../../transfer/updates.ts";
+import type { ZoneDiff } from "../../zone/diff.ts";
+import { masterFile } from "../../zone/master.ts";
+import type { RRset } from "../../zone/records.ts";
 
 export interface UpdateStore {
   /** Asks control what the first entry of a journal stands on: to be awaited before `waiting`. */

@@ -6,22 +6,22 @@
  * Each resolves with the exit code. `diff` ends as diff(1) does: 0 for no difference, 1 for some, 2
  * for an error. If no server answers, the code is 3, as for all commands.
  */
-import { hasError } from "../base/faults.ts";
-import type { ZoneAction, ZoneStatus } from "../control/documents.ts";
-import type { ZoneDiffReport } from "../terminal/actions.ts";
-import { jsonText, tellFaults, type VerbContext } from "../terminal/context.ts";
-import { faultsDocument, reportFaults } from "../terminal/report.ts";
+import { hasError } from "../../base/faults.ts";
+import type { ZoneAction, ZoneStatus } from "../../control/documents.ts";
+import type { ZoneDiffReport } from "../../terminal/actions.ts";
+import { jsonText, tellFaults, type VerbContext } from "../../terminal/context.ts";
+import { faultsDocument, reportFaults } from "../../terminal/report.ts";
 import {
   ask,
   fetchDocument,
   type ServerContext,
   tellForeign,
   zonePath,
-} from "../terminal/request.ts";
-import { paint, printable } from "../terminal/table.ts";
-import { isColoured } from "../terminal/terminal.ts";
-import { exitCodes } from "../terminal/verb-rows.ts";
-import { steeredText } from "./zone-text.ts";
+} from "../../terminal/request.ts";
+import { paint, printable } from "../../terminal/table.ts";
+import { isColoured } from "../../terminal/terminal.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
+import { steeredText } from "./text.ts";
 
 /** A zone, and a file that may be its text; the path is absolute. */
 export interface MasterFile {

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TransferReport } from "../../../../src/dataplane/transfer-link.ts";
+import { createServedUpdates } from "../../../../src/features/zones/update-served.ts";
+import type { UpdateStore } from "../../../../src/features/zones/update-store.ts";
 import type { ZoneHeader } from "../../../../src/table/table-image.ts";
 import type { TransferContext } from "../../../../src/threads/transfer/context.ts";
-import { createServedUpdates } from "../../../../workers/transfer/update-served.ts";
-import type { UpdateStore } from "../../../../workers/transfer/update-store.ts";
 import { wantedZone } from "../../../support/transfer-thread.ts";
 
 const ZONE = wantedZone("example.org.");

@@ -11,10 +11,10 @@
  *       long or is impossible.
  *   S2  While the control thread has not answered, it is not asked again for the same version.
  */
-import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
-import type { ZoneHeader } from "../../src/table/table-image.ts";
-import type { TransferContext } from "../../src/threads/transfer/context.ts";
-import { serialNewer } from "../../src/zone/serial.ts";
+import type { WantedZone } from "../../dataplane/transfer-link.ts";
+import type { ZoneHeader } from "../../table/table-image.ts";
+import type { TransferContext } from "../../threads/transfer/context.ts";
+import { serialNewer } from "../../zone/serial.ts";
 import type { UpdateStore } from "./update-store.ts";
 
 /** A zone that has to be compiled as a whole may take seconds. Milliseconds. */

@@ -5,7 +5,7 @@
  * They are separate commands and not values of an argument, because they differ: check and diff
  * read a file, check needs no server, and each has its own exit codes.
  */
-import { zoneActions } from "../control/documents.ts";
+import { zoneActions } from "../../control/documents.ts";
 import {
   type ArgumentRow,
   color,
@@ -13,7 +13,7 @@ import {
   type OptionRow,
   ofServer,
   type VerbRow,
-} from "../terminal/verb-rows.ts";
+} from "../../terminal/verb-rows.ts";
 
 /** What the words after `zone` have in common. */
 export const zoneGroup = {

@@ -10,15 +10,15 @@ import { createReadStream, createWriteStream, mkdtempSync, rmSync, statSync } fr
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { compileZone, readZone } from "../compile/zone.ts";
-import { loadConfig } from "../config/load.ts";
-import { lowerName, nameFromText, nameToText } from "../dns/names.ts";
-import type { SteeredName } from "../resource/types.ts";
-import { defaultCountryFile } from "../system/default-country.ts";
-import type { Actions, Refusal, ZoneDiffReport, ZoneReport } from "../terminal/actions.ts";
-import { diffZones } from "../zone/diff.ts";
-import { diffLines } from "../zone/master.ts";
-import { scanZone } from "../zone/scan.ts";
+import { compileZone, readZone } from "../../compile/zone.ts";
+import { loadConfig } from "../../config/load.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import type { SteeredName } from "../../resource/types.ts";
+import { defaultCountryFile } from "../../system/default-country.ts";
+import type { Actions, Refusal, ZoneDiffReport, ZoneReport } from "../../terminal/actions.ts";
+import { diffZones } from "../../zone/diff.ts";
+import { diffLines } from "../../zone/master.ts";
+import { scanZone } from "../../zone/scan.ts";
 
 type CheckWish = Parameters<Actions["checkZone"]>[0];
 type DiffWish = Parameters<Actions["diffZone"]>[0];

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The complete state of one zone on a running server, as text for people. */
-import type { ZoneStatus } from "../control/documents.ts";
-import { faultLines, state } from "../terminal/status-text.ts";
-import { type Cell, cell, listText } from "../terminal/table.ts";
+import type { ZoneStatus } from "../../control/documents.ts";
+import { faultLines, state } from "../../terminal/status-text.ts";
+import { type Cell, cell, listText } from "../../terminal/table.ts";
 
 /** `now`: UNIX time in milliseconds, for ages. */
 export function zoneText(zone: ZoneStatus, now: number, colour: boolean): string {

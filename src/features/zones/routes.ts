@@ -7,10 +7,10 @@
  * zone has not changed since (RFC 9110 §13.1.1).
  */
 import * as z from "zod";
-import type { RecordSet } from "../control/documents.ts";
-import { Type, typeNumber, typeText } from "../dns/iana.ts";
-import { isSubdomain, lowerName, nameFromText, nameToText } from "../dns/names.ts";
-import { pageQuery, partReply } from "../http/paging.ts";
+import type { RecordSet } from "../../control/documents.ts";
+import { Type, typeNumber, typeText } from "../../dns/iana.ts";
+import { isSubdomain, lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import { pageQuery, partReply } from "../../http/paging.ts";
 import {
   type FieldError,
   fieldReply,
@@ -18,7 +18,7 @@ import {
   problemReply,
   type Reply,
   textReply,
-} from "../http/problem.ts";
+} from "../../http/problem.ts";
 import {
   ERRORS_MAX,
   errorsReply,
@@ -28,11 +28,11 @@ import {
   type RouteRequest,
   type RouteRow,
   route,
-} from "../http/route.ts";
-import { createTurns } from "../http/turns.ts";
-import type { ControlView } from "../http/view.ts";
-import { inSlices } from "../http/work-queue.ts";
-import { type RRset, rrsetKey, TTL_MAX } from "../zone/records.ts";
+} from "../../http/route.ts";
+import { createTurns } from "../../http/turns.ts";
+import type { ControlView } from "../../http/view.ts";
+import { inSlices } from "../../http/work-queue.ts";
+import { type RRset, rrsetKey, TTL_MAX } from "../../zone/records.ts";
 import { hasOriginSign, isAscii, notAscii, ORIGIN_SIGN, readRecordData } from "./record-data.ts";
 
 /** Sets of one part, unless the query has another limit. */

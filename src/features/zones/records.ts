@@ -7,17 +7,17 @@
  * the last name and type of the previous part. If a zone has grown and was divided into other
  * shards, the order changes, and an old cursor starts from the beginning.
  */
-import type { RecordPart, RecordSet, RecordsQuery } from "../../src/control/documents.ts";
-import type { Memory } from "../../src/dataplane/memory.ts";
-import { typeText } from "../../src/dns/iana.ts";
-import { lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
-import { rdataToText } from "../../src/dns/rdata.ts";
-import type { SteeredName } from "../../src/resource/types.ts";
-import { currentRoot } from "../../src/table/publish.ts";
-import { readShard } from "../../src/table/shard-nodes.ts";
-import { copiedRRsets, servedZone, zoneNode, zoneSoa } from "../../src/table/zone-records.ts";
-import { masterFile } from "../../src/zone/master.ts";
-import type { RRset } from "../../src/zone/records.ts";
+import type { RecordPart, RecordSet, RecordsQuery } from "../../control/documents.ts";
+import type { Memory } from "../../dataplane/memory.ts";
+import { typeText } from "../../dns/iana.ts";
+import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import { rdataToText } from "../../dns/rdata.ts";
+import type { SteeredName } from "../../resource/types.ts";
+import { currentRoot } from "../../table/publish.ts";
+import { readShard } from "../../table/shard-nodes.ts";
+import { copiedRRsets, servedZone, zoneNode, zoneSoa } from "../../table/zone-records.ts";
+import { masterFile } from "../../zone/master.ts";
+import type { RRset } from "../../zone/records.ts";
 
 /** Null if the zone has no data. */
 export function readRecords(

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { zoneGroup, zonesRow, zoneVerbs } from "../../../src/cli/zone-verbs.ts";
-import { zoneActions } from "../../../src/control/documents.ts";
-import type { VerbRow } from "../../../src/terminal/verb-rows.ts";
-import { run } from "./fake.ts";
+import { zoneActions } from "../../../../src/control/documents.ts";
+import { zoneGroup, zonesRow, zoneVerbs } from "../../../../src/features/zones/commands.ts";
+import type { VerbRow } from "../../../../src/terminal/verb-rows.ts";
+import { run } from "../../cli/fake.ts";
 
 const rows: readonly VerbRow[] = zoneVerbs;
 

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { checkZoneFile, diffZoneFile } from "../../../src/server/offline-zone.ts";
-import { createFolder } from "../../support/control.ts";
-import { zoneText } from "../../support/daemon.ts";
+import { checkZoneFile, diffZoneFile } from "../../../../src/features/zones/offline.ts";
+import { createFolder } from "../../../support/control.ts";
+import { zoneText } from "../../../support/daemon.ts";
 
 const lone = { apex: "Example.org", config: null, strict: false };
 const keysOf = ({ faults }: { readonly faults?: readonly { readonly key: string }[] }) =>

@@ -9,11 +9,11 @@
  *   D1  A value is served as its sender meant it, or refused.
  */
 import { domainToASCII } from "node:url";
-import { Type } from "../dns/iana.ts";
-import { labelCount, nameFromText, nameToText, ROOT_NAME } from "../dns/names.ts";
-import { rdataNames } from "../dns/rdata.ts";
-import { rdataFromText, tokensFromText } from "../dns/rdata-text.ts";
-import { RDATA_SIZE_MAX } from "../dns/sink.ts";
+import { Type } from "../../dns/iana.ts";
+import { labelCount, nameFromText, nameToText, ROOT_NAME } from "../../dns/names.ts";
+import { rdataNames } from "../../dns/rdata.ts";
+import { rdataFromText, tokensFromText } from "../../dns/rdata-text.ts";
+import { RDATA_SIZE_MAX } from "../../dns/sink.ts";
 
 type Read = { readonly rdata: Uint8Array } | { readonly error: string };
 

@@ -10,12 +10,12 @@
  *       as a whole, since warnings may concern others.
  */
 
-import { severityOf } from "../../src/base/faults.ts";
-import { steeredOwner } from "../../src/compile/zone.ts";
-import type { ChangeResult } from "../../src/control/documents.ts";
-import type { WantedZone, ZoneChange } from "../../src/dataplane/transfer-link.ts";
-import { Class, Rcode, rcodeText, Type, typeText } from "../../src/dns/iana.ts";
-import type { ResourceRecord } from "../../src/dns/message.ts";
+import { severityOf } from "../../base/faults.ts";
+import { steeredOwner } from "../../compile/zone.ts";
+import type { ChangeResult } from "../../control/documents.ts";
+import type { WantedZone, ZoneChange } from "../../dataplane/transfer-link.ts";
+import { Class, Rcode, rcodeText, Type, typeText } from "../../dns/iana.ts";
+import type { ResourceRecord } from "../../dns/message.ts";
 import {
   equalName,
   isSubdomain,
@@ -23,21 +23,21 @@ import {
   nameFromText,
   nameToText,
   parentName,
-} from "../../src/dns/names.ts";
-import { equalRdata } from "../../src/dns/rdata.ts";
-import { findZoneHeader } from "../../src/table/find-zone.ts";
-import { readNames } from "../../src/table/shard-nodes.ts";
-import type { ZoneHeader } from "../../src/table/table-image.ts";
-import { servedZone, zoneNode, zoneRRsets } from "../../src/table/zone-records.ts";
-import type { TransferContext } from "../../src/threads/transfer/context.ts";
-import { patchRRsets } from "../../src/transfer/steps.ts";
-import { evaluateUpdate, type UpdateView } from "../../src/transfer/update.ts";
-import { checkZone } from "../../src/zone/check.ts";
-import type { ZoneDiff } from "../../src/zone/diff.ts";
-import { indexZone } from "../../src/zone/owner-index.ts";
-import { type RRset, zoneOfRRsets } from "../../src/zone/records.ts";
-import { soaSerial } from "../../src/zone/serial.ts";
-import { refusesStrict } from "../../src/zone/strict.ts";
+} from "../../dns/names.ts";
+import { equalRdata } from "../../dns/rdata.ts";
+import { findZoneHeader } from "../../table/find-zone.ts";
+import { readNames } from "../../table/shard-nodes.ts";
+import type { ZoneHeader } from "../../table/table-image.ts";
+import { servedZone, zoneNode, zoneRRsets } from "../../table/zone-records.ts";
+import type { TransferContext } from "../../threads/transfer/context.ts";
+import { patchRRsets } from "../../transfer/steps.ts";
+import { evaluateUpdate, type UpdateView } from "../../transfer/update.ts";
+import { checkZone } from "../../zone/check.ts";
+import type { ZoneDiff } from "../../zone/diff.ts";
+import { indexZone } from "../../zone/owner-index.ts";
+import { type RRset, zoneOfRRsets } from "../../zone/records.ts";
+import { soaSerial } from "../../zone/serial.ts";
+import { refusesStrict } from "../../zone/strict.ts";
 import type { ServedUpdates } from "./update-served.ts";
 import type { UpdateStore } from "./update-store.ts";
 

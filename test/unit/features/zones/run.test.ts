@@ -2,10 +2,10 @@
 /** The verbs of `azimuth zone`, against the real API behind a real socket. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { fault } from "../../../src/base/faults.ts";
-import type { Actions } from "../../../src/terminal/actions.ts";
-import { view, zone } from "../api/sample.ts";
-import { run as runLine, serveView } from "./fake.ts";
+import { fault } from "../../../../src/base/faults.ts";
+import type { Actions } from "../../../../src/terminal/actions.ts";
+import { view, zone } from "../../api/sample.ts";
+import { run as runLine, serveView } from "../../cli/fake.ts";
 
 const place = { file: "/etc/here/z", line: 3, column: 5 };
 const error = fault("ZONE_RDATA", place, "A: 1.2.3");

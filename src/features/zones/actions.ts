@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Commands for a single zone: reload, refresh, retransfer, notify, flush. */
 import { realpathSync } from "node:fs";
-import { severityOf } from "../../src/base/faults.ts";
-import type { Condition, ZoneAction } from "../../src/control/documents.ts";
-import type { Loop } from "../../src/reload/loop.ts";
-import { isSettled, ORDER_WAIT_MS } from "../../src/reload/settled.ts";
-import type { ControlTransfer } from "../../src/reload/transfer.ts";
-import { faultLine, STILL_COMPILING } from "../../src/reload/unserved-text.ts";
-import type { DesiredState, Zone } from "../../src/resource/types.ts";
+import { severityOf } from "../../base/faults.ts";
+import type { Condition, ZoneAction } from "../../control/documents.ts";
+import type { Loop } from "../../reload/loop.ts";
+import { isSettled, ORDER_WAIT_MS } from "../../reload/settled.ts";
+import type { ControlTransfer } from "../../reload/transfer.ts";
+import { faultLine, STILL_COMPILING } from "../../reload/unserved-text.ts";
+import type { DesiredState, Zone } from "../../resource/types.ts";
 
 export interface ZoneActions {
   /** See ControlView.zoneAction. */

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { steeredText, zoneText } from "../../../src/cli/zone-text.ts";
-import { zone } from "../api/sample.ts";
+import { steeredText, zoneText } from "../../../../src/features/zones/text.ts";
+import { zone } from "../../api/sample.ts";
 
 const NOW = Date.parse("2026-11-22T13:30:00.000Z");
 
