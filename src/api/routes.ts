@@ -23,6 +23,7 @@ import {
 import { typeNumber } from "../dns/iana.ts";
 import { isNameText, lowerName, nameFromText, nameToText } from "../dns/names.ts";
 import { fleetRoutes } from "../features/cluster/routes.ts";
+import { redirectRoutes } from "../features/redirect/routes.ts";
 import { upgradeRoutes } from "../features/upgrade/routes.ts";
 import { recordRoutes, zoneFileReply } from "../features/zones/routes.ts";
 import { parseAddress, parsePrefix } from "../geo/prefix.ts";
@@ -45,7 +46,6 @@ import { anycastRoutes } from "./anycast-routes.ts";
 import { databaseRoutes } from "./database-routes.ts";
 import { latencyRoutes } from "./latency-routes.ts";
 import { overviewRoutes } from "./overview-routes.ts";
-import { redirectRoutes } from "./redirect-routes.ts";
 
 /** The newest this many, unless the query says otherwise: two screens. */
 const TRANSITIONS_DEFAULT = 100;

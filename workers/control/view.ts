@@ -46,6 +46,7 @@ import type {
 import type { SecondaryStatus, ZoneChange } from "../../src/dataplane/transfer-link.ts";
 import { answersByZone } from "../../src/dataplane/zone-tallies.ts";
 import { nameToText } from "../../src/dns/names.ts";
+import { rememberSelections } from "../../src/features/redirect/selections.ts";
 import { readRecords, zoneFile } from "../../src/features/zones/records.ts";
 import { delayOf } from "../../src/health/delay.ts";
 import { addressWithPort } from "../../src/health/targets.ts";
@@ -93,7 +94,6 @@ import {
 import { createOverview } from "./overview.ts";
 import type { ProbeWatch } from "./probe-watch.ts";
 import type { ResolverService } from "./resolvers.ts";
-import { rememberSelections } from "./selections.ts";
 import { xdpDocument, xdpWarnings } from "./xdp-status.ts";
 
 export interface ViewInput {

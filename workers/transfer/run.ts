@@ -22,6 +22,7 @@ import type {
 import { Type } from "../../src/dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
 import { TsigError, type TsigKey } from "../../src/dns/tsig.ts";
+import { createForwarder } from "../../src/features/resolve/forwarder.ts";
 import { createUpdates, type Updates } from "../../src/features/zones/update-in.ts";
 import {
   COUNTER_TSIG_BAD_KEY,
@@ -45,7 +46,6 @@ import {
 } from "../../src/threads/transfer/requests.ts";
 import type { SlowHandler } from "../../src/threads/transfer/slow-jobs.ts";
 import { createTableWatch } from "../../src/threads/transfer/table-watch.ts";
-import { createForwarder } from "./forwarder.ts";
 import { createNotifier, type Notifier } from "./notifier.ts";
 import { createNotifyHandler } from "./notify-in.ts";
 import { createOutgoing } from "./out.ts";

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The upstream resolvers of all forwarded zones, and the choice among those of one. */
 
-import type { TransferWanted } from "../../src/dataplane/transfer-link.ts";
-import { Rcode } from "../../src/dns/iana.ts";
-import type { Message } from "../../src/dns/message.ts";
-import { choose } from "../../src/forward/breaker.ts";
-import { printServer } from "../../src/resource/server-address.ts";
-import type { Forwarding } from "../../src/resource/types.ts";
-import { monotonicMs } from "../../src/system/clock.ts";
-import type { TransferContext } from "../../src/threads/transfer/context.ts";
+import type { TransferWanted } from "../../dataplane/transfer-link.ts";
+import { Rcode } from "../../dns/iana.ts";
+import type { Message } from "../../dns/message.ts";
+import { choose } from "../../forward/breaker.ts";
+import { printServer } from "../../resource/server-address.ts";
+import type { Forwarding } from "../../resource/types.ts";
+import { monotonicMs } from "../../system/clock.ts";
+import type { TransferContext } from "../../threads/transfer/context.ts";
 import { createUpstream, type Upstream, type UpstreamQuery } from "./upstream.ts";
 
 /** So long the first upstream has before the next one is asked as well. */

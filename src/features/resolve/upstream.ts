@@ -11,9 +11,9 @@
  * RFC 5452 §9; RFC 6891 §7 servers without EDNS; RFC 7873 §5.3; RFC 7766 §5 TCP after a truncated answer.
  */
 import { randomBytes, randomInt } from "node:crypto";
-import type { UpstreamStatus } from "../../src/control/upstreams.ts";
-import { composeQuery } from "../../src/dns/compose.ts";
-import { EdnsOption, Rcode, rcodeText } from "../../src/dns/iana.ts";
+import type { UpstreamStatus } from "../../control/upstreams.ts";
+import { composeQuery } from "../../dns/compose.ts";
+import { EdnsOption, Rcode, rcodeText } from "../../dns/iana.ts";
 import {
   concat,
   type Edns,
@@ -22,13 +22,13 @@ import {
   type Message,
   type Question,
   readMessage,
-} from "../../src/dns/message.ts";
-import { type Breaker, createBreaker, noteAnswer, noteFailure } from "../../src/forward/breaker.ts";
-import { mismatch, truncatedHead } from "../../src/forward/reply.ts";
-import { askUdp } from "../../src/net/ask-udp.ts";
-import { exchange } from "../../src/net/zone-client.ts";
-import { printServer, type ServerAddress } from "../../src/resource/server-address.ts";
-import type { Log } from "../../src/telemetry/log.ts";
+} from "../../dns/message.ts";
+import { type Breaker, createBreaker, noteAnswer, noteFailure } from "../../forward/breaker.ts";
+import { mismatch, truncatedHead } from "../../forward/reply.ts";
+import { askUdp } from "../../net/ask-udp.ts";
+import { exchange } from "../../net/zone-client.ts";
+import { printServer, type ServerAddress } from "../../resource/server-address.ts";
+import type { Log } from "../../telemetry/log.ts";
 
 const TIMEOUT_MS = 3000;
 const AGAIN_MS = 1000;

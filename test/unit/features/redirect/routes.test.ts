@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { redirectRoutes } from "../../../src/api/redirect-routes.ts";
-import { view } from "./sample.ts";
+import { redirectRoutes } from "../../../../src/features/redirect/routes.ts";
+import { view } from "../../api/sample.ts";
 
 const [row] = redirectRoutes;
 

@@ -12,23 +12,23 @@
  *       Dead resolvers soon hold all these places, so there is a reserve for zones with other ones.
  */
 
-import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
-import { Rcode, Type } from "../../src/dns/iana.ts";
-import type { Message } from "../../src/dns/message.ts";
-import { lowerName, nameToText } from "../../src/dns/names.ts";
-import { type AnswerCache, type Cached, createAnswerCache } from "../../src/forward/cache.ts";
-import { type KeptAnswer, keepAnswer, writeAnswer } from "../../src/forward/reply.ts";
+import type { WantedZone } from "../../dataplane/transfer-link.ts";
+import { Rcode, Type } from "../../dns/iana.ts";
+import type { Message } from "../../dns/message.ts";
+import { lowerName, nameToText } from "../../dns/names.ts";
+import { type AnswerCache, type Cached, createAnswerCache } from "../../forward/cache.ts";
+import { type KeptAnswer, keepAnswer, writeAnswer } from "../../forward/reply.ts";
 import {
   COUNTER_FORWARD_ASKED,
   COUNTER_FORWARD_CACHED,
   COUNTER_FORWARD_FAILED,
   COUNTER_FORWARD_REFUSED,
   COUNTER_FORWARD_STALE,
-} from "../../src/layout/gen/counters.ts";
-import { monotonicMs } from "../../src/system/clock.ts";
-import { mayAsk } from "../../src/threads/transfer/asker.ts";
-import type { TransferContext } from "../../src/threads/transfer/context.ts";
-import type { Asked, Handler } from "../../src/threads/transfer/requests.ts";
+} from "../../layout/gen/counters.ts";
+import { monotonicMs } from "../../system/clock.ts";
+import { mayAsk } from "../../threads/transfer/asker.ts";
+import type { TransferContext } from "../../threads/transfer/context.ts";
+import type { Asked, Handler } from "../../threads/transfer/requests.ts";
 import type { Upstream, UpstreamQuery } from "./upstream.ts";
 import { createUpstreams, firstAnswer } from "./upstreams.ts";
 

@@ -8,11 +8,11 @@
  * RFC 9110 §15.4.3.
  */
 import * as z from "zod";
-import type { SelectDocument } from "../control/documents.ts";
-import { isNameText } from "../dns/names.ts";
-import { parseAddress } from "../geo/prefix.ts";
-import { jsonReply, problemReply } from "../http/problem.ts";
-import { one, type RouteRow, route } from "../http/route.ts";
+import type { SelectDocument } from "../../control/documents.ts";
+import { isNameText } from "../../dns/names.ts";
+import { parseAddress } from "../../geo/prefix.ts";
+import { jsonReply, problemReply } from "../../http/problem.ts";
+import { one, type RouteRow, route } from "../../http/route.ts";
 
 /** For requests over the control socket, which have no address. */
 const CLIENT_DEFAULT = "127.0.0.1";

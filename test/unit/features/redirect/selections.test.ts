@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { rememberSelections } from "../../../../workers/control/selections.ts";
+import { rememberSelections } from "../../../../src/features/redirect/selections.ts";
 
 test("C1: a decision is kept for its TTL, and no longer than table and plans", () => {
   let [decisions, version, atMs] = [0, 1, 0];
