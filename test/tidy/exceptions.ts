@@ -26,11 +26,17 @@ export const longFunctions: Readonly<Record<string, readonly [lines: number, rea
     85,
     "each query over TCP passes here: all steps share what one connection has under way",
   ],
-  "workers/transfer/notifier.ts createNotifier": [104, "the sockets and tasks of NOTIFY"],
-  "workers/transfer/out.ts createOutgoing": [165, "one transfer from request to last message"],
+  "src/features/transfers/notifier.ts createNotifier": [104, "the sockets and tasks of NOTIFY"],
+  "src/features/transfers/out.ts createOutgoing": [
+    165,
+    "one transfer from request to last message",
+  ],
   "workers/transfer/run.ts runTransfer": [137, "wires all parts of the thread"],
   "src/features/zones/update-store.ts createUpdateStore": [109, "one journal and its states"],
-  "workers/transfer/zone-versions.ts createZoneVersions": [95, "one comparison of two tables"],
+  "src/features/transfers/zone-versions.ts createZoneVersions": [
+    95,
+    "one comparison of two tables",
+  ],
 };
 
 /** Files without a test of their own name; those that hold only types need no entry. */
@@ -111,31 +117,33 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/dataplane/native-packer.ts":
     "test/unit/transfer/pack-shard.test.ts compares it with its twin",
   "src/layout/transfer.ts": "test/unit/transfer/pack-shard.test.ts: both languages go on from it",
-  "workers/transfer/notifier.ts": "test/rfc/rfc1996.test.ts hears what it sends, and answers",
-  "workers/transfer/out.ts": "test/rfc/rfc5936.test.ts and rfc1995.test.ts ask it by section",
-  "workers/transfer/zone-versions.ts":
+  "src/features/transfers/notifier.ts": "test/rfc/rfc1996.test.ts hears what it sends, and answers",
+  "src/features/transfers/out.ts": "test/rfc/rfc5936.test.ts and rfc1995.test.ts ask it by section",
+  "src/features/transfers/zone-versions.ts":
     "test/rfc/rfc1995.test.ts publishes versions and damages journals",
   "src/transfer/notify.ts": "test/rfc/rfc1996.test.ts holds its times and states",
   "src/transfer/outgoing.ts":
     "test/rfc/rfc5936.test.ts and rfc1995.test.ts hold its order and its OPT",
   "workers/transfer/signed-query.ts":
     "test/unit/workers/transfer/index.test.ts asks it, with and without room",
-  "workers/transfer/notify-in.ts":
+  "src/features/transfers/notify-in.ts":
     "test/rfc/rfc1996.test.ts asks the thread with every kind of sender",
   "src/resource/roles.ts":
     "test/unit/state/updates-file.test.ts and control/core.test.ts change roles",
   "src/table/overflow.ts":
     "test/rfc/rfc5936.test.ts and test/unit/table/edit-zone.test.ts read it back",
-  "workers/transfer/primaries.ts": "test/unit/workers/transfer/secondaries.test.ts has several",
+  "src/features/transfers/primaries.ts":
+    "test/unit/features/transfers/secondaries.test.ts has several",
   "src/threads/transfer/readers.ts":
     "test/e2e/transfer-out.test.ts counts a secondary's connections",
-  "workers/transfer/transfer-in.ts": "test/unit/workers/transfer/secondaries.test.ts fetches zones",
-  "workers/transfer/zone-draft.ts":
-    "test/unit/workers/transfer/secondaries.test.ts: disk and memory",
-  "workers/transfer/received.ts":
-    "test/unit/workers/transfer/secondaries.test.ts: with, without and after control",
+  "src/features/transfers/transfer-in.ts":
+    "test/unit/features/transfers/secondaries.test.ts fetches zones",
+  "src/features/transfers/zone-draft.ts":
+    "test/unit/features/transfers/secondaries.test.ts: disk and memory",
+  "src/features/transfers/received.ts":
+    "test/unit/features/transfers/secondaries.test.ts: with, without and after control",
   "src/threads/transfer/questions.ts":
-    "test/unit/workers/transfer/secondaries.test.ts: with, without and after control",
+    "test/unit/features/transfers/secondaries.test.ts: with, without and after control",
   "src/threads/transfer/reply-edns.ts": "test/rfc/rfc7873.test.ts asks the thread in every opcode",
   "src/threads/transfer/served-soa.ts": "test/rfc/rfc1995.test.ts asks for what it gives",
   "src/features/zones/update-in.ts": "test/rfc/rfc2136.test.ts runs it with nsupdate as its client",

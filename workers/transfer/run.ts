@@ -23,6 +23,11 @@ import { Type } from "../../src/dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../src/dns/names.ts";
 import { TsigError, type TsigKey } from "../../src/dns/tsig.ts";
 import { createForwarder } from "../../src/features/resolve/forwarder.ts";
+import { createNotifier, type Notifier } from "../../src/features/transfers/notifier.ts";
+import { createNotifyHandler } from "../../src/features/transfers/notify-in.ts";
+import { createOutgoing } from "../../src/features/transfers/out.ts";
+import { createSecondaries } from "../../src/features/transfers/secondaries.ts";
+import { createZoneVersions } from "../../src/features/transfers/zone-versions.ts";
 import { createUpdates, type Updates } from "../../src/features/zones/update-in.ts";
 import {
   COUNTER_TSIG_BAD_KEY,
@@ -46,12 +51,7 @@ import {
 } from "../../src/threads/transfer/requests.ts";
 import type { SlowHandler } from "../../src/threads/transfer/slow-jobs.ts";
 import { createTableWatch } from "../../src/threads/transfer/table-watch.ts";
-import { createNotifier, type Notifier } from "./notifier.ts";
-import { createNotifyHandler } from "./notify-in.ts";
-import { createOutgoing } from "./out.ts";
-import { createSecondaries } from "./secondaries.ts";
 import { createQueryHandler } from "./signed-query.ts";
-import { createZoneVersions } from "./zone-versions.ts";
 
 const BAD_SIGNATURES: Readonly<Record<number, number>> = {
   [TsigError.BADKEY]: COUNTER_TSIG_BAD_KEY,

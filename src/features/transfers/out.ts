@@ -18,12 +18,12 @@
  *       secondaries may share an address.
  */
 
-import { nativePacker } from "../../src/dataplane/native-packer.ts";
-import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
-import { EdnsOption, Rcode, Type } from "../../src/dns/iana.ts";
-import type { Message, ResourceRecord } from "../../src/dns/message.ts";
-import { equalName, lowerName, nameToText } from "../../src/dns/names.ts";
-import { get32 } from "../../src/dns/sink.ts";
+import { nativePacker } from "../../dataplane/native-packer.ts";
+import type { WantedZone } from "../../dataplane/transfer-link.ts";
+import { EdnsOption, Rcode, Type } from "../../dns/iana.ts";
+import type { Message, ResourceRecord } from "../../dns/message.ts";
+import { equalName, lowerName, nameToText } from "../../dns/names.ts";
+import { get32 } from "../../dns/sink.ts";
 import {
   COUNTER_TRANSFER_ABORTED,
   COUNTER_TRANSFER_AXFR,
@@ -32,21 +32,21 @@ import {
   COUNTER_TRANSFER_RECORDS,
   COUNTER_TRANSFER_REFUSED,
   COUNTER_TRANSFER_SOA,
-} from "../../src/layout/gen/counters.ts";
-import { TRANSPORT_UDP } from "../../src/layout/gen/enums.ts";
-import { zoneSoa } from "../../src/table/zone-records.ts";
-import { addressOf, mayAsk } from "../../src/threads/transfer/asker.ts";
-import type { TransferContext } from "../../src/threads/transfer/context.ts";
-import type { Asked, Handler } from "../../src/threads/transfer/requests.ts";
-import { recordOf, soaInForce } from "../../src/threads/transfer/served-soa.ts";
-import { condense } from "../../src/transfer/difference.ts";
-import { entriesFrom } from "../../src/transfer/journal.ts";
-import { ixfrRecords, optOctets, packed } from "../../src/transfer/outgoing.ts";
-import { createPacker, type Packer } from "../../src/transfer/pack.ts";
-import { packShard } from "../../src/transfer/pack-shard.ts";
-import type { TransferRecord, TransferStep } from "../../src/transfer/receive.ts";
-import { axfrMessages } from "../../src/transfer/wire.ts";
-import { serialNewer, soaSerial } from "../../src/zone/serial.ts";
+} from "../../layout/gen/counters.ts";
+import { TRANSPORT_UDP } from "../../layout/gen/enums.ts";
+import { zoneSoa } from "../../table/zone-records.ts";
+import { addressOf, mayAsk } from "../../threads/transfer/asker.ts";
+import type { TransferContext } from "../../threads/transfer/context.ts";
+import type { Asked, Handler } from "../../threads/transfer/requests.ts";
+import { recordOf, soaInForce } from "../../threads/transfer/served-soa.ts";
+import { condense } from "../../transfer/difference.ts";
+import { entriesFrom } from "../../transfer/journal.ts";
+import { ixfrRecords, optOctets, packed } from "../../transfer/outgoing.ts";
+import { createPacker, type Packer } from "../../transfer/pack.ts";
+import { packShard } from "../../transfer/pack-shard.ts";
+import type { TransferRecord, TransferStep } from "../../transfer/receive.ts";
+import { axfrMessages } from "../../transfer/wire.ts";
+import { serialNewer, soaSerial } from "../../zone/serial.ts";
 import { createPlaces } from "./places.ts";
 import { createCopies } from "./zone-copies.ts";
 import type { ZoneVersions } from "./zone-versions.ts";

@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createMemory } from "../../../../src/dataplane/memory.ts";
 import { createPublisher, publish } from "../../../../src/dataplane/publisher.ts";
+import { createCopies } from "../../../../src/features/transfers/zone-copies.ts";
 import { currentRoot } from "../../../../src/table/publish.ts";
-import { createCopies } from "../../../../workers/transfer/zone-copies.ts";
 import { until } from "../../../support/daemon.ts";
 import { apexText, builtZone, name } from "../../../support/tables.ts";
 

@@ -8,16 +8,16 @@
  *   K2  The timers of a version are written after its text, never without it.
  */
 import { existsSync } from "node:fs";
-import { reasonOf } from "../../src/base/reason.ts";
-import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { WantedZone } from "../../dataplane/transfer-link.ts";
 import {
   type KeptZone,
   readKept,
   removeKept,
   writeKept,
   writePieces,
-} from "../../src/state/zone-file.ts";
-import type { Log } from "../../src/telemetry/log.ts";
+} from "../../state/zone-file.ts";
+import type { Log } from "../../telemetry/log.ts";
 
 /** From a failed write to the next attempt. */
 const RETRY_MS = 5000;

@@ -4,11 +4,11 @@
  * secondaries is copied once. After a NOTIFY they arrive one after the other, so the last copy is
  * kept for a moment: making one is a fifth of the work of a transfer.
  */
-import { nameToText } from "../../src/dns/names.ts";
-import { findZoneHeader } from "../../src/table/find-zone.ts";
-import { segmentDigestAt, type TableViews } from "../../src/table/reader.ts";
-import { readZoneHeader } from "../../src/table/table-image.ts";
-import { copyZone, type ZoneCopy } from "../../src/table/zone-copy.ts";
+import { nameToText } from "../../dns/names.ts";
+import { findZoneHeader } from "../../table/find-zone.ts";
+import { segmentDigestAt, type TableViews } from "../../table/reader.ts";
+import { readZoneHeader } from "../../table/table-image.ts";
+import { copyZone, type ZoneCopy } from "../../table/zone-copy.ts";
 
 /** Milliseconds. */
 const KEEP_MS = 5000;

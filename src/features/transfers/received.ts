@@ -7,11 +7,11 @@
  * control thread the zone is compiled here, and everything else waits: receiving a zone must not
  * depend on another thread.
  */
-import { type Fault, severityOf } from "../../src/base/faults.ts";
-import { compileZone } from "../../src/compile/zone.ts";
-import type { ReceivedText, WantedZone } from "../../src/dataplane/transfer-link.ts";
-import { COUNTER_RECEIVED_UNSOUND } from "../../src/layout/gen/counters.ts";
-import type { TransferContext } from "../../src/threads/transfer/context.ts";
+import { type Fault, severityOf } from "../../base/faults.ts";
+import { compileZone } from "../../compile/zone.ts";
+import type { ReceivedText, WantedZone } from "../../dataplane/transfer-link.ts";
+import { COUNTER_RECEIVED_UNSOUND } from "../../layout/gen/counters.ts";
+import type { TransferContext } from "../../threads/transfer/context.ts";
 
 /** Faults of one received zone that are logged. */
 const FAULTS_TOLD_MAX = 5;

@@ -11,29 +11,29 @@
  */
 
 import { join } from "node:path";
-import { sameOctets } from "../../src/base/octets.ts";
-import { JOURNAL_FOLDER, type WantedZone } from "../../src/dataplane/transfer-link.ts";
-import { nameFromText, nameToText } from "../../src/dns/names.ts";
+import { sameOctets } from "../../base/octets.ts";
+import { JOURNAL_FOLDER, type WantedZone } from "../../dataplane/transfer-link.ts";
+import { nameFromText, nameToText } from "../../dns/names.ts";
 import {
   COUNTER_JOURNAL_APPENDED,
   COUNTER_JOURNAL_DAMAGED,
   COUNTER_JOURNAL_RESTARTED,
-} from "../../src/layout/gen/counters.ts";
-import { apexOf } from "../../src/resource/changes.ts";
+} from "../../layout/gen/counters.ts";
+import { apexOf } from "../../resource/changes.ts";
 import {
   type JournalBounds,
   journalPath,
   openJournal,
   sweepJournals,
   type ZoneJournal,
-} from "../../src/state/journal-file.ts";
-import { sha256 } from "../../src/system/digest.ts";
-import { changedZones, findZoneHeader } from "../../src/table/find-zone.ts";
-import { readZoneHeader, type ZoneHeader } from "../../src/table/table-image.ts";
-import type { TransferContext, WantedChanges } from "../../src/threads/transfer/context.ts";
-import { differenceOf } from "../../src/transfer/difference.ts";
-import { MARK_SIZE } from "../../src/transfer/journal.ts";
-import { serialNewer } from "../../src/zone/serial.ts";
+} from "../../state/journal-file.ts";
+import { sha256 } from "../../system/digest.ts";
+import { changedZones, findZoneHeader } from "../../table/find-zone.ts";
+import { readZoneHeader, type ZoneHeader } from "../../table/table-image.ts";
+import type { TransferContext, WantedChanges } from "../../threads/transfer/context.ts";
+import { differenceOf } from "../../transfer/difference.ts";
+import { MARK_SIZE } from "../../transfer/journal.ts";
+import { serialNewer } from "../../zone/serial.ts";
 
 /** A secondary that was away for so many edits fetches the whole zone. */
 const JOURNAL_BOUNDS: JournalBounds = { octetsMax: 16 * 1024 * 1024, versionsMax: 256 };

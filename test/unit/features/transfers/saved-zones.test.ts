@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
-import { createKeptZones } from "../../../../workers/transfer/kept-zones.ts";
+import { createKeptZones } from "../../../../src/features/transfers/saved-zones.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const times = { refreshSecs: 2, retrySecs: 2, expireSecs: 15 };

@@ -7,15 +7,15 @@
  * attempts.
  */
 
-import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
-import { composeMessage } from "../../src/dns/compose.ts";
-import { Rcode, Type } from "../../src/dns/iana.ts";
-import type { Message } from "../../src/dns/message.ts";
-import { lowerName, nameToText } from "../../src/dns/names.ts";
-import { addressOf, askerOf, mayAsk } from "../../src/threads/transfer/asker.ts";
-import type { TransferContext } from "../../src/threads/transfer/context.ts";
-import type { Asked, Handler } from "../../src/threads/transfer/requests.ts";
-import { soaSerial } from "../../src/zone/serial.ts";
+import type { WantedZone } from "../../dataplane/transfer-link.ts";
+import { composeMessage } from "../../dns/compose.ts";
+import { Rcode, Type } from "../../dns/iana.ts";
+import type { Message } from "../../dns/message.ts";
+import { lowerName, nameToText } from "../../dns/names.ts";
+import { addressOf, askerOf, mayAsk } from "../../threads/transfer/asker.ts";
+import type { TransferContext } from "../../threads/transfer/context.ts";
+import type { Asked, Handler } from "../../threads/transfer/requests.ts";
+import { soaSerial } from "../../zone/serial.ts";
 import { primariesOf } from "./primaries.ts";
 import type { Secondaries } from "./secondaries.ts";
 

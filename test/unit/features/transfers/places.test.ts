@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { createPlaces } from "../../../../workers/transfer/places.ts";
+import { createPlaces } from "../../../../src/features/transfers/places.ts";
 
 test("P1, P2: a peer waits for its own jobs only, also when all places are in use", async () => {
   const places = createPlaces(2, 3);

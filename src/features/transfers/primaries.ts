@@ -3,9 +3,9 @@
  * The servers from which a secondary zone is fetched. Each address of a remote is one of them,
  * because the addresses may be different machines with different versions.
  */
-import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
-import type { ServerAddress } from "../../src/resource/server-address.ts";
-import type { TransferContext } from "../../src/threads/transfer/context.ts";
+import type { WantedZone } from "../../dataplane/transfer-link.ts";
+import type { ServerAddress } from "../../resource/server-address.ts";
+import type { TransferContext } from "../../threads/transfer/context.ts";
 
 export interface Primary {
   /** Id of the remote. */

@@ -10,20 +10,20 @@
  *       restart, with or without a saved table, serves the last valid version (received.ts).
  *   T3  If the disk does not take the text, the zone is fetched once more, into memory.
  */
-import { reasonOf } from "../../src/base/reason.ts";
-import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
-import { Type } from "../../src/dns/iana.ts";
-import { nameFromText } from "../../src/dns/names.ts";
-import { get32 } from "../../src/dns/sink.ts";
-import { CLIENT_LIMITS, fetchZone, type ZoneServer } from "../../src/net/zone-client.ts";
-import { servedZone, zoneRRsets } from "../../src/table/zone-records.ts";
-import type { TransferContext } from "../../src/threads/transfer/context.ts";
-import type { TransferRecord, TransferStep } from "../../src/transfer/receive.ts";
-import type { SecondaryNews, SoaTimes } from "../../src/transfer/secondary.ts";
-import { diffOfSteps, patchRRsets } from "../../src/transfer/steps.ts";
-import { viewForSteps } from "../../src/transfer/zone-view.ts";
-import { lineOfReceived, masterFile } from "../../src/zone/master.ts";
-import { soaSerial } from "../../src/zone/serial.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { WantedZone } from "../../dataplane/transfer-link.ts";
+import { Type } from "../../dns/iana.ts";
+import { nameFromText } from "../../dns/names.ts";
+import { get32 } from "../../dns/sink.ts";
+import { CLIENT_LIMITS, fetchZone, type ZoneServer } from "../../net/zone-client.ts";
+import { servedZone, zoneRRsets } from "../../table/zone-records.ts";
+import type { TransferContext } from "../../threads/transfer/context.ts";
+import type { TransferRecord, TransferStep } from "../../transfer/receive.ts";
+import type { SecondaryNews, SoaTimes } from "../../transfer/secondary.ts";
+import { diffOfSteps, patchRRsets } from "../../transfer/steps.ts";
+import { viewForSteps } from "../../transfer/zone-view.ts";
+import { lineOfReceived, masterFile } from "../../zone/master.ts";
+import { soaSerial } from "../../zone/serial.ts";
 import { checkReceived } from "./received.ts";
 import { DiskError, draftInMemory, draftOnDisk, type ZoneDraft } from "./zone-draft.ts";
 

@@ -10,21 +10,21 @@
 
 import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
-import { composeMessage } from "../../src/dns/compose.ts";
-import { Class, Opcode, Type } from "../../src/dns/iana.ts";
-import { isMessage, readMessage } from "../../src/dns/message.ts";
-import { equalName, nameFromText } from "../../src/dns/names.ts";
-import { createVerifier, type StreamVerifier, signRequest } from "../../src/dns/tsig.ts";
+import { composeMessage } from "../../dns/compose.ts";
+import { Class, Opcode, Type } from "../../dns/iana.ts";
+import { isMessage, readMessage } from "../../dns/message.ts";
+import { equalName, nameFromText } from "../../dns/names.ts";
+import { createVerifier, type StreamVerifier, signRequest } from "../../dns/tsig.ts";
 import {
   COUNTER_NOTIFY_ACKNOWLEDGED,
   COUNTER_NOTIFY_FAILED,
   COUNTER_NOTIFY_REFUSED,
   COUNTER_NOTIFY_SENT,
-} from "../../src/layout/gen/counters.ts";
-import { tsigCrypto } from "../../src/net/tsig.ts";
-import type { Remote } from "../../src/resource/types.ts";
-import type { TransferContext, WantedChanges } from "../../src/threads/transfer/context.ts";
-import { createNotifyPlan, type NotifyTask } from "../../src/transfer/notify.ts";
+} from "../../layout/gen/counters.ts";
+import { tsigCrypto } from "../../net/tsig.ts";
+import type { Remote } from "../../resource/types.ts";
+import type { TransferContext, WantedChanges } from "../../threads/transfer/context.ts";
+import { createNotifyPlan, type NotifyTask } from "../../transfer/notify.ts";
 
 /** For each server. */
 const IN_FLIGHT_MAX = 64;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The text of a zone while it is received: in a file beside that of the zone, or in memory. */
-import { reasonOf } from "../../src/base/reason.ts";
-import type { ReceivedText } from "../../src/dataplane/transfer-link.ts";
-import { beginZoneFile, type ZoneFileWriter } from "../../src/state/zone-file.ts";
-import { FILE_SIZE_MAX } from "../../src/system/file.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { ReceivedText } from "../../dataplane/transfer-link.ts";
+import { beginZoneFile, type ZoneFileWriter } from "../../state/zone-file.ts";
+import { FILE_SIZE_MAX } from "../../system/file.ts";
 
 export interface ZoneDraft {
   /** Appends octets, or ASCII text. */

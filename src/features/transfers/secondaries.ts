@@ -8,7 +8,7 @@
  * stored zone is served before any primary is queried.
  *
  * Invariants
- *   S1  Versions and confirmations count whether or not they can be saved (kept-zones.ts).
+ *   S1  Versions and confirmations count whether or not they can be saved (saved-zones.ts).
  *   S2  Steps are asked for only if the table has the version that was received last. It may still
  *       have the data of a former role of the zone, under the same serial.
  *   S3  Each address of a primary has places of its own, for transfers and for queries (places.ts).
@@ -19,16 +19,16 @@
  *   S6  Intervals use the monotonic clock, so setting the system clock delays no refresh and no
  *       expiry. Only stored and displayed times are UNIX time.
  */
-import { reasonOf } from "../../src/base/reason.ts";
-import type { SecondaryStatus, WantedZone } from "../../src/dataplane/transfer-link.ts";
-import { nameFromText } from "../../src/dns/names.ts";
-import type { TsigKey } from "../../src/dns/tsig.ts";
-import { askSoa, type ZoneServer } from "../../src/net/zone-client.ts";
-import { apexOf } from "../../src/resource/changes.ts";
-import { isSecondary } from "../../src/resource/roles.ts";
-import type { TransferContext, WantedChanges } from "../../src/threads/transfer/context.ts";
-import { soaInForce } from "../../src/threads/transfer/served-soa.ts";
-import type { TransferRecord } from "../../src/transfer/receive.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { SecondaryStatus, WantedZone } from "../../dataplane/transfer-link.ts";
+import { nameFromText } from "../../dns/names.ts";
+import type { TsigKey } from "../../dns/tsig.ts";
+import { askSoa, type ZoneServer } from "../../net/zone-client.ts";
+import { apexOf } from "../../resource/changes.ts";
+import { isSecondary } from "../../resource/roles.ts";
+import type { TransferContext, WantedChanges } from "../../threads/transfer/context.ts";
+import { soaInForce } from "../../threads/transfer/served-soa.ts";
+import type { TransferRecord } from "../../transfer/receive.ts";
 import {
   busyWith,
   createSecondary,
@@ -37,11 +37,11 @@ import {
   type SecondaryData,
   type SecondaryEffect,
   stepSecondary,
-} from "../../src/transfer/secondary.ts";
-import { serialNewer, soaSerial } from "../../src/zone/serial.ts";
-import { createKeptZones, type KeptZones } from "./kept-zones.ts";
+} from "../../transfer/secondary.ts";
+import { serialNewer, soaSerial } from "../../zone/serial.ts";
 import { createPlaces, type Places } from "./places.ts";
 import { type Primary, primariesOf } from "./primaries.ts";
+import { createKeptZones, type KeptZones } from "./saved-zones.ts";
 import { type TransferEnd, timesOf, transferIn } from "./transfer-in.ts";
 
 /** S3. BIND sends ten transfers at a time, to all its clients together. */
