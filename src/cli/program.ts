@@ -22,6 +22,7 @@ import {
   runOnCluster,
   stagesWish,
 } from "../features/cluster/run-cluster.ts";
+import { runEndpoints, runForced } from "../features/drain/run.ts";
 import { runUpgrade } from "../features/upgrade/run.ts";
 import { runTest, runWhatIf } from "../features/what-if/run.ts";
 import {
@@ -55,7 +56,6 @@ import {
   runDatabaseChange,
   runDatabaseList,
 } from "./run-database.ts";
-import { runEndpoints, runForced } from "./run-forced.ts";
 import {
   runAudit,
   runExplain,

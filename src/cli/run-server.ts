@@ -8,6 +8,7 @@
  */
 
 import type { ExplainQuery, ZoneStatus } from "../control/documents.ts";
+import { forcedLines } from "../features/drain/text.ts";
 import { zoneText } from "../features/zones/text.ts";
 import { jsonText } from "../terminal/context.ts";
 import { ask, fetchDocument, type ServerContext, zonePath } from "../terminal/request.ts";
@@ -15,7 +16,6 @@ import { auditText, statusText, transitionsText, zonesText } from "../terminal/s
 import { printable } from "../terminal/table.ts";
 import { exitCodes } from "../terminal/verb-rows.ts";
 import { explainText } from "./explain-text.ts";
-import { forcedLines } from "./forced-text.ts";
 
 export function runStatus(context: ServerContext): Promise<number> {
   return ask(context, {

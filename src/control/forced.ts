@@ -14,7 +14,7 @@
  *
  * **Time.** The end of a state is UNIX time, because it has to hold over a restart, and the caller
  * gives the present time. When the clock is set, `shiftForced` moves all states along: two hours stay
- * two hours. workers/control/forced-states.ts watches the clock.
+ * two hours. src/features/drain/service.ts watches the clock.
  *
  * **Gradual drains.** Clients leave in steps of the weight, beginning at the time of the command,
  * and return at the same pace. Until the last client has left, the probes decide whether the

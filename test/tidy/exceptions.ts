@@ -56,7 +56,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "every test of a whole server; its order in test/e2e/restart.test.ts",
   "src/server/listener-watch.ts": "test/slow/addresses.test.ts adds and removes addresses",
   "src/zone/strict.ts": "test/unit/reload/offline-released.test.ts has a zone for each warning",
-  "workers/control/kept-forced.ts": "test/e2e/threads.test.ts ends the thread after a drain",
+  "src/features/drain/saved-states.ts": "test/e2e/threads.test.ts ends the thread after a drain",
   "src/terminal/words.ts": "test/unit/cli/program.test.ts gives wrong words",
   "src/cli/database-verbs.ts": "rows; test/unit/cli/verbs.test.ts checks those of all verbs",
   "src/config/node/schema-databases.ts": "rows; test/unit/config/node/databases.test.ts reads them",

@@ -28,6 +28,8 @@ import {
 } from "../../src/features/cluster/control/cluster.ts";
 import { createRevisions } from "../../src/features/cluster/control/revisions.ts";
 import { openWithStaged } from "../../src/features/cluster/control/staged-revision.ts";
+import { openForced } from "../../src/features/drain/saved-states.ts";
+import type { ForcedServiceOptions } from "../../src/features/drain/service.ts";
 import { createStrategies, type StrategiesOptions } from "../../src/features/strategies/service.ts";
 import { createZoneActions } from "../../src/features/zones/actions.ts";
 import type { LoadFigures } from "../../src/health/types.ts";
@@ -68,9 +70,7 @@ import { createAnycastService } from "./anycast.ts";
 import { createApiService } from "./api.ts";
 import { createChallengeService } from "./challenges.ts";
 import { createDatabases } from "./databases.ts";
-import type { ForcedServiceOptions } from "./forced-states.ts";
 import { createKeptDelays } from "./kept-delays.ts";
-import { openForced } from "./kept-forced.ts";
 import { createKeptHealth } from "./kept-health.ts";
 import {
   createKeptHistory,

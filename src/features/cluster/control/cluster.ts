@@ -4,7 +4,6 @@
  * servers, and requests to the raft thread. Without `node.cluster` it does nothing.
  */
 import { join } from "node:path";
-import type { ForcedService } from "../../../../workers/control/forced-states.ts";
 import type { NodeConfig } from "../../../config/node.ts";
 import type { ForcedReply, ForcedWish } from "../../../control/documents.ts";
 import { type AnswerTotals, createRolloutMeter } from "../../../control/rollout-figures.ts";
@@ -33,6 +32,7 @@ import type {
   RolloutMoved,
   StagedRevision,
 } from "../../../threads/messages.ts";
+import type { ForcedService } from "../../drain/service.ts";
 import { clusterFamilies } from "../thread/figures.ts";
 import { createBeliefReporter } from "./beliefs.ts";
 import { createSharedForced } from "./shared-forced.ts";

@@ -13,12 +13,11 @@
  *       servers that decide for all.
  *   F5  A command is checked against the list that a majority has confirmed, and counts only if the
  *       cluster has changed nothing since. Otherwise it is checked again. So the guards (D2 of
- *       forced-states.ts) hold for commands on different servers too.
+ *       src/features/drain/service.ts) hold for commands on different servers too.
  *   F6  The guards hold for each server of the cluster, with the states that it alone has.
  *   F7  Times in the common list are by the clock of the cluster (src/features/cluster/thread/clock.ts).
  */
 
-import type { ForcedPlan, ForcedService } from "../../../../workers/control/forced-states.ts";
 import type { ForcedReply, ForcedWish } from "../../../control/documents.ts";
 import { expireForced, SERVER, shiftForced, subjectText } from "../../../control/forced.ts";
 import { parseSubject } from "../../../control/forced-order.ts";
@@ -32,6 +31,7 @@ import type {
   FleetQuestion,
   FleetReply,
 } from "../../../revision/documents.ts";
+import type { ForcedPlan, ForcedService } from "../../drain/service.ts";
 import { createTurns } from "../thread/news.ts";
 
 export interface SharedForcedService {

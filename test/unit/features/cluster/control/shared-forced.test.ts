@@ -5,12 +5,12 @@ import { createCore, step } from "../../../../../src/control/core.ts";
 import type { ForcedReply, ForcedWish } from "../../../../../src/control/documents.ts";
 import { localForcedOf } from "../../../../../src/control/forced.ts";
 import { createSharedForced } from "../../../../../src/features/cluster/control/shared-forced.ts";
-import { readForced } from "../../../../../src/io/forced-file.ts";
+import { readForced } from "../../../../../src/features/drain/file.ts";
+import { createForcedService } from "../../../../../src/features/drain/service.ts";
 import { applyCommand, createFleetState } from "../../../../../src/revision/changes.ts";
 import type { FleetQuestion, FleetReply } from "../../../../../src/revision/documents.ts";
 import { createLog } from "../../../../../src/telemetry/log.ts";
 import { createTransitionRing } from "../../../../../src/telemetry/transitions.ts";
-import { createForcedService } from "../../../../../workers/control/forced-states.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../../support/control.ts";
 
 const wish = (action: ForcedWish["action"], subject: string, fields = {}): ForcedWish => ({

@@ -3,13 +3,9 @@
  * Keeps forced states over a restart of this thread, also if the disk refuses them: the main thread
  * gets each new list, and gives the last one to the next control thread.
  */
-import { sameValue } from "../../src/base/same-value.ts";
-import type { ControlData, ControlReport } from "../../src/threads/messages.ts";
-import {
-  createForcedService,
-  type ForcedService,
-  type ForcedServiceOptions,
-} from "./forced-states.ts";
+import { sameValue } from "../../base/same-value.ts";
+import type { ControlData, ControlReport } from "../../threads/messages.ts";
+import { createForcedService, type ForcedService, type ForcedServiceOptions } from "./service.ts";
 
 export interface KeptForced extends ForcedService {
   /** Tries once more to save, for the next process. */

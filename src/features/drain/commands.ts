@@ -1,6 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that take something out of service, or override its health. */
-import { type ArgumentRow, type OptionRow, ofServer, type VerbRow } from "../terminal/verb-rows.ts";
+import {
+  type ArgumentRow,
+  type OptionRow,
+  ofServer,
+  type VerbRow,
+} from "../../terminal/verb-rows.ts";
 
 export const forceGroup = {
   name: "force",

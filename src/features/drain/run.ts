@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that show and change which endpoints are in service. */
-import { plainId } from "../base/staged-id.ts";
-import type { EndpointStatus } from "../control/documents.ts";
-import { type ForcedSubject, subjectText } from "../control/forced.ts";
-import { type ForcedAction, findSubject } from "../control/forced-order.ts";
-import { jsonText } from "../terminal/context.ts";
-import { ask, fetchDocument, type ServerContext, tellForeign } from "../terminal/request.ts";
-import { printable } from "../terminal/table.ts";
-import { isColoured } from "../terminal/terminal.ts";
-import { exitCodes } from "../terminal/verb-rows.ts";
-import { endpointsListText, forcedResultText, summaryText } from "./forced-text.ts";
+import { plainId } from "../../base/staged-id.ts";
+import type { EndpointStatus } from "../../control/documents.ts";
+import { type ForcedSubject, subjectText } from "../../control/forced.ts";
+import { type ForcedAction, findSubject } from "../../control/forced-order.ts";
+import { jsonText } from "../../terminal/context.ts";
+import { ask, fetchDocument, type ServerContext, tellForeign } from "../../terminal/request.ts";
+import { printable } from "../../terminal/table.ts";
+import { isColoured } from "../../terminal/terminal.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
+import { endpointsListText, forcedResultText, summaryText } from "./text.ts";
 
 /** A summary; with `all` or the name of something a list. */
 export async function runEndpoints(

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { ForcedState } from "../../../src/health/verdict.ts";
-import { FORCED_FILE_NAME, readForced, writeForced } from "../../../src/io/forced-file.ts";
-import { createFolder } from "../../support/control.ts";
+import { FORCED_FILE_NAME, readForced, writeForced } from "../../../../src/features/drain/file.ts";
+import type { ForcedState } from "../../../../src/health/verdict.ts";
+import { createFolder } from "../../../support/control.ts";
 
 const NOON = Date.UTC(2026, 10, 22, 12);
 

@@ -2,9 +2,9 @@
 /** Verbs about endpoints in and out of service, against the real API behind a real socket. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import type { ForcedReply, ForcedWish } from "../../../src/control/documents.ts";
-import { drained, view } from "../api/sample.ts";
-import { run as runLine, serveView } from "./fake.ts";
+import type { ForcedReply, ForcedWish } from "../../../../src/control/documents.ts";
+import { drained, view } from "../../api/sample.ts";
+import { run as runLine, serveView } from "../../cli/fake.ts";
 
 let asked: ForcedWish | null = null;
 let reply: ForcedReply | null = null;

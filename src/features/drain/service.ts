@@ -15,10 +15,10 @@
  *       one that still serves them for lack of a better one.
  */
 
-import { reasonOf } from "../../src/base/reason.ts";
-import { plainId } from "../../src/base/staged-id.ts";
-import { resumeEndpoints, waitingOf } from "../../src/control/delays.ts";
-import type { ForcedReply, ForcedStatus, ForcedWish } from "../../src/control/documents.ts";
+import { reasonOf } from "../../base/reason.ts";
+import { plainId } from "../../base/staged-id.ts";
+import { resumeEndpoints, waitingOf } from "../../control/delays.ts";
+import type { ForcedReply, ForcedStatus, ForcedWish } from "../../control/documents.ts";
 import {
   configuredDrains,
   expireForced,
@@ -29,22 +29,22 @@ import {
   resumeForced,
   shiftForced,
   subjectText,
-} from "../../src/control/forced.ts";
+} from "../../control/forced.ts";
 import {
   configuredSubjects,
   decideForced,
   type ForcedDecision,
   type ForcedRefusal,
-} from "../../src/control/forced-order.ts";
-import { type Preview, previewForced } from "../../src/control/preview.ts";
-import { type ControlCore, served } from "../../src/control/state.ts";
-import type { ForcedState } from "../../src/health/verdict.ts";
-import { FORCED_FILE_NAME, readForced, writeForced } from "../../src/io/forced-file.ts";
-import type { Loop } from "../../src/reload/loop.ts";
-import { periodsAt } from "../../src/resource/periods.ts";
-import type { DesiredState, Pool } from "../../src/resource/types.ts";
-import type { Log } from "../../src/telemetry/log.ts";
-import type { TransitionRing } from "../../src/telemetry/transitions.ts";
+} from "../../control/forced-order.ts";
+import { type Preview, previewForced } from "../../control/preview.ts";
+import { type ControlCore, served } from "../../control/state.ts";
+import type { ForcedState } from "../../health/verdict.ts";
+import type { Loop } from "../../reload/loop.ts";
+import { periodsAt } from "../../resource/periods.ts";
+import type { DesiredState, Pool } from "../../resource/types.ts";
+import type { Log } from "../../telemetry/log.ts";
+import type { TransitionRing } from "../../telemetry/transitions.ts";
+import { FORCED_FILE_NAME, readForced, writeForced } from "./file.ts";
 
 export interface ForcedService {
   /** Ends what is over, follows a clock that was set, saves what could not be saved. */

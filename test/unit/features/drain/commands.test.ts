@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { forcedVerbs } from "../../../src/cli/forced-verbs.ts";
-import { forcedActions } from "../../../src/control/forced-order.ts";
-import { run } from "./fake.ts";
+import { forcedActions } from "../../../../src/control/forced-order.ts";
+import { forcedVerbs } from "../../../../src/features/drain/commands.ts";
+import { run } from "../../cli/fake.ts";
 
 test("there is a verb for each thing that the API can do", () => {
   const names: readonly string[] = forcedVerbs.map(({ name }) => name.replace("force ", ""));

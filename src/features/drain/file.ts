@@ -12,12 +12,12 @@
  */
 import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import { reasonOf } from "../base/reason.ts";
-import { SERVER, subjectText } from "../control/forced.ts";
-import { FORCED_MAX, parseSubject, REASON_MAX } from "../control/forced-order.ts";
-import type { ForcedState } from "../health/verdict.ts";
-import { writePieces } from "../state/zone-file.ts";
-import { readRegular } from "../system/file.ts";
+import { reasonOf } from "../../base/reason.ts";
+import { SERVER, subjectText } from "../../control/forced.ts";
+import { FORCED_MAX, parseSubject, REASON_MAX } from "../../control/forced-order.ts";
+import type { ForcedState } from "../../health/verdict.ts";
+import { writePieces } from "../../state/zone-file.ts";
+import { readRegular } from "../../system/file.ts";
 
 export const FORCED_FILE_NAME = "forced.json";
 const VERSION = 1;

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { createCore, step } from "../../../../src/control/core.ts";
 import type { ForcedWish } from "../../../../src/control/documents.ts";
-import { readForced } from "../../../../src/io/forced-file.ts";
+import { readForced } from "../../../../src/features/drain/file.ts";
+import { createForcedService, forcedStatuses } from "../../../../src/features/drain/service.ts";
 import { applyPeriods } from "../../../../src/resource/periods.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
-import { createForcedService, forcedStatuses } from "../../../../workers/control/forced-states.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 const NOON = Date.UTC(2026, 10, 22, 12);

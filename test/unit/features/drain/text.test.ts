@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { EndpointStatus } from "../../../../src/control/documents.ts";
 import {
   endpointsListText,
   forcedLines,
@@ -8,9 +9,8 @@ import {
   leftText,
   summaryText,
   whyText,
-} from "../../../src/cli/forced-text.ts";
-import type { EndpointStatus } from "../../../src/control/documents.ts";
-import { drained } from "../api/sample.ts";
+} from "../../../../src/features/drain/text.ts";
+import { drained } from "../../api/sample.ts";
 
 const NOW = Date.UTC(2026, 10, 22, 10, 1);
 const lines = (...list: readonly string[]) => [...list, ""].join("\n");

@@ -7,12 +7,12 @@
  * only those that are not up are named. A POP that is completely drained or down is one line, not
  * one for each machine. Policies with the same changes share a line too.
  */
-import type { EndpointStatus, ForcedResult, ForcedStatus } from "../control/documents.ts";
-import { downForText } from "../control/endpoint-status.ts";
-import { SERVER, sourceText } from "../control/forced.ts";
-import { loadLines, unknownLoadLines } from "../terminal/load-text.ts";
-import { countsCell, endpointsText, state } from "../terminal/status-text.ts";
-import { type Cell, cell, paint, printable, tableText } from "../terminal/table.ts";
+import type { EndpointStatus, ForcedResult, ForcedStatus } from "../../control/documents.ts";
+import { downForText } from "../../control/endpoint-status.ts";
+import { SERVER, sourceText } from "../../control/forced.ts";
+import { loadLines, unknownLoadLines } from "../../terminal/load-text.ts";
+import { countsCell, endpointsText, state } from "../../terminal/status-text.ts";
+import { type Cell, cell, paint, printable, tableText } from "../../terminal/table.ts";
 
 /** Names of regions or policies that are shown before the rest is a number. */
 const NAMES_SHOWN = 6;
