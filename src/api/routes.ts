@@ -23,6 +23,7 @@ import {
 import { typeNumber } from "../dns/iana.ts";
 import { isNameText, lowerName, nameFromText, nameToText } from "../dns/names.ts";
 import { fleetRoutes } from "../features/cluster/routes.ts";
+import { databaseRoutes } from "../features/databases/routes.ts";
 import { redirectRoutes } from "../features/redirect/routes.ts";
 import { upgradeRoutes } from "../features/upgrade/routes.ts";
 import { recordRoutes, zoneFileReply } from "../features/zones/routes.ts";
@@ -43,7 +44,6 @@ import type { ControlView } from "../http/view.ts";
 import { PASSER_BY } from "./access.ts";
 import { acmeRoutes } from "./acme-routes.ts";
 import { anycastRoutes } from "./anycast-routes.ts";
-import { databaseRoutes } from "./database-routes.ts";
 import { latencyRoutes } from "./latency-routes.ts";
 import { overviewRoutes } from "./overview-routes.ts";
 

@@ -22,6 +22,14 @@ import {
   runOnCluster,
   stagesWish,
 } from "../features/cluster/run-cluster.ts";
+import type { databaseVerbs } from "../features/databases/commands.ts";
+import {
+  changeDatabaseOf,
+  databaseWish,
+  listDatabasesOf,
+  runDatabaseChange,
+  runDatabaseList,
+} from "../features/databases/run.ts";
 import { runEndpoints, runForced } from "../features/drain/run.ts";
 import { runUpgrade } from "../features/upgrade/run.ts";
 import { runTest, runWhatIf } from "../features/what-if/run.ts";
@@ -46,16 +54,8 @@ import { exitCodes, importSources } from "../terminal/verb-rows.ts";
 import { checks } from "../terminal/words.ts";
 import { valueLast } from "./acme-verbs.ts";
 import { completionScript, type Shell } from "./completion.ts";
-import type { databaseVerbs } from "./database-verbs.ts";
 import { runAcmeAdd, runAcmeList, runAcmeRemove } from "./run-acme.ts";
 import { runCheck, runCompile, runExplainOffline, runImport } from "./run-config.ts";
-import {
-  changeDatabaseOf,
-  databaseWish,
-  listDatabasesOf,
-  runDatabaseChange,
-  runDatabaseList,
-} from "./run-database.ts";
 import {
   runAudit,
   runExplain,

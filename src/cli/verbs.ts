@@ -6,6 +6,7 @@
 
 import { UPGRADE_WAIT_SECS } from "../control/documents.ts";
 import { fleetVerbs } from "../features/cluster/commands.ts";
+import { databaseGroup, databaseVerbs } from "../features/databases/commands.ts";
 import { forcedVerbs, forceGroup, subjectArgument } from "../features/drain/commands.ts";
 import { trialVerbs } from "../features/what-if/commands.ts";
 import { zoneGroup, zonesRow, zoneVerbs } from "../features/zones/commands.ts";
@@ -20,7 +21,6 @@ import {
   type VerbRow,
 } from "../terminal/verb-rows.ts";
 import { acmeGroup, acmeVerbs } from "./acme-verbs.ts";
-import { databaseGroup, databaseVerbs } from "./database-verbs.ts";
 
 export const exitRows: readonly (readonly [number, string])[] = [
   [exitCodes.GOOD, "Success."],

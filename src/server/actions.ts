@@ -247,11 +247,12 @@ export function createActions(early: Early | null): Actions {
     whatIf: async (wish) => (await import("../features/what-if/what-if.ts")).whatIf(wish),
     lostAddresses: async (wish) =>
       (await import("../features/cluster/revision-losses.ts")).revisionLosses(wish),
-    databases: async (config) => (await import("./database-verbs.ts")).listDatabases(config),
+    databases: async (config) =>
+      (await import("../features/databases/offline.ts")).listDatabases(config),
     changeDatabase: async (config, wish) => {
-      return (await import("./database-verbs.ts")).changeDatabase(config, wish);
+      return (await import("../features/databases/offline.ts")).changeDatabase(config, wish);
     },
-    readFile: async (file) => (await import("./database-verbs.ts")).octetsOf(file),
+    readFile: async (file) => (await import("../features/databases/offline.ts")).octetsOf(file),
     test: async (config, file) =>
       (await import("../features/what-if/expectations.ts")).testConfig(config, file),
     checkZone: async (wish) => {

@@ -58,7 +58,8 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/zone/strict.ts": "test/unit/reload/offline-released.test.ts has a zone for each warning",
   "src/features/drain/saved-states.ts": "test/e2e/threads.test.ts ends the thread after a drain",
   "src/terminal/words.ts": "test/unit/cli/program.test.ts gives wrong words",
-  "src/cli/database-verbs.ts": "rows; test/unit/cli/verbs.test.ts checks those of all verbs",
+  "src/features/databases/commands.ts":
+    "rows; test/unit/cli/verbs.test.ts checks those of all verbs",
   "src/config/node/schema-databases.ts": "rows; test/unit/config/node/databases.test.ts reads them",
   "workers/databases/index.ts": "a thread entry; test/e2e/reload.test.ts runs it",
   "src/features/cluster/text.ts": "test/unit/features/cluster/run.test.ts prints all of them",

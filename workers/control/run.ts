@@ -28,6 +28,7 @@ import {
 } from "../../src/features/cluster/control/cluster.ts";
 import { createRevisions } from "../../src/features/cluster/control/revisions.ts";
 import { openWithStaged } from "../../src/features/cluster/control/staged-revision.ts";
+import { createDatabases } from "../../src/features/databases/service.ts";
 import { openForced } from "../../src/features/drain/saved-states.ts";
 import type { ForcedServiceOptions } from "../../src/features/drain/service.ts";
 import { createStrategies, type StrategiesOptions } from "../../src/features/strategies/service.ts";
@@ -69,7 +70,6 @@ import { type AnswerCounter, createAnswerCounter } from "./answer-counter.ts";
 import { createAnycastService } from "./anycast.ts";
 import { createApiService } from "./api.ts";
 import { createChallengeService } from "./challenges.ts";
-import { createDatabases } from "./databases.ts";
 import { createKeptDelays } from "./kept-delays.ts";
 import { createKeptHealth } from "./kept-health.ts";
 import {

@@ -46,6 +46,7 @@ import type {
 import type { SecondaryStatus, ZoneChange } from "../../src/dataplane/transfer-link.ts";
 import { answersByZone } from "../../src/dataplane/zone-tallies.ts";
 import { nameToText } from "../../src/dns/names.ts";
+import type { Databases } from "../../src/features/databases/service.ts";
 import { forcedStatuses } from "../../src/features/drain/service.ts";
 import { rememberSelections } from "../../src/features/redirect/selections.ts";
 import { readRecords, zoneFile } from "../../src/features/zones/records.ts";
@@ -82,7 +83,6 @@ import type { TransitionRing } from "../../src/telemetry/transitions.ts";
 import type { AnycastService } from "./anycast.ts";
 import type { ApiService } from "./api.ts";
 import type { ChallengeService } from "./challenges.ts";
-import type { Databases } from "./databases.ts";
 import type { LatencyService, Measurement } from "./latencies.ts";
 import {
   allAnswerTimes,

@@ -2,8 +2,12 @@
 /** Thread database: does one job with one geographic database, reports the result, and ends. */
 import { parentPort, workerData } from "node:worker_threads";
 import type { DatabaseOutcome } from "../../src/control/databases.ts";
-import type { DatabaseJob } from "../../src/server/database-thread.ts";
-import { putDatabase, rollbackDatabase, updateDatabase } from "../../src/server/databases.ts";
+import {
+  putDatabase,
+  rollbackDatabase,
+  updateDatabase,
+} from "../../src/features/databases/install.ts";
+import type { DatabaseJob } from "../../src/features/databases/thread.ts";
 import { readRegular } from "../../src/system/file.ts";
 import { giveWay, NICE_COMPILE } from "../../src/system/priority.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";

@@ -7,11 +7,15 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import type { DatabaseConfig } from "../../../src/config/node/databases.ts";
-import { candidateOf, readNote } from "../../../src/io/database-files.ts";
-import { putDatabase, rollbackDatabase, updateDatabase } from "../../../src/server/databases.ts";
-import { countryMmdb } from "../../support/daemon.ts";
-import { TRIAL_CONFIG, trialFolder } from "../../support/trial.ts";
+import type { DatabaseConfig } from "../../../../src/config/node/databases.ts";
+import { candidateOf, readNote } from "../../../../src/features/databases/files.ts";
+import {
+  putDatabase,
+  rollbackDatabase,
+  updateDatabase,
+} from "../../../../src/features/databases/install.ts";
+import { countryMmdb } from "../../../support/daemon.ts";
+import { TRIAL_CONFIG, trialFolder } from "../../../support/trial.ts";
 
 const FIRST = countryMmdb({ "0.0.0.0/1": "US", "128.0.0.0/1": "DE" });
 /** One address in 32 is elsewhere. */

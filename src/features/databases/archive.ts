@@ -6,9 +6,9 @@
  * File names are ignored: the first member that is a database is used, whatever its folder is called.
  */
 import { gunzipSync } from "node:zlib";
-import { reasonOf } from "../base/reason.ts";
-import { metadataStart } from "../mmdb/guard.ts";
-import { FILE_SIZE_MAX } from "../system/file.ts";
+import { reasonOf } from "../../base/reason.ts";
+import { metadataStart } from "../../mmdb/guard.ts";
+import { FILE_SIZE_MAX } from "../../system/file.ts";
 
 /** Where a tar archive has the word `ustar`. */
 const MAGIC_AT = 257;

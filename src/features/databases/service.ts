@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Decides when to look for new versions of geographic databases, receives those that somebody sends,
- * and reports the results. A thread of its own does the work (src/server/databases.ts).
+ * and reports the results. A thread of its own does the work (src/features/databases/install.ts).
  *
  * Invariants
  *   D1  One new version at a time: a comparison needs the memory of two tables. A rollback compares
@@ -13,15 +13,21 @@
  *       first.
  */
 import { rm } from "node:fs/promises";
-import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../src/base/hash.ts";
-import type { DatabaseConfig } from "../../src/config/node/databases.ts";
+import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../base/hash.ts";
+import type { DatabaseConfig } from "../../config/node/databases.ts";
 import type {
   DatabaseOffer,
   DatabaseOutcome,
   DatabaseReply,
   DatabaseStatus,
   DatabaseWish,
-} from "../../src/control/databases.ts";
+} from "../../control/databases.ts";
+import type { GeoMap } from "../../resource/types.ts";
+import { receiveFile } from "../../system/receive-file.ts";
+import type { Log } from "../../telemetry/log.ts";
+import type { Family } from "../../telemetry/metrics.ts";
+import type { TransitionRing } from "../../telemetry/transitions.ts";
+import type { LastGood } from "../../threads/messages.ts";
 import {
   buildTime,
   type DatabaseNote,
@@ -29,18 +35,8 @@ import {
   databaseStatus,
   offeredTo,
   readNote,
-} from "../../src/io/database-files.ts";
-import type { GeoMap } from "../../src/resource/types.ts";
-import {
-  type DatabaseOrder,
-  type DatabaseThread,
-  startDatabaseThread,
-} from "../../src/server/database-thread.ts";
-import { receiveFile } from "../../src/system/receive-file.ts";
-import type { Log } from "../../src/telemetry/log.ts";
-import type { Family } from "../../src/telemetry/metrics.ts";
-import type { TransitionRing } from "../../src/telemetry/transitions.ts";
-import type { LastGood } from "../../src/threads/messages.ts";
+} from "./files.ts";
+import { type DatabaseOrder, type DatabaseThread, startDatabaseThread } from "./thread.ts";
 
 const RETRY_MS = 300_000;
 /** D3: part of the interval. */

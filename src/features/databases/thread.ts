@@ -4,10 +4,10 @@
  * the control thread. It ends after each job, which frees all memory that a comparison needs.
  */
 import { Worker } from "node:worker_threads";
-import { reasonOf } from "../base/reason.ts";
-import type { DatabaseConfig } from "../config/node/databases.ts";
-import type { DatabaseOutcome } from "../control/databases.ts";
-import { noteFailure } from "../io/database-files.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { DatabaseConfig } from "../../config/node/databases.ts";
+import type { DatabaseOutcome } from "../../control/databases.ts";
+import { noteFailure } from "./files.ts";
 
 export interface DatabaseJob {
   readonly config: string;

@@ -8,7 +8,7 @@ import {
   type OptionRow,
   remote,
   type VerbRow,
-} from "../terminal/verb-rows.ts";
+} from "../../terminal/verb-rows.ts";
 
 export const databaseGroup = {
   name: "database",

@@ -4,19 +4,19 @@
  * and the files.
  */
 import { readFileSync } from "node:fs";
-import { reasonOf } from "../base/reason.ts";
-import { loadConfig } from "../config/load.ts";
-import type { DatabaseConfig } from "../config/node/databases.ts";
-import { databaseStatus } from "../io/database-files.ts";
-import { defaultCountryFile } from "../system/default-country.ts";
-import { readRegular } from "../system/file.ts";
+import { reasonOf } from "../../base/reason.ts";
+import { loadConfig } from "../../config/load.ts";
+import type { DatabaseConfig } from "../../config/node/databases.ts";
+import { defaultCountryFile } from "../../system/default-country.ts";
+import { readRegular } from "../../system/file.ts";
 import type {
   DatabaseOutcome,
   DatabaseStatus,
   DatabaseWish,
   Refusal,
-} from "../terminal/actions.ts";
-import { putDatabase, rollbackDatabase, updateDatabase } from "./databases.ts";
+} from "../../terminal/actions.ts";
+import { databaseStatus } from "./files.ts";
+import { putDatabase, rollbackDatabase, updateDatabase } from "./install.ts";
 
 export async function listDatabases(config: string): Promise<readonly DatabaseStatus[] | Refusal> {
   const found = databasesOf(config);

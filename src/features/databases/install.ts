@@ -16,11 +16,18 @@
  */
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
-import { hasError, severityOf } from "../base/faults.ts";
-import { reasonOf } from "../base/reason.ts";
-import type { DatabaseConfig } from "../config/node/databases.ts";
-import { whatIf } from "../features/what-if/what-if.ts";
-import { databaseIn } from "../io/database-archive.ts";
+import { hasError, severityOf } from "../../base/faults.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { DatabaseConfig } from "../../config/node/databases.ts";
+import { readMmdb } from "../../mmdb/mmdb.ts";
+import { createAuthorities } from "../../net/authorities.ts";
+import { type Downloaded, type DownloadWish, download, type Version } from "../../net/download.ts";
+import { readToken } from "../../net/token-file.ts";
+import { beginZoneFile } from "../../state/zone-file.ts";
+import { FILE_SIZE_MAX } from "../../system/file.ts";
+import type { DatabaseOutcome, WhatIfReport } from "../../terminal/actions.ts";
+import { whatIf } from "../what-if/what-if.ts";
+import { databaseIn } from "./archive.ts";
 import {
   candidateOf,
   type DatabaseNote,
@@ -31,14 +38,7 @@ import {
   readNote,
   restorePrevious,
   writeNote,
-} from "../io/database-files.ts";
-import { readMmdb } from "../mmdb/mmdb.ts";
-import { createAuthorities } from "../net/authorities.ts";
-import { type Downloaded, type DownloadWish, download, type Version } from "../net/download.ts";
-import { readToken } from "../net/token-file.ts";
-import { beginZoneFile } from "../state/zone-file.ts";
-import { FILE_SIZE_MAX } from "../system/file.ts";
-import type { DatabaseOutcome, WhatIfReport } from "../terminal/actions.ts";
+} from "./files.ts";
 
 /** The largest databases have a gigabyte or two: minutes on a slow line. */
 const DOWNLOAD_MS = 1_800_000;

@@ -26,12 +26,12 @@ import {
   statSync,
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import type { DatabaseStatus } from "../control/databases.ts";
-import { metadataStart } from "../mmdb/guard.ts";
-import type { Version } from "../net/download.ts";
-import { syncFolder, writePieces } from "../state/zone-file.ts";
-import { openRegular } from "../system/file.ts";
-import { isRunning } from "../system/running.ts";
+import type { DatabaseStatus } from "../../control/databases.ts";
+import { metadataStart } from "../../mmdb/guard.ts";
+import type { Version } from "../../net/download.ts";
+import { syncFolder, writePieces } from "../../state/zone-file.ts";
+import { openRegular } from "../../system/file.ts";
+import { isRunning } from "../../system/running.ts";
 
 /** What became of the last version that was looked at. */
 const databaseStates = ["none", "updated", "refused", "restored"] as const;

@@ -2,19 +2,19 @@
 /** Implements `azimuth database`. */
 import { hash } from "node:crypto";
 import { resolve } from "node:path";
-import type { DatabaseChange } from "../control/databases.ts";
-import { whatIfText } from "../features/what-if/run.ts";
+import type { DatabaseChange } from "../../control/databases.ts";
 import type {
   DatabaseOutcome,
   DatabaseStatus,
   DatabaseWish,
   Refusal,
-} from "../terminal/actions.ts";
-import { jsonText, tellFaults, type VerbContext } from "../terminal/context.ts";
-import { ask, fetchDocument, type ServerContext, tellForeign } from "../terminal/request.ts";
-import { type Cell, cell, printable, tableText } from "../terminal/table.ts";
-import { isColoured } from "../terminal/terminal.ts";
-import { exitCodes } from "../terminal/verb-rows.ts";
+} from "../../terminal/actions.ts";
+import { jsonText, tellFaults, type VerbContext } from "../../terminal/context.ts";
+import { ask, fetchDocument, type ServerContext, tellForeign } from "../../terminal/request.ts";
+import { type Cell, cell, printable, tableText } from "../../terminal/table.ts";
+import { isColoured } from "../../terminal/terminal.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
+import { whatIfText } from "../what-if/run.ts";
 
 export async function runDatabaseList(context: VerbContext, config: string): Promise<number> {
   const found = await context.actions.databases(config);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { changeDatabase, listDatabases } from "../../../src/server/database-verbs.ts";
-import { createFolder } from "../../support/control.ts";
+import { changeDatabase, listDatabases } from "../../../../src/features/databases/offline.ts";
+import { createFolder } from "../../../support/control.ts";
 
 test("the verbs know what the configuration keeps fresh", async (t) => {
   const { write } = createFolder(t);

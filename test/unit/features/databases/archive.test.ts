@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { databaseIn } from "../../../src/io/database-archive.ts";
-import { countryMmdb } from "../../support/daemon.ts";
-import { tarArchive } from "../../support/tar.ts";
+import { databaseIn } from "../../../../src/features/databases/archive.ts";
+import { countryMmdb } from "../../../support/daemon.ts";
+import { tarArchive } from "../../../support/tar.ts";
 
 const DATABASE = Buffer.from(countryMmdb({ "44.0.0.0/9": "US" }));
 

@@ -2,10 +2,10 @@
 /** Databases over a real listener: the file that is sent, and what the replies say. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { createApp } from "../../../src/api/app.ts";
-import type { DatabaseOffer, DatabaseReply } from "../../../src/control/databases.ts";
-import { readers } from "../../../src/http/schemas.ts";
-import { ask, logOf, view } from "./sample.ts";
+import { createApp } from "../../../../src/api/app.ts";
+import type { DatabaseOffer, DatabaseReply } from "../../../../src/control/databases.ts";
+import { readers } from "../../../../src/http/schemas.ts";
+import { ask, logOf, view } from "../../api/sample.ts";
 
 const sha256 = "0a".repeat(32);
 const got: (Omit<DatabaseOffer, "content"> & { readonly text: string })[] = [];

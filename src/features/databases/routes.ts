@@ -4,10 +4,10 @@
  * request, so that curl is enough. The reply comes when the version is in use or refused.
  */
 import * as z from "zod";
-import type { DatabaseChange, DatabaseReply, DatabaseWish } from "../control/databases.ts";
-import { jsonReply, problemReply, type Reply } from "../http/problem.ts";
-import { list, noQuery, one, type RouteRow, route } from "../http/route.ts";
-import type { ControlView } from "../http/view.ts";
+import type { DatabaseChange, DatabaseReply, DatabaseWish } from "../../control/databases.ts";
+import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { list, noQuery, one, type RouteRow, route } from "../../http/route.ts";
+import type { ControlView } from "../../http/view.ts";
 
 const PATH = "/api/v1/databases";
 /** A comparison takes seconds. */

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NOTHING_NOTED, writeNote } from "../../../../src/io/database-files.ts";
+import { NOTHING_NOTED, writeNote } from "../../../../src/features/databases/files.ts";
+import { createDatabases, nextLookAt } from "../../../../src/features/databases/service.ts";
 import type { LastGood } from "../../../../src/threads/messages.ts";
-import { createDatabases, nextLookAt } from "../../../../workers/control/databases.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const HOUR = 3_600_000;

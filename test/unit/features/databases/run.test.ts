@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { test } from "node:test";
-import { startApi } from "../../../src/api/server.ts";
-import type { DatabaseReply } from "../../../src/control/databases.ts";
-import type { DatabaseStatus, DatabaseWish } from "../../../src/terminal/actions.ts";
-import { logOf, view } from "../api/sample.ts";
-import { run } from "./fake.ts";
+import { startApi } from "../../../../src/api/server.ts";
+import type { DatabaseReply } from "../../../../src/control/databases.ts";
+import type { DatabaseStatus, DatabaseWish } from "../../../../src/terminal/actions.ts";
+import { logOf, view } from "../../api/sample.ts";
+import { run } from "../../cli/fake.ts";
 
 const here = { folder: "/here", exists: () => true };
 const city: DatabaseStatus = {

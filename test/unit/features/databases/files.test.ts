@@ -10,9 +10,9 @@ import {
   readNote,
   restorePrevious,
   writeNote,
-} from "../../../src/io/database-files.ts";
-import { defaultCountryFile } from "../../../src/system/default-country.ts";
-import { createFolder } from "../../support/control.ts";
+} from "../../../../src/features/databases/files.ts";
+import { defaultCountryFile } from "../../../../src/system/default-country.ts";
+import { createFolder } from "../../../support/control.ts";
 
 test("the previous version is kept, and two rollbacks are none", (t) => {
   const file = createFolder(t).write("db", "one");
