@@ -24,6 +24,7 @@ import { typeNumber } from "../dns/iana.ts";
 import { isNameText, lowerName, nameFromText, nameToText } from "../dns/names.ts";
 import { fleetRoutes } from "../features/cluster/routes.ts";
 import { databaseRoutes } from "../features/databases/routes.ts";
+import { latencyRoutes } from "../features/latency/routes.ts";
 import { redirectRoutes } from "../features/redirect/routes.ts";
 import { upgradeRoutes } from "../features/upgrade/routes.ts";
 import { recordRoutes, zoneFileReply } from "../features/zones/routes.ts";
@@ -44,7 +45,6 @@ import type { ControlView } from "../http/view.ts";
 import { PASSER_BY } from "./access.ts";
 import { acmeRoutes } from "./acme-routes.ts";
 import { anycastRoutes } from "./anycast-routes.ts";
-import { latencyRoutes } from "./latency-routes.ts";
 import { overviewRoutes } from "./overview-routes.ts";
 
 /** The newest this many, unless the query says otherwise: two screens. */

@@ -31,6 +31,11 @@ import { openWithStaged } from "../../src/features/cluster/control/staged-revisi
 import { createDatabases } from "../../src/features/databases/service.ts";
 import { openForced } from "../../src/features/drain/saved-states.ts";
 import type { ForcedServiceOptions } from "../../src/features/drain/service.ts";
+import { createResolverService } from "../../src/features/latency/resolvers.ts";
+import {
+  createLatencyService,
+  type LatencyServiceOptions,
+} from "../../src/features/latency/service.ts";
 import { createStrategies, type StrategiesOptions } from "../../src/features/strategies/service.ts";
 import { createZoneActions } from "../../src/features/zones/actions.ts";
 import type { LoadFigures } from "../../src/health/types.ts";
@@ -79,13 +84,11 @@ import {
   pointsOf,
   readHistory,
 } from "./kept-history.ts";
-import { createLatencyService, type LatencyServiceOptions } from "./latencies.ts";
 import { createLifeSign } from "./life-sign.ts";
 import { createListening } from "./listening.ts";
 import { type OtlpService, openOtlp, tracedReloads } from "./otlp.ts";
 import { listenToProber } from "./probe-results.ts";
 import { createProbeWatch, type ProbeWatch } from "./probe-watch.ts";
-import { createResolverService } from "./resolvers.ts";
 import { createTicks } from "./ticks.ts";
 import { createTransferHandlers, type ReportTargets } from "./transfer-reports.ts";
 import { createTransitionLog } from "./transition-log.ts";

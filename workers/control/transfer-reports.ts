@@ -3,10 +3,10 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { UpstreamStatus } from "../../src/control/upstreams.ts";
 import type { SecondaryStatus } from "../../src/dataplane/transfer-link.ts";
+import type { ResolverService } from "../../src/features/latency/resolvers.ts";
 import type { ZoneActions } from "../../src/features/zones/actions.ts";
 import type { Loop } from "../../src/reload/loop.ts";
 import type { TransferHandlers } from "../../src/reload/transfer.ts";
-import type { ResolverService } from "./resolvers.ts";
 
 export interface ReportTargets {
   readonly loop: Loop;

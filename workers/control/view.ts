@@ -48,6 +48,8 @@ import { answersByZone } from "../../src/dataplane/zone-tallies.ts";
 import { nameToText } from "../../src/dns/names.ts";
 import type { Databases } from "../../src/features/databases/service.ts";
 import { forcedStatuses } from "../../src/features/drain/service.ts";
+import type { ResolverService } from "../../src/features/latency/resolvers.ts";
+import type { LatencyService, Measurement } from "../../src/features/latency/service.ts";
 import { rememberSelections } from "../../src/features/redirect/selections.ts";
 import { readRecords, zoneFile } from "../../src/features/zones/records.ts";
 import { delayOf } from "../../src/health/delay.ts";
@@ -83,7 +85,6 @@ import type { TransitionRing } from "../../src/telemetry/transitions.ts";
 import type { AnycastService } from "./anycast.ts";
 import type { ApiService } from "./api.ts";
 import type { ChallengeService } from "./challenges.ts";
-import type { LatencyService, Measurement } from "./latencies.ts";
 import {
   allAnswerTimes,
   countingReaders,
@@ -93,7 +94,6 @@ import {
 } from "./metrics.ts";
 import { createOverview } from "./overview.ts";
 import type { ProbeWatch } from "./probe-watch.ts";
-import type { ResolverService } from "./resolvers.ts";
 import { xdpDocument, xdpWarnings } from "./xdp-status.ts";
 
 export interface ViewInput {

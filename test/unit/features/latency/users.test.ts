@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createUserLocator } from "../../../../src/features/latency/users.ts";
 import { compileAll } from "../../../../src/reload/compiled.ts";
-import { createUserLocator } from "../../../../workers/control/users.ts";
 import { trialFolder } from "../../../support/trial.ts";
 
 test("a user has a region in each map, and shares a number with neighbours alone", (t) => {

@@ -6,21 +6,21 @@
  * The lists survive a restart. An entry is removed KEPT_DAYS after it was last confirmed.
  */
 import { existsSync } from "node:fs";
-import { reasonOf } from "../../src/base/reason.ts";
+import { reasonOf } from "../../base/reason.ts";
 import {
   createResolvers,
   noteName,
   noteUser,
   type ResolverPlace,
   resolverPlaces,
-} from "../../src/control/resolvers.ts";
-import { parseLocation } from "../../src/geo/location.ts";
-import { printPrefix } from "../../src/geo/prefix.ts";
-import { networkAround } from "../../src/geo/resolvers.ts";
-import type { Loop } from "../../src/reload/loop.ts";
-import { writePieces } from "../../src/state/zone-file.ts";
-import { readRegular } from "../../src/system/file.ts";
-import type { Log } from "../../src/telemetry/log.ts";
+} from "../../control/resolvers.ts";
+import { parseLocation } from "../../geo/location.ts";
+import { printPrefix } from "../../geo/prefix.ts";
+import { networkAround } from "../../geo/resolvers.ts";
+import type { Loop } from "../../reload/loop.ts";
+import { writePieces } from "../../state/zone-file.ts";
+import { readRegular } from "../../system/file.ts";
+import type { Log } from "../../telemetry/log.ts";
 import { createUserLocator } from "./users.ts";
 
 /** From one writing to the next: each has a map compiled. Milliseconds. */

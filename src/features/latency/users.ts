@@ -4,11 +4,11 @@
  * only the region of the user in each map, and a checksum of the network.
  */
 import { randomInt } from "node:crypto";
-import { locate, setClient } from "../../src/answer/locate.ts";
-import { mixHash } from "../../src/base/hash.ts";
-import type { Publisher } from "../../src/dataplane/publisher.ts";
-import { addressFromText } from "../../src/dns/address.ts";
-import { regionName } from "../../src/table/map-regions.ts";
+import { locate, setClient } from "../../answer/locate.ts";
+import { mixHash } from "../../base/hash.ts";
+import type { Publisher } from "../../dataplane/publisher.ts";
+import { addressFromText } from "../../dns/address.ts";
+import { regionName } from "../../table/map-regions.ts";
 
 export interface User {
   readonly network: number;

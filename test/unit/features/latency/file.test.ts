@@ -5,8 +5,8 @@ import {
   LATENCIES_FILE_NAME,
   readLatencies,
   writeLatencies,
-} from "../../../src/io/latencies-file.ts";
-import { createFolder } from "../../support/control.ts";
+} from "../../../../src/features/latency/file.ts";
+import { createFolder } from "../../../support/control.ts";
 
 test("what is written is read; what is damaged is left out and told", (t) => {
   const { folder, write } = createFolder(t);

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Routes for latencies between clients and POPs. */
 import * as z from "zod";
-import { parseAddress } from "../geo/prefix.ts";
-import { pageQuery, pageReply } from "../http/paging.ts";
-import { jsonReply, problemReply } from "../http/problem.ts";
-import { list, one, type RouteRow, route } from "../http/route.ts";
+import { parseAddress } from "../../geo/prefix.ts";
+import { pageQuery, pageReply } from "../../http/paging.ts";
+import { jsonReply, problemReply } from "../../http/problem.ts";
+import { list, one, type RouteRow, route } from "../../http/route.ts";
 
 /** POPs in one report. */
 const POPS_MAX = 16;

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { createResolverService, listText } from "../../../../src/features/latency/resolvers.ts";
 import { compileAll } from "../../../../src/reload/compiled.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
-import { createResolverService, listText } from "../../../../workers/control/resolvers.ts";
 import { trialFolder } from "../../../support/trial.ts";
 
 test("what browsers show becomes the list of the map, which is compiled again", (t) => {

@@ -4,9 +4,9 @@
  * with the results (src/control/latencies.ts). The address of a user is discarded as soon as its
  * region is known.
  */
-import { reasonOf } from "../../src/base/reason.ts";
-import { serverPlace } from "../../src/config/site.ts";
-import type { LatencyDocument } from "../../src/control/documents.ts";
+import { reasonOf } from "../../base/reason.ts";
+import { serverPlace } from "../../config/site.ts";
+import type { LatencyDocument } from "../../control/documents.ts";
 import {
   createLatencies,
   isImpossible,
@@ -16,15 +16,15 @@ import {
   measureLatency,
   type ReportOutcome,
   settleLatencies,
-} from "../../src/control/latencies.ts";
-import { probeDocuments, probeLatencies } from "../../src/control/probe-latencies.ts";
-import { parsePrefix, printAddress } from "../../src/geo/prefix.ts";
-import type { PlacedLatencies } from "../../src/health/agree.ts";
-import type { LoadReading } from "../../src/health/types.ts";
-import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "../../src/io/latencies-file.ts";
-import type { Loop } from "../../src/reload/loop.ts";
-import type { DesiredState } from "../../src/resource/types.ts";
-import type { Log } from "../../src/telemetry/log.ts";
+} from "../../control/latencies.ts";
+import { probeDocuments, probeLatencies } from "../../control/probe-latencies.ts";
+import { parsePrefix, printAddress } from "../../geo/prefix.ts";
+import type { PlacedLatencies } from "../../health/agree.ts";
+import type { LoadReading } from "../../health/types.ts";
+import type { Loop } from "../../reload/loop.ts";
+import type { DesiredState } from "../../resource/types.ts";
+import type { Log } from "../../telemetry/log.ts";
+import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "./file.ts";
 import { createUserLocator, type User } from "./users.ts";
 
 /** From one look at new measurements to the next. Milliseconds. */

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createLatencyService } from "../../../../src/features/latency/service.ts";
 import { compileAll } from "../../../../src/reload/compiled.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
-import { createLatencyService } from "../../../../workers/control/latencies.ts";
 import { countryMmdb, createSite, zoneText } from "../../../support/daemon.ts";
 import { trialFolder } from "../../../support/trial.ts";
 

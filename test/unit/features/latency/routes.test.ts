@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { latencyRoutes } from "../../../src/api/latency-routes.ts";
-import { view } from "./sample.ts";
+import { latencyRoutes } from "../../../../src/features/latency/routes.ts";
+import { view } from "../../api/sample.ts";
 
 async function report(client: string, latencies: unknown, name?: string): Promise<number> {
   const row = latencyRoutes.find(({ id }) => id === "reportLatencies")!;

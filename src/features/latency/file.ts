@@ -4,10 +4,10 @@
  * regions and POPs, and no data about the clients that measured.
  */
 import { join } from "node:path";
-import { clientSources } from "../control/documents.ts";
-import type { MeasuredLatency } from "../control/latencies.ts";
-import { readRows } from "../state/rows-file.ts";
-import { writePieces } from "../state/zone-file.ts";
+import { clientSources } from "../../control/documents.ts";
+import type { MeasuredLatency } from "../../control/latencies.ts";
+import { readRows } from "../../state/rows-file.ts";
+import { writePieces } from "../../state/zone-file.ts";
 
 export const LATENCIES_FILE_NAME = "latencies.json";
 const VERSION = 1;
