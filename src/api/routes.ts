@@ -22,6 +22,7 @@ import {
 } from "../control/forced-order.ts";
 import { typeNumber } from "../dns/iana.ts";
 import { isNameText, lowerName, nameFromText, nameToText } from "../dns/names.ts";
+import { acmeRoutes } from "../features/acme/routes.ts";
 import { fleetRoutes } from "../features/cluster/routes.ts";
 import { databaseRoutes } from "../features/databases/routes.ts";
 import { latencyRoutes } from "../features/latency/routes.ts";
@@ -43,7 +44,6 @@ import {
 } from "../http/route.ts";
 import type { ControlView } from "../http/view.ts";
 import { PASSER_BY } from "./access.ts";
-import { acmeRoutes } from "./acme-routes.ts";
 import { anycastRoutes } from "./anycast-routes.ts";
 import { overviewRoutes } from "./overview-routes.ts";
 

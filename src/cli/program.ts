@@ -15,6 +15,8 @@ import { Command, Option } from "commander";
 import { unreachable } from "../base/assert.ts";
 import type { ExplainQuery, ZoneAction } from "../control/documents.ts";
 import type { ForcedAction } from "../control/forced-order.ts";
+import { valueLast } from "../features/acme/commands.ts";
+import { runAcmeAdd, runAcmeList, runAcmeRemove } from "../features/acme/run.ts";
 import { runApply } from "../features/cluster/run.ts";
 import {
   type ClusterOptions,
@@ -52,9 +54,7 @@ import { type ColourWish, processTerminal, type Terminal } from "../terminal/ter
 import type { ExampleRow, OptionRow, VerbRow } from "../terminal/verb-rows.ts";
 import { exitCodes, importSources } from "../terminal/verb-rows.ts";
 import { checks } from "../terminal/words.ts";
-import { valueLast } from "./acme-verbs.ts";
 import { completionScript, type Shell } from "./completion.ts";
-import { runAcmeAdd, runAcmeList, runAcmeRemove } from "./run-acme.ts";
 import { runCheck, runCompile, runExplainOffline, runImport } from "./run-config.ts";
 import {
   runAudit,

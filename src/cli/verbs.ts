@@ -5,6 +5,7 @@
  */
 
 import { UPGRADE_WAIT_SECS } from "../control/documents.ts";
+import { acmeGroup, acmeVerbs } from "../features/acme/commands.ts";
 import { fleetVerbs } from "../features/cluster/commands.ts";
 import { databaseGroup, databaseVerbs } from "../features/databases/commands.ts";
 import { forcedVerbs, forceGroup, subjectArgument } from "../features/drain/commands.ts";
@@ -20,7 +21,6 @@ import {
   ofServer,
   type VerbRow,
 } from "../terminal/verb-rows.ts";
-import { acmeGroup, acmeVerbs } from "./acme-verbs.ts";
 
 export const exitRows: readonly (readonly [number, string])[] = [
   [exitCodes.GOOD, "Success."],

@@ -150,9 +150,9 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/zones/update-in.ts": "test/rfc/rfc2136.test.ts runs it with nsupdate as its client",
   "src/features/zones/change.ts":
     "test/rfc/rfc2136.test.ts asks by UPDATE, test/e2e/acme.test.ts over the API",
-  "workers/control/challenge-place.ts": "test/e2e/acme.test.ts asks for every kind of place",
-  "workers/control/challenges.ts": "test/e2e/acme.test.ts adds, removes and restarts",
-  "src/api/acme-routes.ts": "test/unit/api/routes.test.ts calls each row",
+  "src/features/acme/place.ts": "test/e2e/acme.test.ts asks for every kind of place",
+  "src/features/acme/service.ts": "test/e2e/acme.test.ts adds, removes and restarts",
+  "src/features/acme/routes.ts": "test/unit/api/routes.test.ts calls each row",
   "src/features/zones/routes.ts": "test/e2e/records.test.ts asks for each of them",
   "src/features/zones/records.ts": "test/e2e/records.test.ts reads a zone in parts",
   "src/api/grpc/frames.ts": "test/fuzz/parsers.test.ts cuts and changes streams of frames",
@@ -161,8 +161,8 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/api/grpc/proto-descriptor.ts": "test/e2e/grpc.test.ts: grpcurl reads it",
   "src/api/grpc/proto-text.ts": "test/e2e/grpc.test.ts loads the file that it writes",
   "src/api/carry-out.ts": "test/unit/api/app.test.ts asks over a socket",
-  "src/cli/acme-verbs.ts": "test/unit/cli/verbs.test.ts checks each row",
-  "src/cli/run-acme.ts": "test/e2e/acme.test.ts runs each command",
+  "src/features/acme/commands.ts": "test/unit/cli/verbs.test.ts checks each row",
+  "src/features/acme/run.ts": "test/e2e/acme.test.ts runs each command",
   "workers/udp/index.ts":
     "a thread entry of ten lines; test/e2e/serve.test.ts and threads.test.ts run it",
   "workers/stream/answer.ts": "test/rfc/rfc7766.test.ts asks it, of a whole stream thread",

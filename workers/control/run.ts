@@ -21,6 +21,7 @@ import { createPublisher, type Publisher } from "../../src/dataplane/publisher.t
 import type { ThreadReport, XdpStatus } from "../../src/dataplane/threads.ts";
 import type { SecondaryStatus } from "../../src/dataplane/transfer-link.ts";
 import { nameFromText } from "../../src/dns/names.ts";
+import { createChallengeService } from "../../src/features/acme/service.ts";
 import { watchClusterCertificates } from "../../src/features/cluster/control/certificates.ts";
 import {
   type ClusterService,
@@ -74,7 +75,6 @@ import type {
 import { type AnswerCounter, createAnswerCounter } from "./answer-counter.ts";
 import { createAnycastService } from "./anycast.ts";
 import { createApiService } from "./api.ts";
-import { createChallengeService } from "./challenges.ts";
 import { createKeptDelays } from "./kept-delays.ts";
 import { createKeptHealth } from "./kept-health.ts";
 import {

@@ -46,6 +46,7 @@ import type {
 import type { SecondaryStatus, ZoneChange } from "../../src/dataplane/transfer-link.ts";
 import { answersByZone } from "../../src/dataplane/zone-tallies.ts";
 import { nameToText } from "../../src/dns/names.ts";
+import type { ChallengeService } from "../../src/features/acme/service.ts";
 import type { Databases } from "../../src/features/databases/service.ts";
 import { forcedStatuses } from "../../src/features/drain/service.ts";
 import type { ResolverService } from "../../src/features/latency/resolvers.ts";
@@ -84,7 +85,6 @@ import { exposition, type Family } from "../../src/telemetry/metrics.ts";
 import type { TransitionRing } from "../../src/telemetry/transitions.ts";
 import type { AnycastService } from "./anycast.ts";
 import type { ApiService } from "./api.ts";
-import type { ChallengeService } from "./challenges.ts";
 import {
   allAnswerTimes,
   countingReaders,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for ACME challenges: `azimuth acme <verb>`. */
-import { type ArgumentRow, ofServer, type VerbRow } from "../terminal/verb-rows.ts";
+import { type ArgumentRow, ofServer, type VerbRow } from "../../terminal/verb-rows.ts";
 
 export const acmeGroup = {
   name: "acme",

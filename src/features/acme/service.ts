@@ -13,29 +13,20 @@
  *       that needs them.
  */
 
-import { reasonOf } from "../../src/base/reason.ts";
-import { CHALLENGE_LABEL, challengeName } from "../../src/control/challenge-name.ts";
-import type {
-  ChallengeReply,
-  ChallengeStatus,
-  ChallengeWish,
-} from "../../src/control/documents.ts";
-import type { Memory } from "../../src/dataplane/memory.ts";
-import { Class, Type } from "../../src/dns/iana.ts";
-import type { ResourceRecord } from "../../src/dns/message.ts";
-import { isSubdomain, nameFromText, nameToText, parentName } from "../../src/dns/names.ts";
-import { createTurns } from "../../src/http/turns.ts";
-import {
-  type KeptChallenge,
-  type KeptRecord,
-  readChallenges,
-  writeChallenges,
-} from "../../src/io/challenge-file.ts";
-import type { ControlTransfer } from "../../src/reload/transfer.ts";
-import { currentRoot } from "../../src/table/publish.ts";
-import type { Log } from "../../src/telemetry/log.ts";
-import type { RRset } from "../../src/zone/records.ts";
-import { type ChallengePlace, type NoPlace, placeChallenge } from "./challenge-place.ts";
+import { reasonOf } from "../../base/reason.ts";
+import { CHALLENGE_LABEL, challengeName } from "../../control/challenge-name.ts";
+import type { ChallengeReply, ChallengeStatus, ChallengeWish } from "../../control/documents.ts";
+import type { Memory } from "../../dataplane/memory.ts";
+import { Class, Type } from "../../dns/iana.ts";
+import type { ResourceRecord } from "../../dns/message.ts";
+import { isSubdomain, nameFromText, nameToText, parentName } from "../../dns/names.ts";
+import { createTurns } from "../../http/turns.ts";
+import type { ControlTransfer } from "../../reload/transfer.ts";
+import { currentRoot } from "../../table/publish.ts";
+import type { Log } from "../../telemetry/log.ts";
+import type { RRset } from "../../zone/records.ts";
+import { type KeptChallenge, type KeptRecord, readChallenges, writeChallenges } from "./file.ts";
+import { type ChallengePlace, type NoPlace, placeChallenge } from "./place.ts";
 
 /** At a time: far more than are under way when every name of a large server is renewed at once. */
 const CHALLENGES_MAX = 1000;

@@ -11,11 +11,11 @@
  *       So the records of the wildcard are copied to each name that begins to exist, and to a
  *       wildcard below it.
  */
-import { Type } from "../../src/dns/iana.ts";
-import { equalName, lowerName, nameFromText, nameToText, parentName } from "../../src/dns/names.ts";
-import type { TableViews } from "../../src/table/reader.ts";
-import { servedZone, type ZonePlace, zoneNode } from "../../src/table/zone-records.ts";
-import type { RRset } from "../../src/zone/records.ts";
+import { Type } from "../../dns/iana.ts";
+import { equalName, lowerName, nameFromText, nameToText, parentName } from "../../dns/names.ts";
+import type { TableViews } from "../../table/reader.ts";
+import { servedZone, type ZonePlace, zoneNode } from "../../table/zone-records.ts";
+import type { RRset } from "../../zone/records.ts";
 
 export interface ChallengePlace {
   readonly zone: string;

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { readChallenges, writeChallenges } from "../../../src/io/challenge-file.ts";
+import { readChallenges, writeChallenges } from "../../../../src/features/acme/file.ts";
 
 test("challenges outlive the process; rows that are no challenges are counted", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-challenges-"));

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `azimuth acme`. */
-import { challengeName } from "../control/challenge-name.ts";
-import type { ChallengeStatus } from "../control/documents.ts";
-import { ask, type ServerContext } from "../terminal/request.ts";
-import { cell, printable, tableText } from "../terminal/table.ts";
+import { challengeName } from "../../control/challenge-name.ts";
+import type { ChallengeStatus } from "../../control/documents.ts";
+import { ask, type ServerContext } from "../../terminal/request.ts";
+import { cell, printable, tableText } from "../../terminal/table.ts";
 
 const PATH = "/api/v1/acme";
 

@@ -8,9 +8,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";
-import { reasonOf } from "../base/reason.ts";
-import { writePieces } from "../state/zone-file.ts";
-import { readRegular } from "../system/file.ts";
+import { reasonOf } from "../../base/reason.ts";
+import { writePieces } from "../../state/zone-file.ts";
+import { readRegular } from "../../system/file.ts";
 
 const FILE_NAME = "challenges.json";
 /** CHALLENGES_MAX rows with the records of a large wildcard. */

@@ -6,13 +6,13 @@
  * Traefik and others also use. So these programs need only the address and a token.
  */
 import * as z from "zod";
-import type { ChallengeReply } from "../control/documents.ts";
-import { DURATION_WORDS, parseDuration } from "../control/forced-order.ts";
-import { nameFromText } from "../dns/names.ts";
-import { digestTag } from "../http/condition.ts";
-import { fieldReply, jsonReply, problemReply, type Reply } from "../http/problem.ts";
-import { CHANGED, list, noQuery, one, type RouteRow, route } from "../http/route.ts";
-import type { ControlView } from "../http/view.ts";
+import type { ChallengeReply } from "../../control/documents.ts";
+import { DURATION_WORDS, parseDuration } from "../../control/forced-order.ts";
+import { nameFromText } from "../../dns/names.ts";
+import { digestTag } from "../../http/condition.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { CHANGED, list, noQuery, one, type RouteRow, route } from "../../http/route.ts";
+import type { ControlView } from "../../http/view.ts";
 
 /** An hour: authorities look within minutes. */
 const FOR_DEFAULT = "1h";
