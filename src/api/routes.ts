@@ -23,6 +23,7 @@ import {
 import { typeNumber } from "../dns/iana.ts";
 import { isNameText, lowerName, nameFromText, nameToText } from "../dns/names.ts";
 import { acmeRoutes } from "../features/acme/routes.ts";
+import { anycastRoutes } from "../features/anycast/routes.ts";
 import { fleetRoutes } from "../features/cluster/routes.ts";
 import { databaseRoutes } from "../features/databases/routes.ts";
 import { latencyRoutes } from "../features/latency/routes.ts";
@@ -44,7 +45,6 @@ import {
 } from "../http/route.ts";
 import type { ControlView } from "../http/view.ts";
 import { PASSER_BY } from "./access.ts";
-import { anycastRoutes } from "./anycast-routes.ts";
 import { overviewRoutes } from "./overview-routes.ts";
 
 /** The newest this many, unless the query says otherwise: two screens. */

@@ -41,7 +41,7 @@ export type ForcedSubject = Pick<ForcedState, "scope" | "id">;
 /** Forced states by the text of their subject. */
 export type ForcedTable = ReadonlyMap<string, ForcedState>;
 
-/** This server itself: no endpoint goes by it, but its anycast prefixes do (src/announce/decide.ts). */
+/** This server itself: no endpoint goes by it, but its anycast prefixes do (src/features/anycast/decide.ts). */
 export const SERVER: ForcedSubject = { scope: "server", id: "server" };
 
 /** `edge/fra1`, `pool:edge`, `pop:fra`, `server`: unambiguous, and understood by every verb. */

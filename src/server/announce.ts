@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Starts `azimuth announce` with the same section `node` that a server would start with. */
 import { createAgentLog } from "../agent/log.ts";
-import { runAnnouncer } from "../announce/main.ts";
 import { readNode, salvageNode } from "../config/salvage.ts";
+import { runAnnouncer } from "../features/anycast/main.ts";
 import { findLastGood } from "../reload/last-good.ts";
 import { writeStderr } from "../telemetry/stderr.ts";
 

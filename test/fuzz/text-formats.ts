@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The text formats that we parse ourselves, for parsers.test.ts. */
 import { createReader } from "../../src/agent/latencies.ts";
-import { readReply } from "../../src/announce/bird.ts";
 import { tokenOf } from "../../src/api/access.ts";
 import { parseSelector, sumSeries } from "../../src/base/prometheus.ts";
 import { parseListen } from "../../src/config/listen.ts";
 import { parseDuration, parseRate, parseSubject } from "../../src/control/forced-order.ts";
 import { Type } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
+import { readReply } from "../../src/features/anycast/bird.ts";
 import { importBind } from "../../src/features/import/bind/convert.ts";
 import type { ReadText } from "../../src/features/import/draft.ts";
 import { importGdnsd } from "../../src/features/import/gdnsd/convert.ts";

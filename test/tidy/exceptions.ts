@@ -41,12 +41,12 @@ export const longFunctions: Readonly<Record<string, readonly [lines: number, rea
 
 /** Files without a test of their own name; those that hold only types need no entry. */
 export const untestedFiles: Readonly<Record<string, string>> = {
-  "src/announce/announcer.ts": "test/e2e/anycast.test.ts runs it with a server and BIRD",
-  "src/announce/local-address.ts":
+  "src/features/anycast/announcer.ts": "test/e2e/anycast.test.ts runs it with a server and BIRD",
+  "src/features/anycast/local-address.ts":
     "test/slow/anycast.test.ts removes addresses and adds local routes",
   "src/server/announce.ts": "test/e2e/anycast.test.ts starts it with a typo in the configuration",
-  "src/announce/main.ts": "test/slow/anycast.test.ts sends it signals",
-  "src/api/anycast-routes.ts": "test/e2e/anycast.test.ts: reports and orders",
+  "src/features/anycast/main.ts": "test/slow/anycast.test.ts sends it signals",
+  "src/features/anycast/routes.ts": "test/e2e/anycast.test.ts: reports and orders",
   "src/config/node/schema-anycast.ts": "rows; test/unit/config/node/anycast.test.ts reads them",
   "src/features/cluster/routes.ts": "test/unit/features/cluster/run.test.ts asks each of them",
   "src/features/cluster/remote.ts": "test/unit/features/cluster/run.test.ts asks over HTTP",

@@ -22,6 +22,7 @@ import type { ThreadReport, XdpStatus } from "../../src/dataplane/threads.ts";
 import type { SecondaryStatus } from "../../src/dataplane/transfer-link.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { createChallengeService } from "../../src/features/acme/service.ts";
+import { createAnycastService } from "../../src/features/anycast/service.ts";
 import { watchClusterCertificates } from "../../src/features/cluster/control/certificates.ts";
 import {
   type ClusterService,
@@ -73,7 +74,6 @@ import type {
   Packed,
 } from "../../src/threads/messages.ts";
 import { type AnswerCounter, createAnswerCounter } from "./answer-counter.ts";
-import { createAnycastService } from "./anycast.ts";
 import { createApiService } from "./api.ts";
 import { createKeptDelays } from "./kept-delays.ts";
 import { createKeptHealth } from "./kept-health.ts";

@@ -47,6 +47,7 @@ import type { SecondaryStatus, ZoneChange } from "../../src/dataplane/transfer-l
 import { answersByZone } from "../../src/dataplane/zone-tallies.ts";
 import { nameToText } from "../../src/dns/names.ts";
 import type { ChallengeService } from "../../src/features/acme/service.ts";
+import type { AnycastService } from "../../src/features/anycast/service.ts";
 import type { Databases } from "../../src/features/databases/service.ts";
 import { forcedStatuses } from "../../src/features/drain/service.ts";
 import type { ResolverService } from "../../src/features/latency/resolvers.ts";
@@ -83,7 +84,6 @@ import { digestText } from "../../src/table/digest.ts";
 import { currentEpoch, currentRoot, observedBy } from "../../src/table/publish.ts";
 import { exposition, type Family } from "../../src/telemetry/metrics.ts";
 import type { TransitionRing } from "../../src/telemetry/transitions.ts";
-import type { AnycastService } from "./anycast.ts";
 import type { ApiService } from "./api.ts";
 import {
   allAnswerTimes,

@@ -9,10 +9,10 @@ import type {
   AnycastReport,
   AnycastStatus,
   ForcedStatus,
-} from "../../src/control/documents.ts";
-import type { ControlCore } from "../../src/control/state.ts";
-import { type Family, gauge } from "../../src/telemetry/metrics.ts";
-import type { TransitionRing } from "../../src/telemetry/transitions.ts";
+} from "../../control/documents.ts";
+import type { ControlCore } from "../../control/state.ts";
+import { type Family, gauge } from "../../telemetry/metrics.ts";
+import type { TransitionRing } from "../../telemetry/transitions.ts";
 
 export interface AnycastService {
   /** Takes in a report; null if the server has no anycast prefixes. */

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore } from "../../../../src/control/core.ts";
 import { SERVER } from "../../../../src/control/forced.ts";
+import { createAnycastService } from "../../../../src/features/anycast/service.ts";
 import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
-import { createAnycastService } from "../../../../workers/control/anycast.ts";
 
 const GOOD = { announced: true, reason: "", trouble: "" };
 

@@ -6,9 +6,9 @@
  * orders. So a state is reported only after the daemon has shown it, and it is read again and again.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { AgentLog } from "../agent/log.ts";
-import { reasonOf } from "../base/reason.ts";
-import type { AnycastReport } from "../control/documents.ts";
+import type { AgentLog } from "../../agent/log.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { AnycastReport } from "../../control/documents.ts";
 import type { Holding, Route } from "./daemon.ts";
 import type { Decision } from "./decide.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { holdingOf } from "../../../src/announce/daemon.ts";
+import { holdingOf } from "../../../../src/features/anycast/daemon.ts";
 
 test("a daemon holds all prefixes, some or none", () => {
   const found = [

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Holding, Route } from "../../../src/announce/daemon.ts";
-import { createKeeper } from "../../../src/announce/keeper.ts";
+import type { Holding, Route } from "../../../../src/features/anycast/daemon.ts";
+import { createKeeper } from "../../../../src/features/anycast/keeper.ts";
 
 async function keep(holding: Holding) {
   const daemon = { holding, best: "all" as Holding };

@@ -8,8 +8,8 @@
  */
 import { once } from "node:events";
 import { createServer, get } from "node:http";
-import { reasonOf } from "../base/reason.ts";
-import type { AnycastConfig } from "../config/node/anycast.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { AnycastConfig } from "../../config/node/anycast.ts";
 
 /** Milliseconds. It is part of a turn (N3 of decide.ts). */
 const WAIT_MS = 800;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
-import { connectExabgp, createExabgp } from "../../../src/announce/exabgp.ts";
+import { connectExabgp, createExabgp } from "../../../../src/features/anycast/exabgp.ts";
 
 const PREFIXES = [
   { family: 4, text: "198.51.100.0/24" },

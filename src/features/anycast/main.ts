@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The process `azimuth announce`: runs until it is told to stop; SIGHUP reads its configuration again. */
-import type { AgentLog } from "../agent/log.ts";
-import { reasonOf } from "../base/reason.ts";
-import type { NodeConfig } from "../config/node.ts";
+import type { AgentLog } from "../../agent/log.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { NodeConfig } from "../../config/node.ts";
 import { type Announcer, startAnnouncer } from "./announcer.ts";
 
 /** How long open connections may keep a process that is done. Milliseconds. */

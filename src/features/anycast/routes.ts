@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The route that `azimuth announce` uses to exchange its state with the server. */
 import * as z from "zod";
-import { jsonReply, problemReply } from "../http/problem.ts";
-import { noQuery, one, type RouteRow, route } from "../http/route.ts";
+import { jsonReply, problemReply } from "../../http/problem.ts";
+import { noQuery, one, type RouteRow, route } from "../../http/route.ts";
 
 const reportBody = z.strictObject({
   announced: z.boolean().describe("Whether the anycast prefixes are announced."),

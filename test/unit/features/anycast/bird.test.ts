@@ -4,7 +4,7 @@ import { createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { createBird, readReply } from "../../../src/announce/bird.ts";
+import { createBird, readReply } from "../../../../src/features/anycast/bird.ts";
 
 test("a reply of BIRD is complete with the first line that has no hyphen", () => {
   assert.equal(readReply("0009-a: disabled\n"), null);

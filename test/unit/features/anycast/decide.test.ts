@@ -11,8 +11,8 @@ import {
   type Site,
   type Wish,
   wantsToLeave,
-} from "../../../src/announce/decide.ts";
-import { createPrng, nextRandom } from "../../support/prng.ts";
+} from "../../../../src/features/anycast/decide.ts";
+import { createPrng, nextRandom } from "../../../support/prng.ts";
 
 const RULES = { downMs: 3000, upMs: 10_000, keepAnnounced: 1 };
 const SOUND: Finding = { kind: "sound", reason: "" };
