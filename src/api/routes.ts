@@ -27,6 +27,7 @@ import { anycastRoutes } from "../features/anycast/routes.ts";
 import { fleetRoutes } from "../features/cluster/routes.ts";
 import { databaseRoutes } from "../features/databases/routes.ts";
 import { latencyRoutes } from "../features/latency/routes.ts";
+import { overviewRoutes } from "../features/overview/routes.ts";
 import { redirectRoutes } from "../features/redirect/routes.ts";
 import { upgradeRoutes } from "../features/upgrade/routes.ts";
 import { recordRoutes, zoneFileReply } from "../features/zones/routes.ts";
@@ -45,7 +46,6 @@ import {
 } from "../http/route.ts";
 import type { ControlView } from "../http/view.ts";
 import { PASSER_BY } from "./access.ts";
-import { overviewRoutes } from "./overview-routes.ts";
 
 /** The newest this many, unless the query says otherwise: two screens. */
 const TRANSITIONS_DEFAULT = 100;

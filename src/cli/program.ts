@@ -33,6 +33,7 @@ import {
   runDatabaseList,
 } from "../features/databases/run.ts";
 import { runEndpoints, runForced } from "../features/drain/run.ts";
+import { runTop } from "../features/overview/run.ts";
 import { runUpgrade } from "../features/upgrade/run.ts";
 import { runTest, runWhatIf } from "../features/what-if/run.ts";
 import {
@@ -66,7 +67,6 @@ import {
   runTransitions,
   runZones,
 } from "./run-server.ts";
-import { runTop } from "./run-top.ts";
 import {
   exitRows,
   helpHeadings,

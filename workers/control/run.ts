@@ -38,6 +38,13 @@ import {
   createLatencyService,
   type LatencyServiceOptions,
 } from "../../src/features/latency/service.ts";
+import {
+  createKeptHistory,
+  type EarlierHistory,
+  type KeptHistory,
+  pointsOf,
+  readHistory,
+} from "../../src/features/overview/saved-history.ts";
 import { createStrategies, type StrategiesOptions } from "../../src/features/strategies/service.ts";
 import { createZoneActions } from "../../src/features/zones/actions.ts";
 import type { LoadFigures } from "../../src/health/types.ts";
@@ -77,13 +84,6 @@ import { type AnswerCounter, createAnswerCounter } from "./answer-counter.ts";
 import { createApiService } from "./api.ts";
 import { createKeptDelays } from "./kept-delays.ts";
 import { createKeptHealth } from "./kept-health.ts";
-import {
-  createKeptHistory,
-  type EarlierHistory,
-  type KeptHistory,
-  pointsOf,
-  readHistory,
-} from "./kept-history.ts";
 import { createLifeSign } from "./life-sign.ts";
 import { createListening } from "./listening.ts";
 import { type OtlpService, openOtlp, tracedReloads } from "./otlp.ts";

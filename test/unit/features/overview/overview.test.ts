@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore } from "../../../../src/control/core.ts";
-import { createOverview } from "../../../../workers/control/overview.ts";
+import { createOverview } from "../../../../src/features/overview/overview.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 test("POPs with health, load and traffic", (t) => {

@@ -9,10 +9,10 @@
 import { existsSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";
-import { reasonOf } from "../base/reason.ts";
-import type { HistoryPoints, HistorySpan, TransitionDocument } from "../control/documents.ts";
-import { replaceFile } from "../state/replace-file.ts";
-import { readRegular } from "../system/file.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { HistoryPoints, HistorySpan, TransitionDocument } from "../../control/documents.ts";
+import { replaceFile } from "../../state/replace-file.ts";
+import { readRegular } from "../../system/file.ts";
 
 export const RECENT_FILE_NAME = "recent.json";
 const VERSION = 1;

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { type Recent, readRecent, writeRecent } from "../../../src/io/recent-file.ts";
+import { type Recent, readRecent, writeRecent } from "../../../../src/features/overview/file.ts";
 
 function folderOf(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-recent-"));

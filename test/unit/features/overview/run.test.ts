@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { runProgram } from "../../../src/cli/program.ts";
-import type { Screen } from "../../../src/terminal/screen.ts";
-import { view } from "../api/sample.ts";
-import { fakeActions, fakeTerminal, run, serveView } from "./fake.ts";
+import { runProgram } from "../../../../src/cli/program.ts";
+import type { Screen } from "../../../../src/terminal/screen.ts";
+import { view } from "../../api/sample.ts";
+import { fakeActions, fakeTerminal, run, serveView } from "../../cli/fake.ts";
 
 async function served(t: TestContext) {
   const server = await serveView(view());

@@ -4,9 +4,9 @@
  * the caller.
  */
 import * as z from "zod";
-import { historySpans } from "../control/documents.ts";
-import { jsonReply, problemReply } from "../http/problem.ts";
-import { list, noQuery, one, type RouteRow, route } from "../http/route.ts";
+import { historySpans } from "../../control/documents.ts";
+import { jsonReply, problemReply } from "../../http/problem.ts";
+import { list, noQuery, one, type RouteRow, route } from "../../http/route.ts";
 
 const historyQuery = z.strictObject({
   span: z.enum(historySpans).default("hour").describe("How far back."),

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documents about POPs, policies and rates for the live page and `azimuth top`. */
-import { destinationsOf } from "../../src/control/destinations.ts";
+import { destinationsOf } from "../../control/destinations.ts";
 import type {
   Destination,
   EndpointCounts,
@@ -9,9 +9,9 @@ import type {
   HistorySpan,
   PolicyStatus,
   PopStatus,
-} from "../../src/control/documents.ts";
-import { type ControlCore, served } from "../../src/control/state.ts";
-import { createHistory } from "../../src/telemetry/history.ts";
+} from "../../control/documents.ts";
+import { type ControlCore, served } from "../../control/state.ts";
+import { createHistory } from "../../telemetry/history.ts";
 
 export interface OverviewInput {
   readonly core: ControlCore;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Top, topText } from "../../../src/cli/top-text.ts";
-import { view } from "../api/sample.ts";
+import { type Top, topText } from "../../../../src/features/overview/text.ts";
+import { view } from "../../api/sample.ts";
 
 const v = view();
 const [pop] = v.pops();

@@ -6,12 +6,12 @@
  * request, the command ends. If it stops answering later, it may be restarting, and the requests
  * continue.
  */
-import type { HistoryPoint } from "../control/documents.ts";
-import { jsonText } from "../terminal/context.ts";
-import { fetchDocument, type ServerContext, tellForeign } from "../terminal/request.ts";
-import { isColoured } from "../terminal/terminal.ts";
-import { exitCodes } from "../terminal/verb-rows.ts";
-import { type Top, topText } from "./top-text.ts";
+import type { HistoryPoint } from "../../control/documents.ts";
+import { jsonText } from "../../terminal/context.ts";
+import { fetchDocument, type ServerContext, tellForeign } from "../../terminal/request.ts";
+import { isColoured } from "../../terminal/terminal.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
+import { type Top, topText } from "./text.ts";
 
 /** From one look to the next. */
 const EVERY_MS = 2000;

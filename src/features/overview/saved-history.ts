@@ -1,23 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Keeps the history of the live page over a restart. It is read at the start, and written every
- * minute and at the end (src/io/recent-file.ts). The stop and the new start of the server are
+ * minute and at the end (src/features/overview/file.ts). The stop and the new start of the server are
  * themselves entries in the history.
  */
-import { reasonOf } from "../../src/base/reason.ts";
-import type {
-  HistoryPoints,
-  HistorySpan,
-  TransitionDocument,
-} from "../../src/control/documents.ts";
-import {
-  RECENT_FILE_NAME,
-  type Recent,
-  readRecent,
-  writeRecent,
-} from "../../src/io/recent-file.ts";
-import type { Log } from "../../src/telemetry/log.ts";
-import type { Transition, TransitionInput } from "../../src/telemetry/transitions.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { HistoryPoints, HistorySpan, TransitionDocument } from "../../control/documents.ts";
+import type { Log } from "../../telemetry/log.ts";
+import type { Transition, TransitionInput } from "../../telemetry/transitions.ts";
+import { RECENT_FILE_NAME, type Recent, readRecent, writeRecent } from "./file.ts";
 
 /** From one writing to the next. Milliseconds. */
 const WRITE_MS = 60_000;

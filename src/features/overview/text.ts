@@ -8,9 +8,9 @@ import type {
   PopStatus,
   StatusDocument,
   TransitionDocument,
-} from "../control/documents.ts";
-import { countsCell, state } from "../terminal/status-text.ts";
-import { cell, paint, tableText } from "../terminal/table.ts";
+} from "../../control/documents.ts";
+import { countsCell, state } from "../../terminal/status-text.ts";
+import { cell, paint, tableText } from "../../terminal/table.ts";
 
 export interface Top {
   readonly status: StatusDocument;

@@ -4,8 +4,8 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { createKeptHistory, readHistory } from "../../../../src/features/overview/saved-history.ts";
 import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
-import { createKeptHistory, readHistory } from "../../../../workers/control/kept-history.ts";
 
 test("the next run goes on with the history of the last one", async (t) => {
   const stateFolder = mkdtempSync(join(tmpdir(), "azimuth-history-"));
