@@ -42,7 +42,7 @@ const tree = resolve(options.tree);
 async function programOf(root: string): Promise<LoopProgram> {
   const files = [
     "src/control/core.ts",
-    "workers/control/kept-health.ts",
+    "src/features/probes/saved-health.ts",
     "test/support/control.ts",
   ];
   return Object.assign({}, ...(await Promise.all(files.map((file) => import(join(root, file))))));

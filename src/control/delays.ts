@@ -4,7 +4,7 @@
  *
  * The saved state of endpoints is an immutable map. It stays the same object until an endpoint
  * changes, so the code that saves it sees at once that there is nothing to write
- * (workers/control/kept-delays.ts).
+ * (src/features/probes/saved-delays.ts).
  */
 import { plainId } from "../base/staged-id.ts";
 import { delayVerdict, type EndpointDelays, resumeDelays } from "../health/delay.ts";

@@ -156,7 +156,7 @@ export interface ProberStats {
   readonly failures: number;
   /** Attempts that say nothing of the target, because the prober itself could not ask. */
   readonly abstained: number;
-  /** Address families that it judges no endpoint of (abstain.ts, workers/prober/controls.ts). */
+  /** Address families that it judges no endpoint of (abstain.ts, src/features/probes/controls.ts). */
   readonly cutFamilies: readonly ProbeTarget["family"][];
   /** Not given: there are none. */
   readonly controls?: readonly ControlStatus[];

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { readLearned } from "../../src/io/learned-file.ts";
+import { readLearned } from "../../src/features/probes/learned-file.ts";
 import type { BoundAddress } from "../../src/system/address.ts";
 import {
   countryMmdb,

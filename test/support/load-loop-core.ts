@@ -9,8 +9,8 @@ import { mixHash } from "../../src/base/hash.ts";
 import { createCore } from "../../src/control/core.ts";
 import type { ControlEvent } from "../../src/control/event.ts";
 import type { ControlCore } from "../../src/control/state.ts";
+import { createKeptHealth, type KeptHealth } from "../../src/features/probes/saved-health.ts";
 import { createLog } from "../../src/telemetry/log.ts";
-import { createKeptHealth, type KeptHealth } from "../../workers/control/kept-health.ts";
 import { desiredState, drive } from "./control.ts";
 import {
   addressOf,

@@ -7,6 +7,7 @@ import { answersByPart, answersByPop } from "../../src/dataplane/tallies.ts";
 import type { ReaderInfo } from "../../src/dataplane/threads.ts";
 import { answersByZone } from "../../src/dataplane/zone-tallies.ts";
 import { nameToText } from "../../src/dns/names.ts";
+import { endpointFamilies } from "../../src/features/probes/metrics.ts";
 import { histograms } from "../../src/layout/counters.ts";
 import { HISTOGRAM_ANSWER_TIME, HISTOGRAM_WORDS } from "../../src/layout/gen/counters.ts";
 import type { CatalogStatus } from "../../src/reload/catalogs.ts";
@@ -20,7 +21,6 @@ import {
   gauge,
 } from "../../src/telemetry/metrics.ts";
 import { processFamilies } from "../../src/telemetry/process.ts";
-import { endpointFamilies } from "./endpoint-metrics.ts";
 import type { ViewInput } from "./view.ts";
 import { byInterface } from "./xdp-status.ts";
 

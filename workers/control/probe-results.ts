@@ -3,9 +3,9 @@
 import type { MessagePort } from "node:worker_threads";
 import type { ClusterService } from "../../src/features/cluster/control/cluster.ts";
 import type { LatencyService } from "../../src/features/latency/service.ts";
+import type { ProbeWatch } from "../../src/features/probes/watch.ts";
 import type { ProberReport } from "../../src/health/types.ts";
 import type { Loop } from "../../src/reload/loop.ts";
-import type { ProbeWatch } from "./probe-watch.ts";
 
 export interface ProbeReaders {
   readonly loop: Pick<Loop, "feed" | "setProber">;

@@ -45,6 +45,9 @@ import {
   pointsOf,
   readHistory,
 } from "../../src/features/overview/saved-history.ts";
+import { createKeptDelays } from "../../src/features/probes/saved-delays.ts";
+import { createKeptHealth } from "../../src/features/probes/saved-health.ts";
+import { createProbeWatch, type ProbeWatch } from "../../src/features/probes/watch.ts";
 import { createStrategies, type StrategiesOptions } from "../../src/features/strategies/service.ts";
 import { createZoneActions } from "../../src/features/zones/actions.ts";
 import type { LoadFigures } from "../../src/health/types.ts";
@@ -82,13 +85,10 @@ import type {
 } from "../../src/threads/messages.ts";
 import { type AnswerCounter, createAnswerCounter } from "./answer-counter.ts";
 import { createApiService } from "./api.ts";
-import { createKeptDelays } from "./kept-delays.ts";
-import { createKeptHealth } from "./kept-health.ts";
 import { createLifeSign } from "./life-sign.ts";
 import { createListening } from "./listening.ts";
 import { type OtlpService, openOtlp, tracedReloads } from "./otlp.ts";
 import { listenToProber } from "./probe-results.ts";
-import { createProbeWatch, type ProbeWatch } from "./probe-watch.ts";
 import { createTicks } from "./ticks.ts";
 import { createTransferHandlers, type ReportTargets } from "./transfer-reports.ts";
 import { createTransitionLog } from "./transition-log.ts";

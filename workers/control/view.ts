@@ -53,6 +53,7 @@ import { forcedStatuses } from "../../src/features/drain/service.ts";
 import type { ResolverService } from "../../src/features/latency/resolvers.ts";
 import type { LatencyService, Measurement } from "../../src/features/latency/service.ts";
 import { createOverview } from "../../src/features/overview/overview.ts";
+import type { ProbeWatch } from "../../src/features/probes/watch.ts";
 import { rememberSelections } from "../../src/features/redirect/selections.ts";
 import { readRecords, zoneFile } from "../../src/features/zones/records.ts";
 import { delayOf } from "../../src/health/delay.ts";
@@ -93,7 +94,6 @@ import {
   readersEnd,
   type ServedFacts,
 } from "./metrics.ts";
-import type { ProbeWatch } from "./probe-watch.ts";
 import { xdpDocument, xdpWarnings } from "./xdp-status.ts";
 
 export interface ViewInput {

@@ -11,6 +11,7 @@
  */
 import { networkInterfaces } from "node:os";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
+import { createProber, type ProberCommand } from "../../src/features/probes/rounds.ts";
 import { hasTls } from "../../src/health/targets.ts";
 import type { ControlTarget } from "../../src/health/types.ts";
 import { createAuthorities } from "../../src/net/authorities.ts";
@@ -18,7 +19,6 @@ import { createTokens } from "../../src/net/token-file.ts";
 import { startProbes } from "../../src/plugins/registry.ts";
 import { collectAfterStart } from "../../src/system/garbage.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
-import { createProber, type ProberCommand } from "./rounds.ts";
 
 guardThread("prober");
 

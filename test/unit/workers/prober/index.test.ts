@@ -4,8 +4,8 @@ import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { test } from "node:test";
 import { MessageChannel, Worker } from "node:worker_threads";
+import type { ProberCommand } from "../../../../src/features/probes/rounds.ts";
 import type { Outcome, ProberReport } from "../../../../src/health/types.ts";
-import type { ProberCommand } from "../../../../workers/prober/rounds.ts";
 import { deadPort, serveHttp, serveSilence, target } from "../../plugins/servers.ts";
 
 const entry = new URL("../../../../workers/prober/index.ts", import.meta.url);

@@ -4,9 +4,9 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/control/core.ts";
-import { readHealth } from "../../../../src/io/health-file.ts";
+import { readHealth } from "../../../../src/features/probes/health-file.ts";
+import { createKeptHealth } from "../../../../src/features/probes/saved-health.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
-import { createKeptHealth } from "../../../../workers/control/kept-health.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 
 test("what changes is written once a second, also after the disk has refused", (t) => {

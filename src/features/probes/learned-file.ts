@@ -11,8 +11,8 @@ import { existsSync } from "node:fs";
 import { rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
-import type { Learned } from "../control/learned.ts";
-import { readRegular } from "../system/file.ts";
+import type { Learned } from "../../control/learned.ts";
+import { readRegular } from "../../system/file.ts";
 
 export const LEARNED_FILE_NAME = "steering.json";
 const VERSION = 1;

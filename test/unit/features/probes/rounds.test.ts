@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RETRY_GAP_MAX_MS } from "../../../../src/health/track.ts";
-import type { Outcome, ProberReport, ProbeTarget } from "../../../../src/health/types.ts";
-import type { ProbeResult } from "../../../../src/plugins/probe.ts";
 import {
   createProber,
   POST_INTERVAL_MS,
   type ProberOptions,
   RETRY_GAP_MIN_MS,
   retryGapMs,
-} from "../../../../workers/prober/rounds.ts";
+} from "../../../../src/features/probes/rounds.ts";
+import { RETRY_GAP_MAX_MS } from "../../../../src/health/track.ts";
+import type { Outcome, ProberReport, ProbeTarget } from "../../../../src/health/types.ts";
+import type { ProbeResult } from "../../../../src/plugins/probe.ts";
 import { target } from "../../plugins/servers.ts";
 
 const PASS: ProbeResult = {

@@ -22,7 +22,7 @@
  *       counted as probes.
  *   R6  While the control targets fail, no outcome counts (controls.ts).
  */
-import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../src/base/hash.ts";
+import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../base/hash.ts";
 import {
   type AttemptMark,
   beginAttempt,
@@ -32,7 +32,7 @@ import {
   newWays,
   setWayTargets,
   type Ways,
-} from "../../src/health/abstain.ts";
+} from "../../health/abstain.ts";
 import {
   finishRound,
   newSchedule,
@@ -40,16 +40,16 @@ import {
   type Schedule,
   setTargets,
   takeDue,
-} from "../../src/health/schedule.ts";
-import { RETRY_GAP_MAX_MS } from "../../src/health/track.ts";
+} from "../../health/schedule.ts";
+import { RETRY_GAP_MAX_MS } from "../../health/track.ts";
 import type {
   ControlTarget,
   LoadReading,
   Outcome,
   ProberReport,
   ProbeTarget,
-} from "../../src/health/types.ts";
-import type { ProbeResult } from "../../src/plugins/probe.ts";
+} from "../../health/types.ts";
+import type { ProbeResult } from "../../plugins/probe.ts";
 import { type Controls, createControls } from "./controls.ts";
 
 /** What the control thread sends. */

@@ -2,14 +2,14 @@
 /**
  * Remembers over a restart which targets are down or have just recovered, and what single regions believe
  * (src/control/earlier.ts). It is read at the start, and written when it changes, at most once a second.
- * What changes all the time has a file of its own (kept-learned.ts).
+ * What changes all the time has a file of its own (saved-learned.ts).
  */
-import { reasonOf } from "../../src/base/reason.ts";
-import { sameValue } from "../../src/base/same-value.ts";
-import { type EarlierTarget, targetsToRemember } from "../../src/control/earlier.ts";
-import { HEALTH_FILE_NAME, readHealth, writeHealth } from "../../src/io/health-file.ts";
-import type { KeptDelaysOptions } from "./kept-delays.ts";
-import { createKeptLearned, type KeptLearned } from "./kept-learned.ts";
+import { reasonOf } from "../../base/reason.ts";
+import { sameValue } from "../../base/same-value.ts";
+import { type EarlierTarget, targetsToRemember } from "../../control/earlier.ts";
+import { HEALTH_FILE_NAME, readHealth, writeHealth } from "./health-file.ts";
+import type { KeptDelaysOptions } from "./saved-delays.ts";
+import { createKeptLearned, type KeptLearned } from "./saved-learned.ts";
 
 /** From one look to the next. Milliseconds. */
 const LOOK_MS = 1000;

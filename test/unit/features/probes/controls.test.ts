@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createProber } from "../../../../src/features/probes/rounds.ts";
 import type { ControlTarget, ProberReport, ProbeTarget } from "../../../../src/health/types.ts";
 import type { ProbeResult } from "../../../../src/plugins/probe.ts";
-import { createProber } from "../../../../workers/prober/rounds.ts";
 import { target } from "../../plugins/servers.ts";
 
 const PASS: ProbeResult = {

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/control/core.ts";
 import type { ControlEvent } from "../../../../src/control/event.ts";
+import { readDelays } from "../../../../src/features/probes/delays-file.ts";
+import { createKeptDelays } from "../../../../src/features/probes/saved-delays.ts";
 import type { EndpointDelays } from "../../../../src/health/delay.ts";
-import { readDelays } from "../../../../src/io/delays-file.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
-import { createKeptDelays } from "../../../../workers/control/kept-delays.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const OUT = new Map<string, EndpointDelays>([

@@ -7,12 +7,12 @@
  * and no series ends when the status changes. Authors and reasons are not labels, because they are
  * free text with any number of values.
  */
-import { loadOf } from "../../src/control/loads.ts";
-import { downForOf } from "../../src/control/places.ts";
-import { type ControlCore, served } from "../../src/control/state.ts";
-import type { Track } from "../../src/health/track.ts";
-import { healthStatuses } from "../../src/health/types.ts";
-import type { Family, Labels, Sample } from "../../src/telemetry/metrics.ts";
+import { loadOf } from "../../control/loads.ts";
+import { downForOf } from "../../control/places.ts";
+import { type ControlCore, served } from "../../control/state.ts";
+import type { Track } from "../../health/track.ts";
+import { healthStatuses } from "../../health/types.ts";
+import type { Family, Labels, Sample } from "../../telemetry/metrics.ts";
 
 export function endpointFamilies(core: ControlCore): readonly Family[] {
   const { endpoints, verdicts } = served(core);

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { Learned } from "../../../src/control/learned.ts";
-import { readLearned, writeLearned } from "../../../src/io/learned-file.ts";
-import { createFolder } from "../../support/control.ts";
+import type { Learned } from "../../../../src/control/learned.ts";
+import { readLearned, writeLearned } from "../../../../src/features/probes/learned-file.ts";
+import { createFolder } from "../../../support/control.ts";
 
 const shares = [{ group: 0, part: 1 }];
 const learned: Learned = {

@@ -6,10 +6,10 @@
  * A file that cannot be read does not prevent a start: then clients return to endpoints at once.
  */
 import { join } from "node:path";
-import type { EarlierTarget } from "../control/earlier.ts";
-import type { PlaceStatuses } from "../health/speakers.ts";
-import { readRows } from "../state/rows-file.ts";
-import { writePieces } from "../state/zone-file.ts";
+import type { EarlierTarget } from "../../control/earlier.ts";
+import type { PlaceStatuses } from "../../health/speakers.ts";
+import { readRows } from "../../state/rows-file.ts";
+import { writePieces } from "../../state/zone-file.ts";
 
 export const HEALTH_FILE_NAME = "health.json";
 const VERSION = 1;

@@ -7,12 +7,12 @@
  * The file is written at most once a second, since in an outage many endpoints change one after the
  * other.
  */
-import { reasonOf } from "../../src/base/reason.ts";
-import type { Delays } from "../../src/control/delays.ts";
-import { served } from "../../src/control/state.ts";
-import { DELAYS_FILE_NAME, delaysText, readDelays, writeDelays } from "../../src/io/delays-file.ts";
-import type { Loop } from "../../src/reload/loop.ts";
-import type { Log } from "../../src/telemetry/log.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { Delays } from "../../control/delays.ts";
+import { served } from "../../control/state.ts";
+import type { Loop } from "../../reload/loop.ts";
+import type { Log } from "../../telemetry/log.ts";
+import { DELAYS_FILE_NAME, delaysText, readDelays, writeDelays } from "./delays-file.ts";
 
 /** From one writing to the next. Milliseconds. */
 const WRITE_MS = 1000;

@@ -7,9 +7,9 @@
  * first probes. An unreadable file does not prevent a start: its endpoints are then treated as new.
  */
 import { join } from "node:path";
-import { type Delay, delayPhases, delayWays, type EndpointDelays } from "../health/delay.ts";
-import { readRows } from "../state/rows-file.ts";
-import { writePieces } from "../state/zone-file.ts";
+import { type Delay, delayPhases, delayWays, type EndpointDelays } from "../../health/delay.ts";
+import { readRows } from "../../state/rows-file.ts";
+import { writePieces } from "../../state/zone-file.ts";
 
 export const DELAYS_FILE_NAME = "delays.json";
 const VERSION = 1;

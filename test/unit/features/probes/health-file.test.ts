@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readHealth, writeHealth } from "../../../src/io/health-file.ts";
-import { createFolder } from "../../support/control.ts";
+import { readHealth, writeHealth } from "../../../../src/features/probes/health-file.ts";
+import { createFolder } from "../../../support/control.ts";
 
 const NOON = Date.UTC(2026, 11, 20, 12);
 

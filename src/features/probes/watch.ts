@@ -8,11 +8,11 @@
  * often have the same certificate, and would displace everything else in the list. The earliest
  * expiry counts, so a renewal is complete when the last endpoint has the new certificate.
  */
-import type { ControlCore } from "../../src/control/state.ts";
-import { addressWithPort } from "../../src/health/targets.ts";
-import type { CertificateDates, ProberStats, ProbeTarget } from "../../src/health/types.ts";
-import { type Family, gauge } from "../../src/telemetry/metrics.ts";
-import type { TransitionRing } from "../../src/telemetry/transitions.ts";
+import type { ControlCore } from "../../control/state.ts";
+import { addressWithPort } from "../../health/targets.ts";
+import type { CertificateDates, ProberStats, ProbeTarget } from "../../health/types.ts";
+import { type Family, gauge } from "../../telemetry/metrics.ts";
+import type { TransitionRing } from "../../telemetry/transitions.ts";
 
 export interface ProbeWatch {
   /** The prober's report, once a second: looks at certificates as well. */

@@ -4,8 +4,8 @@ import { mkdirSync, readdirSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createCore } from "../../../../src/control/core.ts";
+import { createKeptLearned } from "../../../../src/features/probes/saved-learned.ts";
 import type { Log } from "../../../../src/telemetry/log.ts";
-import { createKeptLearned } from "../../../../workers/control/kept-learned.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 

@@ -3,10 +3,10 @@
  * Saves what steering has learned (src/control/learned.ts): when the server ends, and every few seconds
  * for the case that it is killed or this thread dies.
  */
-import { reasonOf } from "../../src/base/reason.ts";
-import { learnedBy, type Recalled } from "../../src/control/learned.ts";
-import { LEARNED_FILE_NAME, readLearned, writeLearned } from "../../src/io/learned-file.ts";
-import type { KeptDelaysOptions } from "./kept-delays.ts";
+import { reasonOf } from "../../base/reason.ts";
+import { learnedBy, type Recalled } from "../../control/learned.ts";
+import { LEARNED_FILE_NAME, readLearned, writeLearned } from "./learned-file.ts";
+import type { KeptDelaysOptions } from "./saved-delays.ts";
 
 /** From one writing to the next. Milliseconds. */
 const WRITE_MS = 5000;

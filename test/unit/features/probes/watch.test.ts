@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/control/core.ts";
+import { createProbeWatch, stateOf } from "../../../../src/features/probes/watch.ts";
 import type { CertificateDates, ProberStats } from "../../../../src/health/types.ts";
 import { exposition } from "../../../../src/telemetry/metrics.ts";
 import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
-import { createProbeWatch, stateOf } from "../../../../workers/control/probe-watch.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";
 
 const DAY_SECS = 86_400;

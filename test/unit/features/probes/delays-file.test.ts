@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { EndpointDelays } from "../../../src/health/delay.ts";
-import { delaysText, readDelays, writeDelays } from "../../../src/io/delays-file.ts";
-import { createFolder } from "../../support/control.ts";
+import {
+  delaysText,
+  readDelays,
+  writeDelays,
+} from "../../../../src/features/probes/delays-file.ts";
+import type { EndpointDelays } from "../../../../src/health/delay.ts";
+import { createFolder } from "../../../support/control.ts";
 
 const NOON = Date.UTC(2026, 10, 22, 12);
 
