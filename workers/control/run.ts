@@ -39,6 +39,11 @@ import {
   type LatencyServiceOptions,
 } from "../../src/features/latency/service.ts";
 import {
+  type OtlpService,
+  openOtlp,
+  tracedReloads,
+} from "../../src/features/opentelemetry/service.ts";
+import {
   createKeptHistory,
   type EarlierHistory,
   type KeptHistory,
@@ -49,6 +54,7 @@ import { createKeptDelays } from "../../src/features/probes/saved-delays.ts";
 import { createKeptHealth } from "../../src/features/probes/saved-health.ts";
 import { createProbeWatch, type ProbeWatch } from "../../src/features/probes/watch.ts";
 import { createStrategies, type StrategiesOptions } from "../../src/features/strategies/service.ts";
+import { createWebhooks, type Webhooks } from "../../src/features/webhooks/service.ts";
 import { createZoneActions } from "../../src/features/zones/actions.ts";
 import type { LoadFigures } from "../../src/health/types.ts";
 import { createCatalogs } from "../../src/reload/catalogs.ts";
@@ -87,13 +93,11 @@ import { type AnswerCounter, createAnswerCounter } from "./answer-counter.ts";
 import { createApiService } from "./api.ts";
 import { createLifeSign } from "./life-sign.ts";
 import { createListening } from "./listening.ts";
-import { type OtlpService, openOtlp, tracedReloads } from "./otlp.ts";
 import { listenToProber } from "./probe-results.ts";
 import { createTicks } from "./ticks.ts";
 import { createTransferHandlers, type ReportTargets } from "./transfer-reports.ts";
 import { createTransitionLog } from "./transition-log.ts";
 import { createView } from "./view.ts";
-import { createWebhooks, type Webhooks } from "./webhooks.ts";
 
 export { readFirst } from "../../src/reload/config-reader.ts";
 

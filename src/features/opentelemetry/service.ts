@@ -3,14 +3,14 @@
  * Sends data of the control thread to an OpenTelemetry collector: all metrics, and spans of its own
  * work.
  */
-import type { NodeConfig } from "../../src/config/node.ts";
-import type { Configuration } from "../../src/reload/configuration.ts";
-import { otlpOf } from "../../src/reload/node-settings.ts";
-import type { Log } from "../../src/telemetry/log.ts";
-import { counter, type Family } from "../../src/telemetry/metrics.ts";
-import type { OtlpSettings } from "../../src/telemetry/otlp.ts";
-import { createOtlpSender } from "../../src/telemetry/otlp-exporter.ts";
-import { createTracer, type Tracer } from "../../src/telemetry/tracer.ts";
+import type { NodeConfig } from "../../config/node.ts";
+import type { Configuration } from "../../reload/configuration.ts";
+import { otlpOf } from "../../reload/node-settings.ts";
+import type { Log } from "../../telemetry/log.ts";
+import { counter, type Family } from "../../telemetry/metrics.ts";
+import type { OtlpSettings } from "../../telemetry/otlp.ts";
+import { createOtlpSender } from "../../telemetry/otlp-exporter.ts";
+import { createTracer, type Tracer } from "../../telemetry/tracer.ts";
 
 export interface OtlpService {
   readonly tracer: Tracer;

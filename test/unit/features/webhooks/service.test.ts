@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createWebhooks } from "../../../../src/features/webhooks/service.ts";
 import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
-import { createWebhooks } from "../../../../workers/control/webhooks.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
 import { startReceiver } from "../../../support/receiver.ts";

@@ -3,18 +3,14 @@
  * Sends transitions to webhooks. A reload adds and removes receivers, and those that stay keep
  * their queue. Nothing waits for a receiver, so a slow or missing one causes no delay.
  */
-import type { WebhookConfig } from "../../src/config/node/telemetry.ts";
-import { createAuthorities } from "../../src/net/authorities.ts";
-import { readWebhookSecret } from "../../src/reload/keyring.ts";
-import type { Log } from "../../src/telemetry/log.ts";
-import type { Family } from "../../src/telemetry/metrics.ts";
-import type { Transition } from "../../src/telemetry/transitions.ts";
-import { postWebhook } from "../../src/telemetry/webhook.ts";
-import {
-  createWebhookQueue,
-  isWanted,
-  type WebhookQueue,
-} from "../../src/telemetry/webhook-queue.ts";
+import type { WebhookConfig } from "../../config/node/telemetry.ts";
+import { createAuthorities } from "../../net/authorities.ts";
+import { readWebhookSecret } from "../../reload/keyring.ts";
+import type { Log } from "../../telemetry/log.ts";
+import type { Family } from "../../telemetry/metrics.ts";
+import type { Transition } from "../../telemetry/transitions.ts";
+import { postWebhook } from "../../telemetry/webhook.ts";
+import { createWebhookQueue, isWanted, type WebhookQueue } from "../../telemetry/webhook-queue.ts";
 
 export interface Webhooks {
   configured(wanted: readonly WebhookConfig[]): void;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createOtlpService } from "../../../../src/features/opentelemetry/service.ts";
 import { exposition, gauge } from "../../../../src/telemetry/metrics.ts";
-import { createOtlpService } from "../../../../workers/control/otlp.ts";
 import { until } from "../../../support/daemon.ts";
 import { startReceiver } from "../../../support/receiver.ts";
 
