@@ -115,7 +115,7 @@ project(azimuth NONE)
 add_custom_target(azimuth COMMAND "\${CMAKE_COMMAND}" -E copy "${addon}" .)\n`;
   writeFileSync(join(before, "CMakeLists.txt"), cmake);
   const env = { PATH };
-  const load = `import { loadCurrentNative } from "./src/io/native-sources.ts";
+  const load = `import { loadCurrentNative } from "./src/dataplane/native-sources.ts";
     console.log(loadCurrentNative().reason ?? "it serves");`;
   const loaded = (cwd: string) => {
     const args = ["--input-type=module", "--eval", load];
@@ -163,7 +163,7 @@ test("the published packages install by name, and the addon comes with its platf
   const program = join(home, "node_modules/.bin/azimuth");
   const azimuth = (...args: readonly string[]) => run(home, program, ...args);
   const evaluate = ["--input-type=module", "--eval"];
-  const load = `import { loadNative } from "azimuth-dns/dist/src/io/native.js";
+  const load = `import { loadNative } from "azimuth-dns/dist/src/dataplane/native.js";
     console.log(JSON.stringify(loadNative()));`;
   const loaded = async () =>
     JSON.parse(await run(home, process.execPath, ...evaluate, load)) as {

@@ -109,8 +109,8 @@ function installed(t: TestContext) {
     writeFileSync(join(top, path), text);
   };
   put("node_modules/azimuth-dns/package.json", "{}");
-  put("node_modules/azimuth-dns/dist/src/io/native.js");
-  const from = join(top, "node_modules/azimuth-dns/dist/src/io");
+  put("node_modules/azimuth-dns/dist/src/dataplane/native.js");
+  const from = join(top, "node_modules/azimuth-dns/dist/src/dataplane");
   return { put, found: () => findAddon(from)?.slice(top.length + "/node_modules/".length) ?? null };
 }
 

@@ -39,7 +39,7 @@ test("the system has authorities; a file that has none is refused with a reason"
 /** Says who is trusted without a file: by a client of TLS, and by one for zones. */
 const CLIENT = `
   import { connect } from "node:tls";
-  import { createAuthorities } from "./src/io/authorities.ts";
+  import { createAuthorities } from "./src/net/authorities.ts";
   import { askSoa } from "./workers/transfer/zone-client.ts";
   const port = Number(process.argv[1]);
   const tls = { hostname: "dns.test", ca: null };

@@ -58,7 +58,7 @@ test("access rows that mean nothing are left out", () => {
 test("a pattern of files is looked up, a plain one is taken as it is", () => {
   assert.deepEqual(includedFiles("none.conf", "/c"), ["/c/none.conf"]);
   const here = import.meta.dirname;
-  assert.ok(includedFiles("import-d*.test.ts", here).includes(import.meta.filename));
+  assert.ok(includedFiles("dra*.test.ts", here).includes(import.meta.filename));
   assert.deepEqual(includedFiles("none-*", here), []);
 });
 
