@@ -42,7 +42,7 @@ const CHANGES = 50;
 const IDLE_MS = 60_000;
 /** After a start or a change, until the garbage of it is collected and all is quiet. Milliseconds. */
 const SETTLE_MS = 60_000;
-const LOOK_MS = 2;
+const POLL_MS = 2;
 /** As many as are kept. */
 const REVISIONS = 100;
 const REVISION_OCTETS = 1_000_000;
@@ -108,7 +108,7 @@ async function killLeader(cluster: Cluster): Promise<number> {
     const fleet = await cluster.ask(name, { kind: "fleet" });
     return fleet.trouble === "" && fleet.leader === name;
   };
-  while (!(await Promise.all(others.map(isLed))).includes(true)) await pause(LOOK_MS);
+  while (!(await Promise.all(others.map(isLed))).includes(true)) await pause(POLL_MS);
   const ms = performance.now() - at;
   await ended;
   cluster.start(leader);
@@ -176,7 +176,7 @@ async function restart(cluster: Cluster, name: string): Promise<readonly [number
     const fleet = await cluster.ask(name, { kind: "fleet" }).catch(() => null);
     return fleet?.trouble === "";
   };
-  while (!(await takesChanges())) await pause(LOOK_MS);
+  while (!(await takesChanges())) await pause(POLL_MS);
   const changes = performance.now() - at;
   return [await answering, changes];
 }

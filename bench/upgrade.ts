@@ -28,7 +28,7 @@ const LOAD_SECS = 6;
 const REPLACED_AFTER_MS = 1500;
 /** No resolver asks again earlier. */
 const LOST_AFTER_MS = 400;
-const LOOK_MS = 10;
+const POLL_MS = 10;
 
 interface Replaced {
   readonly load: LoadReport;
@@ -58,7 +58,7 @@ async function measure(
   const done: Replaced[] = [];
   try {
     // Its table is saved a moment after it was compiled.
-    while (!existsSync(join(folder, "state/table.azimuth"))) await pause(LOOK_MS);
+    while (!existsSync(join(folder, "state/table.azimuth"))) await pause(POLL_MS);
     for (let i = 0; i < times; i += 1) {
       const loading = runLoad({
         mode: "open",
@@ -94,7 +94,7 @@ async function upgrade(socket: string, program: string): Promise<number> {
   if (begun.kind !== "document") throw new Error(JSON.stringify(begun));
   const { id } = begun.document as UpgradeStatus;
   for (;;) {
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
     const said = await askServer(socket, "GET", path);
     if (said.kind !== "document") continue;
     const status = said.document as UpgradeStatus;
@@ -109,7 +109,7 @@ async function endOwner(folder: string): Promise<void> {
   const claim = join(folder, "state/azimuth.pid");
   const owner = Number(readFileSync(claim, "utf8").split(" ", 1)[0]);
   process.kill(owner, "SIGTERM");
-  while (existsSync(`/proc/${owner}/task`)) await pause(LOOK_MS);
+  while (existsSync(`/proc/${owner}/task`)) await pause(POLL_MS);
 }
 
 const { values } = parseArgs({

@@ -100,7 +100,7 @@ async function readSaved({ memory, folder }: ReadOrder): Promise<ReadReply> {
 }
 
 /** From a look at the table to the next while another process answers. Milliseconds. */
-const RELIEF_LOOK_MS = 5;
+const RELIEF_POLL_MS = 5;
 
 /**
  * Has `open` bind the sockets and begin to receive, and tells the main thread. Where another process
@@ -118,7 +118,7 @@ export async function openSockets<T>(
   const isLate = data.isRelief === true && currentRoot(memory.control) === 0;
   if (isLate) {
     parentPort?.postMessage(known());
-    while (currentRoot(memory.control) === 0) await pause(RELIEF_LOOK_MS);
+    while (currentRoot(memory.control) === 0) await pause(RELIEF_POLL_MS);
   }
   const { opened, ready, sockets } = await open();
   if (!isLate) parentPort?.postMessage(ready);

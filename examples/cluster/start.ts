@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
 import { askFleet } from "../../src/features/cluster/client.ts";
 import { makeSelfSigned } from "../../src/net/self-signed.ts";
-import type { FleetDocument } from "../../src/revision/documents.ts";
+import type { ClusterDocument } from "../../src/revision/documents.ts";
 
 const HERE = import.meta.dirname;
 const AZIMUTH = join(HERE, "../../bin/azimuth.mjs");
@@ -69,15 +69,15 @@ function startServer(name: string): void {
   });
 }
 
-async function fleetOf(name: string): Promise<FleetDocument | null> {
+async function clusterOf(name: string): Promise<ClusterDocument | null> {
   const socket = join(FOLDER, name, "state/control.sock");
   const reply = await askFleet(socket, { kind: "fleet" });
-  return reply.kind === "answer" ? (reply.value as FleetDocument) : null;
+  return reply.kind === "answer" ? (reply.value as ClusterDocument) : null;
 }
 
 async function untilLed(): Promise<void> {
   const until = Date.now() + START_MS_MAX;
-  while (((await fleetOf("ns1"))?.leader ?? "") === "") {
+  while (((await clusterOf("ns1"))?.leader ?? "") === "") {
     if (Date.now() > until || servers.size < NAMES.length)
       throw new Error("a server did not start");
     await pause(200);

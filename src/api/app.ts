@@ -88,7 +88,7 @@ const REQUEST_TIMEOUT_MS = 10_000;
 /** An idle connection is kept this long: longer than the pause of a scraper's retry, no more. */
 const IDLE_TIMEOUT_MS = 5_000;
 /** How often that is looked at; every 30 s unless given. */
-const TIMEOUT_LOOK_MS = 1000;
+const TIMEOUT_POLL_MS = 1000;
 /** Connections at a time; more than that on one machine is a client gone wild. */
 export const CONNECTIONS_MAX = 256;
 /** Characters of one parameter of a path: the longest name in text with every octet escaped twice. */
@@ -111,7 +111,7 @@ export function createApp(options: AppOptions): FastifyInstance {
     http: {
       maxHeaderSize: HEADERS_MAX,
       headersTimeout: REQUEST_TIMEOUT_MS,
-      connectionsCheckingInterval: TIMEOUT_LOOK_MS,
+      connectionsCheckingInterval: TIMEOUT_POLL_MS,
     },
     routerOptions: { maxParamLength: PARAM_MAX },
     clientErrorHandler: answerGarbage,

@@ -24,7 +24,7 @@ import { typeNumber } from "../dns/iana.ts";
 import { isNameText, lowerName, nameFromText, nameToText } from "../dns/names.ts";
 import { acmeRoutes } from "../features/acme/routes.ts";
 import { anycastRoutes } from "../features/anycast/routes.ts";
-import { fleetRoutes } from "../features/cluster/routes.ts";
+import { clusterRoutes } from "../features/cluster/routes.ts";
 import { databaseRoutes } from "../features/databases/routes.ts";
 import { latencyRoutes } from "../features/latency/routes.ts";
 import { overviewRoutes } from "../features/overview/routes.ts";
@@ -378,7 +378,7 @@ export const routes: readonly RouteRow[] = [
   ...latencyRoutes,
   ...anycastRoutes,
   ...databaseRoutes,
-  ...fleetRoutes,
+  ...clusterRoutes,
   route({
     id: "stop",
     method: "POST",

@@ -20,14 +20,14 @@ import { runAcmeAdd, runAcmeList, runAcmeRemove } from "../features/acme/run.ts"
 import { runApply } from "../features/cluster/run.ts";
 import {
   type ClusterOptions,
-  type FleetVerbName,
+  type ClusterVerbName,
   runOnCluster,
-  stagesWish,
+  stagesRequest,
 } from "../features/cluster/run-cluster.ts";
 import type { databaseVerbs } from "../features/databases/commands.ts";
 import {
   changeDatabaseOf,
-  databaseWish,
+  databaseRequest,
   listDatabasesOf,
   runDatabaseChange,
   runDatabaseList,
@@ -51,7 +51,7 @@ import { reportFailure } from "../terminal/failure.ts";
 import { chooseRemote } from "../terminal/remote.ts";
 import { type ServerContext } from "../terminal/request.ts";
 import { printable } from "../terminal/table.ts";
-import { type ColourWish, processTerminal, type Terminal } from "../terminal/terminal.ts";
+import { type ColourOption, processTerminal, type Terminal } from "../terminal/terminal.ts";
 import type { ExampleRow, OptionRow, VerbRow } from "../terminal/verb-rows.ts";
 import { exitCodes, importSources } from "../terminal/verb-rows.ts";
 import { checks } from "../terminal/words.ts";
@@ -81,7 +81,7 @@ interface Options extends ClusterOptions {
   readonly config?: string;
   readonly socket?: string;
   readonly json?: boolean;
-  readonly color?: ColourWish;
+  readonly color?: ColourOption;
   readonly client?: string;
   readonly subnet?: string;
   readonly tcp?: true;
@@ -120,7 +120,7 @@ type ServerVerbName = Exclude<
       | "completion"
     )
   | ("zone check" | "import" | "version")
-  | FleetVerbName
+  | ClusterVerbName
   | DatabaseVerbName
 >;
 type DatabaseVerbName = (typeof databaseVerbs)[number]["name"];
@@ -438,7 +438,7 @@ async function apply(call: Call): Promise<Outcome> {
   const { context, args, options } = call;
   const chosen = chooseConfig(context.terminal, args[0] ?? options.config, undefined);
   if ("error" in chosen) return { misuse: chosen.error };
-  const staged = stagesWish(options);
+  const staged = stagesRequest(options);
   if (staged !== undefined && "misuse" in staged) return staged;
   return withServer(call, (server) => runApply(server, chosen.path, options, staged));
 }
@@ -452,7 +452,7 @@ function database(call: Call, name: DatabaseVerbName): Promise<Outcome> {
       ? withConfig(call, undefined, (config) => runDatabaseList(context, config))
       : withServer(call, listDatabasesOf);
   }
-  const wish = databaseWish(context, name, args, options);
+  const wish = databaseRequest(context, name, args, options);
   return isHere
     ? withConfig(call, undefined, (config) => runDatabaseChange(context, config, wish))
     : withServer(call, (server) => changeDatabaseOf(server, wish));

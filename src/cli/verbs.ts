@@ -6,7 +6,7 @@
 
 import { UPGRADE_WAIT_SECS } from "../control/documents.ts";
 import { acmeGroup, acmeVerbs } from "../features/acme/commands.ts";
-import { fleetVerbs } from "../features/cluster/commands.ts";
+import { clusterVerbs } from "../features/cluster/commands.ts";
 import { databaseGroup, databaseVerbs } from "../features/databases/commands.ts";
 import { forcedVerbs, forceGroup, subjectArgument } from "../features/drain/commands.ts";
 import { trialVerbs } from "../features/what-if/commands.ts";
@@ -223,7 +223,7 @@ export const verbs = [
     ],
   },
   ...forcedVerbs,
-  ...fleetVerbs,
+  ...clusterVerbs,
   {
     name: "transitions",
     summary: "show the last changes of state",

@@ -48,7 +48,7 @@ interface Found {
 }
 
 /** The name of the last good version of a list. */
-export function keptListFile(folder: string, list: "latency" | "resolvers", map: string): string {
+export function savedListFile(folder: string, list: "latency" | "resolvers", map: string): string {
   return join(folder, `${list}-${map}.last`);
 }
 

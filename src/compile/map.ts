@@ -11,7 +11,7 @@ import { readMmdb } from "../mmdb/mmdb.ts";
 import type { GeoMap, Pop } from "../resource/types.ts";
 import { sha256 } from "../system/digest.ts";
 import { type BuiltMap, buildMap } from "../table/build-map.ts";
-import { keptListFile, type ListKind, readList } from "./lists.ts";
+import { type ListKind, readList, savedListFile } from "./lists.ts";
 import { type FileStamp, stampOf } from "./zone.ts";
 
 export interface MapJob {
@@ -79,7 +79,7 @@ export function compileMap(job: MapJob): MapResult {
       problem: ({ rows }) => (rows.length > 0 ? null : `no POP has ${SAMPLES_MIN} measurements`),
     },
     {
-      file: listFolder === "" ? "" : keptListFile(listFolder, "latency", map.id),
+      file: listFolder === "" ? "" : savedListFile(listFolder, "latency", map.id),
       writes: job.keeps === true,
     },
     found,
@@ -116,7 +116,7 @@ function readResolverList(
   const { id, resolverFile = "", learnsResolvers = false, listFolder = "" } = map;
   // What is learned may be nothing, and ends by itself.
   const isKept = !learnsResolvers && listFolder !== "";
-  const kept = isKept ? keptListFile(listFolder, "resolvers", id) : "";
+  const kept = isKept ? savedListFile(listFolder, "resolvers", id) : "";
   const isThere = !learnsResolvers || existsSync(resolverFile);
   const kind = learnsResolvers ? { ...RESOLVERS, problem: () => null } : RESOLVERS;
   const list = readList(isThere ? resolverFile : "", kind, { file: kept, writes: keeps }, found);

@@ -27,7 +27,7 @@ import {
   sectionsIn,
 } from "./edited-rows.ts";
 import { expandFolders, updateFiles, zoneOfFile } from "./folders.ts";
-import { KEPT_ZONES_FOLDER, type Loaded } from "./load.ts";
+import { type Loaded, SAVED_ZONES_FOLDER } from "./load.ts";
 import { octetsDigest } from "./text-digest.ts";
 import { NODES_MAX, parseYaml } from "./yaml.ts";
 
@@ -146,7 +146,7 @@ function editedState(
   const folder = dirname(resolve(file));
   const options: EditOptions = {
     resolvePath: (path) => resolve(folder, path),
-    zonesFolder: join(loaded.node.stateFolder, KEPT_ZONES_FOLDER),
+    zonesFolder: join(loaded.node.stateFolder, SAVED_ZONES_FOLDER),
   };
   const zoneFiles = listFolders(file, loaded, reading, options, members);
   const rows = edited === undefined ? ([{}, {}] as const) : reading.rows(edited);

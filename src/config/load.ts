@@ -74,7 +74,7 @@ export interface LoadOptions {
 }
 
 /** Below the state folder: zones that were received or updated. */
-export const KEPT_ZONES_FOLDER = "zones";
+export const SAVED_ZONES_FOLDER = "zones";
 
 /** Reads and checks a configuration. Paths in it count from its own folder. */
 export function loadConfig(file: string, options: LoadOptions): Result<Loaded> {
@@ -141,7 +141,7 @@ export function loadConfigText(
       return options.defaultCountryFile;
     },
     foundZones: folders.zones(),
-    zonesFolder: join(stateFolder, KEPT_ZONES_FOLDER),
+    zonesFolder: join(stateFolder, SAVED_ZONES_FOLDER),
     learnedFolder: stateFolder,
   });
   append(faults, [...node.faults, ...folders.faults, ...shapeFaults]);

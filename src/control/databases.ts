@@ -71,7 +71,7 @@ export interface DatabaseOutcome {
 }
 
 /** What a server is to do with a database. */
-export interface DatabaseWish {
+export interface DatabaseRequest {
   readonly id: string;
   readonly action: "update" | "rollback";
   readonly force: boolean;
@@ -79,7 +79,7 @@ export interface DatabaseWish {
 }
 
 /** A new version that somebody sends to the server. */
-export interface DatabaseOffer extends Omit<DatabaseWish, "action"> {
+export interface DatabaseOffer extends Omit<DatabaseRequest, "action"> {
   readonly content: AsyncIterable<Uint8Array>;
   /** SHA-256 that it must have, in hexadecimal. */
   readonly sha256: string;

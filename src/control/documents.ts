@@ -46,7 +46,7 @@ export interface UpgradeStatus {
 }
 
 /** What is to take over. */
-export interface UpgradeWish {
+export interface UpgradeRequest {
   /** Absolute path of its script; null for the one that this process was started with. */
   readonly program: string | null;
   /** Absolute path of the Node.js that runs it, if it has none of its own; null for that of this process. */
@@ -160,7 +160,7 @@ export interface ForcedResult extends Preview {
 }
 
 /** An order to force something, or to end that. */
-export interface ForcedWish extends ForcedOrder {
+export interface ForcedRequest extends ForcedOrder {
   /** Also if clients get worse endpoints then, or none (Preview). */
   readonly force: boolean;
   /** Tell what would come of it, and change nothing. */
@@ -425,7 +425,7 @@ export interface ChallengeStatus {
   readonly missing?: boolean | undefined;
 }
 
-export interface ChallengeWish {
+export interface ChallengeRequest {
   /** Owner of the record as the client names it. */
   readonly fqdn: string;
   readonly value: string;

@@ -113,7 +113,7 @@ export interface VantagesReported {
 }
 
 /** News from the cluster that this server follows; null: it has begun to follow one. */
-export interface FollowedNews {
+export interface FollowedUpdate {
   readonly kind: "followed";
   readonly now: number;
   readonly followed: Followed | null;
@@ -197,7 +197,7 @@ export type ControlEvent =
   | DelaysChanged
   | ProbeReported
   | VantagesReported
-  | FollowedNews
+  | FollowedUpdate
   | LoadReported
   | PublicationDone
   | AnswersCounted

@@ -139,7 +139,7 @@ export function admitOutcome({ following, probed }: ControlCore, outcome: Outcom
 /** Takes over what is new, and asks for the probes that it takes. */
 export function follow(core: ControlCore, now: number): ControlEffect[] {
   if (core.following === null) return [];
-  const notes = [...(takeOver(core, now) ? [doubtNote(core)] : []), ...lookAtAge(core, now)];
+  const notes = [...(takeOver(core, now) ? [doubtNote(core)] : []), ...checkAge(core, now)];
   if (notes.length === 0) return [];
   return [
     { kind: "probe", targets: probedHere(core) },
@@ -150,7 +150,7 @@ export function follow(core: ControlCore, now: number): ControlEffect[] {
 const ABOUT = { subject: "table", name: "health of the cluster" } as const;
 
 /** W5. Gives a note if that begins or ends. */
-function lookAtAge(core: ControlCore, now: number): readonly TransitionNote[] {
+function checkAge(core: ControlCore, now: number): readonly TransitionNote[] {
   const following = core.following!;
   if (following.oldAt === null) {
     if (core.probed.size > 0) core.following = { ...following, oldAt: now + HEALTH_OLD_MS };

@@ -6,7 +6,7 @@
  * answer stays beyond its TTL for the time when no upstream works (RFC 8767). If there is no room, the
  * one that was not used for the longest time goes: a Map keeps the order of insertion.
  */
-import type { KeptAnswer } from "./reply.ts";
+import type { CachedAnswer } from "./reply.ts";
 
 /** RFC 8767 §5 suggests one to three days. */
 const STALE_MS_MAX = 86_400_000;
@@ -14,7 +14,7 @@ const STALE_MS_MAX = 86_400_000;
 const ENTRY_OCTETS = 400;
 
 export interface Cached {
-  readonly answer: KeptAnswer;
+  readonly answer: CachedAnswer;
   readonly ageSecs: number;
   /** Its TTL has not passed. */
   readonly isFresh: boolean;
@@ -24,13 +24,13 @@ export interface AnswerCache {
   readonly size: number;
   readonly octets: number;
   find(key: string, now: number): Cached | null;
-  put(key: string, answer: KeptAnswer, now: number): void;
+  put(key: string, answer: CachedAnswer, now: number): void;
   remove(key: string): void;
   clear(): void;
 }
 
 interface Entry {
-  readonly answer: KeptAnswer;
+  readonly answer: CachedAnswer;
   readonly storedAt: number;
   readonly octets: number;
 }

@@ -42,7 +42,7 @@ const BARE_RCODES: ReadonlySet<number> = new Set([
 ]);
 
 /** An answer without OPT, as it is kept. */
-export interface KeptAnswer {
+export interface CachedAnswer {
   readonly octets: Uint8Array;
   /** Where TTLs stand in `octets`. */
   readonly ttlsAt: Uint16Array;
@@ -78,7 +78,7 @@ export function truncatedHead(reply: Uint8Array): Message | null {
   return isMessage(message) ? message : null;
 }
 
-export function keepAnswer(message: Message, question: Question): KeptAnswer {
+export function keepAnswer(message: Message, question: Question): CachedAnswer {
   const octets = composeMessage({
     ...message,
     ...{ id: 0, opcode: 0, qr: true, aa: false, tc: false, rd: false, ad: false, cd: false },
@@ -127,7 +127,7 @@ function afterName(octets: Uint8Array, from: number): number {
 
 /** The answer for a client, with its `edns`; truncated if it has more than `room` octets. */
 export function writeAnswer(
-  { octets, ttlsAt, rcode, ttlSecs }: KeptAnswer,
+  { octets, ttlsAt, rcode, ttlSecs }: CachedAnswer,
   request: Pick<Message, "id" | "rd" | "cd" | "questions">,
   ageSecs: number,
   edns: Edns | null,

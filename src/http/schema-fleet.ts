@@ -2,8 +2,8 @@
 /** The schemas of a cluster and its revisions. */
 import * as z from "zod";
 import type {
+  ClusterDocument,
   FilePartDocument,
-  FleetDocument,
   RevisionDocument,
   RolloutDocument,
 } from "../revision/documents.ts";
@@ -49,7 +49,7 @@ const standing = {
     .describe("What it serves differently from most of the others."),
 };
 
-export const fleetShape: z.ZodType<FleetDocument> = z.looseObject({
+export const clusterShape: z.ZodType<ClusterDocument> = z.looseObject({
   name: text.describe("The server that was asked."),
   leader: text.describe("Empty while there is none."),
   term: count,

@@ -38,7 +38,7 @@ import { roles } from "../control/roles.ts";
 import { completeEndpoints, completeStatus } from "./older-reply.ts";
 import type { Problem } from "./problem.ts";
 import { databaseChangeShape, databaseShape } from "./schema-databases.ts";
-import { filePartShape, fleetShape, revisionShape, rolloutShape } from "./schema-fleet.ts";
+import { clusterShape, filePartShape, revisionShape, rolloutShape } from "./schema-fleet.ts";
 import { upstreamShape } from "./schema-upstreams.ts";
 
 const text = z.string();
@@ -534,7 +534,7 @@ export const shapes = {
   Endpoint: endpointShape,
   Explanation: explainShape,
   FilePart: filePartShape,
-  Fleet: fleetShape,
+  Fleet: clusterShape,
   ForcedResult: forcedResultShape,
   ForcedState: forcedShape,
   HistoryPoint: historyShape,
@@ -580,7 +580,7 @@ export const readers = {
   databaseChange: reader(databaseChangeShape),
   forced: reader(forcedResultShape),
   upgrade: reader(upgradeShape),
-  fleet: reader(fleetShape),
+  fleet: reader(clusterShape),
   revision: reader(revisionShape),
   rollout: reader(rolloutShape),
   revisions: reader(z.array(revisionShape)),

@@ -9,16 +9,16 @@
 import type {
   DatabaseOffer,
   DatabaseReply,
+  DatabaseRequest,
   DatabaseStatus,
-  DatabaseWish,
 } from "../control/databases.ts";
 import type {
   AnycastOrder,
   AnycastReport,
   AuditDocument,
   ChallengeReply,
+  ChallengeRequest,
   ChallengeStatus,
-  ChallengeWish,
   ChangeResult,
   Condition,
   Destination,
@@ -26,8 +26,8 @@ import type {
   ExplainDocument,
   ExplainQuery,
   ForcedReply,
+  ForcedRequest,
   ForcedStatus,
-  ForcedWish,
   HistoryPoint,
   HistorySpan,
   LatencyDocument,
@@ -39,14 +39,14 @@ import type {
   SelectDocument,
   Status,
   TransitionDocument,
+  UpgradeRequest,
   UpgradeStatus,
-  UpgradeWish,
   ZoneAction,
   ZoneStatus,
 } from "../control/documents.ts";
 import type { ReportOutcome } from "../control/latencies.ts";
 import type { LoadFigures } from "../health/types.ts";
-import type { FleetQuestion, FleetReply } from "../revision/documents.ts";
+import type { ClusterQuestion, ClusterReply } from "../revision/documents.ts";
 import type { RRset } from "../zone/records.ts";
 
 export type {
@@ -121,7 +121,7 @@ export interface ControlView {
   /** How the last upgrade fares. */
   upgrade(): UpgradeStatus;
   /** Starts another program that is to take over; null if an upgrade is under way. */
-  beginUpgrade(wish: UpgradeWish): UpgradeStatus | null;
+  beginUpgrade(wish: UpgradeRequest): UpgradeStatus | null;
   /**
    * Does something with one zone; resolves when it is done (reload) or begun (the others). Null if
    * there is no such zone. `zone` is its name, absolute, in lower case.
@@ -130,7 +130,7 @@ export interface ControlView {
   /** What operators force: by verbs, and by the configuration. */
   forced(): readonly ForcedStatus[];
   /** Forces something or ends that; what is refused changes nothing. */
-  force(wish: ForcedWish): ForcedReply | Promise<ForcedReply>;
+  force(wish: ForcedRequest): ForcedReply | Promise<ForcedReply>;
   /** A part of the records that a zone serves; null if it has no data. */
   records(zone: string, query: RecordsQuery): RecordPart | null;
   /** Resolves when the change is served, or refused; null if there is no such zone. */
@@ -138,17 +138,17 @@ export interface ControlView {
   /** Records of ACME challenges. */
   challenges(): readonly ChallengeStatus[];
   /** Resolves when the record is served. */
-  addChallenge(wish: ChallengeWish): Promise<ChallengeReply>;
+  addChallenge(wish: ChallengeRequest): Promise<ChallengeReply>;
   /** Resolves when it is gone. */
-  removeChallenge(wish: Omit<ChallengeWish, "forMs">): Promise<ChallengeReply>;
+  removeChallenge(wish: Omit<ChallengeRequest, "forMs">): Promise<ChallengeReply>;
   /** The geographic databases that are kept fresh. */
   databases(): readonly DatabaseStatus[];
   /** Resolves when the new version is in use, or refused. */
   putDatabase(offer: DatabaseOffer): Promise<DatabaseReply>;
   /** Resolves when that is done. */
-  changeDatabase(wish: DatabaseWish): Promise<DatabaseReply>;
+  changeDatabase(wish: DatabaseRequest): Promise<DatabaseReply>;
   /** What the thread of the cluster says; "unreachable" without a cluster. */
-  fleet(question: FleetQuestion): Promise<FleetReply>;
+  fleet(question: ClusterQuestion): Promise<ClusterReply>;
   /** The zone in force as a master file, in pieces that are made as they are read; null without data. */
   zoneFile(zone: string): Iterable<string> | null;
 }

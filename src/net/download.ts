@@ -17,7 +17,7 @@ const REDIRECTS_MAX = 5;
 /** Between two pieces, and before the first. Milliseconds. */
 const IDLE_MS = 30_000;
 
-export interface DownloadWish {
+export interface DownloadRequest {
   readonly url: string;
   /** `user:password`, or "". */
   readonly credentials: string;
@@ -42,7 +42,7 @@ export type Downloaded =
   | { readonly kind: "failed"; readonly reason: string };
 
 /** Never rejects. */
-export async function download(wish: DownloadWish): Promise<Downloaded> {
+export async function download(wish: DownloadRequest): Promise<Downloaded> {
   const signal = AbortSignal.timeout(wish.timeoutMs);
   const first = new URL(wish.url);
   let url = first;
@@ -79,7 +79,7 @@ function failed(reason: string): Downloaded {
 }
 
 function get(
-  { credentials, secureContext, known }: DownloadWish,
+  { credentials, secureContext, known }: DownloadRequest,
   url: URL,
   isFirst: boolean,
   signal: AbortSignal,

@@ -27,14 +27,14 @@ export const KEPT_MAX = 4096;
 /** Servers close a connection that is idle for longer than about this. */
 export const KEPT_IDLE_MS_MAX = 60_000;
 
-export interface KeptConnection {
+export interface ReusedConnection {
   /** Whether another request can be made on it. */
   isOpen(): boolean;
   close(): void;
 }
 
 /** A protocol that can make several requests on one connection. */
-export interface KeptProtocol<L extends KeptConnection> {
+export interface ReusableProtocol<L extends ReusedConnection> {
   /** Its name in ALPN (RFC 7301). */
   readonly alpn: string;
   /** Makes a connection ready for requests; a text says why it is none of this protocol. */
@@ -46,11 +46,11 @@ export interface KeptProtocol<L extends KeptConnection> {
   ask(target: ProbeTarget, line: L, settle: Settle, closed: (error: Error) => void): void;
 }
 
-export function startKeptProbes<L extends KeptConnection>(
-  protocol: KeptProtocol<L>,
+export function startKeptProbes<L extends ReusedConnection>(
+  protocol: ReusableProtocol<L>,
   tools: ProbeTools,
 ): ProbeRunner {
-  const kept = createKept<{ line: L; connection: Connection } & KeptConnection>();
+  const kept = createKept<{ line: L; connection: Connection } & ReusedConnection>();
   const run = (target: ProbeTarget) =>
     attempt(target.probe.timeoutMs, (settle) => {
       let at = kept.take(target);
@@ -92,7 +92,7 @@ export function startKeptProbes<L extends KeptConnection>(
   return { run, retain: kept.retain };
 }
 
-export interface Kept<C extends KeptConnection> {
+export interface Kept<C extends ReusedConnection> {
   /** The connection to ask over; null if the attempt must open one. To be called once for each. */
   take(target: ProbeTarget): C | null;
   /** After an attempt that passed. */
@@ -106,7 +106,7 @@ interface Row<C> {
   connection: C | null;
 }
 
-export function createKept<C extends KeptConnection>(max = KEPT_MAX): Kept<C> {
+export function createKept<C extends ReusedConnection>(max = KEPT_MAX): Kept<C> {
   const rows = new Map<string, Row<C>>();
   let wanted: ReadonlySet<string> | null = null;
   let count = 0;

@@ -27,7 +27,7 @@ import type { Message, MessageBody } from "./types.ts";
 type MessageOf<K extends MessageBody["kind"]> = Extract<Message, { readonly kind: K }>;
 
 /** Asks whether an election would be won (E3). */
-export function askAround(raft: Raft, now: number): void {
+export function startPreVote(raft: Raft, now: number): void {
   delayElection(raft, now);
   if (!isVoter(raft)) return;
   raft.role = "precandidate";
@@ -70,7 +70,7 @@ export function missLeader(raft: Raft, now: number): void {
 }
 
 /** Whether a leader that works would be replaced (E3). */
-export function hearsLeader(raft: Raft, now: number): boolean {
+export function hasRecentLeader(raft: Raft, now: number): boolean {
   if (raft.role === "leader") return true;
   return raft.leader !== "" && now - raft.heardAt < raft.timing.electionMs;
 }

@@ -19,13 +19,13 @@
  */
 import { assert, unreachable } from "../base/assert.ts";
 import {
-  askAround,
   campaign,
-  hearsLeader,
+  hasRecentLeader,
   onPrevote,
   onPrevoteReply,
   onVote,
   onVoteReply,
+  startPreVote,
 } from "./election.ts";
 import { compactLog, createLog, lastIndex, termAt } from "./log.ts";
 import {
@@ -108,7 +108,7 @@ export function step(raft: Raft, message: Message, now: number): void {
   const { kind, term, from } = message;
   if (term > raft.term) {
     const isAsking = kind === "prevote" || (kind === "vote" && !message.asked);
-    if (isAsking && hearsLeader(raft, now)) return;
+    if (isAsking && hasRecentLeader(raft, now)) return;
     const isQuestion = kind === "prevote" || (kind === "prevoteReply" && message.granted);
     if (!isQuestion) follow(raft, term, isFromLeader(message) ? from : "", now);
   } else if (term < raft.term) {
@@ -173,7 +173,7 @@ function refuseOld(raft: Raft, message: Message): void {
 export function tick(raft: Raft, now: number): void {
   if (raft.role === "leader") {
     if (now >= raft.heartbeatAt) beat(raft, now);
-  } else if (now >= raft.electionAt) askAround(raft, now);
+  } else if (now >= raft.electionAt) startPreVote(raft, now);
 }
 
 /** When there is something to do though nothing happens. */

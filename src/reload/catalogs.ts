@@ -28,9 +28,9 @@ import { createFilter } from "../base/sorted-list.ts";
 import { massRemoval } from "../control/removals.ts";
 import { nameFromText } from "../dns/names.ts";
 import { apexOf, zoneAt } from "../resource/changes.ts";
-import { keptFile } from "../resource/decode-zones.ts";
+import { savedFile } from "../resource/decode-zones.ts";
 import type { CatalogTemplates, DesiredState, MemberTemplate, Zone } from "../resource/types.ts";
-import { removeKept } from "../state/zone-file.ts";
+import { removeSavedZone } from "../state/zone-file.ts";
 import { findZoneHeader } from "../table/find-zone.ts";
 import type { TableViews } from "../table/reader.ts";
 import { servedZone, zoneRRsets } from "../table/zone-records.ts";
@@ -339,7 +339,7 @@ function zoneOf(s: CatalogState, apex: string, given: DesiredState): Zone | null
   const template = s.leaving.has(apex) ? null : templateOf(s, apex, given);
   if (template === null) return null;
   const { transfer, strict } = template;
-  const file = keptFile(s.folders.zones, apex);
+  const file = savedFile(s.folders.zones, apex);
   return { apex, file, steered: [], transfer, strict };
 }
 
@@ -359,9 +359,9 @@ function tellSettings(s: CatalogState): void {
 function forget({ given, zones, forgotten, folders }: CatalogState): string[] {
   if (forgotten.size === 0) return [];
   const inUse = new Set((zones ?? given?.zones)?.map(({ file }) => file));
-  const files = [...forgotten].map((zone) => keptFile(folders.zones, zone));
+  const files = [...forgotten].map((zone) => savedFile(folders.zones, zone));
   const idle = files.filter((file) => !inUse.has(file));
-  for (const file of idle) removeKept(file);
+  for (const file of idle) removeSavedZone(file);
   forgotten.clear();
   return idle;
 }

@@ -53,7 +53,7 @@ export interface Configuration {
   /** Reads certificates and secrets of the configuration in force again, and not its file. */
   refresh(): void;
   /** Applies it once more if something of it began or ended to be active. To be called now and then. */
-  lookAtPeriods(): void;
+  checkPeriods(): void;
   /** Applies what is in force once more: its catalogs list other zones. */
   apply(): void;
 }
@@ -106,7 +106,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
     state,
     desired,
     apply,
-    lookAtPeriods: look,
+    checkPeriods: look,
     refresh() {
       state.credentialFaults = readCredentials(state, log);
       if (state.isConfigured) apply();

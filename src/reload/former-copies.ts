@@ -8,7 +8,7 @@
 import { zoneAt, zoneChanges } from "../resource/changes.ts";
 import { hasOwnFile, isSecondary } from "../resource/roles.ts";
 import type { DesiredState } from "../resource/types.ts";
-import { removeKept } from "../state/zone-file.ts";
+import { removeSavedZone } from "../state/zone-file.ts";
 
 type Zones = Pick<DesiredState, "zones">;
 
@@ -25,6 +25,6 @@ export function removeFormerCopies(
   for (const { apex, file } of zoneChanges(before, after).put.filter(isSecondary)) {
     const former = zoneAt(before, apex);
     if (former === undefined || !hasOwnFile(former) || former.file === file) continue;
-    if (isLoaded(apex)) removeKept(file);
+    if (isLoaded(apex)) removeSavedZone(file);
   }
 }

@@ -10,7 +10,7 @@ import { byPlace, loadConfig } from "../config/load.ts";
 import { salvageNode } from "../config/salvage.ts";
 import type { ExplainDocument, ExplainQuery } from "../control/documents.ts";
 import { createMemory } from "../dataplane/memory.ts";
-import { keptTables, tableAt } from "../dataplane/saved/history.ts";
+import { earlierTables, tableAt } from "../dataplane/saved/history.ts";
 import { readTableFile } from "../dataplane/saved/read-table.ts";
 import { saveTable } from "../dataplane/saved/save-table.ts";
 import { publishTable } from "../dataplane/saved/saved.ts";
@@ -139,7 +139,7 @@ export async function explainPast(
   const atSecs = Math.floor(atMs / 1000);
   const kept = tableAt(node.stateFolder, atSecs);
   if (kept === null) {
-    const oldest = keptTables(node.stateFolder).at(-1);
+    const oldest = earlierTables(node.stateFolder).at(-1);
     const since = oldest && new Date(oldest.savedAtSecs * 1000).toISOString();
     const what = since === undefined ? "there are none" : `the oldest is from ${since}`;
     return { error: `no table of that time is kept in ${node.stateFolder}: ${what}` };

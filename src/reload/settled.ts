@@ -11,13 +11,13 @@ import { faultLine, ONLY_SAVED, STILL_COMPILING } from "./unserved-text.ts";
 
 /** How long an order may take before its asker hears that it is still under way. Milliseconds. */
 export const ORDER_WAIT_MS = 30_000;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 
 /** True when nothing is compiled or waits to be published; false if that takes too long. */
 export async function isSettled(core: ControlCore, hasJobs = () => false): Promise<boolean> {
   const isWaiting = (): boolean => isBusy(core) || hasJobs();
   const deadline = performance.now() + ORDER_WAIT_MS;
-  while (performance.now() < deadline && isWaiting()) await pause(LOOK_MS);
+  while (performance.now() < deadline && isWaiting()) await pause(POLL_MS);
   return !isWaiting();
 }
 

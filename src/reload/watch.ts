@@ -60,9 +60,9 @@ const QUIET_MS = 500;
 const CUT_MS = 5000;
 /** Nor may a busy neighbour in the folder hold changes back for ever. Milliseconds. */
 const WAIT_MS_MAX = 2000;
-const LOOK_INTERVAL_MS = 5000;
+const POLL_INTERVAL_MS = 5000;
 /** The slow look may take this part of the time at most: with very many files it comes less often. */
-const LOOK_SHARE_MAX = 1 / 100;
+const POLL_SHARE_MAX = 1 / 100;
 /** Names that are being written and not watched: more are forgotten, as nothing depends on them. */
 const WRITTEN_MAX = 1000;
 
@@ -136,7 +136,7 @@ export function createWatcher(onChange: OnChange, active = true): Watcher {
   const addFiles = (list: readonly FileStamp[]): void => {
     for (const one of list) addFile(state, one);
     places.add(placesOf(list));
-    lookAtUnsaid(state, list);
+    checkUnsaid(state, list);
   };
   return {
     setFiles(list, folders) {
@@ -336,7 +336,7 @@ function addFile(s: WatchState, { file, stamp, endsLine: ends }: FileStamp): voi
 }
 
 /** W7: whoever asked for a look wants to know, and may not ask again. */
-function lookAtUnsaid(s: WatchState, list: readonly FileStamp[]): void {
+function checkUnsaid(s: WatchState, list: readonly FileStamp[]): void {
   if (s.unsaid.size === 0) return;
   const late = list.filter(({ file, stamp }) => stamp !== AWAITED && s.unsaid.delete(file));
   const files = late.map(({ file }) => file);
@@ -364,11 +364,11 @@ function createTimers(active: boolean, onTime: (isSlow: boolean) => void): LookT
     slow = setTimeout(() => {
       const startedAt = performance.now();
       onTime(true);
-      lookSlowly(Math.max(LOOK_INTERVAL_MS, (performance.now() - startedAt) / LOOK_SHARE_MAX));
+      lookSlowly(Math.max(POLL_INTERVAL_MS, (performance.now() - startedAt) / POLL_SHARE_MAX));
     }, pauseMs);
     slow.unref();
   };
-  lookSlowly(LOOK_INTERVAL_MS);
+  lookSlowly(POLL_INTERVAL_MS);
   return {
     soon() {
       if (timer === null) waitingSince = performance.now();

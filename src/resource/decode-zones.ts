@@ -130,7 +130,7 @@ export function decodeZones(
     const isSecondary = fields.primaries !== undefined;
     const inRow = fields.file;
     const file = isSecondary
-      ? keptFile(options.zonesFolder, apex)
+      ? savedFile(options.zonesFolder, apex)
       : fileOf(inRow, inFolder, options);
     if (isSecondary && (inRow !== undefined || inFolder !== undefined)) {
       const detail = `${apex} has primaries, so it cannot have a file: ${inRow ?? inFolder?.file}`;
@@ -175,7 +175,7 @@ function zonesWithoutRow(
 }
 
 /** Where a zone that comes from elsewhere is kept; octets that file systems mind are written as %xx. */
-export function keptFile(folder: string, apex: string): string {
+export function savedFile(folder: string, apex: string): string {
   const stem = apex === "." ? "%2e" : apex.slice(0, -1);
   const name = stem.replaceAll(/[^a-z0-9._-]/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
   return `${folder}/${name.startsWith(".") ? `%2e${name.slice(1)}` : name}.zone`;

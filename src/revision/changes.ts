@@ -88,7 +88,7 @@ export interface ServerChange {
 }
 
 /** What is on disk, and what a server gets that has lost it. */
-export interface SavedFleet {
+export interface SavedCluster {
   /** The last entry that is part of this state. */
   index: number;
   /** Term and members at that entry; null or not given with etcd, and from earlier versions. */
@@ -103,7 +103,7 @@ export interface SavedFleet {
   marks?: readonly ChangeMark[];
 }
 
-export interface FleetState extends SavedFleet {
+export interface ClusterState extends SavedCluster {
   /** Files of the revision in force. */
   tree: Tree;
   /** Files of the revision that is rolled out in stages; none without one. */
@@ -140,7 +140,7 @@ export type Outcome =
   /** Files are missing: a leader that lost its place took some of the parts with it. */
   | { readonly kind: "incomplete"; readonly request: string };
 
-export const NOTHING_SAVED: SavedFleet = {
+export const NOTHING_SAVED: SavedCluster = {
   index: 0,
   snapshot: null,
   revisions: [],
@@ -148,7 +148,7 @@ export const NOTHING_SAVED: SavedFleet = {
   forced: [],
 };
 
-export function createFleetState(): FleetState {
+export function createClusterState(): ClusterState {
   const noFiles = { tree: new Map(), staged: new Map() };
   return { ...NOTHING_SAVED, ...noFiles, incoming: new Map(), incomingFrom: 0 };
 }
@@ -160,13 +160,13 @@ export function savedOf({
   servers,
   forced,
   marks = [],
-}: FleetState): SavedFleet {
+}: ClusterState): SavedCluster {
   const saved = { index, snapshot, revisions, servers, forced };
   return marks.length === 0 ? saved : { ...saved, marks };
 }
 
 /** Takes one entry in; null if it decides nothing. Entries that are part of the state change nothing. */
-export function applyCommand(state: FleetState, index: number, command: Command): Outcome | null {
+export function applyCommand(state: ClusterState, index: number, command: Command): Outcome | null {
   if (index <= state.index) return null;
   if (command.kind === "part") {
     takePart(state, index, command);
@@ -199,19 +199,19 @@ export function applyCommand(state: FleetState, index: number, command: Command)
 }
 
 /** Entries up to here may be forgotten when the state is saved. */
-export function finishedIndex({ incoming, incomingFrom }: FleetState, applied: number): number {
+export function finishedIndex({ incoming, incomingFrom }: ClusterState, applied: number): number {
   return incoming.size === 0 ? applied : incomingFrom - 1;
 }
 
 function takeServer(
-  state: FleetState,
+  state: ClusterState,
   { kind: _, request: __, ...change }: Extract<Command, { kind: "server" }>,
 ): void {
   state.servers = [...state.servers.filter(({ name }) => name !== change.name), change];
 }
 
 function takeForced(
-  fleet: FleetState,
+  fleet: ClusterState,
   { subject, state, atMs }: Extract<Command, { kind: "forced" }>,
 ): void {
   const left = fleet.forced.filter((one) => {
@@ -222,7 +222,7 @@ function takeForced(
 }
 
 function takeMove(
-  state: FleetState,
+  state: ClusterState,
   { kind: _, request, ...move }: Extract<Command, { kind: "rollout" }>,
 ): Outcome {
   const last = state.revisions.at(-1);
@@ -244,7 +244,7 @@ export function keptOf(revisions: readonly Revision[]): readonly Revision[] {
 }
 
 function takePart(
-  state: FleetState,
+  state: ClusterState,
   index: number,
   { digest, at, size, data }: Extract<Command, { kind: "part" }>,
 ): void {
@@ -266,12 +266,12 @@ function takePart(
   file.got += data.length;
 }
 
-function forgetIncoming(state: FleetState): void {
+function forgetIncoming(state: ClusterState): void {
   state.incoming.clear();
   state.incomingFrom = 0;
 }
 
-function decide(state: FleetState, command: Extract<Command, { kind: "change" }>): Outcome {
+function decide(state: ClusterState, command: Extract<Command, { kind: "change" }>): Outcome {
   const { kind: _, base, plan, ...rest } = command;
   const { request } = rest;
   const known = state.revisions.findLast((one) => one.request === request);
@@ -303,12 +303,12 @@ export function currentRevision(revisions: readonly Revision[]): Revision | unde
   return revisions.findLast(({ rollout }) => (rollout?.percent ?? 100) === 100);
 }
 
-export function currentNumber({ revisions }: Pick<FleetState, "revisions">): number {
+export function currentNumber({ revisions }: Pick<ClusterState, "revisions">): number {
   return currentRevision(revisions)?.number ?? 0;
 }
 
 /** The revision that only a part of the clients gets; null without a rollout. */
-export function stagedRevision({ revisions }: Pick<FleetState, "revisions">): RolledOut | null {
+export function stagedRevision({ revisions }: Pick<ClusterState, "revisions">): RolledOut | null {
   const last = revisions.at(-1);
   return isRunning(last?.rollout) ? (last as RolledOut) : null;
 }

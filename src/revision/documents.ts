@@ -7,10 +7,10 @@ import type { LocalForced, SharedForced } from "./changes.ts";
 import type { FileDigest, Revision } from "./revision.ts";
 import type { GuardResult } from "./rollout-guard.ts";
 import type { Standing } from "./served.ts";
-import type { AbsentSubscriber, FollowingDocument, SubscriberDocument } from "./subscribers.ts";
+import type { AbsentFollower, FollowerDocument, FollowingDocument } from "./subscribers.ts";
 
 /** One server, as the one that was asked knows it. */
-export interface FleetMember extends Standing {
+export interface ClusterMember extends Standing {
   readonly name: string;
   /** Where the others reach it; "" with an etcd. */
   readonly address: string;
@@ -25,7 +25,7 @@ export interface FleetMember extends Standing {
   readonly reasons: readonly string[];
 }
 
-export interface FleetDocument {
+export interface ClusterDocument {
   readonly name: string;
   /** "" while there is none, and with an etcd. */
   readonly leader: string;
@@ -34,13 +34,13 @@ export interface FleetDocument {
   readonly revision: number;
   /** Why changes are refused at the moment; "" if they are taken. */
   readonly trouble: string;
-  readonly members: readonly FleetMember[];
+  readonly members: readonly ClusterMember[];
   /** A revision that only a part of the clients gets; null without one. */
   readonly rollout?: { readonly revision: number; readonly percent: number } | null | undefined;
   /** Servers that follow the cluster, as far as one of its servers can be asked; not given by others. */
-  readonly subscribers?: readonly SubscriberDocument[];
+  readonly subscribers?: readonly FollowerDocument[];
   /** Those that have followed it lately, and are connected to none of its servers now. */
-  readonly absentSubscribers?: readonly AbsentSubscriber[] | undefined;
+  readonly absentSubscribers?: readonly AbsentFollower[] | undefined;
   /** Whom this server follows; not given by a server of a cluster. */
   readonly following?: FollowingDocument;
 }
@@ -94,7 +94,7 @@ export interface RolloutDocument {
 }
 
 /** Another share for the revision that is rolled out. */
-export interface MoveWish {
+export interface MoveRequest {
   /** Of the clients; null: the next stage. 0 withdraws the revision. */
   readonly percent: number | null;
   /** What its author has seen: nothing changes if another share of the clients has the revision now. */
@@ -104,7 +104,7 @@ export interface MoveWish {
 }
 
 /** How a new revision is rolled out; what is not given is in node.cluster.rollout. */
-export interface StagesWish {
+export interface StagesRequest {
   readonly stages?: readonly number[] | undefined;
   readonly stageSecs?: number | undefined;
   /** It goes on even if names lose addresses. */
@@ -125,27 +125,27 @@ export interface RevisionDocument {
 }
 
 /** A change that is proposed: all files by path, and the content of those that are new. */
-export interface ChangeWish {
+export interface ChangeRequest {
   readonly base: number;
   readonly author: string;
   readonly reason: string;
   readonly files: readonly (readonly [path: string, digest: FileDigest])[];
   readonly contents: readonly Uint8Array[];
   /** Only a part of the clients gets it at first. */
-  readonly staged?: StagesWish | undefined;
+  readonly staged?: StagesRequest | undefined;
 }
 
 /** Questions over the socket of the cluster. */
-export type FleetQuestion =
+export type ClusterQuestion =
   | { readonly kind: "fleet" }
   | { readonly kind: "history" }
   | { readonly kind: "rollout" }
-  | ({ readonly kind: "move" } & MoveWish)
+  | ({ readonly kind: "move" } & MoveRequest)
   /** `revision` null: the latest one, confirmed by a majority. */
   | { readonly kind: "files"; readonly revision: number | null }
   | { readonly kind: "content"; readonly digests: readonly FileDigest[] }
-  | ({ readonly kind: "change" } & ChangeWish)
-  | ({ readonly kind: "server" } & ServerWish)
+  | ({ readonly kind: "change" } & ChangeRequest)
+  | ({ readonly kind: "server" } & ServerOptions)
   /** The common forced states, confirmed by a majority. */
   | { readonly kind: "forced-list" }
   /** Forces something on all servers, or ends that (`state` null); `subject` null: everything. */
@@ -181,12 +181,12 @@ export interface FilePartDocument extends Omit<FilePart, "data"> {
 }
 
 /** What comes of a question. */
-export type FleetReply =
+export type ClusterReply =
   | { readonly kind: "answer"; readonly value: unknown }
   | { readonly kind: "refused" | "unreachable"; readonly detail: string };
 
 /** A server that is to take part, or to take part no more. */
-export interface ServerWish {
+export interface ServerOptions {
   readonly name: string;
   /** "": the one that it has. */
   readonly address: string;
@@ -201,8 +201,8 @@ export type ChangeResult =
   | { readonly kind: "busy"; readonly revision: number; readonly percent: number };
 
 /** Answers by the kind of question. */
-export interface FleetAnswers {
-  readonly fleet: FleetDocument;
+export interface ClusterAnswers {
+  readonly fleet: ClusterDocument;
   readonly history: readonly HistoryRow[];
   readonly rollout: RolloutDocument;
   readonly move: RolloutDocument;

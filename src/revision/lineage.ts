@@ -19,7 +19,7 @@ import {
   currentNumber,
   keptOf,
   REVISIONS_MAX,
-  type SavedFleet,
+  type SavedCluster,
   type SharedForced,
 } from "./changes.ts";
 import type { Revision } from "./revision.ts";
@@ -30,7 +30,7 @@ const MARKS_MAX = 100;
 
 /** The list of `state` after this command has changed it. */
 export function marksAfter(
-  { index, marks = [] }: SavedFleet,
+  { index, marks = [] }: SavedCluster,
   command: Exclude<Command, { kind: "part" }>,
 ): readonly ChangeMark[] {
   const mark = { index, request: command.request, atMs: command.atMs };
@@ -39,7 +39,7 @@ export function marksAfter(
 }
 
 /** Which state counts; `both`: see `mergeStates`. */
-export function laterState(own: SavedFleet, stored: SavedFleet): "own" | "stored" | "both" {
+export function laterState(own: SavedCluster, stored: SavedCluster): "own" | "stored" | "both" {
   if (own.index === 0 || hasLastOf(stored.marks, own.marks)) return "stored";
   if (stored.index === 0 || hasLastOf(own.marks, stored.marks)) return "own";
   const ahead = stored.index - own.index;
@@ -52,7 +52,7 @@ export function laterState(own: SavedFleet, stored: SavedFleet): "own" | "stored
 }
 
 /** Earlier versions write no marks, so the revisions are compared too. */
-function isForked(own: SavedFleet, stored: SavedFleet): boolean {
+function isForked(own: SavedCluster, stored: SavedCluster): boolean {
   const [ownMarks = [], storedMarks = []] = [own.marks, stored.marks];
   const isReused = (one: ChangeMark): boolean =>
     !has(ownMarks, one) && ownMarks.some(({ index }) => index === one.index);
@@ -67,10 +67,10 @@ function isForked(own: SavedFleet, stored: SavedFleet): boolean {
 
 /** G2. `request` and `atMs` are those of this change. */
 export function mergeStates(
-  own: SavedFleet,
-  stored: SavedFleet,
+  own: SavedCluster,
+  stored: SavedCluster,
   { request, atMs }: Pick<ChangeMark, "request" | "atMs">,
-): SavedFleet {
+): SavedCluster {
   const index = Math.max(own.index, stored.index) + 1;
   const { marks = [] } = own;
   const later = after(stored.marks ?? [], marks, MARKS_MAX);
@@ -114,7 +114,7 @@ function mergeRevisions(
 
 function mergeForced(
   own: readonly SharedForced[],
-  { forced: stored, marks }: SavedFleet,
+  { forced: stored, marks }: SavedCluster,
   later: readonly ChangeMark[],
 ): readonly SharedForced[] {
   const subjects = later.flatMap(({ subject }) => (subject === undefined ? [] : [subject]));

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** How far a revision has come on the servers of a cluster and on those that follow it. */
-import type { FleetDocument, FleetMember } from "./documents.ts";
+import type { ClusterDocument, ClusterMember } from "./documents.ts";
 import type { Standing } from "./served.ts";
 
 type Server = Standing &
-  Pick<FleetMember, "revision" | "reasons"> &
-  Partial<Pick<FleetMember, "role">>;
+  Pick<ClusterMember, "revision" | "reasons"> &
+  Partial<Pick<ClusterMember, "role">>;
 
 /** `refuses`: the whole revision, or a part of it. */
 export type Progress = "serves" | "refuses" | "pending" | "unreachable";
@@ -29,7 +29,7 @@ export function progressOf(server: Server, revision: number): Progress {
 }
 
 /** `unsettled`: a server lags or differs, as it does for a moment after each change. */
-export function conditionOf(fleet: FleetDocument): "sound" | "unsettled" | "unsound" {
+export function conditionOf(fleet: ClusterDocument): "sound" | "unsettled" | "unsound" {
   const { trouble, revision, members, subscribers = [], following } = fleet;
   const servers: Server[] = [...members, ...subscribers];
   if (following?.inForce !== undefined) {

@@ -6,7 +6,7 @@
 import type { Standing } from "./served.ts";
 
 /** What a subscriber reports of itself. */
-export interface SubscriberStatus extends Standing {
+export interface FollowerStatus extends Standing {
   readonly name: string;
   /** The server that it is connected to. */
   readonly follows: string;
@@ -21,13 +21,13 @@ export interface SubscriberStatus extends Standing {
 }
 
 /** The same for operators. */
-export interface SubscriberDocument extends Omit<SubscriberStatus, "sinceMs"> {
+export interface FollowerDocument extends Omit<FollowerStatus, "sinceMs"> {
   /** ISO 8601. */
   readonly since: string;
 }
 
 /** A subscriber that cannot be reached. */
-export interface AbsentSubscriber extends Pick<SubscriberStatus, "name" | "follows" | "revision"> {
+export interface AbsentFollower extends Pick<FollowerStatus, "name" | "follows" | "revision"> {
   /** When it was seen last; ISO 8601. */
   readonly seenAt: string;
 }

@@ -10,7 +10,7 @@ import type { Listeners } from "./listeners.ts";
 import type { ReaderThreads } from "./threads/readers.ts";
 
 /** The longest that a new address waits. A look costs less than a millisecond. */
-const LOOK_MS = 2000;
+const POLL_MS = 2000;
 
 export interface ListenerWatch {
   /** What was found last. */
@@ -49,7 +49,7 @@ export function createListenerWatch(listeners: Listeners, log: Log): ListenerWat
       };
       // Without a free descriptor the addresses stay as they are.
       const wait = (): void => {
-        timer = setTimeout(() => listeners.update().then(look, wait), LOOK_MS).unref();
+        timer = setTimeout(() => listeners.update().then(look, wait), POLL_MS).unref();
       };
       wait();
     },

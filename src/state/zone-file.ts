@@ -149,7 +149,7 @@ export function syncFolder(folder: string): void {
 }
 
 /** What is kept of a secondary beside its file. */
-export interface KeptZone {
+export interface SavedZone {
   readonly serial: number;
   readonly times: SoaTimes;
   /** Milliseconds of UNIX time. */
@@ -157,12 +157,12 @@ export interface KeptZone {
   readonly expiresAt: number;
 }
 
-export function writeKept(file: string, kept: KeptZone): void {
+export function writeSavedZone(file: string, kept: SavedZone): void {
   writePieces(keptName(file), [`${JSON.stringify(kept)}\n`]);
 }
 
 /** Forgets a secondary: its file, and what is kept beside it. Why that failed, or null. */
-export function removeKept(file: string): string | null {
+export function removeSavedZone(file: string): string | null {
   try {
     rmSync(file, { force: true });
     rmSync(keptName(file), { force: true });
@@ -173,7 +173,7 @@ export function removeKept(file: string): string | null {
 }
 
 /** Null if there is nothing that can be read (F2). */
-export function readKept(file: string): KeptZone | null {
+export function readSavedZone(file: string): SavedZone | null {
   try {
     const { serial, times, confirmedAt, ...rest } = JSON.parse(
       readFileSync(keptName(file), "utf8"),

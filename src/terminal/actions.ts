@@ -34,10 +34,10 @@ import type {
 } from "../control/documents.ts";
 import type { AddressLoss } from "../control/lost-addresses.ts";
 import type {
+  ClusterDocument,
+  ClusterQuestion,
+  ClusterReply,
   FilePartDocument,
-  FleetDocument,
-  FleetQuestion,
-  FleetReply,
   RevisionDocument,
   RevisionFiles,
   RolloutDocument,
@@ -118,7 +118,7 @@ export interface ImportReport {
 }
 
 /** Two configurations that are to be compared. */
-export interface WhatIfWish {
+export interface WhatIfRequest {
   readonly before: string;
   readonly after: string;
   /** A list of clients; null: networks of the maps stand for them. */
@@ -133,7 +133,7 @@ export interface WhatIfWish {
   readonly databases?: ReadonlyMap<string, string>;
 }
 
-export interface DatabaseWish {
+export interface DatabaseRequest {
   readonly action: "update" | "put" | "rollback";
   readonly id: string;
   /** For `put`: a file, or null for standard input. */
@@ -163,7 +163,7 @@ export interface SharedFiles {
 }
 
 /** Two revisions of a cluster, and what a server knows of endpoints now. */
-export interface LossWish {
+export interface LossRequest {
   readonly before: RevisionFiles["files"];
   readonly after: RevisionFiles["files"];
   read(digest: FileDigest): Promise<Uint8Array>;
@@ -190,7 +190,7 @@ export interface Readers {
   readonly condition: Reader<Condition>;
   readonly upgrade: Reader<UpgradeStatus>;
   readonly forced: Reader<ForcedResult>;
-  readonly fleet: Reader<FleetDocument>;
+  readonly fleet: Reader<ClusterDocument>;
   readonly revision: Reader<RevisionDocument>;
   readonly rollout: Reader<RolloutDocument>;
   readonly revisions: Reader<readonly RevisionDocument[]>;
@@ -226,13 +226,13 @@ export interface Actions {
     atMs: number,
   ): Promise<ExplainDocument | Refusal>;
   /** What a new configuration would change for clients. */
-  whatIf(wish: WhatIfWish): Promise<WhatIfReport | Refusal>;
+  whatIf(wish: WhatIfRequest): Promise<WhatIfReport | Refusal>;
   /** The names that another revision would leave without addresses. */
-  lostAddresses?(wish: LossWish): Promise<readonly AddressLoss[] | Refusal>;
+  lostAddresses?(wish: LossRequest): Promise<readonly AddressLoss[] | Refusal>;
   /** The geographic databases that a configuration keeps fresh. */
   databases(config: string): Promise<readonly DatabaseStatus[] | Refusal>;
   /** Brings another version of one of them in use. */
-  changeDatabase(config: string, wish: DatabaseWish): Promise<DatabaseOutcome | Refusal>;
+  changeDatabase(config: string, wish: DatabaseRequest): Promise<DatabaseOutcome | Refusal>;
   /** The octets of a file, or of standard input for null; a text says why there are none. */
   readFile(file: string | null): Promise<Uint8Array | string>;
   /** Whether the expectations in a file hold for a configuration. */
@@ -259,7 +259,7 @@ export interface Actions {
   /** The configuration of another server as one of ours. Zone files that must change go to a folder. */
   importConfig(from: ImportSource, file: string, zonesFolder: string): Promise<ImportReport>;
   /** Asks the cluster of the server with this control socket. */
-  askFleet(controlSocket: string, question: FleetQuestion): Promise<FleetReply>;
+  askFleet(controlSocket: string, question: ClusterQuestion): Promise<ClusterReply>;
   /** A configuration without section `node`, and its zone files. */
   sharedFiles(config: string): Promise<SharedFiles | Refusal>;
   /** Path of the control socket of the server that runs with `config`; null if it cannot be told. */

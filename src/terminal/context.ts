@@ -4,14 +4,14 @@
 import { type Fault } from "../base/faults.ts";
 import type { Actions } from "./actions.ts";
 import { reportFaults } from "./report.ts";
-import { type ColourWish, isColoured, type Terminal } from "./terminal.ts";
+import { type ColourOption, isColoured, type Terminal } from "./terminal.ts";
 
 /** What a verb gets from the command line. */
 export interface VerbContext {
   readonly actions: Actions;
   readonly terminal: Terminal;
   readonly json: boolean;
-  readonly color: ColourWish;
+  readonly color: ColourOption;
 }
 
 /** JSON as all verbs print it. */

@@ -33,7 +33,7 @@ export interface Terminal {
   readonly finish: (code: number) => void;
 }
 
-export type ColourWish = "auto" | "always" | "never";
+export type ColourOption = "auto" | "always" | "never";
 
 /** The terminal of this process. */
 export function processTerminal(): Terminal {
@@ -83,7 +83,7 @@ function userName(sudoUser: string | undefined): string {
 }
 
 /** Whether text on `stream` is coloured. */
-export function isColoured(terminal: Terminal, stream: "out" | "err", wish: ColourWish): boolean {
+export function isColoured(terminal: Terminal, stream: "out" | "err", wish: ColourOption): boolean {
   if (wish !== "auto") return wish === "always";
   const isTTY = stream === "out" ? terminal.outIsTerminal : terminal.errIsTerminal;
   return wantsColour({ isTTY }, terminal.environment);

@@ -11,7 +11,7 @@ import type { Fault } from "../base/faults.ts";
 import type { Loaded } from "../config/load.ts";
 import type { ClusterConfig } from "../config/node/cluster.ts";
 import type { NodeConfig } from "../config/node.ts";
-import type { UpgradeStatus, UpgradeWish } from "../control/documents.ts";
+import type { UpgradeRequest, UpgradeStatus } from "../control/documents.ts";
 import type { Followed } from "../control/following.ts";
 import type { SharedMemory } from "../dataplane/memory.ts";
 import type { DataPlane, ReaderInfo, ThreadReport, XdpStatus } from "../dataplane/threads.ts";
@@ -111,7 +111,7 @@ export type ControlReport =
   | { readonly kind: "ready"; readonly api: readonly string[] }
   /** A configuration came into force; its octets (last-good.ts), or null if it is the one before. */
   | { readonly kind: "configured"; readonly lastGood: Packed | null }
-  | ClusterNews
+  | ClusterReport
   /** Forced states have changed; the next control thread gets them. */
   | { readonly kind: "forced"; readonly states: readonly ForcedState[] }
   /** There is something to probe; sent whenever that is so anew. */
@@ -127,7 +127,7 @@ export type ControlReport =
   /** The last message; with what could not be saved, in words. */
   | { readonly kind: "stopped"; readonly unsaved: string | null };
 
-export interface UpgradeOrder extends UpgradeWish {
+export interface UpgradeOrder extends UpgradeRequest {
   /** Of this upgrade. */
   readonly id: string;
 }
@@ -168,10 +168,10 @@ export interface RaftData {
 }
 
 /** Main → cluster. */
-export type RaftCommand = { readonly kind: "stop" } | ClusterNews;
+export type RaftCommand = { readonly kind: "stop" } | ClusterReport;
 
 /** Control → cluster, by way of the main thread. */
-export type ClusterNews =
+export type ClusterReport =
   /** What came of a revision of the shared configuration. */
   | ({ readonly kind: "loaded" } & RevisionLoaded)
   /** What this server serves; sent when that changes. */

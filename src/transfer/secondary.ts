@@ -82,7 +82,7 @@ export type SecondaryData = Pick<Secondary, "serial" | "times" | "confirmedAt" |
 export type SecsLeft = number | null;
 
 /** What a secondary hears. */
-export type SecondaryNews =
+export type SecondaryReport =
   | { readonly kind: "tick" }
   /** The primary has this serial. */
   | {
@@ -110,7 +110,7 @@ export type SecondaryNews =
   | { readonly kind: "asked"; readonly whole: boolean };
 
 /** News with the time, in milliseconds of UNIX time, and a chance of [0, 1). */
-export type SecondaryEvent = SecondaryNews & { readonly now: number; readonly chance: number };
+export type SecondaryEvent = SecondaryReport & { readonly now: number; readonly chance: number };
 
 export type SecondaryEffect =
   | { readonly kind: "ask-soa"; readonly primary: number }

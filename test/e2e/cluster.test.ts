@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import type { FleetDocument } from "../../src/revision/documents.ts";
+import type { ClusterDocument } from "../../src/revision/documents.ts";
 import type { BoundAddress } from "../../src/system/address.ts";
 import { createSite, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
@@ -48,7 +48,7 @@ test("a cluster takes changes and answers clients while its leader is killed", {
   for (const name of Object.keys(PORTS)) await serves(name, 1);
 
   const { out } = await runVerb(site, "fleet", "--json", ...by("ns1"));
-  const { leader } = JSON.parse(out) as FleetDocument;
+  const { leader } = JSON.parse(out) as ClusterDocument;
   const [first, second] = Object.keys(PORTS).filter((name) => name !== leader) as [string, string];
   const clients = askUntilStopped(serverOf(first));
   await apply(2, leader);

@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { FleetDocument } from "../../src/revision/documents.ts";
+import type { ClusterDocument } from "../../src/revision/documents.ts";
 import { skipTls } from "../support/certificates.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, httpRequest, parseMetrics, until, zoneText } from "../support/daemon.ts";
@@ -124,7 +124,7 @@ test("reports of a cluster are true", { skip: skipTls }, async (t) => {
     await succeeds(verb("ns2", "drain", "iad"));
     const { members, subscribers = [] } = JSON.parse(
       await succeeds(verb("ns1", "fleet", "--json")),
-    ) as FleetDocument;
+    ) as ClusterDocument;
     const digests = [...members, ...subscribers].map(({ report }) => report?.digest?.revision);
     assert.deepEqual(digests, [2, 2, 2, 2, 2]);
   });

@@ -8,7 +8,11 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { askFleet } from "../../src/features/cluster/client.ts";
 import { makeSelfSigned } from "../../src/net/self-signed.ts";
-import type { FleetAnswers, FleetDocument, FleetQuestion } from "../../src/revision/documents.ts";
+import type {
+  ClusterAnswers,
+  ClusterDocument,
+  ClusterQuestion,
+} from "../../src/revision/documents.ts";
 import { freePort } from "./ports.ts";
 
 export interface ClusterOptions {
@@ -42,17 +46,17 @@ export interface Cluster {
   /** Resolves when the process has ended. */
   end(name: string, signal?: NodeJS.Signals): Promise<void>;
   signal(name: string, signal: NodeJS.Signals): void;
-  ask<K extends FleetQuestion["kind"]>(
+  ask<K extends ClusterQuestion["kind"]>(
     name: string,
-    question: Extract<FleetQuestion, { readonly kind: K }>,
-  ): Promise<FleetAnswers[K]>;
+    question: Extract<ClusterQuestion, { readonly kind: K }>,
+  ): Promise<ClusterAnswers[K]>;
   /** What a server says about the cluster as soon as `holds`. */
-  until(name: string, holds: (fleet: FleetDocument) => boolean): Promise<FleetDocument>;
+  until(name: string, holds: (fleet: ClusterDocument) => boolean): Promise<ClusterDocument>;
   endAll(): Promise<void>;
 }
 
 const WAIT_MS_MAX = 300_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 /** Prepares the folders; nothing is started yet. More names may be started than found the cluster. */
 export async function createCluster(
@@ -128,7 +132,7 @@ export async function createCluster(
           const cause = fleet instanceof Error ? fleet : JSON.stringify(fleet);
           throw new Error(`${name} waits in vain`, { cause });
         }
-        await pause(LOOK_MS);
+        await pause(POLL_MS);
       }
     },
     async endAll() {
@@ -154,8 +158,8 @@ export async function changeFiles(
 }
 
 /** All servers take part, and changes are possible. */
-export function isWhole({ trouble, members }: FleetDocument): boolean {
-  const isMember = ({ role }: FleetDocument["members"][number]): boolean =>
+export function isWhole({ trouble, members }: ClusterDocument): boolean {
+  const isMember = ({ role }: ClusterDocument["members"][number]): boolean =>
     role === "leader" || role === "follower";
   return trouble === "" && members.every(isMember);
 }

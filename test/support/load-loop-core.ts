@@ -9,7 +9,7 @@ import { mixHash } from "../../src/base/hash.ts";
 import { createCore } from "../../src/control/core.ts";
 import type { ControlEvent } from "../../src/control/event.ts";
 import type { ControlCore } from "../../src/control/state.ts";
-import { createKeptHealth, type KeptHealth } from "../../src/features/probes/saved-health.ts";
+import { createSavedHealth, type SavedHealth } from "../../src/features/probes/saved-health.ts";
 import { createLog } from "../../src/telemetry/log.ts";
 import { desiredState, drive } from "./control.ts";
 import {
@@ -22,13 +22,13 @@ import {
   type Resolver,
 } from "./load-loop.ts";
 
-const THIS_VERSION = { createCore, createKeptHealth, desiredState, drive };
+const THIS_VERSION = { createCore, createSavedHealth, desiredState, drive };
 
 /** What is under test; it may come from another version. */
 export type LoopProgram = typeof THIS_VERSION;
 
 /** Version 0.2.0 has neither `recall` nor `close`. */
-type Kept = Pick<KeptHealth, "earlier" | "tick"> & Partial<KeptHealth>;
+type Kept = Pick<SavedHealth, "earlier" | "tick"> & Partial<SavedHealth>;
 
 interface Running {
   readonly core: ControlCore;
@@ -60,7 +60,7 @@ export async function openLoopCore(
   const start = async (): Promise<void> => {
     const core = program.createCore();
     const loop = { core, feed: (event: ControlEvent) => void program.drive(core, event) };
-    const kept: Kept = program.createKeptHealth({ loop, stateFolder, log, now, unixNow: now });
+    const kept: Kept = program.createSavedHealth({ loop, stateFolder, log, now, unixNow: now });
     const remembered = { earlier: kept.earlier, recalled: kept.recall?.() ?? null };
     loop.feed({
       kind: "configured",

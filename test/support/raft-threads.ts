@@ -11,9 +11,14 @@ import { askFleet } from "../../src/features/cluster/client.ts";
 import { runEtcd } from "../../src/features/cluster/etcd/run.ts";
 import { runFollow } from "../../src/features/cluster/follow/run.ts";
 import { runRaft } from "../../src/features/cluster/raft/run.ts";
-import type { FleetAnswers, FleetQuestion } from "../../src/revision/documents.ts";
+import type { ClusterAnswers, ClusterQuestion } from "../../src/revision/documents.ts";
 import type { RolloutPlan } from "../../src/revision/rollout.ts";
-import type { ClusterNews, RaftCommand, RaftData, RaftReport } from "../../src/threads/messages.ts";
+import type {
+  ClusterReport,
+  RaftCommand,
+  RaftData,
+  RaftReport,
+} from "../../src/threads/messages.ts";
 import { newAuthority } from "./certificates.ts";
 import { until } from "./daemon.ts";
 import { freePort } from "./ports.ts";
@@ -40,12 +45,12 @@ export interface RaftThreads {
   follow(name: string, follow: readonly string[], relays?: readonly string[]): void;
   stop(name: string): Promise<void>;
   /** As the main thread does. */
-  tell(name: string, news: ClusterNews): void;
+  tell(name: string, news: ClusterReport): void;
   /** Rejects with what the server refuses. */
-  ask<K extends FleetQuestion["kind"]>(
+  ask<K extends ClusterQuestion["kind"]>(
     name: string,
-    question: Extract<FleetQuestion, { readonly kind: K }>,
-  ): Promise<FleetAnswers[K]>;
+    question: Extract<ClusterQuestion, { readonly kind: K }>,
+  ): Promise<ClusterAnswers[K]>;
   /** The leader that all of these follow. */
   leaderOf(names: readonly string[]): Promise<string>;
   /** Resolves when all of these are there, and take changes. */

@@ -8,12 +8,12 @@
 import { randomUUID } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { KEPT_ZONES_FOLDER } from "../../src/config/load.ts";
+import { SAVED_ZONES_FOLDER } from "../../src/config/load.ts";
 import {
   noUpgrade,
   type ReloadResult,
+  type UpgradeRequest,
   type UpgradeStatus,
-  type UpgradeWish,
 } from "../../src/control/documents.ts";
 import { type UpstreamStatus, upstreamStatuses } from "../../src/control/upstreams.ts";
 import { mapMemory } from "../../src/dataplane/memory.ts";
@@ -44,14 +44,14 @@ import {
   tracedReloads,
 } from "../../src/features/opentelemetry/service.ts";
 import {
-  createKeptHistory,
+  createSavedHistory,
   type EarlierHistory,
-  type KeptHistory,
   pointsOf,
   readHistory,
+  type SavedHistory,
 } from "../../src/features/overview/saved-history.ts";
-import { createKeptDelays } from "../../src/features/probes/saved-delays.ts";
-import { createKeptHealth } from "../../src/features/probes/saved-health.ts";
+import { createSavedDelays } from "../../src/features/probes/saved-delays.ts";
+import { createSavedHealth } from "../../src/features/probes/saved-health.ts";
 import { createProbeWatch, type ProbeWatch } from "../../src/features/probes/watch.ts";
 import { createStrategies, type StrategiesOptions } from "../../src/features/strategies/service.ts";
 import { createWebhooks, type Webhooks } from "../../src/features/webhooks/service.ts";
@@ -253,7 +253,7 @@ async function closeParts(
 
 /** Has the main thread start another program, unless it does so already. */
 function upgradesOf(reported: Reported, post: Post) {
-  return (wish: UpgradeWish): UpgradeStatus | null => {
+  return (wish: UpgradeRequest): UpgradeStatus | null => {
     if (reported.upgrade.state === "running") return null;
     const id = randomUUID();
     reported.upgrade = { state: "running", id, from: version, to: "", reason: "" };
@@ -294,10 +294,10 @@ function keepHistory(
   { node }: ControlData,
   { log, transitions }: Pick<Parts, "log" | "transitions">,
   history: Parameters<typeof pointsOf>[0],
-): KeptHistory {
+): SavedHistory {
   const { stateFolder } = node;
   const points = () => pointsOf(history);
-  return createKeptHistory({ stateFolder, log, transitions: transitions.list, points });
+  return createSavedHistory({ stateFolder, log, transitions: transitions.list, points });
 }
 
 /** What has to be looked at now and then. */
@@ -316,7 +316,7 @@ function tick(parts: Parts): void {
   forced.tick();
   acme.tick();
   parts.anycast.tick();
-  configuration.lookAtPeriods();
+  configuration.checkPeriods();
   strategies.tick();
   parts.databases.tick();
   parts.resolvers.tick();
@@ -340,7 +340,7 @@ function assemble(data: ControlData, entries: ThreadEntries, post: Post) {
   const { transitions, points } = openTransitions(data, log, webhooks, otlp);
   const publisher = createPublisher(memory);
   const { known, saver } = openSaved(publisher, node, entries.compiler, log, () => loop);
-  const folders = { state: stateFolder, zones: join(stateFolder, KEPT_ZONES_FOLDER) };
+  const folders = { state: stateFolder, zones: join(stateFolder, SAVED_ZONES_FOLDER) };
   const catalogs = createCatalogs(folders, log);
   const root = (): number => currentRoot(memory.control);
   const servesSaved = root() !== 0;
@@ -460,8 +460,8 @@ function openKept(
   const options = { ...others, hasAnycast: Boolean(node.anycast) };
   return {
     anycast: createAnycastService(options),
-    delays: createKeptDelays(options),
-    health: createKeptHealth(options),
+    delays: createSavedDelays(options),
+    health: createSavedHealth(options),
     forced: openForced(options, forced, post),
     latencies: createLatencyService(options),
     resolvers: createResolverService(options),

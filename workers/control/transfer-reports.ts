@@ -20,7 +20,7 @@ export interface ReportTargets {
 
 /** A zone that takes longer to be compiled and published is transferred as a whole. */
 const SERVED_MS_MAX = 10_000;
-const SERVED_LOOK_MS = 10;
+const SERVED_POLL_MS = 10;
 
 /** `targets` is called for each report, as they are made after the channel. */
 export function createTransferHandlers(
@@ -42,7 +42,7 @@ export function createTransferHandlers(
         const zone = zones.get(apex);
         if (zone === undefined) return false;
         if (!zone.compiling && zone.waiting === null) return zone.phase === "loaded";
-        await pause(SERVED_LOOK_MS, null, { ref: false });
+        await pause(SERVED_POLL_MS, null, { ref: false });
       }
       return false;
     },

@@ -2,7 +2,7 @@
 /** The documents of the API, from the core, the publisher and the shared memories. */
 
 import { errorsFirst, type Fault, severityOf } from "../../src/base/faults.ts";
-import type { DatabaseOffer, DatabaseWish } from "../../src/control/databases.ts";
+import type { DatabaseOffer, DatabaseRequest } from "../../src/control/databases.ts";
 import type {
   AnycastOrder,
   AnycastReport,
@@ -13,8 +13,8 @@ import type {
   ExplainDocument,
   ExplainQuery,
   ForcedReply,
+  ForcedRequest,
   ForcedStatus,
-  ForcedWish,
   HistoryPoints,
   RecordPart,
   RecordsQuery,
@@ -23,8 +23,8 @@ import type {
   Status,
   ThreadStatus,
   TransitionDocument,
+  UpgradeRequest,
   UpgradeStatus,
-  UpgradeWish,
   ZoneAction,
   ZoneStatus,
 } from "../../src/control/documents.ts";
@@ -80,7 +80,7 @@ import type { ControlTransfer } from "../../src/reload/transfer.ts";
 import { faultLine, ONLY_SAVED, refusedText } from "../../src/reload/unserved-text.ts";
 import { createZoneReadiness } from "../../src/reload/zone-readiness.ts";
 import type { Zone } from "../../src/resource/types.ts";
-import type { FleetQuestion, FleetReply } from "../../src/revision/documents.ts";
+import type { ClusterQuestion, ClusterReply } from "../../src/revision/documents.ts";
 import { socketDrops } from "../../src/system/socket-drops.ts";
 import { digestText } from "../../src/table/digest.ts";
 import { currentEpoch, currentRoot, observedBy } from "../../src/table/publish.ts";
@@ -146,13 +146,13 @@ export interface ViewInput {
   readonly reload: () => Promise<ReloadResult>;
   readonly stop: () => void;
   readonly upgrade: () => UpgradeStatus;
-  readonly beginUpgrade: (wish: UpgradeWish) => UpgradeStatus | null;
+  readonly beginUpgrade: (wish: UpgradeRequest) => UpgradeStatus | null;
   readonly zoneAction: (zone: string, action: ZoneAction) => Promise<Condition | null>;
-  readonly force: (wish: ForcedWish) => ForcedReply | Promise<ForcedReply>;
+  readonly force: (wish: ForcedRequest) => ForcedReply | Promise<ForcedReply>;
   readonly acme: Omit<ChallengeService, "tick">;
   readonly changeZone: ControlTransfer["change"];
   /** Asks the thread of the cluster. */
-  readonly fleet: (question: FleetQuestion) => Promise<FleetReply>;
+  readonly fleet: (question: ClusterQuestion) => Promise<ClusterReply>;
   /** UNIX time of a moment on the loop's clock. */
   readonly wallTime: (instant: number) => string;
 }
@@ -250,7 +250,7 @@ function databasesOf({ databases }: Pick<ViewInput, "databases">) {
   return {
     databases: () => databases.list(),
     putDatabase: (offer: DatabaseOffer) => databases.put(offer),
-    changeDatabase: (wish: DatabaseWish) => databases.change(wish),
+    changeDatabase: (wish: DatabaseRequest) => databases.change(wish),
   };
 }
 

@@ -81,10 +81,10 @@ export interface Connections {
   close(): void;
 }
 
-const LOOK_MS_MAX = 500;
+const POLL_MS_MAX = 500;
 /** Idle time while another process takes over: longer than the way of a query that was just sent. */
 const DRAINED_IDLE_MS = 1000;
-const DRAIN_LOOK_MS = 50;
+const DRAIN_POLL_MS = 50;
 
 interface State {
   readonly limits: TcpLimits;
@@ -116,7 +116,7 @@ export function createConnections(
     isDraining: false,
   };
   const { byUse, all } = state;
-  const lookMs = Math.min(LOOK_MS_MAX, Math.max(10, limits.idleMs / 20, limits.totalMs / 20));
+  const lookMs = Math.min(POLL_MS_MAX, Math.max(10, limits.idleMs / 20, limits.totalMs / 20));
   const timer = setInterval(() => expire(state), lookMs);
   timer.unref();
   return {
@@ -154,7 +154,7 @@ export function createConnections(
     },
     async drain(ms) {
       state.isDraining = true;
-      for (const until = now() + ms; all.size > 0 && now() < until; ) await pause(DRAIN_LOOK_MS);
+      for (const until = now() + ms; all.size > 0 && now() < until; ) await pause(DRAIN_POLL_MS);
     },
     close: () => {
       clearInterval(timer);

@@ -66,7 +66,7 @@ const BAD_SIGNATURES: Readonly<Record<number, number>> = {
  */
 const CONFIGURED_MS_MAX = 4000;
 
-const FINISH_LOOK_MS = 10;
+const FINISH_POLL_MS = 10;
 
 const NOTHING: TransferWanted = { keys: [], remotes: [], zones: [] };
 
@@ -268,7 +268,7 @@ function createWork(): Work {
 /** Resolves when it is so, or after that time. */
 async function lookFor(isSo: () => boolean, ms: number): Promise<void> {
   for (const until = performance.now() + ms; !isSo() && performance.now() < until; ) {
-    await sleep(FINISH_LOOK_MS);
+    await sleep(FINISH_POLL_MS);
   }
 }
 

@@ -25,7 +25,7 @@ guardThread("udp");
 
 /** So long a resolver may take. Meanwhile new requests are taken, too. */
 const SLOW_MS_MAX = 3000;
-const SLOW_LOOK_MS = 5;
+const SLOW_POLL_MS = 5;
 /** `sockets_max` of native/src/pump.hh. Further addresses are served by node:dgram. */
 const NATIVE_SOCKETS_MAX = 64;
 
@@ -75,7 +75,7 @@ await opening;
 
 async function untilAnswered(ms: number): Promise<void> {
   for (const until = performance.now() + ms; slow.waiting > 0 && performance.now() < until; ) {
-    await sleep(SLOW_LOOK_MS);
+    await sleep(SLOW_POLL_MS);
   }
 }
 

@@ -28,7 +28,7 @@ import { createLink } from "./links.ts";
 
 const EPOCH = CONTROL_BLOCK_EPOCH >> 2;
 /** How old counters and the time may be. Milliseconds. */
-const LOOK_MS = 250;
+const POLL_MS = 250;
 /** How long a new address or interface may wait: to ask the system for all takes a while. */
 const DOORS_MS = 750;
 
@@ -106,7 +106,7 @@ export function startXdpReader(
 
 /** Until there is another epoch than `seen`, or it is time to look. */
 async function changed(control: Int32Array, seen: number): Promise<void> {
-  await Atomics.waitAsync(control, EPOCH, seen, LOOK_MS).value;
+  await Atomics.waitAsync(control, EPOCH, seen, POLL_MS).value;
 }
 
 /** Gives a function that opens and closes doors as addresses and interfaces change. */

@@ -26,7 +26,7 @@ let changes: readonly TransitionDocument[] = [];
  * Fetches what is new. The last known change is asked for again: if it is another one now, the server
  * has begun a new history.
  */
-export async function lookAtChanges(): Promise<readonly TransitionDocument[]> {
+export async function checkChanges(): Promise<readonly TransitionDocument[]> {
   const last = changes.at(-1);
   const path = `/api/v1/transitions?limit=${CHANGES_MAX}`;
   const more = await ask<TransitionDocument[]>(`${path}&after=${(last?.sequence ?? 1) - 1}`);

@@ -19,7 +19,7 @@ import { ask, createSlow } from "./ask.ts";
 import { openChanges, startChange } from "./change.ts";
 import { byId, make, show } from "./dom.ts";
 import { openExplain } from "./explain.ts";
-import { lookAtChanges, showChanges, showRates, spanNow, windowOf } from "./history.ts";
+import { checkChanges, showChanges, showRates, spanNow, windowOf } from "./history.ts";
 import { showClients, showEndpoints, showLegend, showPops, showWhole, showZones } from "./lists.ts";
 import { numberText, rateText } from "./words.ts";
 import { drag, isPlaced, showMap, zoom } from "./world-map.ts";
@@ -62,7 +62,7 @@ async function look(): Promise<Seen> {
     ask<StatusDocument>("/api/v1/status"),
     ask<CallerDocument>("/api/v1/caller"),
     ask<readonly PopStatus[]>("/api/v1/pops"),
-    lookAtChanges(),
+    checkChanges(),
   ]);
   const stamp = [status.startedAt, status.revision, changes.length, changes.at(-1)?.at].join(" ");
   const [policies, endpoints, zones, rates] = await Promise.all([

@@ -32,7 +32,7 @@ export function keepTable(
   rmSync(name, { force: true });
   linkSync(file, name);
   let octets = 0;
-  for (const kept of keptTables(stateFolder)) {
+  for (const kept of earlierTables(stateFolder)) {
     octets += kept.octets;
     if (octets > octetsMax) rmSync(kept.file, { force: true });
   }
@@ -40,11 +40,11 @@ export function keepTable(
 
 /** The file with the table that was in force at a time; null if it is not kept any more. */
 export function tableAt(stateFolder: string, atSecs: number): Kept | null {
-  return keptTables(stateFolder).find(({ savedAtSecs }) => savedAtSecs <= atSecs) ?? null;
+  return earlierTables(stateFolder).find(({ savedAtSecs }) => savedAtSecs <= atSecs) ?? null;
 }
 
 /** The newest first. */
-export function keptTables(stateFolder: string): readonly Kept[] {
+export function earlierTables(stateFolder: string): readonly Kept[] {
   const folder = join(stateFolder, HISTORY_FOLDER);
   let names: readonly string[];
   try {

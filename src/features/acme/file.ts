@@ -32,17 +32,17 @@ const challengeShape = z.object({
 });
 
 export type KeptRecord = z.infer<typeof recordShape>;
-export type KeptChallenge = z.infer<typeof challengeShape>;
+export type SavedChallenge = z.infer<typeof challengeShape>;
 
 /** Throws what the file system says. */
-export function writeChallenges(stateFolder: string, challenges: readonly KeptChallenge[]): void {
+export function writeChallenges(stateFolder: string, challenges: readonly SavedChallenge[]): void {
   const text = JSON.stringify({ version: 1, challenges }, null, 2);
   writePieces(join(stateFolder, FILE_NAME), [`${text}\n`]);
 }
 
 /** What was kept, and what is wrong with the file; null if nothing is. */
 export function readChallenges(stateFolder: string): {
-  readonly challenges: readonly KeptChallenge[];
+  readonly challenges: readonly SavedChallenge[];
   readonly problem: string | null;
 } {
   const file = join(stateFolder, FILE_NAME);

@@ -15,7 +15,7 @@
 
 import { reasonOf } from "../../base/reason.ts";
 import { CHALLENGE_LABEL, challengeName } from "../../control/challenge-name.ts";
-import type { ChallengeReply, ChallengeStatus, ChallengeWish } from "../../control/documents.ts";
+import type { ChallengeReply, ChallengeRequest, ChallengeStatus } from "../../control/documents.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import { Class, Type } from "../../dns/iana.ts";
 import type { ResourceRecord } from "../../dns/message.ts";
@@ -25,7 +25,7 @@ import type { ControlTransfer } from "../../reload/transfer.ts";
 import { currentRoot } from "../../table/publish.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { RRset } from "../../zone/records.ts";
-import { type KeptChallenge, type KeptRecord, readChallenges, writeChallenges } from "./file.ts";
+import { type KeptRecord, readChallenges, type SavedChallenge, writeChallenges } from "./file.ts";
 import { type ChallengePlace, type NoPlace, placeChallenge } from "./place.ts";
 
 /** At a time: far more than are under way when every name of a large server is renewed at once. */
@@ -38,9 +38,9 @@ const RETRY_MS = 10_000;
 export interface ChallengeService {
   list(): readonly ChallengeStatus[];
   /** Resolves when the record is served, or refused. One that is there gets the new end. */
-  add(wish: ChallengeWish): Promise<ChallengeReply>;
+  add(wish: ChallengeRequest): Promise<ChallengeReply>;
   /** Resolves when the record is gone; also if it was before. Takes the name of the certificate, too. */
-  remove(wish: Omit<ChallengeWish, "forMs">): Promise<ChallengeReply>;
+  remove(wish: Omit<ChallengeRequest, "forMs">): Promise<ChallengeReply>;
   /** Ends what is over. */
   tick(): void;
 }
@@ -56,7 +56,7 @@ export interface ChallengeServiceOptions {
 
 /** What the functions below share. */
 interface Challenges extends Pick<ChallengeServiceOptions, "transfer" | "log"> {
-  readonly challenges: Map<string, KeptChallenge>;
+  readonly challenges: Map<string, SavedChallenge>;
   readonly unixNow: () => number;
   readonly save: () => void;
   readonly placeOf: (fqdn: string) => ReturnType<typeof placeChallenge>;
@@ -84,7 +84,7 @@ export function createChallengeService(options: ChallengeServiceOptions): Challe
       const now = new Date(unixNow()).toISOString();
       const places = [fqdn, otherForm(fqdn)].map(placeOf);
       const asked = places.map((one) => ("refusal" in one ? one : challengeOf(one, value, now)));
-      const isKept = (one: KeptChallenge | NoPlace): boolean =>
+      const isKept = (one: SavedChallenge | NoPlace): boolean =>
         "value" in one && challenges.has(keyOf(one));
       const one = asked.find(isKept) ?? asked[0]!;
       if ("refusal" in one) return one;
@@ -93,7 +93,7 @@ export function createChallengeService(options: ChallengeServiceOptions): Challe
     },
     tick() {
       if (challenges.size === 0 || performance.now() < triedAt + RETRY_MS) return;
-      const isOver = ({ until }: KeptChallenge): boolean => Date.parse(until) <= unixNow();
+      const isOver = ({ until }: SavedChallenge): boolean => Date.parse(until) <= unixNow();
       const over = [...challenges].filter(([, one]) => isOver(one));
       if (over.length === 0) return;
       triedAt = performance.now();
@@ -122,7 +122,7 @@ function otherForm(fqdn: string): string {
 
 async function addChallenge(
   { challenges, placeOf, save, transfer, unixNow }: Challenges,
-  { fqdn, value, forMs, by }: ChallengeWish,
+  { fqdn, value, forMs, by }: ChallengeRequest,
 ): Promise<ChallengeReply> {
   // Others had their turn since it was looked up.
   const place = placeOf(fqdn);
@@ -180,19 +180,19 @@ async function endChallenge(
   return { challenge: statusOf(challenge) };
 }
 
-const keyOf = ({ name, value }: Pick<KeptChallenge, "name" | "value">): string =>
+const keyOf = ({ name, value }: Pick<SavedChallenge, "name" | "value">): string =>
   `${name} ${value}`;
 
-function challengeOf(place: ChallengePlace, value: string, until: string): KeptChallenge {
+function challengeOf(place: ChallengePlace, value: string, until: string): SavedChallenge {
   const { zone, owner, beside } = place;
   return { name: nameToText(owner), zone, value, until, beside: beside.flatMap(kept) };
 }
 
-function statusOf({ name, zone, value, until }: KeptChallenge): ChallengeStatus {
+function statusOf({ name, zone, value, until }: SavedChallenge): ChallengeStatus {
   return { name, zone, value, until };
 }
 
-function recordOf({ name, value }: KeptChallenge): ResourceRecord {
+function recordOf({ name, value }: SavedChallenge): ResourceRecord {
   const rdata = Buffer.from([value.length, ...Buffer.from(value, "latin1")]);
   const owner = nameFromText(name)!;
   return { owner, type: Type.TXT, class: Class.IN, ttl: TTL_SECS, rdata: new Uint8Array(rdata) };
@@ -214,7 +214,7 @@ function restored({ owner, type, ttl, rdata }: KeptRecord): ResourceRecord {
 }
 
 /** A2: whether a challenge lies below the name that a record stands in for. */
-function needs({ name }: KeptChallenge, { owner }: KeptRecord): boolean {
+function needs({ name }: SavedChallenge, { owner }: KeptRecord): boolean {
   const stand = nameFromText(owner)!;
   const over = owner.startsWith("*.") ? parentName(stand)! : stand;
   return isSubdomain(nameFromText(name)!, over);

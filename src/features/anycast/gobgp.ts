@@ -11,7 +11,7 @@ const PEER_FIELDS = ["neighbor-ip", "source-id", "peer-address", "peer-id"] as c
 type Path = Partial<Record<(typeof PEER_FIELDS)[number], string>>;
 
 /** Each look starts a process for each prefix. Milliseconds. */
-const LOOK_MS = 2000;
+const POLL_MS = 2000;
 
 export function createGobgp(
   { api, prefixes, nextHopV6 }: Pick<AnycastConfig, "api" | "prefixes" | "nextHopV6">,
@@ -24,7 +24,7 @@ export function createGobgp(
     return run("gobgp", [...rib, verb, "--address-family", `ipv${family}`, text, ...nextHop]);
   };
   return {
-    lookMs: LOOK_MS,
+    lookMs: POLL_MS,
     async read() {
       const found = await Promise.all(prefixes.map((prefix) => order("--json", prefix)));
       return holdingOf(found.map((text, i) => hasOwnPath(text, prefixes[i]!.text)));

@@ -7,7 +7,7 @@
  */
 import type { RevisionFiles } from "../../revision/documents.ts";
 import { SHARED_CONFIG_NAME } from "../../revision/revision.ts";
-import type { LossWish } from "../../terminal/actions.ts";
+import type { LossRequest } from "../../terminal/actions.ts";
 import { request, type ServerContext } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
 
@@ -23,7 +23,7 @@ const SHOWN_MAX = 20;
 /** Prints the losses; false if the change must not be made. */
 export async function guardAddresses(
   context: ServerContext,
-  revisions: Pick<LossWish, "before" | "after" | "read">,
+  revisions: Pick<LossRequest, "before" | "after" | "read">,
   { keepAddresses, staged, force }: GuardOptions,
 ): Promise<boolean> {
   const { actions, terminal } = context;
@@ -49,7 +49,7 @@ function configOf(files: RevisionFiles["files"]): string | undefined {
 /** If the server does not say, all endpoints count as healthy. */
 async function presentHealth(
   context: ServerContext,
-): Promise<Pick<LossWish, "endpoints" | "forced">> {
+): Promise<Pick<LossRequest, "endpoints" | "forced">> {
   const readers = await context.actions.readers();
   const get = async (path: string): Promise<unknown> => {
     const said = await request(context, path);

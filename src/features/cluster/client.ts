@@ -14,7 +14,7 @@ import { withoutNode } from "../../config/shared.ts";
 import { parseYaml } from "../../config/yaml.ts";
 import { receiveFrames, sendFrame } from "../../net/frames.ts";
 import { CHANGE_SIZE_MAX } from "../../revision/changes.ts";
-import type { FleetQuestion, FleetReply } from "../../revision/documents.ts";
+import type { ClusterQuestion, ClusterReply } from "../../revision/documents.ts";
 import {
   CLUSTER_FAILURE_NAME,
   CLUSTER_SOCKET_NAME,
@@ -28,7 +28,7 @@ import { serverIn } from "../../threads/claim.ts";
 import { lookAhead } from "../../zone/ahead.ts";
 
 /** One question, one answer. `controlSocket` lies in the same folder. */
-export function askFleet(controlSocket: string, question: FleetQuestion): Promise<FleetReply> {
+export function askFleet(controlSocket: string, question: ClusterQuestion): Promise<ClusterReply> {
   const path = join(dirname(controlSocket), CLUSTER_SOCKET_NAME);
   return new Promise((done) => {
     const socket = connect(path);

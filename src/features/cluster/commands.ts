@@ -14,7 +14,7 @@ const force: OptionRow = { flags: "--force", doc: "Go on even if names lose addr
 const refused =
   "the configuration has an error, names would lose addresses (with --keep-addresses or --staged), somebody else has changed it meanwhile, or no majority of the servers can be reached";
 
-export const fleetVerbs = [
+export const clusterVerbs = [
   {
     name: "apply",
     summary: "bring a configuration into force on all servers of a cluster",

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Servers that follow a cluster, as text for people. */
-import type { FleetDocument } from "../../revision/documents.ts";
+import type { ClusterDocument } from "../../revision/documents.ts";
 import { progressOf } from "../../revision/progress.ts";
-import type { FollowingDocument, SubscriberDocument } from "../../revision/subscribers.ts";
+import type { FollowerDocument, FollowingDocument } from "../../revision/subscribers.ts";
 import { type Cell, cell, tableText } from "../../terminal/table.ts";
 
 /** Rows that are shown; JSON has all. */
 const SHOWN_MAX = 40;
 
 /** Those that lack something first; "" without any. */
-export function subscribersText(
-  { subscribers = [], revision }: FleetDocument,
+export function followersText(
+  { subscribers = [], revision }: ClusterDocument,
   colour: boolean,
   timeText: (iso: string) => string,
 ): string {
   if (subscribers.length === 0) return "";
-  const isWell = (one: SubscriberDocument): boolean =>
+  const isWell = (one: FollowerDocument): boolean =>
     one.revision === revision && one.reasons.length === 0 && (one.differs ?? []).length === 0;
   const sorted = subscribers.toSorted((a, b) => Number(isWell(a)) - Number(isWell(b)));
   const rows = sorted

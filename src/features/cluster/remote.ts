@@ -8,8 +8,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { PART_MAX } from "../../revision/changes.ts";
 import {
   type ChangeResult,
-  type FleetQuestion,
-  type FleetReply,
+  type ClusterQuestion,
+  type ClusterReply,
   type HistoryRow,
   type RevisionDocument,
   type RevisionFiles,
@@ -34,11 +34,11 @@ type Ask = (
 const AGAIN_MS = 1000;
 const TRIES = 10;
 
-export async function askFleetRemote(
+export async function askClusterRemote(
   server: RemoteServer,
-  question: FleetQuestion,
+  question: ClusterQuestion,
   readers: Readers,
-): Promise<FleetReply> {
+): Promise<ClusterReply> {
   const user = "author" in question ? question.author : "";
   const ask: Ask = async (method, path, body, headers) => {
     for (let left = TRIES; ; left -= 1) {
@@ -57,14 +57,14 @@ export async function askFleetRemote(
 
 /** What ends a question that takes several requests. */
 class Refused extends Error {
-  readonly reply: FleetReply;
-  constructor(reply: FleetReply) {
+  readonly reply: ClusterReply;
+  constructor(reply: ClusterReply) {
     super();
     this.reply = reply;
   }
 }
 
-async function answer(ask: Ask, question: FleetQuestion, readers: Readers): Promise<unknown> {
+async function answer(ask: Ask, question: ClusterQuestion, readers: Readers): Promise<unknown> {
   switch (question.kind) {
     case "fleet":
       return read(await ask("GET", "/api/v1/fleet"), readers.fleet);
@@ -155,7 +155,7 @@ async function sendFile(ask: Ask, octets: Uint8Array): Promise<void> {
 
 async function change(
   ask: Ask,
-  { base, author, reason, files, staged }: Extract<FleetQuestion, { readonly kind: "change" }>,
+  { base, author, reason, files, staged }: Extract<ClusterQuestion, { readonly kind: "change" }>,
   readers: Readers,
 ): Promise<ChangeResult> {
   const rows = files.map(([path, digest]) => ({ path, digest }));

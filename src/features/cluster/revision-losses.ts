@@ -31,11 +31,11 @@ import { decodeState } from "../../resource/decode.ts";
 import { applyPeriods } from "../../resource/periods.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
 import { isInside, SHARED_CONFIG_NAME } from "../../revision/revision.ts";
-import type { LossWish, Refusal } from "../../terminal/actions.ts";
+import type { LossRequest, Refusal } from "../../terminal/actions.ts";
 import { lookAhead } from "../../zone/ahead.ts";
 import { findRRset } from "../../zone/owner-index.ts";
 
-export async function revisionLosses(wish: LossWish): Promise<readonly AddressLoss[] | Refusal> {
+export async function revisionLosses(wish: LossRequest): Promise<readonly AddressLoss[] | Refusal> {
   const scratch = createScratch();
   try {
     const old = await openRevision(wish.before, wish.read, scratch, "before");
@@ -82,8 +82,8 @@ interface OpenRevision {
 
 /** Null if it has errors. `name` is its folder in `scratch`. */
 async function openRevision(
-  files: LossWish["before"],
-  read: LossWish["read"],
+  files: LossRequest["before"],
+  read: LossRequest["read"],
   scratch: ReturnType<typeof createScratch>,
   name: string,
 ): Promise<OpenRevision | null> {

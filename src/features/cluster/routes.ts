@@ -15,12 +15,12 @@ import { idField } from "../../resource/fields.ts";
 import { CHANGE_SIZE_MAX } from "../../revision/changes.ts";
 import type {
   ChangeResult,
+  ClusterAnswers,
+  ClusterQuestion,
+  ClusterReply,
   FilePart,
-  FleetAnswers,
-  FleetQuestion,
-  FleetReply,
   HistoryRow,
-  MoveWish,
+  MoveRequest,
   RevisionDocument,
   RevisionFiles,
 } from "../../revision/documents.ts";
@@ -144,7 +144,7 @@ const stagedRoutes: readonly RouteRow[] = [
   }),
 ];
 
-export const fleetRoutes: readonly RouteRow[] = [
+export const clusterRoutes: readonly RouteRow[] = [
   route({
     id: "getFleet",
     method: "GET",
@@ -279,14 +279,14 @@ export const fleetRoutes: readonly RouteRow[] = [
 ];
 
 /** What the cluster says, as a reply; `status` of what it refuses. */
-async function answer<K extends FleetQuestion["kind"]>(
+async function answer<K extends ClusterQuestion["kind"]>(
   view: ControlView,
-  question: Extract<FleetQuestion, { readonly kind: K }>,
-  reply: (value: FleetAnswers[K]) => Reply,
+  question: Extract<ClusterQuestion, { readonly kind: K }>,
+  reply: (value: ClusterAnswers[K]) => Reply,
   status = 503,
 ): Promise<Reply> {
-  const said: FleetReply = await view.fleet(question);
-  if (said.kind === "answer") return reply(said.value as FleetAnswers[K]);
+  const said: ClusterReply = await view.fleet(question);
+  if (said.kind === "answer") return reply(said.value as ClusterAnswers[K]);
   return problemReply(said.kind === "refused" ? status : 404, `${said.detail}.`);
 }
 
@@ -309,7 +309,7 @@ function changeServer(
   return answer(view, { kind: "server", name, ...wish }, doneReply, 422);
 }
 
-function moveRollout(view: ControlView, caller: string, wish: MoveWish): Promise<Reply> {
+function moveRollout(view: ControlView, caller: string, wish: MoveRequest): Promise<Reply> {
   const author = authorOf(wish.author, caller);
   return answer(view, { kind: "move", ...wish, author }, jsonReply, 422);
 }

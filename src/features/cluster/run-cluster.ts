@@ -5,13 +5,13 @@
  */
 import { unreachable } from "../../base/assert.ts";
 import { parseDuration } from "../../control/forced-order.ts";
-import type { MoveWish, RolloutDocument, StagesWish } from "../../revision/documents.ts";
+import type { MoveRequest, RolloutDocument, StagesRequest } from "../../revision/documents.ts";
 import { jsonText } from "../../terminal/context.ts";
 import type { ServerContext } from "../../terminal/request.ts";
 import { isColoured } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import { parseStages } from "../../terminal/words.ts";
-import type { fleetVerbs } from "./commands.ts";
+import type { clusterVerbs } from "./commands.ts";
 import { rolloutText } from "./rollout-text.ts";
 import {
   ask,
@@ -27,7 +27,7 @@ import {
   watchStage,
 } from "./run.ts";
 
-export type FleetVerbName = (typeof fleetVerbs)[number]["name"];
+export type ClusterVerbName = (typeof clusterVerbs)[number]["name"];
 
 export interface ClusterOptions extends ChangeOptions {
   readonly staged?: true;
@@ -39,7 +39,7 @@ export interface ClusterOptions extends ChangeOptions {
 
 /** All but `apply`, which reads a configuration first. */
 export function runOnCluster(
-  name: Exclude<FleetVerbName, "apply">,
+  name: Exclude<ClusterVerbName, "apply">,
   server: ServerContext,
   args: readonly (string | undefined)[],
   options: ClusterOptions,
@@ -77,12 +77,12 @@ export function runOnCluster(
 }
 
 /** How a change is to be rolled out; undefined: all clients get it at once. */
-export function stagesWish({
+export function stagesRequest({
   staged,
   stages,
   stageTime,
   force,
-}: ClusterOptions): StagesWish | undefined | { readonly misuse: string } {
+}: ClusterOptions): StagesRequest | undefined | { readonly misuse: string } {
   if (staged === undefined) {
     const isUseless = (stages ?? stageTime) !== undefined;
     return isUseless ? { misuse: "--stages and --stage-time need --staged" } : undefined;
@@ -106,7 +106,7 @@ function runRollout(context: ServerContext): Promise<number> {
 /** Gives the revision to so many percent of the clients; null: the next stage. 0 withdraws it. */
 function runRolloutMove(
   context: ServerContext,
-  { percent, ...seen }: Pick<MoveWish, "percent" | "after">,
+  { percent, ...seen }: Pick<MoveRequest, "percent" | "after">,
   reason = "",
 ): Promise<number> {
   return endWith(async () => {

@@ -8,12 +8,12 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { hasError } from "../../base/faults.ts";
 import type {
-  FleetAnswers,
-  FleetDocument,
-  FleetQuestion,
+  ClusterAnswers,
+  ClusterDocument,
+  ClusterQuestion,
   RevisionFiles,
   RolloutDocument,
-  StagesWish,
+  StagesRequest,
 } from "../../revision/documents.ts";
 import { conditionOf, progressOf } from "../../revision/progress.ts";
 import type { FileDigest } from "../../revision/revision.ts";
@@ -25,10 +25,10 @@ import { printable } from "../../terminal/table.ts";
 import { isColoured } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import { type GuardOptions, guardAddresses } from "./address-guard.ts";
-import { askFleetRemote } from "./remote.ts";
+import { askClusterRemote } from "./remote.ts";
 import { NOT_STAGED, rolloutText } from "./rollout-text.ts";
 import { differenceLines, inForceLines, obstacleLines } from "./served-text.ts";
-import { diffText, fleetText, historyText } from "./text.ts";
+import { clusterText, diffText, historyText } from "./text.ts";
 
 export interface ChangeOptions extends GuardOptions {
   readonly yes?: true;
@@ -49,7 +49,7 @@ class Ended extends Error {
 const WATCH_MS = 30_000;
 /** The same where the end of the wait is a failure: large zones and servers that start take their time. */
 const SERVED_MS = 120_000;
-const LOOK_MS = 200;
+const POLL_MS = 200;
 /** A difference that lasts so long is not that of a change on its way. Milliseconds. */
 const SETTLE_MS = 4000;
 /** A running server that was added is connected by then. */
@@ -62,7 +62,7 @@ export function runApply(
   context: ServerContext,
   config: string,
   options: ChangeOptions,
-  staged?: StagesWish,
+  staged?: StagesRequest,
 ): Promise<number> {
   return endWith(async () => {
     const { actions, terminal } = context;
@@ -109,8 +109,8 @@ export function runHistory(context: ServerContext): Promise<number> {
 
 export function runFleet(context: ServerContext): Promise<number> {
   return endWith(async () => {
-    const fleet = await fleetWhen(context, SETTLE_MS, (one) => conditionOf(one) !== "unsettled");
-    show(context, fleet, fleetText);
+    const fleet = await clusterWhen(context, SETTLE_MS, (one) => conditionOf(one) !== "unsettled");
+    show(context, fleet, clusterText);
     return conditionOf(fleet) === "sound" ? exitCodes.GOOD : exitCodes.NEGATIVE;
   });
 }
@@ -137,7 +137,7 @@ export function runFleetServer(
       // Nobody knows when it is started.
       const waitMs = role === "unreachable" && !removed ? CONNECT_MS : WATCH_MS;
       if (!isDone && Date.now() < since + waitMs) {
-        await pause(LOOK_MS);
+        await pause(POLL_MS);
         continue;
       }
       const lacks = !removed && isMember && progress !== "serves";
@@ -192,7 +192,7 @@ interface Proposal {
   readonly files: Files;
   readonly contents: ReadonlyMap<FileDigest, Uint8Array>;
   readonly reason: string;
-  readonly staged?: StagesWish | undefined;
+  readonly staged?: StagesRequest | undefined;
   /** A rollout that has to end before. */
   readonly ends: RolloutDocument | null;
 }
@@ -265,9 +265,9 @@ async function isWanted({ terminal }: ServerContext, isStaged: boolean): Promise
  */
 export async function watch(context: ServerContext, revision: number): Promise<number> {
   const { terminal } = context;
-  const statesOf = ({ members, subscribers = [] }: FleetDocument) =>
+  const statesOf = ({ members, subscribers = [] }: ClusterDocument) =>
     new Set([...members, ...subscribers].map((one) => progressOf(one, revision)));
-  const fleet = await fleetWhen(context, SERVED_MS, (one) => !statesOf(one).has("pending"));
+  const fleet = await clusterWhen(context, SERVED_MS, (one) => !statesOf(one).has("pending"));
   if (!context.json) {
     for (const line of inForceLines(fleet, revision)) terminal.out(`${printable(line)}\n`);
   }
@@ -279,16 +279,16 @@ export async function watch(context: ServerContext, revision: number): Promise<n
 }
 
 /** The state of the cluster as soon as it `holds`, or after `waitMs`. */
-async function fleetWhen(
+async function clusterWhen(
   context: ServerContext,
   waitMs: number,
-  holds: (fleet: FleetDocument) => boolean,
-): Promise<FleetDocument> {
+  holds: (fleet: ClusterDocument) => boolean,
+): Promise<ClusterDocument> {
   const until = Date.now() + waitMs;
   for (;;) {
     const fleet = await ask(context, { kind: "fleet" });
     if (holds(fleet) || Date.now() >= until) return fleet;
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
   }
 }
 
@@ -324,7 +324,7 @@ export async function watchStage(
   for (;;) {
     const rollout = await ask(context, { kind: "rollout" });
     if (!isAwaited(rollout, revision) || Date.now() >= until) return rollout;
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
   }
 }
 
@@ -364,14 +364,14 @@ async function showChanges(
 }
 
 /** Asks the cluster; ends the verb if there is no answer. */
-export async function ask<K extends FleetQuestion["kind"]>(
+export async function ask<K extends ClusterQuestion["kind"]>(
   { actions, terminal, socketPath, remote = null }: ServerContext,
-  question: Extract<FleetQuestion, { readonly kind: K }>,
-): Promise<FleetAnswers[K]> {
+  question: Extract<ClusterQuestion, { readonly kind: K }>,
+): Promise<ClusterAnswers[K]> {
   const reply = await (remote === null
     ? actions.askFleet(socketPath, question)
-    : askFleetRemote(remote, question, await actions.readers()));
-  if (reply.kind === "answer") return reply.value as FleetAnswers[K];
+    : askClusterRemote(remote, question, await actions.readers()));
+  if (reply.kind === "answer") return reply.value as ClusterAnswers[K];
   terminal.err(`azimuth: ${printable(reply.detail)}\n`);
   throw new Ended(reply.kind === "refused" ? exitCodes.NEGATIVE : exitCodes.UNREACHABLE);
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the servers of a cluster serve, as text for people. */
-import type { FleetDocument } from "../../revision/documents.ts";
+import type { ClusterDocument } from "../../revision/documents.ts";
 import { progressOf } from "../../revision/progress.ts";
 import type { ServedPart } from "../../revision/served.ts";
 
@@ -17,7 +17,7 @@ const PARTS: Readonly<Record<ServedPart, string>> = {
 };
 
 /** One line for each part in which some servers differ. */
-export function differenceLines({ members, subscribers = [] }: FleetDocument): readonly string[] {
+export function differenceLines({ members, subscribers = [] }: ClusterDocument): readonly string[] {
   return Object.entries(PARTS).flatMap(([part, text]) => {
     const odd = [...members, ...subscribers].filter(({ differs }) =>
       differs?.some((one) => one === part),
@@ -33,7 +33,7 @@ export function localForcedLines({
   members,
   subscribers = [],
   following,
-}: FleetDocument): readonly string[] {
+}: ClusterDocument): readonly string[] {
   const servers = [...members, { name, report: following?.report }, ...subscribers];
   const lines = servers.flatMap((one) => {
     const states = (one.report?.localForced ?? []).map(
@@ -45,7 +45,7 @@ export function localForcedLines({
 }
 
 /** What needs attention without being wrong yet. */
-export function warningLines(fleet: FleetDocument): readonly string[] {
+export function warningLines(fleet: ClusterDocument): readonly string[] {
   const { name, members, subscribers = [], following } = fleet;
   const servers = [...members, ...subscribers];
   const warnings = [...servers, { name, report: following?.report }].flatMap((one) =>
@@ -63,7 +63,7 @@ export function warningLines(fleet: FleetDocument): readonly string[] {
 
 /** Where a revision is in force: the servers of the cluster by name, and a count of the others. */
 export function inForceLines(
-  { members, subscribers = [] }: FleetDocument,
+  { members, subscribers = [] }: ClusterDocument,
   revision: number,
 ): readonly string[] {
   const there = members.filter((one) => progressOf(one, revision) === "serves");
@@ -77,7 +77,7 @@ export function inForceLines(
 }
 
 /** Where a revision is not in force, and why. */
-export function obstacleLines(fleet: FleetDocument, revision: number): readonly string[] {
+export function obstacleLines(fleet: ClusterDocument, revision: number): readonly string[] {
   const linesOf = (one: Parameters<typeof progressOf>[0] & { readonly name: string }): string[] => {
     const progress = progressOf(one, revision);
     if (progress === "serves") return [];
@@ -93,7 +93,7 @@ export function obstacleLines(fleet: FleetDocument, revision: number): readonly 
   ];
 }
 
-function absenceLines({ absentSubscribers = [] }: FleetDocument): readonly string[] {
+function absenceLines({ absentSubscribers = [] }: ClusterDocument): readonly string[] {
   return firstOf(
     absentSubscribers.map(({ name, follows, revision, seenAt }) => {
       const last = `it had revision ${revision} from ${follows} at ${seenAt.slice(0, 19)}Z`;

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Documents of a cluster as text for people. */
-import type { FleetDocument, FleetMember, HistoryRow } from "../../revision/documents.ts";
+import type { ClusterDocument, ClusterMember, HistoryRow } from "../../revision/documents.ts";
 import type { DiffLine } from "../../revision/text-diff.ts";
 import { type Cell, cell, paint, type Style, tableText } from "../../terminal/table.ts";
-import { followingText, subscribersText } from "./follow-text.ts";
+import { followersText, followingText } from "./follow-text.ts";
 import { differenceLines, localForcedLines, warningLines } from "./served-text.ts";
 
-const ROLES: Readonly<Record<FleetMember["role"], Style>> = {
+const ROLES: Readonly<Record<ClusterMember["role"], Style>> = {
   leader: "good",
   follower: "good",
   member: "good",
@@ -14,7 +14,7 @@ const ROLES: Readonly<Record<FleetMember["role"], Style>> = {
   unreachable: "bad",
 };
 
-export function fleetText(fleet: FleetDocument, colour: boolean): string {
+export function clusterText(fleet: ClusterDocument, colour: boolean): string {
   const { members, revision, trouble } = fleet;
   // With an etcd the servers need no addresses of each other.
   const hasAddress = members.some(({ address }) => address !== "");
@@ -51,10 +51,10 @@ export function fleetText(fleet: FleetDocument, colour: boolean): string {
     following === undefined
       ? tableText(columns, rows, colour)
       : followingText(fleet.name, following, revision);
-  return `${table}${lines}${rolloutLine(fleet)}${subscribersText(fleet, colour, timeText)}`;
+  return `${table}${lines}${rolloutLine(fleet)}${followersText(fleet, colour, timeText)}`;
 }
 
-function rolloutLine({ rollout = null }: FleetDocument): string {
+function rolloutLine({ rollout = null }: ClusterDocument): string {
   if (rollout === null) return "";
   const { revision, percent } = rollout;
   return `Revision ${revision} is in force for ${percent} % of the clients: see \`azimuth rollout\`.\n`;

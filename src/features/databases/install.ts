@@ -21,7 +21,12 @@ import { reasonOf } from "../../base/reason.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
 import { readMmdb } from "../../mmdb/mmdb.ts";
 import { createAuthorities } from "../../net/authorities.ts";
-import { type Downloaded, type DownloadWish, download, type Version } from "../../net/download.ts";
+import {
+  type Downloaded,
+  type DownloadRequest,
+  download,
+  type Version,
+} from "../../net/download.ts";
 import { readToken } from "../../net/token-file.ts";
 import { beginZoneFile } from "../../state/zone-file.ts";
 import { FILE_SIZE_MAX } from "../../system/file.ts";
@@ -109,7 +114,7 @@ async function fetchNew(database: DatabaseConfig, last: DatabaseNote): Promise<D
   const secret = secretFile === "" ? "" : readToken(secretFile);
   if (secret instanceof Error) return { kind: "failed", reason: `secretFile: ${secret.message}` };
   const trusted = createAuthorities();
-  const wishOf = (url: string, sizeMax: number, timeoutMs: number): DownloadWish => ({
+  const wishOf = (url: string, sizeMax: number, timeoutMs: number): DownloadRequest => ({
     url: url.replaceAll("{secret}", encodeURIComponent(secret)),
     credentials: user === "" ? "" : `${user}:${secret}`,
     secureContext: () => trusted(ca),

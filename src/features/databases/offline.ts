@@ -11,8 +11,8 @@ import { defaultCountryFile } from "../../system/default-country.ts";
 import { readRegular } from "../../system/file.ts";
 import type {
   DatabaseOutcome,
+  DatabaseRequest,
   DatabaseStatus,
-  DatabaseWish,
   Refusal,
 } from "../../terminal/actions.ts";
 import { databaseStatus } from "./files.ts";
@@ -26,7 +26,7 @@ export async function listDatabases(config: string): Promise<readonly DatabaseSt
 
 export async function changeDatabase(
   config: string,
-  { action, id, file = null, force, dryRun }: DatabaseWish,
+  { action, id, file = null, force, dryRun }: DatabaseRequest,
 ): Promise<DatabaseOutcome | Refusal> {
   const found = databasesOf(config);
   if ("error" in found) return found;

@@ -4,7 +4,7 @@
  * request, so that curl is enough. The reply comes when the version is in use or refused.
  */
 import * as z from "zod";
-import type { DatabaseChange, DatabaseReply, DatabaseWish } from "../../control/databases.ts";
+import type { DatabaseChange, DatabaseReply, DatabaseRequest } from "../../control/databases.ts";
 import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
 import { list, noQuery, one, type RouteRow, route } from "../../http/route.ts";
 import type { ControlView } from "../../http/view.ts";
@@ -98,7 +98,7 @@ export const databaseRoutes: readonly RouteRow[] = [
 
 async function change(
   view: ControlView,
-  action: DatabaseWish["action"],
+  action: DatabaseRequest["action"],
   { database: id = "" }: Readonly<Record<string, string>>,
   query: Partial<Readonly<Record<"force" | "dryRun", string>>> = {},
 ): Promise<Reply> {

@@ -5,8 +5,8 @@ import { resolve } from "node:path";
 import type { DatabaseChange } from "../../control/databases.ts";
 import type {
   DatabaseOutcome,
+  DatabaseRequest,
   DatabaseStatus,
-  DatabaseWish,
   Refusal,
 } from "../../terminal/actions.ts";
 import { jsonText, tellFaults, type VerbContext } from "../../terminal/context.ts";
@@ -25,13 +25,13 @@ export async function runDatabaseList(context: VerbContext, config: string): Pro
 }
 
 /** What the words of a verb ask for; the file `-` is standard input. */
-export function databaseWish(
+export function databaseRequest(
   { terminal }: VerbContext,
-  verb: `database ${DatabaseWish["action"]}`,
+  verb: `database ${DatabaseRequest["action"]}`,
   [id, file]: readonly (string | undefined)[],
   { force = false, dryRun = false }: { readonly force?: boolean; readonly dryRun?: boolean },
-): DatabaseWish {
-  const action = verb.slice("database ".length) as DatabaseWish["action"];
+): DatabaseRequest {
+  const action = verb.slice("database ".length) as DatabaseRequest["action"];
   const isInput = file === undefined || file === "-";
   const path = isInput ? null : resolve(terminal.folder, file);
   return { action, id: id!, file: path, force, dryRun };
@@ -40,7 +40,7 @@ export function databaseWish(
 export async function runDatabaseChange(
   context: VerbContext,
   config: string,
-  wish: DatabaseWish,
+  wish: DatabaseRequest,
 ): Promise<number> {
   const outcome = await context.actions.changeDatabase(config, wish);
   if ("error" in outcome) return refuse(context, outcome);
@@ -56,7 +56,10 @@ export function listDatabasesOf(server: ServerContext): Promise<number> {
   });
 }
 
-export async function changeDatabaseOf(server: ServerContext, wish: DatabaseWish): Promise<number> {
+export async function changeDatabaseOf(
+  server: ServerContext,
+  wish: DatabaseRequest,
+): Promise<number> {
   const { id, action, force, dryRun } = wish;
   const path = `${PATH}/${encodeURIComponent(id)}`;
   const query = new URLSearchParams({ force: String(force), dryRun: String(dryRun) });
@@ -95,7 +98,7 @@ function outcomeOf({ cases, ...change }: DatabaseChange): DatabaseOutcome {
   return { ...change, report: cases.length === 0 ? null : report };
 }
 
-function tell(context: VerbContext, wish: DatabaseWish, outcome: DatabaseOutcome): number {
+function tell(context: VerbContext, wish: DatabaseRequest, outcome: DatabaseOutcome): number {
   const { terminal } = context;
   const isGood = outcome.result !== "refused" && outcome.result !== "failed";
   if (context.json) terminal.out(jsonText(outcome));
@@ -109,7 +112,7 @@ function tell(context: VerbContext, wish: DatabaseWish, outcome: DatabaseOutcome
   return isGood ? exitCodes.GOOD : exitCodes.NEGATIVE;
 }
 
-function outcomeText({ id }: DatabaseWish, { result, detail }: DatabaseOutcome): string {
+function outcomeText({ id }: DatabaseRequest, { result, detail }: DatabaseOutcome): string {
   const heads = {
     updated: "the new version is in use",
     new: "the new version would be used",
@@ -126,7 +129,7 @@ function listText(list: readonly DatabaseStatus[], colour: boolean): string {
   const columns = [
     { heading: "DATABASE" },
     { heading: "BUILT" },
-    { heading: "LAST LOOK" },
+    { heading: "LAST POLL" },
     { heading: "PREVIOUS" },
     { heading: "LAST VERSION" },
   ] as const;

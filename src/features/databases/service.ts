@@ -19,8 +19,8 @@ import type {
   DatabaseOffer,
   DatabaseOutcome,
   DatabaseReply,
+  DatabaseRequest,
   DatabaseStatus,
-  DatabaseWish,
 } from "../../control/databases.ts";
 import type { GeoMap } from "../../resource/types.ts";
 import { receiveFile } from "../../system/receive-file.ts";
@@ -44,7 +44,7 @@ const SPREAD = 0.25;
 /** From one look at the notes to the next: commands write them, too. Milliseconds. */
 const STEP_MS = 5000;
 /** What a look of the server's own is. */
-const LOOK: Pick<DatabaseWish, "force" | "dryRun"> = { force: false, dryRun: false };
+const POLL: Pick<DatabaseRequest, "force" | "dryRun"> = { force: false, dryRun: false };
 
 export interface Databases {
   configured(loaded: Pick<LastGood, "node" | "state">): void;
@@ -54,7 +54,7 @@ export interface Databases {
   list(): readonly DatabaseStatus[];
   /** Receives a new version and puts it in use, unless it is refused. */
   put(offer: DatabaseOffer): Promise<DatabaseReply>;
-  change(wish: DatabaseWish): Promise<DatabaseReply>;
+  change(wish: DatabaseRequest): Promise<DatabaseReply>;
   warnings(): readonly string[];
   families(): readonly Family[];
   close(): Promise<void>;
@@ -117,7 +117,7 @@ export function createDatabases(options: DatabasesOptions): Databases {
         const part = hashPart(`${name} ${one.id}`);
         return one.url !== "" && now() >= nextLookAt(one, notes.get(one.id)!, part);
       });
-      if (due !== undefined) void within(due.id, (one) => work.update(one, LOOK));
+      if (due !== undefined) void within(due.id, (one) => work.update(one, POLL));
     },
     list: () => wanted.map(databaseStatus),
     put: (offer) => within(offer.id, (database) => work.put(database, offer)),
@@ -166,7 +166,7 @@ function createWork({ configFile: config, entry, log, transitions, now }: Databa
   };
   return {
     isBusy: () => isBusy,
-    update: (database: DatabaseConfig, options: typeof LOOK) =>
+    update: (database: DatabaseConfig, options: typeof POLL) =>
       alone(() => run(database, { kind: "update", ...options })),
     rollback: (database: DatabaseConfig) => run(database, { kind: "rollback" }),
     put: (database: DatabaseConfig, { content, sha256, force, dryRun }: DatabaseOffer) =>

@@ -7,7 +7,7 @@ import { sameValue } from "../../base/same-value.ts";
 import type { ControlData, ControlReport } from "../../threads/messages.ts";
 import { createForcedService, type ForcedService, type ForcedServiceOptions } from "./service.ts";
 
-export interface KeptForced extends ForcedService {
+export interface SavedForced extends ForcedService {
   /** Tries once more to save, for the next process. */
   close(): void;
 }
@@ -17,7 +17,7 @@ export function openForced(
   options: ForcedServiceOptions,
   earlier: ControlData["forced"],
   post: (report: ControlReport) => void,
-): KeptForced {
+): SavedForced {
   const { core, feed } = options.loop;
   let isOpen = false;
   let hasChanged = false;

@@ -18,7 +18,7 @@
 import { reasonOf } from "../../base/reason.ts";
 import { plainId } from "../../base/staged-id.ts";
 import { resumeEndpoints, waitingOf } from "../../control/delays.ts";
-import type { ForcedReply, ForcedStatus, ForcedWish } from "../../control/documents.ts";
+import type { ForcedReply, ForcedRequest, ForcedStatus } from "../../control/documents.ts";
 import {
   configuredDrains,
   expireForced,
@@ -49,9 +49,9 @@ import { FORCED_FILE_NAME, readForced, writeForced } from "./file.ts";
 export interface ForcedService {
   /** Ends what is over, follows a clock that was set, saves what could not be saved. */
   tick(): void;
-  order(wish: ForcedWish): ForcedReply;
+  order(wish: ForcedRequest): ForcedReply;
   /** What `order` would do; nothing changes. `complete` adds states that apply afterwards too. */
-  plan(wish: ForcedWish, complete?: (states: States) => States): ForcedPlan | Refused;
+  plan(wish: ForcedRequest, complete?: (states: States) => States): ForcedPlan | Refused;
   /** D2 for a server with other states than this one; null if the change is allowed there. */
   guard(subject: string, before: States, after: States, server: string): Refused | null;
   /** Puts this list in force and on the disk; `why` is said of states that end. */
@@ -114,7 +114,7 @@ export function createForcedService(options: ForcedServiceOptions): ForcedServic
     }
   };
 
-  const kept = readKept(options, unixNow());
+  const kept = readSavedZone(options, unixNow());
   put(kept.states, null);
   const resumed = resumeForced(kept.states, unixNow());
   unsaved = kept.problem !== null || resumed.length < kept.states.length;
@@ -146,7 +146,7 @@ export function createForcedService(options: ForcedServiceOptions): ForcedServic
     return planOrder(options, wish, () => !unsaved, complete);
   };
 
-  const order = (wish: ForcedWish): ForcedReply => {
+  const order = (wish: ForcedRequest): ForcedReply => {
     if (wish.action === "resume") {
       tick();
       return orderResume(options, wish, unixNow());
@@ -168,7 +168,11 @@ function createGuard({ loop, now }: ForcedServiceOptions): ForcedService["guard"
   };
 }
 
-function orderResume(options: ForcedServiceOptions, wish: ForcedWish, unixMs: number): ForcedReply {
+function orderResume(
+  options: ForcedServiceOptions,
+  wish: ForcedRequest,
+  unixMs: number,
+): ForcedReply {
   const decided = decide(options, wish, unixMs);
   if ("refusal" in decided) return { ...decided, reasons: [] };
   return resume(options, decided.subject!, wish);
@@ -176,7 +180,7 @@ function orderResume(options: ForcedServiceOptions, wish: ForcedWish, unixMs: nu
 
 function planOrder(
   options: ForcedServiceOptions,
-  wish: ForcedWish,
+  wish: ForcedRequest,
   isSaved: () => boolean,
   complete = (states: States): States => states,
 ): ForcedPlan | Refused {
@@ -206,7 +210,7 @@ function shiftOwn(states: readonly ForcedState[], byMs: number): readonly Forced
 
 function decide(
   options: ForcedServiceOptions,
-  wish: ForcedWish,
+  wish: ForcedRequest,
   unixMs: number,
 ): ForcedDecision | ForcedRefusal {
   const { core } = options.loop;
@@ -219,7 +223,7 @@ function decide(
 /** Why an order about the server itself would have no effect; null if it has one. */
 function serverRefusal(
   { hasAnycast = false }: ForcedServiceOptions,
-  { action, leaveMs }: ForcedWish,
+  { action, leaveMs }: ForcedRequest,
 ): string | null {
   if (action === "undrain" || action === "auto") return null;
   if (!hasAnycast) return "the server has no anycast prefixes (node.anycast) to withdraw";
@@ -231,7 +235,7 @@ function serverRefusal(
 function resume(
   { loop, transitions, now, unixNow = Date.now }: ForcedServiceOptions,
   subject: ForcedSubject,
-  { author, dryRun }: ForcedWish,
+  { author, dryRun }: ForcedRequest,
 ): ForcedReply {
   const { core } = loop;
   const name = subjectText(subject);
@@ -263,7 +267,7 @@ function endpointsText(count: number): string {
 function waitingText(
   core: ControlCore,
   subject: ForcedSubject,
-  { action }: ForcedWish,
+  { action }: ForcedRequest,
 ): readonly string[] {
   const { length } = waitingOf(served(core), subject);
   if (length === 0 || (action !== "undrain" && action !== "auto")) return [];
@@ -298,7 +302,10 @@ function moveText({ policy, regions, ...move }: Preview["moves"][number]): strin
   return `policy ${policy}: clients of ${count} would move from ${place(from)} to ${place(to)}`;
 }
 
-function readKept(options: ForcedServiceOptions, unixMs: number): ReturnType<typeof readForced> {
+function readSavedZone(
+  options: ForcedServiceOptions,
+  unixMs: number,
+): ReturnType<typeof readForced> {
   const kept = readForced(options.stateFolder);
   if (kept.problem !== null) reportDamage(options, kept.problem, unixMs);
   return kept;
@@ -325,7 +332,7 @@ function warningsOn(
   states: readonly ForcedState[],
   subject: ForcedSubject | null,
   others: readonly string[],
-  wish: ForcedWish,
+  wish: ForcedRequest,
 ): readonly string[] {
   const warnings = [...others];
   if (states === core.forced) {

@@ -55,21 +55,21 @@ export const pointsOf = (history: (span: HistorySpan) => HistoryPoints["hour"]):
   week: history("week"),
 });
 
-export interface KeptHistory {
+export interface SavedHistory {
   /** Writes now and then. */
   tick(): void;
   /** Writes once more: the server ends. */
   close(): Promise<void>;
 }
 
-export interface KeptHistoryOptions {
+export interface SavedHistoryOptions {
   readonly stateFolder: string;
   readonly points: () => HistoryPoints;
   readonly transitions: () => readonly TransitionDocument[];
   readonly log: Pick<Log, "warn">;
 }
 
-export function createKeptHistory(options: KeptHistoryOptions): KeptHistory {
+export function createSavedHistory(options: SavedHistoryOptions): SavedHistory {
   const { stateFolder, points, transitions, log } = options;
   let writtenAt = performance.now();
   let writing: Promise<void> = Promise.resolve();

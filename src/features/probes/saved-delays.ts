@@ -17,14 +17,14 @@ import { DELAYS_FILE_NAME, delaysText, readDelays, writeDelays } from "./delays-
 /** From one writing to the next. Milliseconds. */
 const WRITE_MS = 1000;
 
-export interface KeptDelays {
+export interface SavedDelays {
   /** Writes what has changed. */
   tick(): void;
   /** The same, at once: the server ends. */
   close(): void;
 }
 
-export interface KeptDelaysOptions {
+export interface SavedDelaysOptions {
   readonly loop: Pick<Loop, "core" | "feed">;
   readonly stateFolder: string;
   readonly log: Log;
@@ -34,7 +34,7 @@ export interface KeptDelaysOptions {
   readonly unixNow?: () => number;
 }
 
-export function createKeptDelays(options: KeptDelaysOptions): KeptDelays {
+export function createSavedDelays(options: SavedDelaysOptions): SavedDelays {
   const { loop, stateFolder, log, now, unixNow = Date.now } = options;
   const offsetMs = (): number => unixNow() - now();
   const kept = readDelays(stateFolder, offsetMs(), now());

@@ -8,23 +8,23 @@ import { reasonOf } from "../../base/reason.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { type EarlierTarget, targetsToRemember } from "../../control/earlier.ts";
 import { HEALTH_FILE_NAME, readHealth, writeHealth } from "./health-file.ts";
-import type { KeptDelaysOptions } from "./saved-delays.ts";
-import { createKeptLearned, type KeptLearned } from "./saved-learned.ts";
+import type { SavedDelaysOptions } from "./saved-delays.ts";
+import { createSavedLearned, type SavedLearned } from "./saved-learned.ts";
 
 /** From one look to the next. Milliseconds. */
-const LOOK_MS = 1000;
+const POLL_MS = 1000;
 
-export interface KeptHealth {
+export interface SavedHealth {
   /** Of the server before this one. */
   readonly earlier: readonly EarlierTarget[];
-  readonly recall: KeptLearned["take"];
+  readonly recall: SavedLearned["take"];
   /** Writes what has changed. */
   tick(): void;
   /** The same, at once: the server ends. */
   close(): Promise<void>;
 }
 
-export function createKeptHealth(options: KeptDelaysOptions): KeptHealth {
+export function createSavedHealth(options: SavedDelaysOptions): SavedHealth {
   const { loop, stateFolder, log, now, unixNow = Date.now } = options;
   const offsetMs = (): number => unixNow() - now();
   const { targets: earlier, problem, isOther } = readHealth(stateFolder, offsetMs(), now());
@@ -34,7 +34,7 @@ export function createKeptHealth(options: KeptDelaysOptions): KeptHealth {
   let written = isOther ? null : earlier;
   let lookedAt = Number.NEGATIVE_INFINITY;
   let failed = "";
-  const learned = createKeptLearned(options);
+  const learned = createSavedLearned(options);
   const save = (): void => {
     // Before there is a configuration nothing is known, and the file stays.
     if (loop.core.tracks.size === 0) return;
@@ -55,7 +55,7 @@ export function createKeptHealth(options: KeptDelaysOptions): KeptHealth {
     earlier,
     recall: learned.take,
     tick() {
-      if (now() >= lookedAt + LOOK_MS) save();
+      if (now() >= lookedAt + POLL_MS) save();
       learned.tick();
     },
     close() {

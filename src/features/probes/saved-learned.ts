@@ -6,14 +6,14 @@
 import { reasonOf } from "../../base/reason.ts";
 import { learnedBy, type Recalled } from "../../control/learned.ts";
 import { LEARNED_FILE_NAME, readLearned, writeLearned } from "./learned-file.ts";
-import type { KeptDelaysOptions } from "./saved-delays.ts";
+import type { SavedDelaysOptions } from "./saved-delays.ts";
 
 /** From one writing to the next. Milliseconds. */
 const WRITE_MS = 5000;
 /** A large file is written less often, so that the disk gets no more than this. */
 const OCTETS_PER_MS = 50;
 
-export interface KeptLearned {
+export interface SavedLearned {
   /** Of the server before this one. It is given once, since it may be large. */
   take(): Recalled | null;
   tick(): void;
@@ -21,7 +21,7 @@ export interface KeptLearned {
   close(): Promise<void>;
 }
 
-export function createKeptLearned(options: KeptDelaysOptions): KeptLearned {
+export function createSavedLearned(options: SavedDelaysOptions): SavedLearned {
   const { loop, stateFolder, log, now, unixNow = Date.now } = options;
   let isTaken = false;
   let dueAt = now() + WRITE_MS;

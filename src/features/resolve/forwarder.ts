@@ -17,7 +17,7 @@ import { Rcode, Type } from "../../dns/iana.ts";
 import type { Message } from "../../dns/message.ts";
 import { lowerName, nameToText } from "../../dns/names.ts";
 import { type AnswerCache, type Cached, createAnswerCache } from "../../forward/cache.ts";
-import { type KeptAnswer, keepAnswer, writeAnswer } from "../../forward/reply.ts";
+import { type CachedAnswer, keepAnswer, writeAnswer } from "../../forward/reply.ts";
 import {
   COUNTER_FORWARD_ASKED,
   COUNTER_FORWARD_CACHED,
@@ -86,7 +86,7 @@ export function createForwarder(context: TransferContext, next: Handler): Handle
 
 /** Gives the answer that is kept, or that of the first upstream that has one. */
 function createSearch(cache: AnswerCache) {
-  const running = new Map<string, Promise<KeptAnswer | null>>();
+  const running = new Map<string, Promise<CachedAnswer | null>>();
   let waiting = 0;
   /** By the first upstream of their zone. */
   const waitingFor = new WeakMap<Upstream, number>();
@@ -133,7 +133,7 @@ function createSearch(cache: AnswerCache) {
   };
 }
 
-function isFailure({ rcode }: KeptAnswer): boolean {
+function isFailure({ rcode }: CachedAnswer): boolean {
   return rcode === Rcode.SERVFAIL;
 }
 

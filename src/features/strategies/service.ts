@@ -77,7 +77,7 @@ export function createStrategies(options: StrategiesOptions): Strategies {
       if (s.now() < s.lookedAt + STEP_MS) return;
       s.lookedAt = s.now();
       s.questions = null;
-      if (s.folder !== null) lookAtFolder(s, s.folder, host);
+      if (s.folder !== null) checkFolder(s, s.folder, host);
       const wanted = wantedStrategies(s.loop.core);
       for (const file of s.files.values()) runFile(file, wanted);
       forgetMissing(s, wanted);
@@ -105,7 +105,7 @@ export function createStrategies(options: StrategiesOptions): Strategies {
   };
 }
 
-function lookAtFolder(s: State, folder: string, host: StrategyHost): void {
+function checkFolder(s: State, folder: string, host: StrategyHost): void {
   const { files, stamp } = strategyFiles(folder);
   if (stamp === s.stamp) return;
   s.stamp = stamp;

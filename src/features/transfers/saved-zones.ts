@@ -11,11 +11,11 @@ import { existsSync } from "node:fs";
 import { reasonOf } from "../../base/reason.ts";
 import type { WantedZone } from "../../dataplane/transfer-link.ts";
 import {
-  type KeptZone,
-  readKept,
-  removeKept,
-  writeKept,
+  readSavedZone,
+  removeSavedZone,
+  type SavedZone,
   writePieces,
+  writeSavedZone,
 } from "../../state/zone-file.ts";
 import type { Log } from "../../telemetry/log.ts";
 
@@ -28,11 +28,11 @@ const WORK_MS_MAX = 100;
 
 type Where = Pick<WantedZone, "apex" | "file">;
 
-export interface KeptZones {
+export interface SavedZones {
   /** What is on disk; null if the timers or the text are missing. */
-  read(file: string): KeptZone | null;
+  read(file: string): SavedZone | null;
   /** Saves timers. `text` is a new version that is not on disk; null if a new version is on disk. */
-  save(zone: Where, kept: KeptZone, text?: Uint8Array | null): void;
+  save(zone: Where, kept: SavedZone, text?: Uint8Array | null): void;
   /** The text of the present version, if it is not on disk. */
   unsavedText(apex: string): Uint8Array | null;
   /** Gives up what is not saved of a zone that is no secondary any more. */
@@ -45,12 +45,12 @@ export interface KeptZones {
 
 interface Unsaved {
   readonly file: string;
-  readonly kept: KeptZone;
+  readonly kept: SavedZone;
   text: Uint8Array | null;
 }
 
 /** `onTextSaved`: the file of this zone has the version that was in memory. */
-export function createKeptZones(log: Log, onTextSaved: (apex: string) => void): KeptZones {
+export function createSavedZones(log: Log, onTextSaved: (apex: string) => void): SavedZones {
   const unsaved = new Map<string, Unsaved>();
   const forgotten = new Set<string>();
   let retryAt = 0;
@@ -64,7 +64,7 @@ export function createKeptZones(log: Log, onTextSaved: (apex: string) => void): 
         one.text = null;
         onTextSaved(apex);
       }
-      writeKept(one.file, one.kept);
+      writeSavedZone(one.file, one.kept);
       forgotten.delete(one.file);
       return null;
     } catch (error) {
@@ -76,7 +76,7 @@ export function createKeptZones(log: Log, onTextSaved: (apex: string) => void): 
 
   return {
     read(file) {
-      const kept = existsSync(file) && !forgotten.has(file) ? readKept(file) : null;
+      const kept = existsSync(file) && !forgotten.has(file) ? readSavedZone(file) : null;
       if (kept === null) return null;
       // Written by a clock that was ahead, it counts from now.
       const aheadMs = Math.max(0, kept.confirmedAt - Date.now());
@@ -93,7 +93,7 @@ export function createKeptZones(log: Log, onTextSaved: (apex: string) => void): 
     unsavedText: (apex) => unsaved.get(apex)?.text ?? null,
     drop: (apex) => void unsaved.delete(apex),
     forget(file) {
-      const reason = removeKept(file);
+      const reason = removeSavedZone(file);
       if (reason === null) return;
       forgotten.add(file);
       log.warn({ file, reason }, "the file of a former secondary zone cannot be removed");

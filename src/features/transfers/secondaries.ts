@@ -41,7 +41,7 @@ import {
 import { serialNewer, soaSerial } from "../../zone/serial.ts";
 import { createPlaces, type Places } from "./places.ts";
 import { type Primary, primariesOf } from "./primaries.ts";
-import { createKeptZones, type KeptZones } from "./saved-zones.ts";
+import { createSavedZones, type SavedZones } from "./saved-zones.ts";
 import { type TransferEnd, timesOf, transferIn } from "./transfer-in.ts";
 
 /** S3. BIND sends ten transfers at a time, to all its clients together. */
@@ -95,7 +95,7 @@ interface State {
   readonly zones: Map<string, Held>;
   /** Zones whose status the control thread does not have. */
   readonly changed: Set<string>;
-  readonly kept: KeptZones;
+  readonly kept: SavedZones;
   readonly transfers: Places;
   readonly queries: Places;
 }
@@ -111,7 +111,7 @@ export function createSecondaries(
     keyById,
     zones: new Map(),
     changed: new Set(),
-    kept: createKeptZones(context.log, (apex) => reportVersion(s, apex)),
+    kept: createSavedZones(context.log, (apex) => reportVersion(s, apex)),
     transfers: createPlaces(PLACES_PER_PRIMARY, TRANSFERS_MAX),
     queries: createPlaces(PLACES_PER_PRIMARY, QUERIES_MAX),
   };

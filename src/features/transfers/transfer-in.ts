@@ -19,7 +19,7 @@ import { CLIENT_LIMITS, fetchZone, type ZoneServer } from "../../net/zone-client
 import { servedZone, zoneRRsets } from "../../table/zone-records.ts";
 import type { TransferContext } from "../../threads/transfer/context.ts";
 import type { TransferRecord, TransferStep } from "../../transfer/receive.ts";
-import type { SecondaryNews, SoaTimes } from "../../transfer/secondary.ts";
+import type { SecondaryReport, SoaTimes } from "../../transfer/secondary.ts";
 import { diffOfSteps, patchRRsets } from "../../transfer/steps.ts";
 import { viewForSteps } from "../../transfer/zone-view.ts";
 import { lineOfReceived, masterFile } from "../../zone/master.ts";
@@ -38,7 +38,7 @@ export interface IncomingTransfer {
 }
 
 /** `text` is that of a received version which is not in the zone's file. */
-export type TransferEnd = SecondaryNews & { readonly text?: Uint8Array };
+export type TransferEnd = SecondaryReport & { readonly text?: Uint8Array };
 
 /** Never rejects. */
 export async function transferIn(

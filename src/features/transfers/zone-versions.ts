@@ -105,7 +105,7 @@ export function createZoneVersions(
     if (seen !== header.serial) onSerial(apex, header.serial);
   };
 
-  const lookAtChanged = (before: number, now: number): void => {
+  const checkChanged = (before: number, now: number): void => {
     for (const name of changedZones(memory.table, before, now)) {
       const apex = nameToText(name);
       const kept = zones.get(apex);
@@ -113,7 +113,7 @@ export function createZoneVersions(
     }
   };
 
-  const lookAtNew = (root: number, among: readonly WantedZone[]): void => {
+  const checkNew = (root: number, among: readonly WantedZone[]): void => {
     for (const { apex } of among) {
       const kept = zones.get(apex);
       if (kept?.serial === null) look(apex, kept, 0, root);
@@ -129,11 +129,11 @@ export function createZoneVersions(
       for (const zone of put) take(zones, zone, () => journalFor(context, folder, zone.apex));
       if (isWhole) sweepJournals(folder, put.filter(keepsJournal).map(apexOf));
       // New zones are seen for the first time: with the root in force, as at the start.
-      if (zones.size > 0) watch.read((root) => lookAtNew(root, put));
+      if (zones.size > 0) watch.read((root) => checkNew(root, put));
     },
     published() {
       if (zones.size === 0) watch.release();
-      else watch.advance(lookAtChanged);
+      else watch.advance(checkChanged);
     },
     serialOf: (apex) => zones.get(apex)?.serial ?? null,
     journalOf: (apex) => zones.get(apex)?.journal ?? null,

@@ -13,7 +13,7 @@ import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 
 const PATH = "/api/v1/upgrade";
-const LOOK_MS = 100;
+const POLL_MS = 100;
 /** The old server needs this time beside that of the new one: it saves its table. Milliseconds. */
 const SPARE_MS = 60_000;
 
@@ -64,7 +64,7 @@ async function outcomeOf(
 ): Promise<UpgradeStatus | number> {
   const deadline = performance.now() + waitMs;
   for (;;) {
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
     const said = await request(context, PATH);
     if (said.kind === "document") {
       const status = (await context.actions.readers()).upgrade(said.document);

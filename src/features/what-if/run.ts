@@ -5,7 +5,7 @@ import type {
   TestReport,
   WhatIfCase,
   WhatIfReport,
-  WhatIfWish,
+  WhatIfRequest,
 } from "../../terminal/actions.ts";
 import { jsonText, tellFaults, type VerbContext } from "../../terminal/context.ts";
 import { type Cell, cell, paint, printable, tableText } from "../../terminal/table.ts";
@@ -18,7 +18,7 @@ const REGIONS_MAX = 4;
 
 export async function runWhatIf(
   context: VerbContext,
-  wish: WhatIfWish,
+  wish: WhatIfRequest,
   movedMax: number | null,
 ): Promise<number> {
   const { actions, terminal } = context;

@@ -20,7 +20,7 @@ import type {
   WhatIfCase,
   WhatIfMove,
   WhatIfReport,
-  WhatIfWish,
+  WhatIfRequest,
 } from "../../terminal/actions.ts";
 import { asksSite } from "./expectations.ts";
 import { fullness, loadsOf } from "./fullness.ts";
@@ -36,7 +36,7 @@ const MOVES_MAX = 20;
 /** In the place of a policy where a name is not steered. */
 const NO_POLICY = "(none)";
 
-export async function whatIf(wish: WhatIfWish): Promise<WhatIfReport | Refusal> {
+export async function whatIf(wish: WhatIfRequest): Promise<WhatIfReport | Refusal> {
   const at = wish.atMs ?? undefined;
   const { databases } = wish;
   const before = tryConfig(wish.before, at, true, databases && new Map());

@@ -20,8 +20,8 @@ import { diffZones } from "../../zone/diff.ts";
 import { diffLines } from "../../zone/master.ts";
 import { scanZone } from "../../zone/scan.ts";
 
-type CheckWish = Parameters<Actions["checkZone"]>[0];
-type DiffWish = Parameters<Actions["diffZone"]>[0];
+type CheckRequest = Parameters<Actions["checkZone"]>[0];
+type DiffRequest = Parameters<Actions["diffZone"]>[0];
 
 /** A server without `limits.tableMiB` has as much. */
 const TABLE_OCTETS = 1024 * 2 ** 20;
@@ -50,7 +50,7 @@ export async function withText<T>(
 }
 
 /** `azimuth zone check`; `text` is where the text of the file lies, if not in it. */
-export function checkZoneFile(wish: CheckWish, text?: string): ZoneReport | Refusal {
+export function checkZoneFile(wish: CheckRequest, text?: string): ZoneReport | Refusal {
   const apex = canonical(wish.apex);
   const { file, strict } = wish;
   const steered = wish.config === null ? [] : steeredBy(wish.config, apex);
@@ -76,7 +76,7 @@ function steeredBy(config: string, apex: string): readonly SteeredName[] | Refus
 const textAt = (text: string | undefined) => (text === undefined ? {} : { text });
 
 /** `azimuth zone diff`; `text` as above. */
-export function diffZoneFile(wish: DiffWish, text?: string): ZoneDiffReport {
+export function diffZoneFile(wish: DiffRequest, text?: string): ZoneDiffReport {
   const { file, served, steered } = wish;
   const apex = canonical(wish.apex);
   const { zone, faults } = readZone({ apex, file, ...textAt(text), steered });

@@ -5,7 +5,7 @@
  */
 import type { IncomingMessage } from "node:http";
 import type { LoadQuery, ProbeTarget } from "../../health/types.ts";
-import { type KeptProtocol, startKeptProbes } from "../kept.ts";
+import { type ReusableProtocol, startKeptProbes } from "../kept.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 import { beginHttp, type HttpLine, requestHttp } from "../probe-http/run.ts";
 import { headerAgeMs, readFigures } from "./read.ts";
@@ -21,7 +21,7 @@ const ACCEPT = {
 };
 
 export function startLoadRequests(tools: ProbeTools): ProbeRunner {
-  const protocol: KeptProtocol<HttpLine> = {
+  const protocol: ReusableProtocol<HttpLine> = {
     alpn: "http/1.1",
     begin: beginHttp,
     ask: (target, line, settle, closed) => ask(tools, target, line, settle, closed),

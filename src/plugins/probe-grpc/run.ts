@@ -16,7 +16,7 @@ import { reasonOf } from "../../base/reason.ts";
 import { addressWithPort } from "../../health/targets.ts";
 import type { ProbeTarget } from "../../health/types.ts";
 import { authorityOf, type Connection } from "../connect.ts";
-import { type KeptConnection, type KeptProtocol, startKeptProbes } from "../kept.ts";
+import { type ReusableProtocol, type ReusedConnection, startKeptProbes } from "../kept.ts";
 import {
   attempt,
   NOT_THIS_PROTOCOL,
@@ -28,14 +28,14 @@ import {
 /** Octets of an answer; the message has two, and five before it. */
 const ANSWER_SIZE_MAX = 1024;
 
-interface GrpcLine extends KeptConnection {
+interface GrpcLine extends ReusedConnection {
   readonly session: ClientHttp2Session;
 }
 
 /** Loaded with the first probe, together with protobufjs. */
 let messages: typeof import("./message.ts") | undefined;
 
-const grpc: KeptProtocol<GrpcLine> = { alpn: "h2", begin, ask };
+const grpc: ReusableProtocol<GrpcLine> = { alpn: "h2", begin, ask };
 
 export function startGrpcProbes(tools: ProbeTools): ProbeRunner {
   const runner = startKeptProbes(grpc, tools);

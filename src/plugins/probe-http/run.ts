@@ -9,7 +9,7 @@
 import type { Agent, IncomingMessage } from "node:http";
 import type { ProbeTarget } from "../../health/types.ts";
 import { authorityOf, type Connection } from "../connect.ts";
-import { type KeptConnection, type KeptProtocol, startKeptProbes } from "../kept.ts";
+import { type ReusableProtocol, type ReusedConnection, startKeptProbes } from "../kept.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 
 /** Octets of a body that are read: to find a text, and to use the connection again. */
@@ -28,11 +28,11 @@ const PARSING = { maxHeaderSize: 256 * 1024, insecureHTTPParser: true } as const
  */
 const http = () => process.getBuiltinModule("node:http");
 
-export interface HttpLine extends KeptConnection {
+export interface HttpLine extends ReusedConnection {
   readonly agent: Agent;
 }
 
-const protocol: KeptProtocol<HttpLine> = { alpn: "http/1.1", begin: beginHttp, ask };
+const protocol: ReusableProtocol<HttpLine> = { alpn: "http/1.1", begin: beginHttp, ask };
 
 export function startHttpProbes(tools: ProbeTools): ProbeRunner {
   return startKeptProbes(protocol, tools);

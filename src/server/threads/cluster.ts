@@ -12,7 +12,7 @@ import { Worker } from "node:worker_threads";
 import type { NodeConfig } from "../../config/node.ts";
 import { CLUSTER_FAILURE_NAME, JOINED_FILE } from "../../revision/revision.ts";
 import type {
-  ClusterNews,
+  ClusterReport,
   ControlCommand,
   RaftCommand,
   RaftData,
@@ -24,7 +24,7 @@ export interface RaftThread {
   start(): void;
   /** The control thread takes commands now. */
   controlIsUp(): void;
-  send(news: ClusterNews): void;
+  send(news: ClusterReport): void;
 }
 
 export function createRaftThread(
@@ -35,7 +35,7 @@ export function createRaftThread(
 ): RaftThread {
   let post: SupervisedThread | null = null;
   /** The last of each kind, for a cluster thread to come. */
-  const news = new Map<ClusterNews["kind"], ClusterNews>();
+  const news = new Map<ClusterReport["kind"], ClusterReport>();
   /** The last of each kind, for a control thread to come. */
   const last = new Map<ControlCommand["kind"], ControlCommand>();
   const tell = (command: ControlCommand): void => {
@@ -99,7 +99,7 @@ function noteFailure(stateFolder: string, error: Error | null): void {
 }
 
 /** What a cluster thread to come has to hear. */
-const KEPT_NEWS: readonly ClusterNews["kind"][] = [
+const KEPT_NEWS: readonly ClusterReport["kind"][] = [
   "loaded",
   "serving",
   "vantage",

@@ -12,7 +12,7 @@ import type { NodeConfig } from "../../config/node.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { type Entries, isAlive } from "../../threads/entries.ts";
 import type {
-  ClusterNews,
+  ClusterReport,
   ControlCommand,
   ControlData,
   ControlReport,
@@ -27,7 +27,7 @@ import {
 
 /** The control thread speaks every five seconds; after this silence it hangs. Milliseconds. */
 const SILENCE_MS_MAX = 30_000;
-const LOOK_MS = 2000;
+const POLL_MS = 2000;
 
 export interface ControlThread {
   /** Says it to the control thread, if there is one at the moment. */
@@ -58,7 +58,7 @@ export interface ControlHandlers {
   /** A transfer thread is missing. */
   readonly onTransfers?: () => void;
   /** There is news for the other servers of the cluster. */
-  readonly toCluster?: (news: ClusterNews) => void;
+  readonly toCluster?: (news: ClusterReport) => void;
   readonly onUpgrade?: (order: UpgradeOrder) => void;
 }
 
@@ -103,7 +103,7 @@ export function createControlThread(
     spare: Worker | null,
   ): SupervisedThread => {
     let { node } = given;
-    const kept: KeptForNext = { lastGood: before };
+    const kept: SavedForNext = { lastGood: before };
     let isConfigured = false;
     const post = supervised.add("control", () => {
       let port = forControl;
@@ -143,7 +143,7 @@ export function createControlThread(
 
   const look = (): void => {
     // One that is not there says nothing.
-    silentMs = supervised.isHolding ? 0 : silentMs + LOOK_MS;
+    silentMs = supervised.isHolding ? 0 : silentMs + POLL_MS;
     if (silentMs <= silenceMs) return;
     silentMs = 0;
     log.error({ thread: "control", silenceMs }, "thread does not respond and is restarted");
@@ -157,7 +157,7 @@ export function createControlThread(
       control = addControl(data, lastGood, spare);
       const first = supervised.run(control);
       const api = await firstMessage(first, apiOf);
-      watchdog = setInterval(look, LOOK_MS);
+      watchdog = setInterval(look, POLL_MS);
       watchdog.unref();
       return api;
     },
@@ -170,7 +170,7 @@ export function createControlThread(
 }
 
 /** What a control thread has reported for the one after it. */
-interface KeptForNext {
+interface SavedForNext {
   lastGood: ControlData["lastGood"];
   forced?: ControlData["forced"];
 }
@@ -201,20 +201,20 @@ function startWorker(entry: URL, data: ControlData, spare: Worker | null): Worke
 function passOn(report: ControlReport, handlers: ControlHandlers): void {
   if (report.kind === "transfers") handlers.onTransfers?.();
   else if (report.kind === "takes-transfers") handlers.onTakesTransfers?.();
-  else if (isClusterNews(report)) handlers.toCluster?.(report);
+  else if (isClusterReport(report)) handlers.toCluster?.(report);
   else if (report.kind === "upgrade") handlers.onUpgrade?.(report.order);
   else if (report.kind === "alive" && report.serving) handlers.onServing();
 }
 
 /** A record, so that the compiler asks for each new kind. */
-const clusterNews: Readonly<Record<ClusterNews["kind"], true>> = {
+const clusterReports: Readonly<Record<ClusterReport["kind"], true>> = {
   serving: true,
   ...{ loaded: true, vantage: true, beliefs: true },
   ...{ "stage-loaded": true, "stage-figures": true },
 };
 
-function isClusterNews(report: ControlReport): report is ClusterNews {
-  return report.kind in clusterNews;
+function isClusterReport(report: ControlReport): report is ClusterReport {
+  return report.kind in clusterReports;
 }
 
 /** Where the API listens, if that is what the thread says. */

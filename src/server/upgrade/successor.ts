@@ -7,7 +7,7 @@ import { dirname, join, resolve } from "node:path";
 import type { Duplex } from "node:stream";
 import { getSystemErrorName } from "node:util";
 import { reasonOf } from "../../base/reason.ts";
-import type { UpgradeWish } from "../../control/documents.ts";
+import type { UpgradeRequest } from "../../control/documents.ts";
 import { loadNative } from "../../dataplane/native.ts";
 import type { OpenSocket } from "../../dataplane/threads.ts";
 import {
@@ -44,7 +44,7 @@ const ORPHAN = '"$0" "$@" &';
 /** Starts the program that is wished for, with the sockets of this one. */
 export function startSuccessor(
   configFile: string,
-  { program, node, waitMs }: UpgradeWish,
+  { program, node, waitMs }: UpgradeRequest,
   sockets: readonly OpenSocket[],
 ): Successor {
   const env: NodeJS.ProcessEnv = { ...process.env };

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { METRICS_MEDIA, routes } from "../../../src/api/routes.ts";
-import type { ForcedWish } from "../../../src/control/documents.ts";
+import type { ForcedRequest } from "../../../src/control/documents.ts";
 import type { Reply } from "../../../src/http/problem.ts";
 import { shapes } from "../../../src/http/schemas.ts";
 import type { ControlView, ExplainQuery } from "../../../src/http/view.ts";
@@ -186,7 +186,7 @@ test("a refused reload says why", async () => {
 });
 
 test("an order to force something arrives whole, with who asks for it", async () => {
-  const asked: ForcedWish[] = [];
+  const asked: ForcedRequest[] = [];
   const spy = view({
     force: (wish) => {
       asked.push(wish);

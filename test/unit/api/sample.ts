@@ -10,7 +10,7 @@ import type {
   ForcedStatus,
   ZoneStatus,
 } from "../../../src/http/view.ts";
-import type { FleetQuestion, RolloutDocument } from "../../../src/revision/documents.ts";
+import type { ClusterQuestion, RolloutDocument } from "../../../src/revision/documents.ts";
 
 export const zone: ZoneStatus = {
   zone: "example.org.",
@@ -123,7 +123,7 @@ export const rollout: RolloutDocument = {
   servers: [{ name: "ns1", percent: 5, guards: [{ guard: "load", holds: true, text: "62 %" }] }],
 };
 
-function fleetAnswer(question: FleetQuestion): unknown {
+function fleetAnswer(question: ClusterQuestion): unknown {
   const about = { name: "ns1", leader: "ns1", term: 1, trouble: "" };
   const answers = {
     fleet: { ...about, revision: 7, members: [] },
@@ -134,7 +134,7 @@ function fleetAnswer(question: FleetQuestion): unknown {
     change: { kind: "accepted", revision },
     piece: { size: 3, offset: 0, data: new TextEncoder().encode("abc") },
     ...{ server: { kind: "done" }, keep: { kind: "done" }, forced: { kind: "done" } },
-  } as const satisfies Record<FleetQuestion["kind"], unknown>;
+  } as const satisfies Record<ClusterQuestion["kind"], unknown>;
   return answers[question.kind];
 }
 

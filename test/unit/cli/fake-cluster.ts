@@ -2,9 +2,9 @@
 /** A cluster that answers the command line without servers. */
 import { hash } from "node:crypto";
 import type {
-  FleetDocument,
-  FleetQuestion,
-  FleetReply,
+  ClusterDocument,
+  ClusterQuestion,
+  ClusterReply,
   RolloutDocument,
 } from "../../../src/revision/documents.ts";
 import type { Revision } from "../../../src/revision/revision.ts";
@@ -32,12 +32,12 @@ const noRollout: RolloutDocument = {
 /** A cluster whose revisions are texts of azimuth.yaml. */
 export function clusterOf(texts: string[], next = "") {
   let rollout = noRollout;
-  const asked: FleetQuestion[] = [];
+  const asked: ClusterQuestion[] = [];
   const names = ["ns1", "ns2"];
   const kept: string[] = [];
   const files = (number: number) =>
     number === 0 ? [] : [["azimuth.yaml", hash("sha256", texts[number - 1]!)]];
-  const answer = (question: FleetQuestion): unknown => {
+  const answer = (question: ClusterQuestion): unknown => {
     switch (question.kind) {
       case "history":
         return texts.map((_, i) => revisionOf(i + 1));
@@ -80,12 +80,12 @@ export function clusterOf(texts: string[], next = "") {
       case "fleet": {
         const members = names.map((name) => member(name, texts.length));
         const about = { name: "ns1", leader: "ns1", term: 1, trouble: "" };
-        return { ...about, revision: texts.length, members } as FleetDocument;
+        return { ...about, revision: texts.length, members } as ClusterDocument;
       }
     }
   };
   const actions: Partial<Actions> = {
-    askFleet: async (_, question): Promise<FleetReply> => {
+    askFleet: async (_, question): Promise<ClusterReply> => {
       asked.push(question);
       return { kind: "answer", value: answer(question) };
     },

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { keptListFile } from "../../../src/compile/lists.ts";
+import { savedListFile } from "../../../src/compile/lists.ts";
 import { compileMap } from "../../../src/compile/map.ts";
 import { CONFIG, createFolder, desiredState } from "../../support/control.ts";
 
@@ -14,7 +14,7 @@ test("a list that is deleted, emptied or of another kind does not replace the la
   const { folder, write } = createFolder(t);
   const { maps, pops } = desiredState(folder, LISTED);
   const map = maps[0]!;
-  const kept = keptListFile(map.listFolder!, "resolvers", "world");
+  const kept = savedListFile(map.listFolder!, "resolvers", "world");
   // As after a restart: nothing is remembered but the files.
   const compile = (keeps = true) => {
     const { built, regions, faults } = compileMap({ map, pops, keeps });

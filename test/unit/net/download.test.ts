@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
-import { type DownloadWish, download } from "../../../src/net/download.ts";
+import { type DownloadRequest, download } from "../../../src/net/download.ts";
 
 async function serve(t: TestContext, listener: RequestListener): Promise<string> {
   const server = createServer(listener);
@@ -15,7 +15,7 @@ async function serve(t: TestContext, listener: RequestListener): Promise<string>
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-const get = (url: string, more: Partial<DownloadWish> = {}) =>
+const get = (url: string, more: Partial<DownloadRequest> = {}) =>
   download({
     ...{ url, credentials: "", sizeMax: 100, timeoutMs: 60_000, secureContext: () => "no https" },
     ...more,

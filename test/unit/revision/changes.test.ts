@@ -5,10 +5,10 @@ import { test } from "node:test";
 import {
   applyCommand,
   CHANGE_SIZE_MAX,
+  type ClusterState,
   type Command,
-  createFleetState,
+  createClusterState,
   currentNumber,
-  type FleetState,
   finishedIndex,
 } from "../../../src/revision/changes.ts";
 import { treeText } from "../../../src/revision/revision.ts";
@@ -36,14 +36,14 @@ function commandsFor(
 }
 
 let index = 0;
-const run = (state: FleetState, commands: readonly Command[]) =>
+const run = (state: ClusterState, commands: readonly Command[]) =>
   commands.map((command) => {
     index += 1;
     return applyCommand(state, index, command);
   });
 
 test("V2: of two changes of one revision the second is refused", () => {
-  const state = createFleetState();
+  const state = createClusterState();
   const one = run(state, commandsFor(0, { "azimuth.yaml": "zones: {}" })).at(-1);
   assert.equal(one?.kind, "accepted");
   assert.equal(one.files.size, 2);
@@ -52,7 +52,7 @@ test("V2: of two changes of one revision the second is refused", () => {
 });
 
 test("V3: a change that comes twice is made once", () => {
-  const state = createFleetState();
+  const state = createClusterState();
   const commands = commandsFor(0, { "azimuth.yaml": "zones: {}" });
   run(state, commands);
   assert.equal(run(state, commands).at(-1)?.kind, "repeated");
@@ -60,7 +60,7 @@ test("V3: a change that comes twice is made once", () => {
 });
 
 test("files of the revision before need not come again, others must be whole", () => {
-  const state = createFleetState();
+  const state = createClusterState();
   run(state, commandsFor(0, { "azimuth.yaml": "a", "zones/x": "b" }));
   const next = commandsFor(1, { "azimuth.yaml": "cc", "zones/x": "b" });
   const lacks = next.filter((one) => one.kind === "change" || one.digest !== hash("sha256", "b"));
@@ -74,7 +74,7 @@ test("files of the revision before need not come again, others must be whole", (
 });
 
 test("entries are kept until the change that they belong to is made", () => {
-  const state = createFleetState();
+  const state = createClusterState();
   const commands = commandsFor(0, { "azimuth.yaml": "a" });
   const first = index + 1;
   run(state, commands.slice(0, 2));
@@ -84,7 +84,7 @@ test("entries are kept until the change that they belong to is made", () => {
 });
 
 test("files of changes that were never made do not fill the memory", () => {
-  const state = createFleetState();
+  const state = createClusterState();
   const part = { kind: "part", at: 0, data: new Uint8Array(1) } as const;
   const size = Math.floor(CHANGE_SIZE_MAX * 0.6);
   run(state, [{ ...part, digest: "a", size }]);
@@ -95,7 +95,7 @@ test("files of changes that were never made do not fill the memory", () => {
 });
 
 test("V1: a server that starts from the saved state goes on from there", () => {
-  const [whole, later] = [createFleetState(), createFleetState()];
+  const [whole, later] = [createClusterState(), createClusterState()];
   const first = commandsFor(0, { "azimuth.yaml": "a" });
   const from = index;
   run(whole, first);
@@ -115,7 +115,7 @@ const forced = (
 };
 
 test("a subject has one forced state, and those that are over are forgotten", () => {
-  const state = createFleetState();
+  const state = createClusterState();
   run(state, [forced("pop:fra", 100, 1), forced("pop:iad", null, 2), forced("pop:fra", 200, 3)]);
   assert.deepEqual(
     state.forced.map(({ subject, state: { until } }) => `${subject} ${until}`),
@@ -133,7 +133,7 @@ test("a subject has one forced state, and those that are over are forgotten", ()
 });
 
 test("V4: what changes the state makes the sender of files begin anew", () => {
-  const state = createFleetState();
+  const state = createClusterState();
   const commands = commandsFor(0, { "azimuth.yaml": "a" });
   run(state, commands.slice(0, 2));
   const about = { address: "192.0.2.4:5301", removed: false, author: "ada", atMs: 1 };

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   applyCommand,
-  createFleetState,
+  createClusterState,
   NOTHING_SAVED,
-  type SavedFleet,
+  type SavedCluster,
   savedOf,
 } from "../../../src/revision/changes.ts";
 import { laterState, marksAfter, mergeStates } from "../../../src/revision/lineage.ts";
@@ -13,8 +13,8 @@ import { laterState, marksAfter, mergeStates } from "../../../src/revision/linea
 let atMs = 0;
 
 /** Each step is a revision `a`, a forced state `fra=down`, or its end `fra=`. */
-function after(saved: SavedFleet, ...steps: readonly string[]): SavedFleet {
-  const state = { ...createFleetState(), ...saved };
+function after(saved: SavedCluster, ...steps: readonly string[]): SavedCluster {
+  const state = { ...createClusterState(), ...saved };
   for (const step of steps) {
     atMs += 1;
     const [subject = "", status] = step.split("=");
@@ -36,9 +36,9 @@ function after(saved: SavedFleet, ...steps: readonly string[]): SavedFleet {
 }
 
 /** As an earlier version writes it. */
-const unmarked = ({ marks: _, ...saved }: SavedFleet): SavedFleet => saved;
+const unmarked = ({ marks: _, ...saved }: SavedCluster): SavedCluster => saved;
 
-function merged(own: SavedFleet, stored: SavedFleet): string {
+function merged(own: SavedCluster, stored: SavedCluster): string {
   assert.equal(laterState(own, stored), "both");
   const both = mergeStates(own, stored, { request: "merge", atMs });
   for (const one of [own, stored]) {
@@ -53,7 +53,7 @@ test("G1: of two states of one history the later one counts, however far apart",
   const old = after(NOTHING_SAVED, "a");
   for (const count of [1, 500]) {
     const next = after(old, ...Array<string>(count).fill("fra=draining"));
-    for (const write of [(saved: SavedFleet) => saved, unmarked]) {
+    for (const write of [(saved: SavedCluster) => saved, unmarked]) {
       assert.equal(laterState(old, write(next)), "stored");
       assert.equal(laterState(next, write(next)), "stored");
       assert.equal(laterState(next, write(old)), "own");

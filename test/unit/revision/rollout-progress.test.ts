@@ -11,7 +11,7 @@ import {
 } from "../../../src/revision/rollout-progress.ts";
 
 const STAGE_MS = 600_000;
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 const revision: RolledOut = {
   ...{ number: 7, atMs: 0, author: "ada", reason: "", request: "", tree: "" },
@@ -36,8 +36,8 @@ const stageOf = (changes: Partial<StageStatus> = {}): StageStatus => {
 function follow(stages: readonly (StageStatus | null)[], ms: number, of = revision) {
   const servers = stages.map((stage, i) => ({ name: `ns${i + 1}`, stage }));
   let watch: StageWatch | null = null;
-  for (let at = 0; at <= ms; at += LOOK_MS) {
-    const decision = decideStage(of, servers, watch, LOOK_MS);
+  for (let at = 0; at <= ms; at += POLL_MS) {
+    const decision = decideStage(of, servers, watch, POLL_MS);
     if (decision.move !== null) return { ...decision.move, at };
     ({ watch } = decision);
   }
@@ -68,10 +68,10 @@ test("P3: a guard that fails for a while withdraws the revision, a single bad lo
 
   // It begins anew when the guard holds in between.
   let watch: StageWatch | null = null;
-  for (let at = 0; at < 4 * FAILING_MS; at += LOOK_MS) {
+  for (let at = 0; at < 4 * FAILING_MS; at += POLL_MS) {
     const isBad = at % (FAILING_MS / 2) !== 0;
     const stage = isBad ? bad : stageOf({ heldMs: 0 });
-    const decision = decideStage(revision, [{ name: "ns1", stage }], watch, LOOK_MS);
+    const decision = decideStage(revision, [{ name: "ns1", stage }], watch, POLL_MS);
     assert.equal(decision.move, null);
     ({ watch } = decision);
   }

@@ -4,10 +4,10 @@ import { hash } from "node:crypto";
 import { test } from "node:test";
 import {
   applyCommand,
+  type ClusterState,
   type Command,
-  createFleetState,
+  createClusterState,
   currentNumber,
-  type FleetState,
   REVISIONS_MAX,
   stagedRevision,
 } from "../../../src/revision/changes.ts";
@@ -21,7 +21,7 @@ const plan: RolloutPlan = {
 };
 
 /** Applies these entries; gives what came of the last one. */
-function run(state: FleetState, commands: readonly Command[]) {
+function run(state: ClusterState, commands: readonly Command[]) {
   let last = null;
   for (const command of commands) last = applyCommand(state, state.index + 1, command);
   return last;
@@ -44,11 +44,11 @@ function move(revision: number, step: number, percent: number, request = `${step
 }
 
 /** The text of azimuth.yaml in a list of files. */
-const isText = (tree: FleetState["tree"], text: string): boolean =>
+const isText = (tree: ClusterState["tree"], text: string): boolean =>
   tree.get("azimuth.yaml") === hash("sha256", text);
 
 test("a staged revision comes into force with its last stage", () => {
-  const state = createFleetState();
+  const state = createClusterState();
   run(state, change(0, "one"));
   assert.equal(run(state, change(1, "two", plan))?.kind, "accepted");
   assert.equal(stagedRevision(state)?.number, 2);
@@ -61,7 +61,7 @@ test("a staged revision comes into force with its last stage", () => {
 });
 
 test("O1: other changes are refused during a rollout, and possible after it was withdrawn", () => {
-  const state = createFleetState();
+  const state = createClusterState();
   run(state, [...change(0, "one"), ...change(1, "two", plan)]);
   const refused = run(state, change(1, "three"));
   assert.ok(refused?.kind === "busy" && refused.rolledOut.number === 2);
@@ -81,7 +81,7 @@ test("O1: other changes are refused during a rollout, and possible after it was 
 });
 
 test("O2: of two moves of one step the second changes nothing, and a repeated one counts once", () => {
-  const state = createFleetState();
+  const state = createClusterState();
   run(state, [...change(0, "one"), ...change(1, "two", plan)]);
   assert.equal(run(state, [move(2, 1, 30, "a")])?.kind, "moved");
   assert.equal(run(state, [move(2, 1, 30, "b")])?.kind, "late");
@@ -93,7 +93,7 @@ test("O2: of two moves of one step the second changes nothing, and a repeated on
 });
 
 test("the revision in force is kept, however many were withdrawn after it", () => {
-  const state = createFleetState();
+  const state = createClusterState();
   run(state, change(0, "one"));
   for (let i = 0; i < REVISIONS_MAX + 5; i += 1) {
     run(state, change(1, `wrong ${i}`, plan));

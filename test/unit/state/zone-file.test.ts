@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { beginZoneFile, readKept, writeKept } from "../../../src/state/zone-file.ts";
+import { beginZoneFile, readSavedZone, writeSavedZone } from "../../../src/state/zone-file.ts";
 
 function folder(t: TestContext): string {
   const made = mkdtempSync(join(tmpdir(), "azimuth-zone-file-"));
@@ -45,17 +45,17 @@ test("F1: what is discarded leaves nothing behind", (t) => {
 test("F2: what is known of a zone comes back, or nothing does", (t) => {
   const root = folder(t);
   const file = join(root, "example.org.zone");
-  assert.equal(readKept(file), null);
+  assert.equal(readSavedZone(file), null);
   const times = { refreshSecs: 7200, retrySecs: 1800, expireSecs: 1_209_600 };
   const confirmedAt = 1_800_000_000_000;
   const kept = { serial: 4_294_967_295, times, confirmedAt, expiresAt: confirmedAt + 60_000 };
-  writeKept(file, kept);
-  assert.deepEqual(readKept(file), kept);
+  writeSavedZone(file, kept);
+  assert.deepEqual(readSavedZone(file), kept);
   const beside = join(root, "example.org.json");
   // As it was kept before a server could say how long it trusts its zone.
   const { expiresAt: _, ...older } = kept;
   writeFileSync(beside, JSON.stringify(older));
-  assert.equal(readKept(file)!.expiresAt, confirmedAt + 1_209_600_000);
+  assert.equal(readSavedZone(file)!.expiresAt, confirmedAt + 1_209_600_000);
   const broken = [
     "",
     "null",
@@ -69,7 +69,7 @@ test("F2: what is known of a zone comes back, or nothing does", (t) => {
   ];
   for (const text of broken) {
     writeFileSync(beside, text);
-    assert.equal(readKept(file), null, text);
+    assert.equal(readSavedZone(file), null, text);
   }
 });
 

@@ -8,7 +8,7 @@ import {
   PATIENCE_MS,
   type Secondary,
   type SecondaryEffect,
-  type SecondaryNews,
+  type SecondaryReport,
   type SoaTimes,
   stepSecondary,
 } from "../../../src/transfer/secondary.ts";
@@ -26,7 +26,7 @@ function world(primaries: number, kept: Partial<Secondary> = {}) {
     get state() {
       return state;
     },
-    say(now: number, event: SecondaryNews): string {
+    say(now: number, event: SecondaryReport): string {
       const step = stepSecondary(state, { ...event, now, chance: 0 });
       state = step.secondary;
       return step.effects.map(short).join(" ");
@@ -230,7 +230,7 @@ test("whatever came in whatever order, it ends with the newest version of its pr
       const serials = [5, 5, 5];
       const open: string[] = [];
       let now = 0;
-      const say = (news: SecondaryNews): void => {
+      const say = (news: SecondaryReport): void => {
         open.push(...(w.say(now, news).match(/\w+@\d/g) ?? []));
         assert.equal(new Set(open).size, open.length, "one query to each");
         assert.ok(open.filter((one) => one.includes("xfr")).length <= 1, "one transfer");

@@ -9,7 +9,7 @@ import { allProbeLatencies } from "../../../control/probe-latencies.ts";
 import type { ControlCore } from "../../../control/state.ts";
 import { targetList } from "../../../health/agree.ts";
 import { packLatencies, packLoads, regionsOf, statusesOf } from "../../../health/beliefs.ts";
-import type { BeliefsReport, ClusterNews } from "../../../threads/messages.ts";
+import type { BeliefsReport, ClusterReport } from "../../../threads/messages.ts";
 
 /** Loads are never still: they are reported with every so manieth tick, statuses at once. */
 const LOAD_TICKS = 4;
@@ -17,7 +17,7 @@ const LOAD_TICKS = 4;
 /** To be called with each tick. */
 export function createBeliefReporter(
   core: ControlCore,
-  post: (news: ClusterNews) => void,
+  post: (news: ClusterReport) => void,
 ): () => void {
   let last: BeliefsReport | null = null;
   let ticks = 0;

@@ -5,7 +5,7 @@
  */
 import { join } from "node:path";
 import type { NodeConfig } from "../../../config/node.ts";
-import type { ForcedReply, ForcedWish } from "../../../control/documents.ts";
+import type { ForcedReply, ForcedRequest } from "../../../control/documents.ts";
 import { type AnswerTotals, createRolloutMeter } from "../../../control/rollout-figures.ts";
 import type { ControlCore } from "../../../control/state.ts";
 import { counterBlock } from "../../../dataplane/memory.ts";
@@ -23,11 +23,11 @@ import {
   COUNTER_YXDOMAIN,
 } from "../../../layout/gen/counters.ts";
 import type { Loop } from "../../../reload/loop.ts";
-import type { FleetQuestion, FleetReply } from "../../../revision/documents.ts";
+import type { ClusterQuestion, ClusterReply } from "../../../revision/documents.ts";
 import type { Family } from "../../../telemetry/metrics.ts";
 import type { TransitionInput, TransitionRing } from "../../../telemetry/transitions.ts";
 import type {
-  ClusterNews,
+  ClusterReport,
   ControlCommand,
   RolloutMoved,
   StagedRevision,
@@ -41,8 +41,8 @@ import { createSharedForced } from "./shared-forced.ts";
 const MEASURE_MS = 5000;
 
 export interface ClusterService {
-  ask(question: FleetQuestion): Promise<FleetReply>;
-  force(wish: ForcedWish): ForcedReply | Promise<ForcedReply>;
+  ask(question: ClusterQuestion): Promise<ClusterReply>;
+  force(wish: ForcedRequest): ForcedReply | Promise<ForcedReply>;
   /** False for a command that is about something else. */
   take(command: ControlCommand): boolean;
   /** Results of probes. */
@@ -62,7 +62,7 @@ export interface ClusterServiceOptions {
   readonly transitions: Pick<TransitionRing, "record">;
   readonly forced: ForcedService;
   readonly now: () => number;
-  readonly post: (news: ClusterNews) => void;
+  readonly post: (news: ClusterReport) => void;
   /** A part of the clients is to get this revision; null: no longer. */
   readonly onStaged: (staged: StagedRevision | null) => void;
 }
@@ -78,7 +78,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
   const believe = cluster === null ? () => {} : createBeliefReporter(core, post);
   let figures: SharedArrayBuffer | null = null;
   let lastReport = "";
-  const ask = async (question: FleetQuestion): Promise<FleetReply> => {
+  const ask = async (question: ClusterQuestion): Promise<ClusterReply> => {
     if (cluster === null) return { kind: "unreachable", detail: "this server has no cluster" };
     const { askFleet } = await import("../client.ts");
     return askFleet(join(stateFolder, CONTROL_SOCKET_NAME), question);

@@ -22,7 +22,7 @@ import type { Loop } from "../../../reload/loop.ts";
 import { faultLine } from "../../../reload/unserved-text.ts";
 import type { ServerReport } from "../../../revision/served.ts";
 import { version } from "../../../system/version.ts";
-import type { ClusterNews, RevisionLoaded } from "../../../threads/messages.ts";
+import type { ClusterReport, RevisionLoaded } from "../../../threads/messages.ts";
 import type { Strategies } from "../../strategies/service.ts";
 import type { ClusterCertificates } from "./certificates.ts";
 import type { ClusterService } from "./cluster.ts";
@@ -31,7 +31,7 @@ import { createServedDigester } from "./served-digest.ts";
 /** Servers send each other their reports every second, so these must be short. */
 const REASONS_MAX = 10;
 /** A look visits all zones, and may take this part of the time at most. */
-const LOOK_SHARE_MAX = 1 / 20;
+const POLL_SHARE_MAX = 1 / 20;
 
 export interface Revisions {
   load(revision: number): Promise<void>;
@@ -45,7 +45,7 @@ export interface RevisionsParts {
   readonly cluster: Pick<ClusterService, "clockOffsetMs">;
   readonly certificates: Pick<ClusterCertificates, "warnings">;
   readonly strategies: Pick<Strategies, "versions">;
-  readonly post: (news: ClusterNews) => void;
+  readonly post: (news: ClusterReport) => void;
 }
 
 export function createRevisions(parts: RevisionsParts, reload: () => Promise<unknown>): Revisions {
@@ -95,7 +95,7 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     };
     post({ kind: "serving", report });
     if (!isCompared || digests !== null) seen = present;
-    nextLookAt = startedAt + (performance.now() - startedAt) / LOOK_SHARE_MAX;
+    nextLookAt = startedAt + (performance.now() - startedAt) / POLL_SHARE_MAX;
   };
   return {
     async load(revision) {
@@ -158,9 +158,9 @@ function linesOf(faults: readonly Fault[]): readonly string[] {
 }
 
 /** Posts news only if it differs from the last of its kind. */
-function onChange(post: (news: ClusterNews) => void) {
-  const posted = new Map<ClusterNews["kind"], ClusterNews>();
-  const postNew = (news: ClusterNews): void => {
+function onChange(post: (news: ClusterReport) => void) {
+  const posted = new Map<ClusterReport["kind"], ClusterReport>();
+  const postNew = (news: ClusterReport): void => {
     if (sameValue(posted.get(news.kind), news)) return;
     posted.set(news.kind, news);
     post(news);

@@ -18,7 +18,7 @@
  *   F7  Times in the common list are by the clock of the cluster (src/features/cluster/thread/clock.ts).
  */
 
-import type { ForcedReply, ForcedWish } from "../../../control/documents.ts";
+import type { ForcedReply, ForcedRequest } from "../../../control/documents.ts";
 import { expireForced, SERVER, shiftForced, subjectText } from "../../../control/forced.ts";
 import { parseSubject } from "../../../control/forced-order.ts";
 import type { ControlCore } from "../../../control/state.ts";
@@ -26,16 +26,16 @@ import type { ForcedState } from "../../../health/verdict.ts";
 import type { LocalForced } from "../../../revision/changes.ts";
 import type {
   AgreedForced,
-  FleetAnswers,
-  FleetDocument,
-  FleetQuestion,
-  FleetReply,
+  ClusterAnswers,
+  ClusterDocument,
+  ClusterQuestion,
+  ClusterReply,
 } from "../../../revision/documents.ts";
 import type { ForcedPlan, ForcedService } from "../../drain/service.ts";
 import { createTurns } from "../thread/news.ts";
 
 export interface SharedForcedService {
-  order(wish: ForcedWish): ForcedReply | Promise<ForcedReply>;
+  order(wish: ForcedRequest): ForcedReply | Promise<ForcedReply>;
   /** The cluster has agreed on this list. */
   agreed(list: AgreedForced): void;
   /** The clock of the cluster is so much ahead of that of this server. */
@@ -55,7 +55,7 @@ export interface SharedForcedOptions {
   readonly unixNow?: () => number;
 }
 
-type Ask = (question: FleetQuestion) => Promise<FleetReply>;
+type Ask = (question: ClusterQuestion) => Promise<ClusterReply>;
 type States = readonly ForcedState[];
 
 /** Each try fails only if another change has succeeded. */
@@ -65,7 +65,7 @@ export function createSharedForced(options: SharedForcedOptions): SharedForcedSe
   const { forced, ask, follows = [] } = options;
   const common = createCommonList(options);
   const inTurn = createTurns();
-  const orderShared = async (context: Context, wish: ForcedWish): Promise<ForcedReply> => {
+  const orderShared = async (context: Context, wish: ForcedRequest): Promise<ForcedReply> => {
     if (follows.length > 0) return orderFollowing(context, wish);
     // Without a majority each command waits for seconds, and must not wait for others too.
     const said = await context.ask({ kind: "forced-list" });
@@ -156,12 +156,12 @@ function overlay(first: States, second: States): States {
 }
 
 /** F5. */
-async function orderForAll(context: Context, wish: ForcedWish): Promise<ForcedReply> {
+async function orderForAll(context: Context, wish: ForcedRequest): Promise<ForcedReply> {
   const { core, forced, ask, common } = context;
   for (let tries = 0; tries < TRIES_MAX; tries += 1) {
     const read = await ask({ kind: "forced-list" });
     if (read.kind !== "answer") return orderAlone(context, wish, read.detail);
-    const { others, ...list } = read.value as FleetAnswers["forced-list"];
+    const { others, ...list } = read.value as ClusterAnswers["forced-list"];
     common.confirmed(list);
     const plan = forced.plan(wish);
     if ("refusal" in plan) return plan;
@@ -183,7 +183,7 @@ async function orderForAll(context: Context, wish: ForcedWish): Promise<ForcedRe
         base: list.index,
       });
       if (said.kind !== "answer") return orderAlone(context, wish, said.detail);
-      const outcome = said.value as FleetAnswers["forced"];
+      const outcome = said.value as ClusterAnswers["forced"];
       if (outcome.kind === "conflict") continue;
       common.confirmed(outcome, without(core.forced, subject));
       return withScope(plan.reply(), left.length === 0, left);
@@ -194,7 +194,7 @@ async function orderForAll(context: Context, wish: ForcedWish): Promise<ForcedRe
   return refuse("nothing was changed, because other changes of the cluster were faster: try again");
 }
 
-type Others = FleetAnswers["forced-list"]["others"];
+type Others = ClusterAnswers["forced-list"]["others"];
 
 /** F6. `state` null: that of the subject ends. */
 function refusalElsewhere(
@@ -232,19 +232,19 @@ function remainingText(others: Others, subject: string): readonly string[] {
 }
 
 /** F4. */
-async function orderFollowing(context: Context, wish: ForcedWish): Promise<ForcedReply> {
+async function orderFollowing(context: Context, wish: ForcedRequest): Promise<ForcedReply> {
   const there = context.follows!.join(" or ");
   if (!isEnd(wish)) {
     const why = `it only follows the cluster. For all servers run the command on ${there}`;
     return countsHere(context, context.forced.order(wish), why);
   }
   const said = await context.ask({ kind: "fleet" });
-  const trouble = said.kind === "answer" ? (said.value as FleetDocument).trouble : said.detail;
+  const trouble = said.kind === "answer" ? (said.value as ClusterDocument).trouble : said.detail;
   return endAlone(context, wish, trouble, `end it on ${there}`);
 }
 
 /** F1, F2. */
-function orderAlone(context: Context, wish: ForcedWish, trouble: string): ForcedReply {
+function orderAlone(context: Context, wish: ForcedRequest, trouble: string): ForcedReply {
   if (isEnd(wish))
     return endAlone(context, wish, trouble, `they cannot agree on its end: ${trouble}`);
   const why = `${trouble}. Repeat the command later for all servers`;
@@ -252,7 +252,12 @@ function orderAlone(context: Context, wish: ForcedWish, trouble: string): Forced
 }
 
 /** F2. `trouble`: why the common list may be outdated; "" if it is not. */
-function endAlone(context: Context, wish: ForcedWish, trouble: string, why: string): ForcedReply {
+function endAlone(
+  context: Context,
+  wish: ForcedRequest,
+  trouble: string,
+  why: string,
+): ForcedReply {
   const { core, forced, common, name } = context;
   // A common state returns that one of this server has hidden.
   const plan = forced.plan(wish, (states) => overlay(states, common.states()));
@@ -270,7 +275,7 @@ function endAlone(context: Context, wish: ForcedWish, trouble: string, why: stri
   return trouble === "" ? plan.reply() : countsHere(context, plan.reply(), trouble);
 }
 
-const isEnd = ({ action }: ForcedWish): boolean => action === "undrain" || action === "auto";
+const isEnd = ({ action }: ForcedRequest): boolean => action === "undrain" || action === "auto";
 
 const isMeant = (one: ForcedState, subject: string): boolean =>
   subject === "all" || subjectText(one) === subject;

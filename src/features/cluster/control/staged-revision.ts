@@ -31,7 +31,7 @@ import { STAGE_FILE } from "../../../revision/revision.ts";
 import { writePieces } from "../../../state/zone-file.ts";
 import { defaultCountryFile } from "../../../system/default-country.ts";
 import type { Log } from "../../../telemetry/log.ts";
-import type { ClusterNews, ControlData, StagedRevision } from "../../../threads/messages.ts";
+import type { ClusterReport, ControlData, StagedRevision } from "../../../threads/messages.ts";
 import { stagedLosses } from "./staged-losses.ts";
 
 interface StagedRevisionService {
@@ -51,7 +51,7 @@ interface StagedRevisionOptions {
   readonly report: (loaded: StageLoaded) => void;
 }
 
-type StageLoaded = Omit<Extract<ClusterNews, { readonly kind: "stage-loaded" }>, "kind">;
+type StageLoaded = Omit<Extract<ClusterReport, { readonly kind: "stage-loaded" }>, "kind">;
 
 /** From one look for lost addresses to the next. Milliseconds. */
 const LOSSES_MS = 5000;
@@ -66,7 +66,7 @@ export function openWithStaged(
   data: ControlData,
   catalogs: Pick<Catalogs, "extend">,
   options: Omit<ConfigurationOptions, "data" | "catalogs"> & Pick<StagedRevisionOptions, "core">,
-  post: (loaded: Extract<ClusterNews, { readonly kind: "stage-loaded" }>) => void,
+  post: (loaded: Extract<ClusterReport, { readonly kind: "stage-loaded" }>) => void,
 ): { readonly opened: Configuration; readonly onStaged: StagedRevisionService["order"] } {
   const { core, ...others } = options;
   const { configFile, node } = data;

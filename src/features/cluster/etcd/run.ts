@@ -6,11 +6,15 @@
 import { join } from "node:path";
 import type { EtcdCluster } from "../../../config/node/cluster.ts";
 import { currentNumber } from "../../../revision/changes.ts";
-import type { FleetDocument, FleetQuestion, ServerWish } from "../../../revision/documents.ts";
+import type {
+  ClusterDocument,
+  ClusterQuestion,
+  ServerOptions,
+} from "../../../revision/documents.ts";
 import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
 import { createLog } from "../../../telemetry/log.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../../threads/messages.ts";
-import { publishByEtcd, type Subscribers, subscribersForEtcd } from "../publish/publishing.ts";
+import { followersForEtcd, publishByEtcd, type Subscribers } from "../publish/publishing.ts";
 import { type ChangeService, createChangeService } from "../thread/changes.ts";
 import { createClusterClock } from "../thread/clock.ts";
 import { createFigureBoard, type Figures } from "../thread/figures.ts";
@@ -20,13 +24,13 @@ import {
   memberOf,
   rolloutOf,
   type Served,
-  type ServedNews,
+  type ServedReport,
   servedAfter,
   staysText,
   withDifferences,
 } from "../thread/fleet-status.ts";
 import { createForcedAgreement, isAboutForced } from "../thread/forced.ts";
-import { createNews, createTurns } from "../thread/news.ts";
+import { createNotifier, createTurns } from "../thread/news.ts";
 import { listenToOperators } from "../thread/operators.ts";
 import { createRolloutService } from "../thread/rollout.ts";
 import { openStore, type Store } from "../thread/store.ts";
@@ -36,7 +40,7 @@ import { type EtcdSession, openEtcdSession } from "./session.ts";
 import { createEtcdState, type EtcdState, isRemoved, removedText } from "./state.ts";
 
 /** How often the status of this server is compared with what the others have. Milliseconds. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 /** Runs until told to stop. */
 export async function runEtcd(
@@ -56,10 +60,10 @@ export async function runEtcd(
   const closeOperators = await listenToOperators(
     join(stateFolder, CLUSTER_SOCKET_NAME),
     async (question) => {
-      const asked = question as FleetQuestion;
+      const asked = question as ClusterQuestion;
       if (asked.kind === "fleet") {
-        const fleet = () => fleetOf(known());
-        return withDifferences((await publishing?.withSubscribers(fleet)) ?? fleet());
+        const fleet = () => clusterOf(known());
+        return withDifferences((await publishing?.withFollowers(fleet)) ?? fleet());
       }
       if (asked.kind === "rollout") return rollout.document(session.trouble());
       if (isAboutForced(asked)) return parts.forced.answer(asked);
@@ -77,7 +81,7 @@ export async function runEtcd(
     vantages.look();
     parts.forced.look(session.trouble() === "");
     rollout.look();
-  }, LOOK_MS);
+  }, POLL_MS);
   post({ kind: "ready", figures: board.shared });
   await new Promise<void>((resolve) => {
     onCommand((command) => {
@@ -109,7 +113,7 @@ async function assemble(
     [...session.statuses.values()].flatMap(({ subscribers }) => subscribers ?? []);
   const publishing =
     publish && (await publishByEtcd({ name, log, store, clock, others }, publish, isConnected));
-  const news = createNews(store, publishing?.announce(post) ?? post, post);
+  const news = createNotifier(store, publishing?.announce(post) ?? post, post);
   const inTurn = createTurns();
   const statuses = () => session.statuses;
   const onFull = (error: Error): void => session.fail(error);
@@ -138,7 +142,7 @@ async function assemble(
     ...{ name, client, prefix, state },
     status: () => {
       const measured = { vantage: vantages.own(), stage: rollout.own() };
-      const subscribers = publishing ? subscribersForEtcd(publishing) : null;
+      const subscribers = publishing ? followersForEtcd(publishing) : null;
       return { ...own(), id: name, isMember: true, ...measured, subscribers };
     },
     onTrouble(text) {
@@ -147,7 +151,7 @@ async function assemble(
     },
   });
   await inTurn(news.begin);
-  const onServed = (one: ServedNews): void => {
+  const onServed = (one: ServedReport): void => {
     served = servedAfter(served, one);
     if (one.kind === "loaded") void inTurn(() => news.loaded(one));
   };
@@ -186,7 +190,7 @@ function latestOf(store: Store, state: EtcdState): number {
   return currentNumber((state.diskTrouble() !== "" && state.latest()) || store.state);
 }
 
-function fleetOf({ name, store, state, session, served, startedAtMs }: Known): FleetDocument {
+function clusterOf({ name, store, state, session, served, startedAtMs }: Known): ClusterDocument {
   const revision = latestOf(store, state);
   const full = state.diskTrouble() === "" ? "" : diskText(name, state.diskTrouble());
   const reason = session.trouble() || full || (isGone(state, name) ? removedText(name) : "");
@@ -202,7 +206,7 @@ function fleetOf({ name, store, state, session, served, startedAtMs }: Known): F
 
 /** Servers add themselves, so only one that was removed can be added. */
 async function changeServer(
-  { name, removed, author }: ServerWish,
+  { name, removed, author }: ServerOptions,
   changes: ChangeService,
   { state, session }: Known,
 ): Promise<{ readonly kind: "done" }> {

@@ -2,7 +2,7 @@
 /**
  * Agreement by way of an etcd, which keeps the state of the cluster under one key:
  *
- *   PREFIX/shared/state            revisions, removed servers, forced states (SavedFleet)
+ *   PREFIX/shared/state            revisions, removed servers, forced states (SavedCluster)
  *   PREFIX/files/DIGEST/OFFSET     files of the revisions, in pieces
  *
  * A change reads the state, adds its files, and replaces the state in a transaction that compares it
@@ -22,12 +22,12 @@ import { setTimeout as pause } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
 import {
   applyCommand,
+  type ClusterState,
   type Command,
   currentNumber,
-  type FleetState,
   NOTHING_SAVED,
   type Outcome,
-  type SavedFleet,
+  type SavedCluster,
   savedOf,
 } from "../../../revision/changes.ts";
 import { laterState, marksAfter, mergeStates } from "../../../revision/lineage.ts";
@@ -58,7 +58,7 @@ export interface EtcdState extends Agreement {
   /** Takes the value that etcd has; undefined if it has none. */
   take(found: EtcdKey | undefined): Promise<void>;
   /** What etcd had last; null if it had nothing. */
-  latest(): SavedFleet | null;
+  latest(): SavedCluster | null;
   /** Why this server cannot save that; "" if it can. */
   diskTrouble(): string;
   /** Tries to save it again if that is due. To be called now and then. */
@@ -83,7 +83,7 @@ export interface EtcdStateOptions {
 
 export const stateKey = (prefix: string): string => `${prefix}/shared/state`;
 
-export function isRemoved({ servers }: Pick<SavedFleet, "servers">, name: string): boolean {
+export function isRemoved({ servers }: Pick<SavedCluster, "servers">, name: string): boolean {
   return servers.some((one) => one.name === name && one.removed);
 }
 
@@ -96,7 +96,7 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
   /** False if somebody else was faster. */
   const replace = async (
     modified: number,
-    next: FleetState,
+    next: ClusterState,
     fresh: Iterable<FileDigest>,
   ): Promise<boolean> => {
     const trees = new Set(next.revisions.map(({ tree }) => tree));
@@ -161,9 +161,9 @@ type EtcdFiles = ReturnType<typeof createEtcdFiles>;
 /** The state of this server, which follows that of etcd. */
 function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
   const { name, client, prefix, store, news, inTurn } = options;
-  let latest: SavedFleet | null = null;
+  let latest: SavedCluster | null = null;
   let announced = store.state.forced;
-  const save = async (saved: SavedFleet): Promise<void> => {
+  const save = async (saved: SavedCluster): Promise<void> => {
     latest = saved;
     // A server that was removed keeps what it has.
     if (isRemoved(saved, name)) return;
@@ -184,7 +184,7 @@ function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
   /** False if the value in etcd is another one by now. */
   const take = (found: EtcdKey | undefined): Promise<boolean> =>
     inTurn(async () => {
-      const stored = found === undefined ? NOTHING_SAVED : (decode(found.value) as SavedFleet);
+      const stored = found === undefined ? NOTHING_SAVED : (decode(found.value) as SavedCluster);
       const later = laterState(store.state, stored);
       if (later === "stored" || (later === "both" && isRemoved(stored, name))) {
         await install(stored);
@@ -195,7 +195,7 @@ function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
       return false;
     });
   return {
-    install: (saved: SavedFleet) =>
+    install: (saved: SavedCluster) =>
       inTurn(async () => {
         if (saved.index > store.state.index) await install(saved);
       }),
@@ -220,13 +220,13 @@ function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
 
 /** A full disk does not end the session with etcd, by which the server gets health and drains. */
 function keepTrying(
-  save: (saved: SavedFleet) => Promise<void>,
-  latest: () => SavedFleet | null,
+  save: (saved: SavedCluster) => Promise<void>,
+  latest: () => SavedCluster | null,
   { inTurn, log }: EtcdStateOptions,
 ) {
   let trouble = "";
   let retryAt = Number.POSITIVE_INFINITY;
-  const install = async (saved: SavedFleet): Promise<void> => {
+  const install = async (saved: SavedCluster): Promise<void> => {
     try {
       await save(saved);
       trouble = "";
@@ -254,10 +254,10 @@ function keepTrying(
 async function writeBack(
   { client, prefix, store, log }: EtcdStateOptions,
   files: EtcdFiles,
-  stored: SavedFleet,
+  stored: SavedCluster,
   modified: number,
   later: "own" | "both",
-): Promise<SavedFleet | null> {
+): Promise<SavedCluster | null> {
   const key = stateKey(prefix);
   // Mostly the value is only late: this server has taken a newer one since it was read.
   const [present] = (await client.list(key, true)).keys;
@@ -309,11 +309,11 @@ async function persist<T>(act: () => Promise<T>, longest: () => number): Promise
 
 /** What comes of these commands, without changing `state`; `next` null: it stays as it is. */
 function decided(
-  state: FleetState,
+  state: ClusterState,
   commands: readonly Command[],
   request: string,
   base = state.index,
-): { readonly outcome: Outcome; readonly next: FleetState | null } {
+): { readonly outcome: Outcome; readonly next: ClusterState | null } {
   if (base !== state.index) {
     // E2 of etcd.ts: the change in between may be this one.
     const isMade = state.marks?.some((one) => one.request === request);
@@ -371,7 +371,7 @@ function createEtcdFiles(client: EtcdClient, prefix: string, store: Store) {
   };
   return {
     /** Fetches the files that this server lacks. */
-    fetch: (saved: SavedFleet) => fetchFilesOf(saved, read, store, FILES_AT_ONCE),
+    fetch: (saved: SavedCluster) => fetchFilesOf(saved, read, store, FILES_AT_ONCE),
     /**
      * Adds the files that a change needs; `fresh` null: those of all revisions. Gives the prefixes of
      * those that no revision needs any more, if one is gone.

@@ -2,9 +2,9 @@
 /** What subscribers and the servers that they follow send each other. */
 
 import type { Beliefs } from "../../../health/beliefs.ts";
-import type { SavedFleet } from "../../../revision/changes.ts";
+import type { SavedCluster } from "../../../revision/changes.ts";
 import type { Generation } from "../../../revision/generation.ts";
-import type { SubscriberStatus } from "../../../revision/subscribers.ts";
+import type { FollowerStatus } from "../../../revision/subscribers.ts";
 
 /** The first frame of a subscriber: what it has already. */
 export interface FollowHello {
@@ -16,10 +16,10 @@ export interface FollowHello {
 }
 
 /** Subscriber → server. */
-export type SubscriberFrame =
+export type FollowerFrame =
   | FollowHello
   /** Its own status first, and then those of its own subscribers. */
-  | { readonly kind: "report"; readonly statuses: readonly SubscriberStatus[] }
+  | { readonly kind: "report"; readonly statuses: readonly FollowerStatus[] }
   | { readonly kind: "ask"; readonly id: number; readonly question: PieceQuestion };
 
 export interface PieceQuestion {
@@ -54,7 +54,7 @@ export interface Signed {
 export type Published =
   | ({ readonly kind: "table" } & StateTable)
   /** `saved` has the latest revision alone. */
-  | { readonly kind: "revision"; readonly saved: SavedFleet };
+  | { readonly kind: "revision"; readonly saved: SavedCluster };
 
 export interface StateTable {
   readonly generation: Generation;

@@ -3,7 +3,7 @@
  * Takes over a revision that a server of the cluster has signed. Its files come from whoever is
  * connected, which need not be trusted: the digest of each one is in the signed list.
  */
-import type { SavedFleet } from "../../../revision/changes.ts";
+import type { SavedCluster } from "../../../revision/changes.ts";
 import type { FileDigest } from "../../../revision/revision.ts";
 import { fetchFile } from "../raft/install.ts";
 import { digestOf } from "../thread/files.ts";
@@ -15,7 +15,7 @@ const AT_ONCE = 4;
 
 /** `given`: files that came without being asked for. Rejects if one is missing or wrong. */
 export async function installSigned(
-  saved: SavedFleet,
+  saved: SavedCluster,
   store: Store,
   given: readonly Uint8Array[],
   ask: (question: PieceQuestion) => Promise<unknown>,

@@ -36,7 +36,7 @@ export interface Kept {
   readonly own: OwnBeliefs | null;
 }
 
-export interface KeptState {
+export interface SavedState {
   /** Where the marks are, for people. */
   readonly marksFile: string;
   marks(): Marks;
@@ -56,17 +56,17 @@ const NOTHING_KEPT: Kept = { revision: null, table: null, tableMs: 0, own: null 
 const MARKS_LENGTH = 80;
 
 /** `index`: of the state of the fleet that is on disk. */
-export function openKeptState(
+export function openSavedState(
   stateFolder: string,
   index: number,
   onTrouble: (text: string) => void,
-): KeptState {
+): SavedState {
   const marksFile = join(stateFolder, "cluster/generation");
-  const keptFile = join(stateFolder, "cluster/followed");
+  const savedFile = join(stateFolder, "cluster/followed");
   let marks = readMarks(marksFile);
   // Its files were lost: the same revision is to come again, and still no older one.
   if (index < marks.index) marks = { ...marks, index: marks.index - 1 };
-  let kept = readKept(keptFile);
+  let kept = readSavedZone(savedFile);
   let isSaved = true;
   /** Only a file that was there can have been removed. */
   let hasMarks = existsSync(marksFile);
@@ -96,7 +96,7 @@ export function openKeptState(
     },
     save() {
       if (isSaved) return;
-      isSaved = write(keptFile, () => writePieces(keptFile, [encode(kept)]));
+      isSaved = write(savedFile, () => writePieces(savedFile, [encode(kept)]));
     },
   };
 }
@@ -135,7 +135,7 @@ function readMarks(file: string): Marks {
 }
 
 /** A damaged file is worth nothing: the cluster sends everything again. */
-function readKept(file: string): Kept {
+function readSavedZone(file: string): Kept {
   if (!existsSync(file)) return NOTHING_KEPT;
   try {
     const kept = { ...NOTHING_KEPT, ...(decode(readFileSync(file)) as Kept) };

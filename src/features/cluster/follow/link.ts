@@ -3,7 +3,7 @@
 import { connect, type SecureContext } from "node:tls";
 import type { NamedAddress } from "../../../config/node/cluster.ts";
 import { receiveFrames, sendFrame } from "../../../net/frames.ts";
-import type { SubscriberStatus } from "../../../revision/subscribers.ts";
+import type { FollowerStatus } from "../../../revision/subscribers.ts";
 import {
   certificateTrouble,
   FRAME_MAX,
@@ -12,13 +12,13 @@ import {
   SILENCE_MS,
   settle,
 } from "../raft/link.ts";
-import type { PieceQuestion, PublisherFrame, SubscriberFrame } from "./frames.ts";
+import type { FollowerFrame, PieceQuestion, PublisherFrame } from "./frames.ts";
 
 export interface FollowLink {
   readonly server: string;
   isOpen(): boolean;
   ask(question: PieceQuestion): Promise<unknown>;
-  report(statuses: readonly SubscriberStatus[]): void;
+  report(statuses: readonly FollowerStatus[]): void;
   close(): void;
 }
 
@@ -51,7 +51,7 @@ export function openFollowLink(
     ...{ host: address.address, port: address.port, servername: server },
     ...{ secureContext: context, minVersion: "TLSv1.3" },
   });
-  const send = (frame: SubscriberFrame): void => {
+  const send = (frame: FollowerFrame): void => {
     // What is written before would arrive ahead of the greeting.
     if (isOpen && socket.writable) sendFrame(socket, frame);
   };

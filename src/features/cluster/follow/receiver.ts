@@ -20,7 +20,7 @@ import { currentNumber } from "../../../revision/changes.ts";
 import { compareGenerations, generationText } from "../../../revision/generation.ts";
 import type { FollowedReport } from "../../../threads/messages.ts";
 import type { Published, PublisherFrame, Signed, StateTable } from "./frames.ts";
-import type { KeptState } from "./kept.ts";
+import type { SavedState } from "./kept.ts";
 
 /** Before a revision is taken over again for which the disk had no room. Milliseconds. */
 const AGAIN_MS = 10_000;
@@ -42,7 +42,7 @@ export interface Receiver {
 }
 
 export interface ReceiverOptions {
-  readonly kept: KeptState;
+  readonly kept: SavedState;
   readonly verify: (signed: Signed) => string;
   /** Takes a revision over; rejects if that fails. */
   readonly install: (news: RevisionMessage) => Promise<void>;

@@ -4,10 +4,10 @@
  * subscriber that is further behind would serve it on its way to the latest.
  */
 
-import type { SubscriberBoard } from "../publish/subscribers.ts";
-import type { KeptState } from "./kept.ts";
+import type { FollowerBoard } from "../publish/subscribers.ts";
+import type { SavedState } from "./kept.ts";
 
-export interface RelayOffer extends Pick<SubscriberBoard, "revision" | "table"> {
+export interface RelayOffer extends Pick<FollowerBoard, "revision" | "table"> {
   /** Tables that come from now on are from the cluster, and not from the disk. */
   begin(): void;
   /** The cluster cannot be reached: the revision on disk is the best there is. */
@@ -16,8 +16,8 @@ export interface RelayOffer extends Pick<SubscriberBoard, "revision" | "table"> 
 
 /** `present` gives the number of the revision on disk. */
 export function createRelayOffer(
-  board: Pick<SubscriberBoard, "revision" | "table">,
-  kept: Pick<KeptState, "kept" | "marks">,
+  board: Pick<FollowerBoard, "revision" | "table">,
+  kept: Pick<SavedState, "kept" | "marks">,
   present: () => number,
 ): RelayOffer {
   let isHeld = false;

@@ -9,11 +9,11 @@
 import { join } from "node:path";
 import type { FollowCluster } from "../../../config/node/follow.ts";
 import { currentNumber } from "../../../revision/changes.ts";
-import type { FleetDocument, FleetQuestion } from "../../../revision/documents.ts";
+import type { ClusterDocument, ClusterQuestion } from "../../../revision/documents.ts";
 import { generationText } from "../../../revision/generation.ts";
 import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
 import { NO_REPORT } from "../../../revision/served.ts";
-import type { SubscriberStatus } from "../../../revision/subscribers.ts";
+import type { FollowerStatus } from "../../../revision/subscribers.ts";
 import { createLog, type Log } from "../../../telemetry/log.ts";
 import type {
   BeliefsReport,
@@ -22,11 +22,11 @@ import type {
   RaftReport,
 } from "../../../threads/messages.ts";
 import { createVerifier, identityTrouble } from "../publish/signatures.ts";
-import { createIdentity, listenToSubscribers } from "../publish/subscriber-port.ts";
+import { createIdentity, listenToFollowers } from "../publish/subscriber-port.ts";
 import {
-  createSubscriberBoard,
-  type SubscriberBoard,
-  subscriberDocument,
+  createFollowerBoard,
+  type FollowerBoard,
+  followerDocument,
 } from "../publish/subscribers.ts";
 import type { Agreement } from "../thread/agreement.ts";
 import { announceUrgent } from "../thread/catch-up.ts";
@@ -36,17 +36,17 @@ import { createFigureBoard, type Figures } from "../thread/figures.ts";
 import {
   REFUSES,
   type Served,
-  type ServedNews,
+  type ServedReport,
   servedAfter,
   standingOf,
   staysText,
 } from "../thread/fleet-status.ts";
-import { createNews, createTurns, type News } from "../thread/news.ts";
+import { createNotifier, createTurns, type News } from "../thread/news.ts";
 import { listenToOperators } from "../thread/operators.ts";
 import { forgetRevisions, openStore, type Store, StoreDamaged } from "../thread/store.ts";
 import type { PieceQuestion } from "./frames.ts";
 import { installSigned } from "./install.ts";
-import { type KeptState, openKeptState } from "./kept.ts";
+import { openSavedState, type SavedState } from "./kept.ts";
 import { createReceiver, isOfSystem, type Receiver, type RevisionMessage } from "./receiver.ts";
 import { createRelayOffer } from "./relay-offer.ts";
 import { openSources, type Sources } from "./sources.ts";
@@ -67,12 +67,12 @@ export async function runFollow(
   const { stateFolder } = data;
   const log = createLog({ thread: "raft", level: data.logLevel });
   const store = await openFollowedStore(stateFolder, log);
-  const kept = openKeptState(stateFolder, store.state.index, (text) => log.error(text));
+  const kept = openSavedState(stateFolder, store.state.index, (text) => log.error(text));
   const figures = createFigureBoard();
   const parts = await assemble(data, store, kept, post, log);
   const closeOperators = await listenToOperators(
     join(stateFolder, CLUSTER_SOCKET_NAME),
-    createAnswers(data, store, () => fleetOf(data.name, store, kept, parts)),
+    createAnswers(data, store, () => clusterOf(data.name, store, kept, parts)),
   );
   let savedAt = performance.now();
   const look = setInterval(() => {
@@ -113,28 +113,28 @@ async function openFollowedStore(stateFolder: string, log: Log): Promise<Store> 
 interface Parts {
   readonly receiver: Receiver;
   readonly sources: Sources;
-  readonly board: SubscriberBoard;
+  readonly board: FollowerBoard;
   readonly trouble: () => string;
   readonly served: () => Served;
   /** Failures that are not believed yet. */
   readonly doubted: () => number;
   report(): void;
   onBeliefs(report: BeliefsReport): void;
-  onServed(news: ServedNews): void;
+  onServed(news: ServedReport): void;
   close(): Promise<void>;
 }
 
 async function assemble(
   { name, cluster }: Parameters<typeof runFollow>[0],
   store: Store,
-  kept: KeptState,
+  kept: SavedState,
   post: (report: RaftReport) => void,
   log: Log,
 ): Promise<Parts> {
   const { follow, relays, files } = cluster;
-  const news = createNews(store, post);
+  const news = createNotifier(store, post);
   const inTurn = createTurns();
-  const board = createSubscriberBoard(name, store, { onNews: gathered(() => report()) });
+  const board = createFollowerBoard(name, store, { onNews: gathered(() => report()) });
   const offer = createRelayOffer(board, kept, () => currentNumber(store.state));
   let trouble = "";
   let doubted = 0;
@@ -158,7 +158,7 @@ async function assemble(
   await inTurn(news.begin);
   receiver.begin();
   offer.begin();
-  const closeRelay = await listenToSubscribers(name, cluster.listen, context, board.add);
+  const closeRelay = await listenToFollowers(name, cluster.listen, context, board.add);
   const sources = openSources({
     ...{ name, relays, follow, context, onFrame: receiver.take },
     newerThanNow: receiver.newerThanNow,
@@ -194,7 +194,7 @@ async function assemble(
   };
 }
 
-function keepBeliefs(kept: KeptState, { revision, beliefs }: BeliefsReport): void {
+function keepBeliefs(kept: SavedState, { revision, beliefs }: BeliefsReport): void {
   // Before it has taken anything over, it believes nothing.
   if (revision === 0) return;
   kept.keep({ own: { revision, digest: beliefs.digest, statuses: beliefs.statuses } });
@@ -219,8 +219,8 @@ function statusOf(
   served: Served,
   { reason: refusal, revision: notTaken }: ReturnType<Receiver["refused"]>,
   doubted: number,
-  kept: KeptState,
-): SubscriberStatus {
+  kept: SavedState,
+): FollowerStatus {
   const doubts = `it doubts ${doubted} failures, and probes these endpoints itself`;
   const reasons = [
     ...served.reasons,
@@ -277,7 +277,7 @@ async function installBy(
 function createAnswers(
   { name, cluster }: Parameters<typeof runFollow>[0],
   store: Store,
-  fleet: () => FleetDocument,
+  fleet: () => ClusterDocument,
 ): (question: unknown) => Promise<unknown> {
   const servers = cluster.follow.map((one) => one.name).join(" or ");
   const refusal = `${name} only follows the cluster: run this on ${servers}`;
@@ -285,7 +285,7 @@ function createAnswers(
   const agreement: Agreement = { confirmed: refuse, submit: refuse };
   const changes = createChangeService(store, agreement, null);
   return async (question) => {
-    const asked = question as FleetQuestion;
+    const asked = question as ClusterQuestion;
     if (asked.kind === "fleet") return fleet();
     const isKept = (revision: number | null): boolean => revision === currentNumber(store.state);
     if (asked.kind === "files") return isKept(asked.revision) ? changes.answer(asked) : refuse();
@@ -295,12 +295,12 @@ function createAnswers(
   };
 }
 
-function fleetOf(
+function clusterOf(
   name: string,
   store: Store,
-  kept: KeptState,
+  kept: SavedState,
   { receiver, sources, board, trouble, doubted, served }: Parts,
-): FleetDocument {
+): ClusterDocument {
   const { generation } = kept.marks();
   const { table, tableMs } = kept.kept;
   const { count: refused, reason: refusal } = receiver.refused();
@@ -322,13 +322,13 @@ function fleetOf(
       reasons,
       report,
     },
-    subscribers: board.statuses().map(subscriberDocument),
+    subscribers: board.statuses().map(followerDocument),
   };
 }
 
 function figuresOf(
   store: Store,
-  kept: KeptState,
+  kept: SavedState,
   { receiver, sources, board, trouble, served }: Parts,
 ): Partial<Figures> {
   const { generation, index } = kept.marks();

@@ -16,7 +16,7 @@ import { createRelayCheck, type RelayCheckOptions } from "./relay-check.ts";
 const SILENT_MS = { min: 3000, max: 48_000 } as const;
 /** Before the next server is called after one has refused the connection. */
 const AGAIN_MS = { min: 100, max: 3200 } as const;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 export interface Sources {
   /** The connection in use; null if there is none at the moment. */
@@ -89,7 +89,7 @@ export function openSources(options: SourcesOptions): Sources {
     if (link === null || performance.now() - newsAt <= silentMs) return;
     if (at === order.length - 1) silentMs = Math.min(silentMs * 2, SILENT_MS.max);
     leave("it publishes nothing", 0);
-  }, LOOK_MS);
+  }, POLL_MS);
   open();
   return {
     link: () => (link?.isOpen() ? link : null),

@@ -3,7 +3,7 @@
  * Remembers subscribers, so that one that has lost its connection is named, and does not just vanish from
  * the list. Subscribers are not registered anywhere: a restart of this server forgets them.
  */
-import type { AbsentSubscriber, SubscriberStatus } from "../../../revision/subscribers.ts";
+import type { AbsentFollower, FollowerStatus } from "../../../revision/subscribers.ts";
 
 /** After that it counts as removed for good. Milliseconds. */
 const REMEMBERED_MS = 24 * 3600 * 1000;
@@ -11,17 +11,17 @@ const REMEMBERED_MAX = 10_000;
 
 export interface Absences {
   /** These are connected now, or were until a moment ago. */
-  seen(statuses: readonly SubscriberStatus[]): void;
+  seen(statuses: readonly FollowerStatus[]): void;
   /** Those that were seen, here or by `others`, and are not `present`. Sorted by name. */
   absent(
-    present: readonly SubscriberStatus[],
-    others?: readonly AbsentSubscriber[],
-  ): readonly AbsentSubscriber[];
+    present: readonly FollowerStatus[],
+    others?: readonly AbsentFollower[],
+  ): readonly AbsentFollower[];
 }
 
 export function createAbsences(): Absences {
   /** By name; the latest last. */
-  const known = new Map<string, AbsentSubscriber>();
+  const known = new Map<string, AbsentFollower>();
   return {
     seen(statuses) {
       const seenAt = new Date().toISOString();

@@ -5,9 +5,9 @@ import type { EtcdCluster } from "../../../config/node/cluster.ts";
 import { leads } from "../../../raft/raft.ts";
 import type { Raft } from "../../../raft/state.ts";
 import { currentNumber } from "../../../revision/changes.ts";
-import type { FleetDocument } from "../../../revision/documents.ts";
+import type { ClusterDocument } from "../../../revision/documents.ts";
 import { NO_REPORT } from "../../../revision/served.ts";
-import type { AbsentSubscriber, SubscriberStatus } from "../../../revision/subscribers.ts";
+import type { AbsentFollower, FollowerStatus } from "../../../revision/subscribers.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import type { RaftReport } from "../../../threads/messages.ts";
 import type { StateTable } from "../follow/frames.ts";
@@ -21,10 +21,10 @@ import {
   type StatePublisher,
   type StatePublisherOptions,
 } from "./publisher.ts";
-import { createRevisionNews } from "./revision-news.ts";
+import { createRevisionNotifier } from "./revision-news.ts";
 import { createSigner } from "./signatures.ts";
-import { createIdentity, listenToSubscribers, type ServerFiles } from "./subscriber-port.ts";
-import { createSubscriberBoard, type SubscriberBoard, subscriberDocument } from "./subscribers.ts";
+import { createIdentity, listenToFollowers, type ServerFiles } from "./subscriber-port.ts";
+import { createFollowerBoard, type FollowerBoard, followerDocument } from "./subscribers.ts";
 
 /** How long `azimuth fleet` waits for another server's list of subscribers. Milliseconds. */
 const ANSWER_MS = 1000;
@@ -37,20 +37,20 @@ const IN_FULL_MAX = 10;
 
 /** Those of one server. */
 export interface Subscribers {
-  readonly present: readonly SubscriberStatus[];
-  readonly absent: readonly AbsentSubscriber[];
+  readonly present: readonly FollowerStatus[];
+  readonly absent: readonly AbsentFollower[];
 }
 
 export interface Publishing extends StatePublisher {
-  readonly add: SubscriberBoard["add"];
+  readonly add: FollowerBoard["add"];
   /** What tells the main thread, and has subscribers get the same. */
   announce(post: (report: RaftReport) => void): (report: RaftReport) => void;
   /** Those of this server. */
-  subscribers(): readonly SubscriberStatus[];
-  absent(): readonly AbsentSubscriber[];
-  readonly count: SubscriberBoard["count"];
+  subscribers(): readonly FollowerStatus[];
+  absent(): readonly AbsentFollower[];
+  readonly count: FollowerBoard["count"];
   /** Adds those of all servers that can be reached. */
-  withSubscribers(fleet: () => FleetDocument): Promise<FleetDocument>;
+  withFollowers(fleet: () => ClusterDocument): Promise<ClusterDocument>;
 }
 
 export interface PublishingOptions
@@ -67,9 +67,9 @@ export interface PublishingOptions
 export function createPublishing(options: PublishingOptions): Publishing {
   const { name, files, store, log, lead, tick, sendAll } = options;
   const absences = createAbsences();
-  const board = createSubscriberBoard(name, store, { onGone: absences.seen });
+  const board = createFollowerBoard(name, store, { onGone: absences.seen });
   const sign = createSigner(name, files);
-  const tellRevision = createRevisionNews(store, sign, board);
+  const tellRevision = createRevisionNotifier(store, sign, board);
   /** The latest table as long as no subscriber needs it: a signature takes longer than the table. */
   let unsigned: StateTable | null = null;
   const passOn = (): void => {
@@ -95,7 +95,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
       if (!["revision", "forced", "staged"].includes(report.kind)) return;
       tellRevision().catch((error) => log.warn(`subscribers do not get the revision: ${error}`));
     },
-    async withSubscribers(fleet) {
+    async withFollowers(fleet) {
       const others = await options.others();
       // One that has changed its server is known to both for a moment: the later revision counts.
       const all = [...others.flatMap(({ present }) => present), ...board.statuses()];
@@ -108,7 +108,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
       );
       const byName = new Map(all.map((one) => [one.name, one]));
       const subscribers = [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
-      return { ...fleet(), subscribers: subscribers.map(subscriberDocument), absentSubscribers };
+      return { ...fleet(), subscribers: subscribers.map(followerDocument), absentSubscribers };
     },
   };
 }
@@ -158,11 +158,11 @@ function createAskOthers(peers: () => Peers | null): PublishingOptions["others"]
  * The subscribers of this server for its status in etcd, where the others read them. Each write stays in
  * the history of etcd, so nothing in it changes by itself. Of too many, those that lag are kept.
  */
-export function subscribersForEtcd(publishing: Publishing): Subscribers {
+export function followersForEtcd(publishing: Publishing): Subscribers {
   const all = publishing.subscribers().toSorted((a, b) => a.revision - b.revision);
   const present = all.slice(0, IN_ETCD_MAX).map((one) => ({ ...one, generation: "" }));
   const isLarge = JSON.stringify(present).length > IN_ETCD_SIZE_MAX;
-  const brief = (one: SubscriberStatus) => ({
+  const brief = (one: FollowerStatus) => ({
     ...one,
     reasons: [],
     report: NO_REPORT,
@@ -190,7 +190,7 @@ export async function publishByEtcd(
     tick: Date.now,
     sendAll: () => {},
   });
-  const close = await listenToSubscribers(name, listen, createIdentity(files), publishing.add);
+  const close = await listenToFollowers(name, listen, createIdentity(files), publishing.add);
   return {
     ...publishing,
     close() {

@@ -7,22 +7,22 @@
 import {
   currentRevision,
   NOTHING_SAVED,
-  type SavedFleet,
+  type SavedCluster,
   stagedRevision,
 } from "../../../revision/changes.ts";
 import type { FileDigest } from "../../../revision/revision.ts";
 import type { Published, Signed } from "../follow/frames.ts";
 import type { Store } from "../thread/store.ts";
-import type { SubscriberBoard } from "./subscribers.ts";
+import type { FollowerBoard } from "./subscribers.ts";
 
 /** Octets of all files that are sent without being asked for. */
 export const SENT_MAX = 256 * 1024;
 
 /** To be called when the state of the store may be another one. */
-export function createRevisionNews(
+export function createRevisionNotifier(
   store: Store,
   sign: (published: Published) => Signed,
-  board: Pick<SubscriberBoard, "revision">,
+  board: Pick<FollowerBoard, "revision">,
 ): () => Promise<void> {
   let sent = { index: 0, files: new Set<FileDigest>() };
   return async () => {
@@ -36,7 +36,7 @@ export function createRevisionNews(
     const files = new Set([...lists, ...tree.values(), ...staged.values()]);
     const fresh = sent.index === 0 ? [] : [...files].filter((one) => !sent.files.has(one));
     sent = { index, files };
-    const saved: SavedFleet = { ...NOTHING_SAVED, index, revisions: wanted, forced };
+    const saved: SavedCluster = { ...NOTHING_SAVED, index, revisions: wanted, forced };
     const octets = await readShort(store, fresh);
     // Another one has come while the files were read.
     if (sent.index !== index) return;

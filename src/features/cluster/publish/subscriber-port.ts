@@ -7,7 +7,7 @@ import type { SecureContext } from "node:tls";
 import type { ListenAddress } from "../../../config/listen.ts";
 import { createAuthorities } from "../../../net/authorities.ts";
 import { listen } from "../raft/peers.ts";
-import type { SubscriberBoard } from "./subscribers.ts";
+import type { FollowerBoard } from "./subscribers.ts";
 
 export interface ServerFiles {
   readonly certificate: string;
@@ -26,17 +26,17 @@ export function createIdentity({ ca, certificate, key }: ServerFiles): () => Sec
 }
 
 /** Gives what closes it; `address` null: there is none. */
-export async function listenToSubscribers(
+export async function listenToFollowers(
   name: string,
   address: ListenAddress | null,
   context: () => SecureContext,
-  onSubscriber: SubscriberBoard["add"],
+  onFollower: FollowerBoard["add"],
 ): Promise<() => Promise<void>> {
   if (address === null) return async () => {};
   // From here on the last good certificate is used if there is no other.
   context();
   const options = {
-    ...{ name, cluster: { listen: address }, onSubscriber },
+    ...{ name, cluster: { listen: address }, onFollower },
     ...{ onMessage: () => {}, onLeft: () => {} },
     onQuestion: () => Promise.reject(new Error(`${name} takes no part in a cluster here`)),
   };

@@ -15,13 +15,13 @@ import { LOCAL_FORCED_MAX } from "../../../control/forced.ts";
 import { encodeFrame, sendFrame } from "../../../net/frames.ts";
 import type { LocalForced } from "../../../revision/changes.ts";
 import type { ServerReport } from "../../../revision/served.ts";
-import type { SubscriberDocument, SubscriberStatus } from "../../../revision/subscribers.ts";
-import type { FollowHello, PublisherFrame, Signed, SubscriberFrame } from "../follow/frames.ts";
+import type { FollowerDocument, FollowerStatus } from "../../../revision/subscribers.ts";
+import type { FollowerFrame, FollowHello, PublisherFrame, Signed } from "../follow/frames.ts";
 import { PIECE_SIZE } from "../raft/install.ts";
 import type { Store } from "../thread/store.ts";
 
 /** Connections; more are refused, and try another server. */
-export const SUBSCRIBERS_MAX = 4096;
+export const FOLLOWERS_MAX = 4096;
 /** Octets of answers that may wait in a connection: a subscriber asks for a few pieces at a time. */
 const ANSWERS_MAX = 16 * PIECE_SIZE;
 /** Statuses of others that a relay may pass on. */
@@ -31,26 +31,26 @@ const REASONS_MAX = 12;
 const TEXT_MAX = 1000;
 
 /** A revision as subscribers get it. */
-export interface RevisionNews {
+export interface RevisionNotifier {
   readonly index: number;
   readonly signed: Signed;
   /** Those that are new with it and short; others are asked for. */
   readonly files: readonly Uint8Array[];
 }
 
-export interface SubscriberBoard {
+export interface FollowerBoard {
   /** Takes a connection over; gives what handles its frames, or null if there are too many. */
-  add(socket: Duplex, hello: FollowHello): ((frame: SubscriberFrame) => void) | null;
+  add(socket: Duplex, hello: FollowHello): ((frame: FollowerFrame) => void) | null;
   table(signed: Signed): void;
-  revision(news: RevisionNews): void;
+  revision(news: RevisionNotifier): void;
   /** Of those that are connected, and of those behind them. */
-  statuses(): readonly SubscriberStatus[];
+  statuses(): readonly FollowerStatus[];
   count(): number;
 }
 
 interface Subscriber {
   readonly socket: Duplex;
-  statuses: readonly SubscriberStatus[];
+  statuses: readonly FollowerStatus[];
   /** B1. */
   revision: readonly Buffer[] | null;
   table: Buffer | null;
@@ -58,21 +58,21 @@ interface Subscriber {
 
 export interface BoardListeners {
   /** These are no longer connected to this server, or to a relay behind it. */
-  readonly onGone?: (statuses: readonly SubscriberStatus[]) => void;
+  readonly onGone?: (statuses: readonly FollowerStatus[]) => void;
   /** A subscriber has come, or serves something else. */
   readonly onNews?: () => void;
 }
 
-export function createSubscriberBoard(
+export function createFollowerBoard(
   name: string,
   store: Pick<Store, "has" | "piece">,
   { onGone = () => {}, onNews = () => {} }: BoardListeners = {},
-): SubscriberBoard {
+): FollowerBoard {
   const subscribers = new Set<Subscriber>();
   let table: Buffer | null = null;
   let latest: { readonly index: number; readonly frame: Buffer } | null = null;
 
-  const take = (one: Subscriber, statuses: readonly SubscriberStatus[]): void => {
+  const take = (one: Subscriber, statuses: readonly FollowerStatus[]): void => {
     const before = one.statuses;
     one.statuses = statuses;
     if (sameValue(before, statuses, "generation")) return;
@@ -83,7 +83,7 @@ export function createSubscriberBoard(
 
   return {
     add(socket, hello) {
-      if (subscribers.size >= SUBSCRIBERS_MAX) return null;
+      if (subscribers.size >= FOLLOWERS_MAX) return null;
       const isBehind = latest !== null && latest.index !== hello.index;
       const revision = isBehind ? [latest!.frame] : null;
       const one: Subscriber = { socket, statuses: [], revision, table };
@@ -128,7 +128,7 @@ export function createSubscriberBoard(
 async function answer(
   store: Pick<Store, "has" | "piece">,
   { socket }: Subscriber,
-  { id, question }: Extract<SubscriberFrame, { kind: "ask" }>,
+  { id, question }: Extract<FollowerFrame, { kind: "ask" }>,
 ): Promise<void> {
   let said: PublisherFrame;
   try {
@@ -150,7 +150,7 @@ const texts = (value: unknown): readonly string[] =>
 const fieldsOf = (value: unknown): Record<string, unknown> => ({ ...(value as object) });
 
 /** Of a server that may be a stranger to this version, or have bad intentions. */
-function readStatuses(sent: unknown): readonly SubscriberStatus[] {
+function readStatuses(sent: unknown): readonly FollowerStatus[] {
   if (!Array.isArray(sent)) return [];
   return sent.slice(0, REPORTED_MAX).map((value) => {
     const { name, follows, revision, sinceMs, generation, reasons, refused, report } =
@@ -191,7 +191,7 @@ function readDigest(sent: unknown): ServerReport["digest"] {
   };
 }
 
-export function subscriberDocument({ sinceMs, ...status }: SubscriberStatus): SubscriberDocument {
+export function followerDocument({ sinceMs, ...status }: FollowerStatus): FollowerDocument {
   return { ...status, since: new Date(sinceMs).toISOString() };
 }
 

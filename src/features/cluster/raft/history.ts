@@ -24,7 +24,7 @@ import {
 import { serverOf } from "../../../raft/members.ts";
 import type { Raft } from "../../../raft/state.ts";
 import type { Message, NodeId, SnapshotMeta } from "../../../raft/types.ts";
-import type { SavedFleet } from "../../../revision/changes.ts";
+import type { SavedCluster } from "../../../revision/changes.ts";
 
 /** Part of the status that servers send each other. */
 export interface History {
@@ -38,7 +38,7 @@ export interface History {
   readonly hasState: boolean;
 }
 
-type State = Pick<SavedFleet, "index" | "revisions">;
+type State = Pick<SavedCluster, "index" | "revisions">;
 /** By name. Servers of earlier versions send no history. */
 type Statuses = ReadonlyMap<string, { readonly history?: History }>;
 
@@ -89,7 +89,7 @@ export function mayElect(
  * A state that has come since then is ahead of the log only until the leader has sent the rest.
  */
 export function resumePoint(
-  known: Electorate & { readonly state: Pick<SavedFleet, "snapshot"> },
+  known: Electorate & { readonly state: Pick<SavedCluster, "snapshot"> },
   savedAtStart: number,
 ): SnapshotMeta | null {
   const { raft, state, statuses } = known;

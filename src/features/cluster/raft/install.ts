@@ -3,7 +3,7 @@
  * Copies the state of another server if the own log is too old: first the list of revisions, then
  * each missing file in parts, so that heartbeats are not delayed.
  */
-import { CHANGE_SIZE_MAX, type SavedFleet } from "../../../revision/changes.ts";
+import { CHANGE_SIZE_MAX, type SavedCluster } from "../../../revision/changes.ts";
 import type { FileDigest } from "../../../revision/revision.ts";
 import type { PieceQuestion } from "../follow/frames.ts";
 import { hasDigest, type Piece } from "../thread/files.ts";
@@ -18,7 +18,7 @@ export async function installFrom(
   store: Store,
   atOnce = 1,
 ): Promise<void> {
-  const saved = (await ask({ kind: "state" })) as SavedFleet;
+  const saved = (await ask({ kind: "state" })) as SavedCluster;
   if (saved.index <= store.state.index) return;
   await fetchFilesOf(saved, ask, store, atOnce);
   await store.install(saved);
@@ -26,7 +26,7 @@ export async function installFrom(
 
 /** Fetches the files of these revisions that are not here. */
 export async function fetchFilesOf(
-  saved: Pick<SavedFleet, "revisions">,
+  saved: Pick<SavedCluster, "revisions">,
   ask: (question: PieceQuestion) => Promise<unknown>,
   store: Store,
   atOnce: number,

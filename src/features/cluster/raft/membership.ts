@@ -6,14 +6,14 @@
  */
 
 import { nextMembers } from "../../../raft/members.ts";
-import type { FleetAnswers, ServerWish } from "../../../revision/documents.ts";
+import type { ClusterAnswers, ServerOptions } from "../../../revision/documents.ts";
 import type { ChangeService } from "../thread/changes.ts";
 import { historyTrouble, type Known } from "../thread/fleet-status.ts";
 import type { Driver } from "./driver.ts";
-import { checkServerWish } from "./servers.ts";
+import { checkServerOptions } from "./servers.ts";
 
 /** Begins the cluster if that is this server's part, or has the leader take in who has come. */
-export function lookAtMembers(driver: Driver, known: Known, now: number): void {
+export function checkMembers(driver: Driver, known: Known, now: number): void {
   if (historyTrouble(known) !== "") return;
   const { name, servers, state, raft, own, statuses } = known;
   const others = servers.filter((one) => one.name !== name);
@@ -31,12 +31,12 @@ export function lookAtMembers(driver: Driver, known: Known, now: number): void {
 
 /** Takes a server in, or removes it, if that can be. */
 export async function changeServer(
-  wish: ServerWish,
+  wish: ServerOptions,
   changes: ChangeService,
   { name, servers, raft, state, statuses }: Known,
-): Promise<FleetAnswers["server"]> {
+): Promise<ClusterAnswers["server"]> {
   const reachable = new Set([name, ...statuses.keys()]);
-  const address = checkServerWish(wish, { servers, changes: state.servers, raft, reachable });
+  const address = checkServerOptions(wish, { servers, changes: state.servers, raft, reachable });
   const { author, removed } = wish;
   await changes.changeServer({ name: wish.name, address, removed, author, atMs: Date.now() });
   return { kind: "done" };

@@ -4,7 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
 import { serverOf } from "../../../raft/members.ts";
 import type { Entry } from "../../../raft/types.ts";
-import { type Command, type SavedFleet, savedOf } from "../../../revision/changes.ts";
+import { type Command, type SavedCluster, savedOf } from "../../../revision/changes.ts";
 import type { StateTable } from "../follow/frames.ts";
 import type { Publishing } from "../publish/publishing.ts";
 import { type DatedVantage, isOutsider, type Known, troubleOf } from "../thread/fleet-status.ts";
@@ -120,7 +120,7 @@ export async function answerPeer(
     case "read":
       return driver.readIndex();
     case "state":
-      return savedOf(store.state) satisfies SavedFleet;
+      return savedOf(store.state) satisfies SavedCluster;
     case "piece":
       return store.piece(question.digest, question.at, PIECE_SIZE);
   }

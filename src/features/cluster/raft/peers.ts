@@ -20,8 +20,8 @@ import { createAuthorities } from "../../../net/authorities.ts";
 import { receiveFrames, sendFrame } from "../../../net/frames.ts";
 import type { Message } from "../../../raft/types.ts";
 import { refuseAddress } from "../../../threads/claim.ts";
-import type { SubscriberFrame } from "../follow/frames.ts";
-import { SUBSCRIBERS_MAX, type SubscriberBoard } from "../publish/subscribers.ts";
+import type { FollowerFrame } from "../follow/frames.ts";
+import { FOLLOWERS_MAX, type FollowerBoard } from "../publish/subscribers.ts";
 import { everySecond } from "../thread/pulse.ts";
 import {
   createLink,
@@ -36,7 +36,7 @@ import {
 import type { ClusterServer } from "./servers.ts";
 
 /** More than servers and subscribers have, and few enough for strangers who never finish a handshake. */
-const CALLERS_MAX = 256 + SUBSCRIBERS_MAX;
+const CALLERS_MAX = 256 + FOLLOWERS_MAX;
 
 export interface Peers {
   /** Sends a message to the server of that name, if it can be reached. */
@@ -67,7 +67,7 @@ export interface PeersOptions extends Pick<LinkOptions, "name" | "look" | "onTro
   readonly onLeft: (name: string) => void;
   /** Answers `question` of another server; what it throws is sent as the reason. */
   readonly onQuestion: (name: string, question: unknown) => Promise<unknown>;
-  readonly onSubscriber: SubscriberBoard["add"];
+  readonly onFollower: FollowerBoard["add"];
 }
 
 /** What a server needs to take calls. */
@@ -208,12 +208,12 @@ function dismiss(socket: TLSSocket): void {
 /** Takes what one server sends. `callers`: the latest connection of each. */
 function receiveCalls(
   socket: TLSSocket,
-  { name, onMessage, onCall, onLeft, onQuestion, onSubscriber }: ListenerOptions,
+  { name, onMessage, onCall, onLeft, onQuestion, onFollower }: ListenerOptions,
   callers: Map<string, TLSSocket>,
   isKnown: (name: string) => boolean,
 ): void {
   let caller = "";
-  let subscriber: ReturnType<SubscriberBoard["add"]> = null;
+  let subscriber: ReturnType<FollowerBoard["add"]> = null;
   socket.setNoDelay(true);
   socket.on("error", () => {});
   socket.on("close", () => {
@@ -225,7 +225,7 @@ function receiveCalls(
     const isItself = checkServerIdentity(frame.name, socket.getPeerCertificate()) === undefined;
     if (frame.protocol !== PROTOCOL || frame.name === name || !isItself) socket.destroy();
     else if (frame.kind === "follow") {
-      subscriber = onSubscriber(socket, frame);
+      subscriber = onFollower(socket, frame);
       if (subscriber === null) socket.destroy();
     } else if (!isKnown(frame.name)) dismiss(socket);
     else {
@@ -244,7 +244,7 @@ function receiveCalls(
       socket.destroy();
       return;
     }
-    if (subscriber !== null) subscriber(value as SubscriberFrame);
+    if (subscriber !== null) subscriber(value as FollowerFrame);
     else if (frame.kind === "hello" || frame.kind === "follow") greet(frame);
     else if (caller === "") socket.destroy();
     else if (frame.kind === "raft") onMessage(frame.message);

@@ -18,7 +18,7 @@ import { createRaft, leads } from "../../../raft/raft.ts";
 import type { Raft } from "../../../raft/state.ts";
 import type { Entry, Message, Timing } from "../../../raft/types.ts";
 import { type Command, finishedIndex } from "../../../revision/changes.ts";
-import type { FleetQuestion } from "../../../revision/documents.ts";
+import type { ClusterQuestion } from "../../../revision/documents.ts";
 import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
 import { createLog, type Log } from "../../../telemetry/log.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../../threads/messages.ts";
@@ -30,17 +30,17 @@ import { createDisk, type Disk } from "../thread/disk.ts";
 import { createFigureBoard, type Figures } from "../thread/figures.ts";
 import {
   ableToSave,
-  fleetDocument,
+  clusterDocument,
   isOutsider,
   type Known,
   latestNumber,
   rolloutOf,
-  type ServedNews,
+  type ServedReport,
   withDifferences,
 } from "../thread/fleet-status.ts";
 import { createForcedAgreement, isAboutForced } from "../thread/forced.ts";
 import { createKnowledge } from "../thread/knowledge.ts";
-import { createNews, createTurns, type News } from "../thread/news.ts";
+import { createNotifier, createTurns, type News } from "../thread/news.ts";
 import { listenToOperators } from "../thread/operators.ts";
 import { everySecond } from "../thread/pulse.ts";
 import { createRolloutService } from "../thread/rollout.ts";
@@ -51,7 +51,7 @@ import { resumePoint } from "./history.ts";
 import { installFrom } from "./install.ts";
 import { openLogFile } from "./log-file.ts";
 import { openLogOrigin } from "./log-origin.ts";
-import { changeServer, lookAtMembers } from "./membership.ts";
+import { changeServer, checkMembers } from "./membership.ts";
 import {
   type Answering,
   type AskPeer,
@@ -88,11 +88,11 @@ export async function runRaft(
   const closeOperators = await listenToOperators(
     join(stateFolder, CLUSTER_SOCKET_NAME),
     async (question) => {
-      const asked = question as FleetQuestion;
+      const asked = question as ClusterQuestion;
       if (asked.kind === "fleet") {
-        return withDifferences(await publishing.withSubscribers(() => fleetDocument(known())));
+        return withDifferences(await publishing.withFollowers(() => clusterDocument(known())));
       }
-      if (asked.kind === "rollout") return rollout.document(fleetDocument(known()).trouble);
+      if (asked.kind === "rollout") return rollout.document(clusterDocument(known()).trouble);
       if (isAboutForced(asked)) return parts.forced.answer(asked);
       if (asked.kind === "move") return rollout.move(asked);
       return asked.kind === "server"
@@ -103,9 +103,9 @@ export async function runRaft(
   const look = (): void => {
     const present = known();
     peers.follow(parts.connected(present));
-    parts.lookAtHistory(present);
+    parts.checkHistory(present);
     resumeIfLost(driver, present, savedAtStart, log);
-    lookAtMembers(driver, present, now());
+    checkMembers(driver, present, now());
     const figures = figuresOf(driver, present, rollout.withdrawn());
     board.write({ ...figures, subscribers: publishing.count() });
     parts.vantages.look();
@@ -154,7 +154,7 @@ async function assemble(
   const peerTime = createPeerTime(name, known, () => peers);
   const clock = createClusterClock(peerTime, post, log);
   const publishing = publishAsLed({ name, files, store, raft, log, clock, peers: () => peers });
-  const news = createNews(store, publishing.announce(post), post);
+  const news = createNotifier(store, publishing.announce(post), post);
   const inTurn = createTurns();
   await news.begin(true);
   const later = Promise.withResolvers<Peers>();
@@ -190,7 +190,7 @@ async function assemble(
   peers = await connect(data, answering, connecting);
   peers.follow(knowledge.connected());
   later.resolve(peers);
-  const onServed = (served: ServedNews): void => {
+  const onServed = (served: ServedReport): void => {
     knowledge.take(served);
     if (served.kind === "loaded") void inTurn(() => news.loaded(served));
   };
@@ -229,7 +229,7 @@ function connect(
         install(message).catch((error) => log.warn(`no state from ${message.from}: ${error}`));
     },
     onQuestion: (from, question) => answerPeer(from, question as PeerQuestion, answering),
-    onSubscriber: (socket, hello) => {
+    onFollower: (socket, hello) => {
       const isCurrent = knowledge.belongs() && !news.isHeld() && !isBehind(knowledge.known());
       return isCurrent ? publishing.add(socket, hello) : null;
     },

@@ -12,7 +12,7 @@ import { membersOf } from "../../../raft/log.ts";
 import { serverOf } from "../../../raft/members.ts";
 import type { Raft } from "../../../raft/state.ts";
 import type { ServerChange } from "../../../revision/changes.ts";
-import type { ServerWish } from "../../../revision/documents.ts";
+import type { ServerOptions } from "../../../revision/documents.ts";
 
 export type ClusterServer = RaftCluster["servers"][number];
 
@@ -61,7 +61,7 @@ export interface Present {
 }
 
 /** The address that is meant; throws with the reason if the wish cannot be granted. */
-export function checkServerWish(wish: ServerWish, present: Present): string {
+export function checkServerOptions(wish: ServerOptions, present: Present): string {
   const { name, removed } = wish;
   const { servers, changes } = present;
   const known = servers.find((one) => one.name === name);

@@ -3,9 +3,9 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { encode } from "@msgpack/msgpack";
 import {
+  type ClusterState,
   type Command,
   currentNumber,
-  type FleetState,
   type Outcome,
 } from "../../../revision/changes.ts";
 import type { Agreement } from "../thread/agreement.ts";
@@ -17,7 +17,7 @@ const LEADER_WAIT_MS = 5000;
 const RESULT_WAIT_MS = 15_000;
 /** After this a change is sent again: its leader may have lost its place. */
 const RESEND_MS = 4000;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 
 /** How changes reach the leader, which may be this server. */
 export interface Leadership {
@@ -26,7 +26,7 @@ export interface Leadership {
   /** False if that server does not lead any more, or has more than the state with the index `base`. */
   propose(leader: string, data: readonly Uint8Array[], base?: number): Promise<boolean>;
   /** What this server has applied. */
-  state(): Pick<FleetState, "index" | "revisions">;
+  state(): Pick<ClusterState, "index" | "revisions">;
   /** Resolves when everything is applied that was committed before; false if nobody can tell. */
   catchUp(leader: string): Promise<boolean>;
   /** Why there is no leader, for people. */
@@ -47,7 +47,7 @@ export function createSubmitter(leadership: Leadership): Submitter {
     do {
       const leader = leadership.leader();
       if (leader !== "" && (await leadership.catchUp(leader))) return leader;
-      await pause(LOOK_MS);
+      await pause(POLL_MS);
     } while (performance.now() < until);
     throw new Error(leadership.trouble());
   };
@@ -103,7 +103,7 @@ async function sendAll(
     const some = commands.slice(at, at + PARTS_AT_ONCE).map((one) => encode(one));
     const isTaken = await leadership.propose(leader, some, base).catch(() => false);
     if (isTaken) continue;
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
     return false;
   }
   return true;

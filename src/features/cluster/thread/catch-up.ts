@@ -6,7 +6,7 @@
 
 import type { Raft } from "../../../raft/state.ts";
 import type { Entry, Message } from "../../../raft/types.ts";
-import type { SavedFleet } from "../../../revision/changes.ts";
+import type { SavedCluster } from "../../../revision/changes.ts";
 import type { RaftReport } from "../../../threads/messages.ts";
 import type { AskPeer } from "../raft/peer-questions.ts";
 import type { Known } from "./fleet-status.ts";
@@ -58,7 +58,7 @@ export function createDrainFetcher(
     }));
     const [best] = ahead.sort((a, b) => b.index - a.index);
     if (best === undefined || best.index <= fetched) return;
-    const saved = (await ask(best.name, { kind: "state" })) as SavedFleet;
+    const saved = (await ask(best.name, { kind: "state" })) as SavedCluster;
     const { index } = saved;
     // The own state may have an entry that is not saved, and not announced.
     if (index < state.index || index <= fetched) return;
@@ -72,8 +72,8 @@ export function createDrainFetcher(
  * that the last staged revision of the `own` state was withdrawn. True if it was.
  */
 export function announceUrgent(
-  later: SavedFleet,
-  own: Pick<SavedFleet, "revisions">,
+  later: SavedCluster,
+  own: Pick<SavedCluster, "revisions">,
   post: (report: RaftReport) => void,
 ): boolean {
   post({ kind: "forced", index: later.index, list: later.forced });

@@ -14,9 +14,9 @@ import {
   type ServerChange,
 } from "../../../revision/changes.ts";
 import {
+  type ChangeRequest,
   type ChangeResult,
-  type ChangeWish,
-  type FleetQuestion,
+  type ClusterQuestion,
   type RevisionFiles,
 } from "../../../revision/documents.ts";
 import { type FileDigest, parseTree, treeText } from "../../../revision/revision.ts";
@@ -32,7 +32,7 @@ const PART_OCTETS = 64 * 1024;
 type KindElsewhere = "fleet" | "server" | "rollout" | "move" | "forced" | "forced-list";
 
 export interface ChangeService {
-  answer(question: Exclude<FleetQuestion, { readonly kind: KindElsewhere }>): Promise<unknown>;
+  answer(question: Exclude<ClusterQuestion, { readonly kind: KindElsewhere }>): Promise<unknown>;
   /** Gives a revision to another share of the clients; false if that was changed meanwhile. */
   moveRollout(move: RolloutMove): Promise<boolean>;
   /** Resolves when a majority has it, and this server has carried it out. */
@@ -45,7 +45,7 @@ export function createChangeService(
   { confirmed, submit }: Agreement,
   plan: RolloutPlan | null,
 ): ChangeService {
-  const change = async (wish: ChangeWish): Promise<ChangeResult> => {
+  const change = async (wish: ChangeRequest): Promise<ChangeResult> => {
     const request = newRequest();
     const commands = await commandsFor(store, wish, planFor(plan, wish), request);
     const found = await submit(commands, request);
@@ -104,7 +104,7 @@ const newRequest = (): string => randomBytes(8).toString("hex");
 /** The entries that make a revision of these files. */
 async function commandsFor(
   store: Store,
-  wish: ChangeWish,
+  wish: ChangeRequest,
   plan: RolloutPlan | undefined,
   request: string,
 ): Promise<readonly Command[]> {
@@ -130,7 +130,7 @@ async function commandsFor(
 /** Undefined for a change that all clients get at once. */
 function planFor(
   defaults: RolloutPlan | null,
-  { base, staged }: ChangeWish,
+  { base, staged }: ChangeRequest,
 ): RolloutPlan | undefined {
   // What is undefined arrives as null.
   if (defaults === null || (staged ?? null) === null) return undefined;

@@ -7,11 +7,11 @@ import { membersOf, termAt } from "../../../raft/log.ts";
 import { serverOf } from "../../../raft/members.ts";
 import type { Raft } from "../../../raft/state.ts";
 import type { NodeId } from "../../../raft/types.ts";
-import { currentNumber, type FleetState, stagedRevision } from "../../../revision/changes.ts";
-import type { FleetDocument, FleetMember } from "../../../revision/documents.ts";
+import { type ClusterState, currentNumber, stagedRevision } from "../../../revision/changes.ts";
+import type { ClusterDocument, ClusterMember } from "../../../revision/documents.ts";
 import type { StageStatus } from "../../../revision/rollout-progress.ts";
 import { compareServers, type ServerReport, type Standing } from "../../../revision/served.ts";
-import type { ClusterNews } from "../../../threads/messages.ts";
+import type { ClusterReport } from "../../../threads/messages.ts";
 import type { Subscribers } from "../publish/publishing.ts";
 import type { History } from "../raft/history.ts";
 import type { ClusterServer } from "../raft/servers.ts";
@@ -31,9 +31,9 @@ export interface Served {
   readonly diskTrouble?: string;
 }
 
-export type ServedNews = Extract<ClusterNews, { readonly kind: "loaded" | "serving" }>;
+export type ServedReport = Extract<ClusterReport, { readonly kind: "loaded" | "serving" }>;
 
-export function servedAfter(served: Served, news: ServedNews): Served {
+export function servedAfter(served: Served, news: ServedReport): Served {
   if (news.kind === "serving") return { ...served, report: news.report };
   const { revision, inForce, reasons } = news;
   const next = { ...served, reasons, loaded: revision };
@@ -57,7 +57,7 @@ export function standingOf(served: Served, latest: number): Standing & Pick<Serv
 export const REFUSES = "it refuses";
 
 /** Marks the servers that serve something else than the others. */
-export function withDifferences(fleet: FleetDocument): FleetDocument {
+export function withDifferences(fleet: ClusterDocument): ClusterDocument {
   const { members, subscribers } = fleet;
   const differencesOf = compareServers(members, subscribers ?? []);
   const mark = <T extends Standing & Pick<Served, "revision" | "reasons">>(one: T): T => {
@@ -90,7 +90,7 @@ export interface ServerStatus extends Served {
   /** Not given by earlier versions. */
   readonly history?: History;
   /** The servers that operators have added and removed; not given by earlier versions. */
-  readonly servers?: FleetState["servers"];
+  readonly servers?: ClusterState["servers"];
   /** Only with an etcd, where servers cannot ask each other. */
   readonly subscribers?: Subscribers | null;
 }
@@ -100,7 +100,7 @@ export interface Known {
   /** Of the cluster, as far as this server knows. */
   readonly servers: readonly ClusterServer[];
   readonly raft: Raft;
-  readonly state: Pick<FleetState, "index" | "snapshot" | "revisions" | "servers">;
+  readonly state: Pick<ClusterState, "index" | "snapshot" | "revisions" | "servers">;
   readonly own: ServerStatus;
   /** Of others that can be reached, by name. */
   readonly statuses: ReadonlyMap<string, ServerStatus>;
@@ -119,7 +119,7 @@ export interface Known {
   readonly startedAtMs: number;
 }
 
-export function fleetDocument(known: Known): FleetDocument {
+export function clusterDocument(known: Known): ClusterDocument {
   const { name, servers, raft, state } = known;
   const members = servers.map((server) => raftMember(known, server));
   const leader = raft.leader === "" ? "" : serverOf(raft.leader);
@@ -133,7 +133,7 @@ export function fleetDocument(known: Known): FleetDocument {
 
 /** Of the latest revision. A server that cannot take it knows of it from the others. */
 export function latestNumber(
-  state: Pick<FleetState, "revisions">,
+  state: Pick<ClusterState, "revisions">,
   statuses: ReadonlyMap<string, Served>,
 ): number {
   return Math.max(currentNumber(state), ...[...statuses.values()].map(({ revision }) => revision));
@@ -150,7 +150,7 @@ export function diskText(name: string, diskTrouble: string): string {
   return `${name} takes no changes, because ${diskTrouble}. Make them on another server`;
 }
 
-export function rolloutOf(state: Pick<FleetState, "revisions">): FleetDocument["rollout"] {
+export function rolloutOf(state: Pick<ClusterState, "revisions">): ClusterDocument["rollout"] {
   const staged = stagedRevision(state);
   return staged && { revision: staged.number, percent: staged.rollout.percent };
 }
@@ -158,7 +158,7 @@ export function rolloutOf(state: Pick<FleetState, "revisions">): FleetDocument["
 function raftMember(
   { name, raft, own, state, statuses, foreign, since, startedAtMs }: Known,
   server: ClusterServer,
-): FleetMember {
+): ClusterMember {
   const status = server.name === name ? own : (statuses.get(server.name) ?? null);
   const sinceMs = server.name === name ? startedAtMs : (since.get(server.name) ?? startedAtMs);
   const about = { name: server.name, address: listenText(server.address) };
@@ -171,12 +171,12 @@ function raftMember(
 
 /** `status` null: it cannot be reached. */
 export function memberOf(
-  about: Pick<FleetMember, "name" | "address">,
-  role: FleetMember["role"],
+  about: Pick<ClusterMember, "name" | "address">,
+  role: ClusterMember["role"],
   status: Served | null,
   sinceMs: number | null,
   latest: number,
-): FleetMember {
+): ClusterMember {
   const since = sinceMs === null ? null : iso(sinceMs);
   if (status === null) {
     const nothing = { revision: 0, revisionSince: null, reasons: [] };
@@ -188,7 +188,7 @@ export function memberOf(
 }
 
 /** What happens while nothing can be changed. */
-export function staysText(state: Pick<FleetState, "revisions">): string {
+export function staysText(state: Pick<ClusterState, "revisions">): string {
   const revision = currentNumber(state);
   return revision === 0 ? "" : `; revision ${revision} stays in use`;
 }

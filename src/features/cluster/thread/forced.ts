@@ -15,7 +15,7 @@ import type { ForcedState } from "../../../health/verdict.ts";
 import { lastIndex } from "../../../raft/log.ts";
 import type { Raft } from "../../../raft/state.ts";
 import { type Command, currentNumber } from "../../../revision/changes.ts";
-import type { FleetAnswers, FleetQuestion } from "../../../revision/documents.ts";
+import type { ClusterAnswers, ClusterQuestion } from "../../../revision/documents.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import { peekForced } from "../../drain/file.ts";
 import type { Agreement } from "./agreement.ts";
@@ -26,12 +26,12 @@ import type { Store } from "./store.ts";
 
 /** How long a command waits until this server has loaded the latest revision. Milliseconds. */
 const LOAD_WAIT_MS = 3000;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 
-type ForcedQuestion = Extract<FleetQuestion, { readonly kind: "forced" | "forced-list" }>;
+type ForcedQuestion = Extract<ClusterQuestion, { readonly kind: "forced" | "forced-list" }>;
 
 export interface ForcedAgreement {
-  answer(question: ForcedQuestion): Promise<FleetAnswers[ForcedQuestion["kind"]]>;
+  answer(question: ForcedQuestion): Promise<ClusterAnswers[ForcedQuestion["kind"]]>;
   /** To be called now and then. `isConnected`: changes are possible. */
   look(isConnected: boolean): void;
 }
@@ -46,7 +46,7 @@ export interface ForcedAgreementOptions {
   readonly raft?: Raft;
 }
 
-export function isAboutForced(question: FleetQuestion): question is ForcedQuestion {
+export function isAboutForced(question: ClusterQuestion): question is ForcedQuestion {
   return question.kind === "forced" || question.kind === "forced-list";
 }
 
@@ -81,7 +81,7 @@ export function createForcedAgreement(
       const revision = currentNumber(state);
       const until = performance.now() + LOAD_WAIT_MS;
       while ((known().own.loaded ?? 0) < revision && performance.now() < until)
-        await pause(LOOK_MS);
+        await pause(POLL_MS);
       const others = [...known().statuses].flatMap(([name, { report }]) =>
         report?.localForced?.length ? [{ name, states: report.localForced }] : [],
       );

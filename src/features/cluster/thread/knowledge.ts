@@ -4,7 +4,7 @@ import type { RaftCluster } from "../../../config/node/cluster.ts";
 import { lastIndex } from "../../../raft/log.ts";
 import type { Raft } from "../../../raft/state.ts";
 import type { Message } from "../../../raft/types.ts";
-import type { FleetState } from "../../../revision/changes.ts";
+import type { ClusterState } from "../../../revision/changes.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import { hasCaughtUp, historyOf, isForeign, mayElect } from "../raft/history.ts";
 import type { LogOrigin } from "../raft/log-origin.ts";
@@ -16,7 +16,7 @@ import {
   isOutsider,
   type Known,
   type Served,
-  type ServedNews,
+  type ServedReport,
   type ServerStatus,
   servedAfter,
 } from "./fleet-status.ts";
@@ -27,7 +27,7 @@ const SUSPECT =
 export interface KnowledgeOptions {
   readonly name: string;
   readonly cluster: RaftCluster;
-  readonly state: FleetState;
+  readonly state: ClusterState;
   readonly raft: Raft;
   readonly origin: LogOrigin;
   readonly log: Log;
@@ -91,14 +91,14 @@ export function createKnowledge(options: KnowledgeOptions) {
     /** Its state is known to be that of this cluster, and so may be passed on to subscribers. */
     belongs: (): boolean => belongs(known()),
     /** To be called now and then. */
-    lookAtHistory(now: Known): void {
+    checkHistory(now: Known): void {
       belongs(now);
       if (now.isSuspect && hasCaughtUp(raft, now.statuses)) origin.accept();
       const trouble = historyTrouble(now);
       if (trouble !== "" && trouble !== logged) log.error(trouble);
       logged = trouble;
     },
-    take(news: ServedNews): void {
+    take(news: ServedReport): void {
       served = servedAfter(served, news);
     },
   };
@@ -108,7 +108,7 @@ export function createKnowledge(options: KnowledgeOptions) {
  * By the server that is furthest ahead. The leader may have been added while this one was away, and only
  * the leader could send the entry that says so.
  */
-function latestServers({ own, state, statuses }: Known): FleetState["servers"] {
+function latestServers({ own, state, statuses }: Known): ClusterState["servers"] {
   const indexOf = ({ history }: ServerStatus): number => history?.committed.index ?? 0;
   const latest = [...statuses.values()].reduce((a, b) => (indexOf(b) > indexOf(a) ? b : a), own);
   const newer = (latest.servers ?? []).filter(({ removed }) => !removed);

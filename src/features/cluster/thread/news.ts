@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Announces to the main thread what servers have agreed on. */
-import { currentNumber, type Outcome, type SavedFleet } from "../../../revision/changes.ts";
+import { currentNumber, type Outcome, type SavedCluster } from "../../../revision/changes.ts";
 import type { RaftReport, RevisionLoaded, StagedRevision } from "../../../threads/messages.ts";
 import { isDiskError } from "./disk.ts";
 import type { Store } from "./store.ts";
@@ -11,7 +11,7 @@ export interface News {
   /** Puts the files of the revision in force in place, and announces it if it is another one. */
   show(): Promise<void>;
   /** `saved`: a later state than that of the store. */
-  forced(saved?: Pick<SavedFleet, "index" | "forced">): void;
+  forced(saved?: Pick<SavedCluster, "index" | "forced">): void;
   /** The revision that is rolled out in stages, or its share, may be another one. */
   staged(): Promise<void>;
   /** An entry was carried out; `isLast`: there is no later one. */
@@ -29,7 +29,7 @@ export interface News {
 type Post = (report: RaftReport) => void;
 
 /** `postHere`: for what subscribers are not to hear. */
-export function createNews(store: Store, post: Post, postHere: Post = post): News {
+export function createNotifier(store: Store, post: Post, postHere: Post = post): News {
   let announced = 0;
   const revision = (): void => {
     announced = currentNumber(store.state);
@@ -43,7 +43,7 @@ export function createNews(store: Store, post: Post, postHere: Post = post): New
     post({ kind: "forced", index, list });
   /** What has changed in the state, and is not announced yet. */
   const pending = new Set<"revision" | "forced" | "all">();
-  const stages = createStageNews(store, post);
+  const stages = createStageNotifier(store, post);
   const all = async (): Promise<void> => {
     if ((await store.show()) || currentNumber(store.state) > 0) revision();
     // Also to a control thread that has heard of a rollout from an earlier thread than this.
@@ -101,7 +101,7 @@ function ignoreDiskError(error: unknown): void {
 }
 
 /** The part about the revision that is rolled out in stages. */
-function createStageNews(store: Store, post: Post) {
+function createStageNotifier(store: Store, post: Post) {
   let told: StagedRevision | null = null;
   let loadedLast = 0;
   const tell = (staged: StagedRevision | null): void => {

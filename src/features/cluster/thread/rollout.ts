@@ -6,8 +6,8 @@
  * With the servers' own log the leader decides. With an etcd it is the first server by name that is
  * there. Two that decide at the same time do no harm (O2 of src/revision/rollout.ts).
  */
-import { type FleetState, type RolledOut, stagedRevision } from "../../../revision/changes.ts";
-import type { MoveWish, RolloutDocument } from "../../../revision/documents.ts";
+import { type ClusterState, type RolledOut, stagedRevision } from "../../../revision/changes.ts";
+import type { MoveRequest, RolloutDocument } from "../../../revision/documents.ts";
 import type { Revision } from "../../../revision/revision.ts";
 import {
   isRunning,
@@ -28,7 +28,7 @@ import {
   type StageWatch,
 } from "../../../revision/rollout-progress.ts";
 import type { Log } from "../../../telemetry/log.ts";
-import type { ClusterNews, RolloutMoved } from "../../../threads/messages.ts";
+import type { ClusterReport, RolloutMoved } from "../../../threads/messages.ts";
 import type { ServerStatus } from "./fleet-status.ts";
 
 /** Time in which nothing was looked at, because the machine slept, is no time of a stage. */
@@ -40,7 +40,7 @@ export interface RolloutService {
   /** For the status of this server; null without a rollout. */
   own(): StageStatus | null;
   /** News of the control thread. */
-  take(news: Extract<ClusterNews, { readonly kind: "stage-loaded" | "stage-figures" }>): void;
+  take(news: Extract<ClusterReport, { readonly kind: "stage-loaded" | "stage-figures" }>): void;
   /** This server serves the revision no more, although its state does not have the withdrawal yet. */
   unload(): void;
   /** To be called often. */
@@ -48,14 +48,14 @@ export interface RolloutService {
   /** `trouble`: why nothing can be changed now; "" if changes are taken. */
   document(trouble: string): RolloutDocument;
   /** Moves the rollout on, or withdraws the revision; throws with the reason if that cannot be. */
-  move(wish: MoveWish): Promise<RolloutDocument>;
+  move(wish: MoveRequest): Promise<RolloutDocument>;
   /** How many revisions were withdrawn since the start of this thread. */
   withdrawn(): number;
 }
 
 export interface RolloutOptions {
   readonly name: string;
-  readonly state: Pick<FleetState, "revisions">;
+  readonly state: Pick<ClusterState, "revisions">;
   readonly log: Log;
   /** Milliseconds, by a clock that nobody sets. */
   readonly now: () => number;
@@ -139,7 +139,7 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
 }
 
 /** Throws if the wish does not fit to where the rollout is now. */
-function wantedPercent({ number, rollout }: RolledOut, { percent, after }: MoveWish): number {
+function wantedPercent({ number, rollout }: RolledOut, { percent, after }: MoveRequest): number {
   const { percent: now } = rollout;
   // What is undefined arrives as null.
   if ((after ?? now) !== now) {
@@ -153,8 +153,8 @@ function wantedPercent({ number, rollout }: RolledOut, { percent, after }: MoveW
 }
 
 /** What this server makes of the revision. */
-function createOwnStage(state: Pick<FleetState, "revisions">) {
-  let loaded: Extract<ClusterNews, { readonly kind: "stage-loaded" }> | null = null;
+function createOwnStage(state: Pick<ClusterState, "revisions">) {
+  let loaded: Extract<ClusterReport, { readonly kind: "stage-loaded" }> | null = null;
   let figures: StageFigures | null = null;
   /** `step` alone does not tell rollouts apart: each begins with the same one. */
   let held = { revision: 0, step: 0, ms: 0 };
@@ -209,7 +209,7 @@ function createOwnStage(state: Pick<FleetState, "revisions">) {
 
 /** Notices where each rollout has moved, whoever made the move. */
 function createNotice(
-  state: Pick<FleetState, "revisions">,
+  state: Pick<ClusterState, "revisions">,
   { log, tell }: Pick<RolloutOptions, "log" | "tell">,
 ) {
   const startedAtMs = Date.now();

@@ -35,13 +35,13 @@ import { setImmediate as turn } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
 import {
   applyCommand,
+  type ClusterState,
   type Command,
-  createFleetState,
+  createClusterState,
   currentRevision,
-  type FleetState,
   NOTHING_SAVED,
   type Outcome,
-  type SavedFleet,
+  type SavedCluster,
   savedOf,
   stagedRevision,
 } from "../../../revision/changes.ts";
@@ -68,12 +68,12 @@ import { isDiskError, type Persist } from "./disk.ts";
 import { type Files, openFiles, writeDurable } from "./files.ts";
 
 export interface Store extends Omit<Files, "retain"> {
-  readonly state: FleetState;
+  readonly state: ClusterState;
   /** Takes an entry in; resolves when what it made is on disk. To be called one after the other. */
   apply(
     index: number,
     command: Command,
-    snapshot?: SavedFleet["snapshot"],
+    snapshot?: SavedCluster["snapshot"],
     persist?: Persist,
   ): Promise<Outcome | null>;
   /** Makes config/ the revision in force; false if it was. Files that are no part of it stay. */
@@ -86,7 +86,7 @@ export interface Store extends Omit<Files, "retain"> {
   tidy(): boolean;
   treeOf(revision: Pick<Revision, "tree">): Promise<Tree>;
   /** Takes the state of another server, whose files are all there. */
-  install(saved: SavedFleet): Promise<void>;
+  install(saved: SavedCluster): Promise<void>;
 }
 
 /** Files that are written at a time: the system waits for each one's disk. */
@@ -124,7 +124,7 @@ async function readStore(stateFolder: string): Promise<Store> {
   const folder = join(stateFolder, "cluster");
   const { retain, ...files } = openFiles(join(stateFolder, FILES_FOLDER));
   const { keep, read } = files;
-  const state = createFleetState();
+  const state = createClusterState();
   const list = join(folder, "revisions");
 
   const treeOf: Store["treeOf"] = async ({ tree }) => {
@@ -137,7 +137,7 @@ async function readStore(stateFolder: string): Promise<Store> {
   };
   const sweep = createSweeper(state, treeOf, retain);
 
-  const treesOf = async (saved: SavedFleet): Promise<Pick<FleetState, "tree" | "staged">> => {
+  const treesOf = async (saved: SavedCluster): Promise<Pick<ClusterState, "tree" | "staged">> => {
     const of = async (revision: Revision | null): Promise<Tree> =>
       revision === null ? new Map() : treeOf(revision);
     return {
@@ -189,7 +189,7 @@ async function readStore(stateFolder: string): Promise<Store> {
 /** Files of a rollout that has ended, and those that were sent for a change that nobody made. */
 async function removeLeftovers(
   stateFolder: string,
-  saved: SavedFleet,
+  saved: SavedCluster,
   sweep: () => Promise<void>,
 ): Promise<void> {
   try {
@@ -205,7 +205,7 @@ async function removeLeftovers(
  * Gives the function that removes files that no revision has any more. It counts their uses, because the
  * lists of all revisions take too long to read at each change.
  */
-function createSweeper(state: FleetState, treeOf: Store["treeOf"], retain: Files["retain"]) {
+function createSweeper(state: ClusterState, treeOf: Store["treeOf"], retain: Files["retain"]) {
   const counted = new Set<FileDigest>();
   const uses = new Map<FileDigest, number>();
   const count = async (tree: FileDigest, by: 1 | -1): Promise<void> => {
@@ -227,7 +227,7 @@ function createSweeper(state: FleetState, treeOf: Store["treeOf"], retain: Files
 
 async function showInForce(
   stateFolder: string,
-  { tree, revisions }: FleetState,
+  { tree, revisions }: ClusterState,
   read: Store["read"],
 ): Promise<boolean> {
   const latest = currentRevision(revisions);
@@ -267,7 +267,7 @@ function noteJoined(stateFolder: string): void {
 
 async function showStaged(
   stateFolder: string,
-  state: FleetState,
+  state: ClusterState,
   read: Store["read"],
 ): Promise<StagedRevision | null> {
   const revision = stagedRevision(state);
@@ -378,9 +378,9 @@ export async function inTurn<T>(
   }
 }
 
-function readList(path: string): SavedFleet | null {
+function readList(path: string): SavedCluster | null {
   const text = octetsIn(path);
-  return text === null ? null : { ...NOTHING_SAVED, ...(decode(text) as SavedFleet) };
+  return text === null ? null : { ...NOTHING_SAVED, ...(decode(text) as SavedCluster) };
 }
 
 function octetsIn(path: string): Uint8Array | null {

@@ -24,7 +24,7 @@ const PREFIXES_MAX = 100_000;
 
 type Networks = Record<string, { readonly prefixes: readonly string[] }>;
 
-export interface GrainWish {
+export interface GranularityInput {
   readonly draft: Draft;
   readonly at: Place;
   /** Name of the map, for notes. */
@@ -40,7 +40,7 @@ export interface GrainWish {
 
 const GRANULARITIES = ["country", "continent", "country", "subdivision", "city"] as const;
 
-export function granularityOf(wish: GrainWish): (typeof GRANULARITIES)[number] {
+export function granularityOf(wish: GranularityInput): (typeof GRANULARITIES)[number] {
   const { draft, at, map, database, byDistance, rows } = wish;
   const cities = new Set(database?.records.map((record) => pathOfRecord(record, "city")));
   const isFew = cities.size <= CITIES_MAX;
@@ -59,7 +59,7 @@ function depthOf(rows: Rows): number {
   return Math.max(0, ...places.map((path) => path.split("/").length));
 }
 
-function citiesAsNetworks({ draft, at, map, database, rows, networks }: GrainWish): void {
+function citiesAsNetworks({ draft, at, map, database, rows, networks }: GranularityInput): void {
   const found = new Map<string, string[]>();
   for (const path of rows.keys()) if (path.split("/").length === 4) found.set(path, []);
   if (database === null || found.size === 0) return;

@@ -18,7 +18,7 @@ import { type Member, NOBODY, type Stage } from "./sets.ts";
 import { EMPTY, hasChoice, isEmpty, type Lines } from "./stages.ts";
 
 /** What the records of a zone ask for. */
-export interface SteerWish {
+export interface SteerRequest {
   /** `plugin!resource`. */
   readonly source: string;
   /** Bounds of the TTL, seconds. */
@@ -41,7 +41,7 @@ const NOWHERE: Point = { latitude: 0, longitude: 0 };
 /** The value of a row of `steer`. */
 export function steerOf(
   context: PolicyContext,
-  wish: SteerWish,
+  wish: SteerRequest,
   lines: Lines,
 ): string | { readonly types: "CNAME"; readonly policy: string } {
   const { draft } = context;
@@ -73,7 +73,7 @@ interface Common {
 /** The id of the policy of a resource; others that it refers to have policies of their own. */
 function policyOf(
   context: PolicyContext,
-  wish: SteerWish,
+  wish: SteerRequest,
   lines: Lines,
   { kept, names }: Kind,
   { client = {}, ...common }: Common,
@@ -141,7 +141,7 @@ function isNamed({ from }: Stage, { map }: Lines, kept: Kind["kept"]): boolean {
 /** How these stages choose among their endpoints. */
 function optionsOf(
   { draft }: PolicyContext,
-  wish: SteerWish,
+  wish: SteerRequest,
   lines: Lines,
   stages: readonly Stage[],
 ): object {
@@ -157,7 +157,7 @@ function optionsOf(
 }
 
 /** A threshold decides when the next datacenter serves; if there is none, gdnsd has another use for it. */
-function noteAlone(draft: Draft, { source }: SteerWish, at: Place, kept: Kind["kept"]): void {
+function noteAlone(draft: Draft, { source }: SteerRequest, at: Place, kept: Kind["kept"]): void {
   const isAlone = [...kept.values()].some(
     (list) => list.length === 1 && list[0]!.minUpRatio !== undefined,
   );
@@ -198,7 +198,7 @@ interface Kind {
 }
 
 /** G2. */
-function oneKind(draft: Draft, wish: SteerWish, lines: Lines): Kind {
+function oneKind(draft: Draft, wish: SteerRequest, lines: Lines): Kind {
   const { rows } = lines;
   const isName = ({ members }: Stage): boolean => members.some((one) => one.target !== undefined);
   const first = [...rows.values()].flatMap((list) => list.find((one) => !isEmpty(one)) ?? []);

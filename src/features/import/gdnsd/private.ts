@@ -9,7 +9,7 @@ import { pathOfRecord } from "../../../geo/regions.ts";
 import { subtractPrefixes } from "../../../geo/subtract.ts";
 import type { MapRules } from "../../../geo/types.ts";
 import { note } from "../draft.ts";
-import { type GrainWish, prefixOfWords } from "./grain.ts";
+import { type GranularityInput, prefixOfWords } from "./grain.ts";
 import { freeId } from "./probes.ts";
 
 const prefixOf = (text: string): Prefix => parsePrefix(text) as Prefix;
@@ -20,7 +20,7 @@ const BLOCKS = privatePrefixes.filter((text) => !AS_IPV4.includes(text)).map(pre
 
 /** Rows of `networks` by id. They leave out the networks of the wish, which go before the database. */
 export function privateNetworks(
-  { draft, at, map, database, networks }: GrainWish,
+  { draft, at, map, database, networks }: GranularityInput,
   granularity: MapRules["granularity"],
 ): Readonly<Record<string, object>> {
   if (database === null) return {};

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { keepTable, keptTables, tableAt } from "../../../../src/dataplane/saved/history.ts";
+import { earlierTables, keepTable, tableAt } from "../../../../src/dataplane/saved/history.ts";
 import { createFolder } from "../../../support/control.ts";
 
 test("the table of a time is found, and the oldest go when there are too many", (t) => {
@@ -19,10 +19,10 @@ test("the table of a time is found, and the oldest go when there are too many", 
   assert.equal(tableAt(folder, 1_900_000_000)!.savedAtSecs, 1_800_000_200);
   save(1_800_000_300);
   assert.deepEqual(
-    keptTables(folder).map(({ savedAtSecs }) => savedAtSecs),
+    earlierTables(folder).map(({ savedAtSecs }) => savedAtSecs),
     [1_800_000_300, 1_800_000_200, 1_800_000_100],
   );
   writeFileSync(join(folder, "history", "notes.txt"), "no table");
   save(1_800_000_400, 0);
-  assert.equal(keptTables(folder).length, 3);
+  assert.equal(earlierTables(folder).length, 3);
 });

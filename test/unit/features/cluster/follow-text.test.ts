@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fleetText } from "../../../../src/features/cluster/text.ts";
-import type { SubscriberDocument } from "../../../../src/revision/subscribers.ts";
+import { clusterText } from "../../../../src/features/cluster/text.ts";
+import type { FollowerDocument } from "../../../../src/revision/subscribers.ts";
 
 const FLEET = { name: "ns1", leader: "ns1", term: 3, revision: 12, trouble: "", members: [] };
 
@@ -10,12 +10,12 @@ const subscriber = (name: string, revision: number, reasons: readonly string[] =
   ({
     ...{ name, follows: "ns1", revision, reasons },
     ...{ since: "2026-12-20T10:00:00.000Z", generation: "12.3.456" },
-  }) satisfies SubscriberDocument;
+  }) satisfies FollowerDocument;
 
 test("servers that lack something come first, and many are counted", () => {
   const many = Array.from({ length: 60 }, (_, i) => subscriber(`edge${i}`, 12));
   const subscribers = [...many, subscriber("late", 11, ["it refuses the signature"])];
-  const lines = fleetText({ ...FLEET, subscribers }, false).split("\n");
+  const lines = clusterText({ ...FLEET, subscribers }, false).split("\n");
   const at = lines.findIndex((line) => /^SERVER +FOLLOWS/.test(line));
   assert.match(lines[at + 1]!, /^late +ns1 +11 +2026-12-20 10:00:00Z +12\.3\.456 +it refuses/);
   assert.match(lines[at + 2]!, /^edge0 /);
@@ -25,7 +25,7 @@ test("servers that lack something come first, and many are counted", () => {
 
 test("a server that follows says whom it follows, and how old its health is", () => {
   const following = { server: "ns2", generation: "12.3.456", ageSecs: 1, doubted: 2 };
-  const text = fleetText(
+  const text = clusterText(
     { ...FLEET, name: "edge1", following: { ...following, refused: 0, refusal: "" } },
     false,
   );
@@ -39,6 +39,6 @@ test("a server that follows says whom it follows, and how old its health is", ()
     refused: 3,
     refusal: "",
   };
-  const lost = fleetText({ ...FLEET, name: "edge1", following: alone }, false);
+  const lost = clusterText({ ...FLEET, name: "edge1", following: alone }, false);
   assert.match(lost, /reaches no server.*\nIt has no health of endpoints yet\.\nIt has refused 3/);
 });

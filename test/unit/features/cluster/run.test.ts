@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { Access } from "../../../../src/api/app.ts";
 import { startApi } from "../../../../src/api/server.ts";
 import { makeSelfSigned } from "../../../../src/net/self-signed.ts";
-import type { FleetQuestion, FleetReply } from "../../../../src/revision/documents.ts";
+import type { ClusterQuestion, ClusterReply } from "../../../../src/revision/documents.ts";
 import { NO_REPORT } from "../../../../src/revision/served.ts";
 import type { Actions } from "../../../../src/terminal/actions.ts";
 import { logOf, view } from "../../api/sample.ts";
@@ -91,7 +91,7 @@ test("fleet add and fleet remove say when it is done", async () => {
 
 test("the same verbs ask a server on another machine over its API", async (t) => {
   const cluster = clusterOf(["a"], "b\n");
-  const ask = async (question: FleetQuestion): Promise<FleetReply> => {
+  const ask = async (question: ClusterQuestion): Promise<ClusterReply> => {
     cluster.asked.push(question);
     return { kind: "answer", value: cluster.answer(question) };
   };

@@ -2,19 +2,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { differenceLines, warningLines } from "../../../../src/features/cluster/served-text.ts";
-import type { FleetDocument, FleetMember } from "../../../../src/revision/documents.ts";
+import type { ClusterDocument, ClusterMember } from "../../../../src/revision/documents.ts";
 import { NO_REPORT } from "../../../../src/revision/served.ts";
 
 const digest = { revision: 3, version: "0.3.0", zones: "", steering: "", maps: "", drains: "" };
 const report = { ...NO_REPORT, digest };
 
-function fleetOf(...members: readonly Partial<FleetMember>[]): FleetDocument {
+function clusterOf(...members: readonly Partial<ClusterMember>[]): ClusterDocument {
   const rows = members.map((one, i) => ({ name: `ns${i + 1}`, revision: 3, ...one }));
-  return { name: "ns1", revision: 3, members: rows } as unknown as FleetDocument;
+  return { name: "ns1", revision: 3, members: rows } as unknown as ClusterDocument;
 }
 
 test("servers that differ are named with the part", () => {
-  const fleet = fleetOf({ differs: [] }, { differs: ["maps"] }, { differs: ["zones", "maps"] });
+  const fleet = clusterOf({ differs: [] }, { differs: ["maps"] }, { differs: ["zones", "maps"] });
   const [zones, maps, ...rest] = differenceLines(fleet);
   assert.match(zones!, /^ns3 differs from the rest: other zone data/);
   assert.match(maps!, /^ns2, ns3 differ from the rest: other maps/);
@@ -24,7 +24,7 @@ test("servers that differ are named with the part", () => {
 test("warnings have the name of their server, and other versions are named as not compared", () => {
   const warned = { ...report, warnings: ["a certificate expires"] };
   const newer = { ...report, digest: { ...digest, version: "0.4.0" } };
-  assert.deepEqual(warningLines(fleetOf({ report }, { report: warned }, { report: newer }, {})), [
+  assert.deepEqual(warningLines(clusterOf({ report }, { report: warned }, { report: newer }, {})), [
     "ns2: a certificate expires",
     "Not compared with ns1, because of another version: ns3, ns4",
   ]);

@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import { test } from "node:test";
 import { startApi } from "../../../../src/api/server.ts";
 import type { DatabaseReply } from "../../../../src/control/databases.ts";
-import type { DatabaseStatus, DatabaseWish } from "../../../../src/terminal/actions.ts";
+import type { DatabaseRequest, DatabaseStatus } from "../../../../src/terminal/actions.ts";
 import { logOf, view } from "../../api/sample.ts";
 import { run } from "../../cli/fake.ts";
 
@@ -27,7 +27,7 @@ test("the list has age, last look and last version of each database", async () =
 });
 
 test("another version: what is asked for, and what is told of it", async () => {
-  const wishes: DatabaseWish[] = [];
+  const wishes: DatabaseRequest[] = [];
   const go = (line: string, result: "updated" | "refused") =>
     run(
       line,

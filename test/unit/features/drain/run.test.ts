@@ -2,11 +2,11 @@
 /** Verbs about endpoints in and out of service, against the real API behind a real socket. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import type { ForcedReply, ForcedWish } from "../../../../src/control/documents.ts";
+import type { ForcedReply, ForcedRequest } from "../../../../src/control/documents.ts";
 import { drained, view } from "../../api/sample.ts";
 import { run as runLine, serveView } from "../../cli/fake.ts";
 
-let asked: ForcedWish | null = null;
+let asked: ForcedRequest | null = null;
 let reply: ForcedReply | null = null;
 const sample = view();
 const v = view({
@@ -50,7 +50,7 @@ test("the words of an order arrive, with the user that gave it", async () => {
 });
 
 test("the exit code says whether it is as it was wished", async () => {
-  const { result } = sample.force({ subject: "fra" } as ForcedWish) as { result: object };
+  const { result } = sample.force({ subject: "fra" } as ForcedRequest) as { result: object };
   const code = async (line: string, changes: object) => {
     reply = { result: { ...result, ...changes } } as ForcedReply;
     const { code } = await run(line);

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { createCore, step } from "../../../../src/control/core.ts";
-import type { ForcedWish } from "../../../../src/control/documents.ts";
+import type { ForcedRequest } from "../../../../src/control/documents.ts";
 import { readForced } from "../../../../src/features/drain/file.ts";
 import { createForcedService, forcedStatuses } from "../../../../src/features/drain/service.ts";
 import { applyPeriods } from "../../../../src/resource/periods.ts";
@@ -45,7 +45,11 @@ function open(t: TestContext, stateFolder: string, text = CONFIG, hasAnycast = f
   return { core, service, reasons, savedBefore, transitions };
 }
 
-const wish = (action: ForcedWish["action"], subject: string | null, fields = {}): ForcedWish => ({
+const wish = (
+  action: ForcedRequest["action"],
+  subject: string | null,
+  fields = {},
+): ForcedRequest => ({
   ...{ action, subject, forMs: null, reason: "", author: "ops", force: false, dryRun: false },
   ...fields,
 });
@@ -188,12 +192,12 @@ test("D2: the last endpoint that still serves stays, too, though it is drained",
 test("what else decides for the endpoints is said", (t) => {
   const { service } = open(t, createFolder(t).folder);
   service.order(wish("up", "web/fra1"));
-  const resultOf = (order: ForcedWish) => {
+  const resultOf = (order: ForcedRequest) => {
     const reply = service.order(order);
     assert.ok("result" in reply);
     return reply.result;
   };
-  const warnings = (order: ForcedWish) => resultOf(order).warnings;
+  const warnings = (order: ForcedRequest) => resultOf(order).warnings;
   assert.deepEqual(warnings(wish("drain", "fra")), [
     "1 of 1 endpoints of pop:fra is up, because the state of web/fra1 applies",
   ]);
@@ -211,7 +215,7 @@ test("what else decides for the endpoints is said", (t) => {
 
 test("the end and the reason of a state that another one replaces are named", (t) => {
   const { service } = open(t, createFolder(t).folder);
-  const warnings = (order: ForcedWish) => {
+  const warnings = (order: ForcedRequest) => {
     const reply = service.order(order);
     return "result" in reply ? reply.result.warnings : reply.refusal;
   };

@@ -4,7 +4,10 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createKeptHistory, readHistory } from "../../../../src/features/overview/saved-history.ts";
+import {
+  createSavedHistory,
+  readHistory,
+} from "../../../../src/features/overview/saved-history.ts";
 import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
 
 test("the next run goes on with the history of the last one", async (t) => {
@@ -22,7 +25,7 @@ test("the next run goes on with the history of the last one", async (t) => {
   const about = { atMs: 1000, kind: "endpoint", subject: "web/fra1", reason: "" } as const;
   ring.record({ ...about, from: "unknown", to: "up" });
   const options = { stateFolder, log, points: () => points, transitions: ring.list };
-  await createKeptHistory(options).close();
+  await createSavedHistory(options).close();
 
   // A control thread that is started again belongs to the same run.
   const same = readHistory({ node, startedAtMs: Date.now() - 60_000 }, log);
@@ -42,6 +45,6 @@ test("the next run goes on with the history of the last one", async (t) => {
   assert.deepEqual(again.counts(), { recorded: 3, dropped: 0 });
 
   mkdirSync(join(stateFolder, "recent.json.tmp"));
-  await createKeptHistory(options).close();
+  await createSavedHistory(options).close();
   assert.deepEqual(warnings, ["recent.json could not be saved"]);
 });

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { createCore, step } from "../../../../src/control/core.ts";
 import type { ControlEvent } from "../../../../src/control/event.ts";
 import { readDelays } from "../../../../src/features/probes/delays-file.ts";
-import { createKeptDelays } from "../../../../src/features/probes/saved-delays.ts";
+import { createSavedDelays } from "../../../../src/features/probes/saved-delays.ts";
 import type { EndpointDelays } from "../../../../src/health/delay.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createFolder } from "../../../support/control.ts";
@@ -21,7 +21,7 @@ function open(stateFolder: string) {
   const feed = (event: ControlEvent): void => void step(core, event);
   const log = createLog({ thread: "test", level: "silent" });
   const now = () => clock.now;
-  const kept = createKeptDelays({ loop: { core, feed }, stateFolder, log, now, unixNow: now });
+  const kept = createSavedDelays({ loop: { core, feed }, stateFolder, log, now, unixNow: now });
   return { core, clock, feed, kept };
 }
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { createCore, step } from "../../../../src/control/core.ts";
 import { readHealth } from "../../../../src/features/probes/health-file.ts";
-import { createKeptHealth } from "../../../../src/features/probes/saved-health.ts";
+import { createSavedHealth } from "../../../../src/features/probes/saved-health.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 
@@ -19,7 +19,7 @@ test("what changes is written once a second, also after the disk has refused", (
   const feed = (event: Parameters<typeof step>[1]): void => void step(core, event);
   const log = createLog({ thread: "test", level: "silent" });
   const open = () =>
-    createKeptHealth({ loop: { core, feed }, stateFolder: state, log, now, unixNow: now });
+    createSavedHealth({ loop: { core, feed }, stateFolder: state, log, now, unixNow: now });
   const kept = open();
   kept.tick();
   const wanted = { state: desiredState(folder), tableInForce: false };
@@ -64,7 +64,7 @@ test("a damaged file, or one from the future, is met by one start only", (t) => 
     write("health.json", text);
     const next = createCore();
     const loop = { core: next, feed: () => {} };
-    const kept = createKeptHealth({ loop, stateFolder: folder, log, now, unixNow: now });
+    const kept = createSavedHealth({ loop, stateFolder: folder, log, now, unixNow: now });
     const { earlier } = kept;
     drive(next, { kind: "configured", now: 0, state, tableInForce: false, earlier });
     kept.tick();

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createCore } from "../../../../src/control/core.ts";
-import { createKeptLearned } from "../../../../src/features/probes/saved-learned.ts";
+import { createSavedLearned } from "../../../../src/features/probes/saved-learned.ts";
 import type { Log } from "../../../../src/telemetry/log.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
@@ -20,7 +20,7 @@ test("it is saved without a stop; a failure to save is logged once and tried aga
   let ms = 0;
   const now = () => ms;
   const open = () =>
-    createKeptLearned({ loop: { core, feed() {} }, stateFolder, log, now, unixNow: now });
+    createSavedLearned({ loop: { core, feed() {} }, stateFolder, log, now, unixNow: now });
   mkdirSync(join(stateFolder, "steering.json"), { recursive: true });
   const kept = open();
   assert.equal(kept.take(), null);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
-import { createKeptZones } from "../../../../src/features/transfers/saved-zones.ts";
+import { createSavedZones } from "../../../../src/features/transfers/saved-zones.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const times = { refreshSecs: 2, retrySecs: 2, expireSecs: 15 };
@@ -18,7 +18,7 @@ test("K1, K2: what the disk refuses is one warning, and is written later, text f
   const zone = { apex: "a.", file };
   const said: string[] = [];
   const log = { warn: () => said.push("warning"), info: () => {} };
-  const kept = createKeptZones(log as never, (apex) => said.push(`saved ${apex}`));
+  const kept = createSavedZones(log as never, (apex) => said.push(`saved ${apex}`));
   kept.save(zone, timers(1, 100));
   // A folder in the place of the new file refuses root, too.
   mkdirSync(`${file}.new`);

@@ -13,7 +13,7 @@ import { Opcode, Type } from "../../../../src/dns/iana.ts";
 import { nameToText } from "../../../../src/dns/names.ts";
 import { createSecondaries } from "../../../../src/features/transfers/secondaries.ts";
 import type { Remote } from "../../../../src/resource/types.ts";
-import { readKept, writeKept } from "../../../../src/state/zone-file.ts";
+import { readSavedZone, writeSavedZone } from "../../../../src/state/zone-file.ts";
 import { createQuestions } from "../../../../src/threads/transfer/questions.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
@@ -189,7 +189,7 @@ test("S6: a clock that was ahead and is put right delays neither refresh nor exp
   const hour = 3_600_000;
   const times = { refreshSecs: 2, retrySecs: 1, expireSecs: 1 };
   const confirmedAt = Date.now() + hour;
-  writeKept(file, { serial: 1, times, confirmedAt, expiresAt: confirmedAt + 1000 });
+  writeSavedZone(file, { serial: 1, times, confirmedAt, expiresAt: confirmedAt + 1000 });
   const reported: unknown[] = [];
   let failures = 0;
   const zone = wantedZone("example.org.", { primaries: ["p"] }, { file });
@@ -250,5 +250,5 @@ test("S1, S3: several primaries, a silent one among them, and a disk that takes 
 
   rmSync(join(thread.folder, "zones"));
   await thread.restart();
-  assert.equal(readKept(join(thread.folder, "zones", "a.example.zone"))?.serial, 11);
+  assert.equal(readSavedZone(join(thread.folder, "zones", "a.example.zone"))?.serial, 11);
 });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { noUpgrade, type UpgradeWish } from "../../../../src/control/documents.ts";
+import { noUpgrade, type UpgradeRequest } from "../../../../src/control/documents.ts";
 import { upgradeRoutes } from "../../../../src/features/upgrade/routes.ts";
 import { view } from "../../api/sample.ts";
 
@@ -9,7 +9,7 @@ const [begin, status] = upgradeRoutes;
 const request = { params: {}, accept: "", caller: "", role: "admin" } as const;
 
 test("a program is named over the control socket alone, and there is one upgrade at a time", async () => {
-  let wish: UpgradeWish | null = null;
+  let wish: UpgradeRequest | null = null;
   const v = view({
     beginUpgrade: (given) => {
       if (wish !== null) return null;

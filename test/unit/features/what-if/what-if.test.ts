@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { whatIf } from "../../../../src/features/what-if/what-if.ts";
 import { explainConfig } from "../../../../src/reload/offline.ts";
-import type { WhatIfWish } from "../../../../src/terminal/actions.ts";
+import type { WhatIfRequest } from "../../../../src/terminal/actions.ts";
 import { zoneText } from "../../../support/daemon.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/trial.ts";
 
@@ -12,7 +12,7 @@ const near = (a: number, b: number): boolean => Math.abs(a - b) < 0.02;
 function comparer(t: Parameters<typeof trialFolder>[0]) {
   const { write } = trialFolder(t);
   const before = write("azimuth.yaml", TRIAL_CONFIG);
-  return async (change: (text: string) => string, wish: Partial<WhatIfWish> = {}) => {
+  return async (change: (text: string) => string, wish: Partial<WhatIfRequest> = {}) => {
     const after = write("new.yaml", change(TRIAL_CONFIG));
     const report = await whatIf({
       before,

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, step } from "../../../../../src/control/core.ts";
 import { createBeliefReporter } from "../../../../../src/features/cluster/control/beliefs.ts";
-import type { ClusterNews } from "../../../../../src/threads/messages.ts";
+import type { ClusterReport } from "../../../../../src/threads/messages.ts";
 
 test("a server tells what its cluster has measured, and one that follows does not", () => {
   const core = createCore();
-  const posted: ClusterNews[] = [];
+  const posted: ClusterReport[] = [];
   const report = createBeliefReporter(core, (news) => posted.push(news));
   const last = () => {
     const news = posted.at(-1);

@@ -7,7 +7,7 @@ import { createCore } from "../../../../../src/control/core.ts";
 import { createMemory } from "../../../../../src/dataplane/memory.ts";
 import { createClusterService } from "../../../../../src/features/cluster/control/cluster.ts";
 import { targetList } from "../../../../../src/health/agree.ts";
-import type { ClusterNews } from "../../../../../src/threads/messages.ts";
+import type { ClusterReport } from "../../../../../src/threads/messages.ts";
 import { createFolder, desiredState, drive } from "../../../../support/control.ts";
 
 const FILES = { certificate: "", key: "", ca: "" };
@@ -16,7 +16,7 @@ function start(t: TestContext, verdicts: FollowCluster["verdicts"]) {
   const { folder } = createFolder(t);
   const core = createCore();
   const memory = createMemory(16);
-  const posted: ClusterNews[] = [];
+  const posted: ClusterReport[] = [];
   const cluster: FollowCluster = { follow: [], relays: [], listen: null, files: FILES, verdicts };
   const service = createClusterService({
     node: { name: "edge1", cluster, stateFolder: folder },
@@ -42,7 +42,7 @@ function start(t: TestContext, verdicts: FollowCluster["verdicts"]) {
   return { core, posted, probes, hear, doubted };
 }
 
-const statuses = (posted: readonly ClusterNews[]) =>
+const statuses = (posted: readonly ClusterReport[]) =>
   posted.flatMap((one) =>
     one.kind === "beliefs" ? [`${one.revision} ${one.beliefs.statuses} ${one.doubted}`] : [],
   );

@@ -10,7 +10,7 @@ import { createZoneActions } from "../../../../../src/features/zones/actions.ts"
 import { reloadAll } from "../../../../../src/reload/settled.ts";
 import { createArena } from "../../../../../src/table/arena.ts";
 import { createImage } from "../../../../../src/table/table-image.ts";
-import type { ClusterNews } from "../../../../../src/threads/messages.ts";
+import type { ClusterReport } from "../../../../../src/threads/messages.ts";
 
 const faultIn = (file: string): Fault =>
   fault("FILE_UNREADABLE", { file, line: 0, column: 0 }, "gone");
@@ -33,7 +33,7 @@ function openServer(t: TestContext) {
     unapplied: [],
   };
   const jobs = { count: 0 };
-  const news: ClusterNews[] = [];
+  const news: ClusterReport[] = [];
   const parts = {
     configuration: { state, reload: () => true },
     files: { look() {} },
@@ -46,7 +46,7 @@ function openServer(t: TestContext) {
     cluster: { clockOffsetMs: () => 0 },
     strategies: { versions: () => "" },
     certificates: { warnings: () => none },
-    post: (one: ClusterNews) => news.push(one),
+    post: (one: ClusterReport) => news.push(one),
   };
   const revisions = createRevisions(parts as never, async () => {});
   return {

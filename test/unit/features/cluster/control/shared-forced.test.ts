@@ -2,18 +2,18 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { createCore, step } from "../../../../../src/control/core.ts";
-import type { ForcedReply, ForcedWish } from "../../../../../src/control/documents.ts";
+import type { ForcedReply, ForcedRequest } from "../../../../../src/control/documents.ts";
 import { localForcedOf } from "../../../../../src/control/forced.ts";
 import { createSharedForced } from "../../../../../src/features/cluster/control/shared-forced.ts";
 import { readForced } from "../../../../../src/features/drain/file.ts";
 import { createForcedService } from "../../../../../src/features/drain/service.ts";
-import { applyCommand, createFleetState } from "../../../../../src/revision/changes.ts";
-import type { FleetQuestion, FleetReply } from "../../../../../src/revision/documents.ts";
+import { applyCommand, createClusterState } from "../../../../../src/revision/changes.ts";
+import type { ClusterQuestion, ClusterReply } from "../../../../../src/revision/documents.ts";
 import { createLog } from "../../../../../src/telemetry/log.ts";
 import { createTransitionRing } from "../../../../../src/telemetry/transitions.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../../support/control.ts";
 
-const wish = (action: ForcedWish["action"], subject: string, fields = {}): ForcedWish => ({
+const wish = (action: ForcedRequest["action"], subject: string, fields = {}): ForcedRequest => ({
   ...{ action, subject, forMs: null, reason: "", author: "ops", force: true, dryRun: false },
   ...fields,
 });
@@ -21,11 +21,11 @@ const wish = (action: ForcedWish["action"], subject: string, fields = {}): Force
 /** Servers whose cluster agrees at once, unless it has no majority. Those in `lagging` get no lists. */
 function createServers(t: TestContext, ...names: readonly string[]) {
   const isEdge = (name: string): boolean => name.startsWith("edge");
-  const fleet = createFleetState();
+  const fleet = createClusterState();
   const cluster = { trouble: "", lagging: new Set<string>() };
   let unixMs = Date.UTC(2026, 11, 20, 12);
   const agreed = () => ({ index: fleet.index, list: structuredClone(fleet.forced) });
-  const answer = (name: string, question: FleetQuestion): unknown => {
+  const answer = (name: string, question: ClusterQuestion): unknown => {
     if (question.kind === "forced-list") {
       const others = servers.filter((one) => one.name !== name && !isEdge(one.name));
       return { ...agreed(), others: others.map(({ name, own }) => ({ name, states: own() })) };
@@ -37,7 +37,7 @@ function createServers(t: TestContext, ...names: readonly string[]) {
     return { kind: "done", ...agreed() };
   };
   const servers = names.map((name) => {
-    const ask = async (question: FleetQuestion): Promise<FleetReply> => {
+    const ask = async (question: ClusterQuestion): Promise<ClusterReply> => {
       if (question.kind === "fleet") return { kind: "answer", value: cluster };
       if (cluster.trouble !== "") return { kind: "refused", detail: cluster.trouble };
       return { kind: "answer", value: answer(name, question) };
@@ -70,7 +70,7 @@ function createServers(t: TestContext, ...names: readonly string[]) {
 }
 
 const SLOW_MS = 12 * 60_000;
-const guarded = (action: ForcedWish["action"], subject: string): ForcedWish =>
+const guarded = (action: ForcedRequest["action"], subject: string): ForcedRequest =>
   wish(action, subject, { force: false });
 const refusalOf = (reply: ForcedReply): string => ("refusal" in reply ? reply.refusal : "");
 
@@ -156,7 +156,7 @@ test("F2: a server that lags ends a common drain, or fails", async (t) => {
 test("F6: states of single servers count for the guards, and for what is reported", async (t) => {
   const { cluster, servers, go } = createServers(t, "ns1", "ns2");
   const [ns1, ns2] = [servers[0]!, servers[1]!];
-  const alone = async (order: ForcedWish): Promise<void> => {
+  const alone = async (order: ForcedRequest): Promise<void> => {
     go();
     cluster.trouble = "no majority";
     await ns2.order(order);

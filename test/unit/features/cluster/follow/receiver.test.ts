@@ -4,7 +4,7 @@ import { rmSync } from "node:fs";
 import { test } from "node:test";
 import { encode } from "@msgpack/msgpack";
 import type { Published, Signed } from "../../../../../src/features/cluster/follow/frames.ts";
-import { openKeptState } from "../../../../../src/features/cluster/follow/kept.ts";
+import { openSavedState } from "../../../../../src/features/cluster/follow/kept.ts";
 import {
   createReceiver,
   type ReceiverOptions,
@@ -36,7 +36,7 @@ function start(folder: string, index = 7, more: Partial<ReceiverOptions> = {}) {
   const forwarded: Signed[] = [];
   const installed: number[] = [];
   const told: string[] = [];
-  const kept = openKeptState(folder, index, (text) => told.push(text));
+  const kept = openSavedState(folder, index, (text) => told.push(text));
   let fails = false;
   const receiver = createReceiver({
     kept,

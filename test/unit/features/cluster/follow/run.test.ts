@@ -5,7 +5,7 @@ import { hash } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import type { ChangeWish } from "../../../../../src/revision/documents.ts";
+import type { ChangeRequest } from "../../../../../src/revision/documents.ts";
 import type { RaftReport } from "../../../../../src/threads/messages.ts";
 import { newAuthority, skipTls } from "../../../../support/certificates.ts";
 import { until } from "../../../../support/daemon.ts";
@@ -20,7 +20,7 @@ async function change(
   { ask }: RaftThreads,
   base: number,
   texts: readonly string[],
-  staged?: ChangeWish["staged"],
+  staged?: ChangeRequest["staged"],
 ): Promise<void> {
   const contents = texts.map((text) => Buffer.from(text));
   const files = contents.map((one, i) => {

@@ -4,7 +4,7 @@ import { type TestContext, test } from "node:test";
 import type { NamedAddress } from "../../../../../src/config/node/cluster.ts";
 import type { Signed } from "../../../../../src/features/cluster/follow/frames.ts";
 import { openSources } from "../../../../../src/features/cluster/follow/sources.ts";
-import { createSubscriberBoard } from "../../../../../src/features/cluster/publish/subscribers.ts";
+import { createFollowerBoard } from "../../../../../src/features/cluster/publish/subscribers.ts";
 import { listen } from "../../../../../src/features/cluster/raft/peers.ts";
 import { createAuthorities } from "../../../../../src/net/authorities.ts";
 import { newAuthority, skipTls } from "../../../../support/certificates.ts";
@@ -33,9 +33,9 @@ async function createPlace(t: TestContext) {
   }
   const store = { has: () => false, piece: () => Promise.reject(new Error("nothing is here")) };
   const open = async (name: string) => {
-    const board = createSubscriberBoard(name, store);
+    const board = createFollowerBoard(name, store);
     const options = {
-      ...{ name, cluster: { listen: addresses.get(name)!.address }, onSubscriber: board.add },
+      ...{ name, cluster: { listen: addresses.get(name)!.address }, onFollower: board.add },
       ...{ onMessage: () => {}, onLeft: () => {}, onQuestion: async () => null },
     };
     const server = await listen(

@@ -4,8 +4,8 @@ import { Duplex } from "node:stream";
 import { test } from "node:test";
 import type { PublisherFrame, Signed } from "../../../../../src/features/cluster/follow/frames.ts";
 import {
-  createSubscriberBoard,
-  subscriberDocument,
+  createFollowerBoard,
+  followerDocument,
 } from "../../../../../src/features/cluster/publish/subscribers.ts";
 import { receiveFrames } from "../../../../../src/net/frames.ts";
 import { until } from "../../../../support/daemon.ts";
@@ -44,7 +44,7 @@ const store = { has: () => true, piece: async () => ({ size: 1, data: new Uint8A
 const hello = { kind: "follow", protocol: 1, name: "edge1", index: 3 } as const;
 
 test("B1, B2: who reads nothing costs nothing more, and then gets the latest", async () => {
-  const board = createSubscriberBoard("ns1", store);
+  const board = createFollowerBoard("ns1", store);
   const [slow, quick] = [createSlow(), createSlow()];
   board.add(slow.socket, hello);
   board.add(quick.socket, { ...hello, name: "edge2" });
@@ -67,14 +67,14 @@ test("B1, B2: who reads nothing costs nothing more, and then gets the latest", a
 });
 
 test("a subscriber that sends nonsense changes nothing", async () => {
-  const board = createSubscriberBoard("ns1", store);
+  const board = createFollowerBoard("ns1", store);
   const one = createSlow();
   one.readAll();
   const handle = board.add(one.socket, hello)! as (frame: unknown) => void;
   for (const statuses of [null, 7, {}, []]) handle({ kind: "report", statuses });
   assert.deepEqual(board.statuses(), []);
   handle({ kind: "report", statuses: [null, { sinceMs: 1e300, revision: "x", reasons: [{}] }] });
-  const documents = board.statuses().map(subscriberDocument);
+  const documents = board.statuses().map(followerDocument);
   assert.deepEqual(
     documents.map(({ name, revision }) => [name, revision]),
     [
@@ -88,7 +88,7 @@ test("a subscriber that sends nonsense changes nothing", async () => {
 });
 
 test("one who comes gets what is new to it; its report has its own name", async () => {
-  const board = createSubscriberBoard("ns1", store);
+  const board = createFollowerBoard("ns1", store);
   board.revision({ index: 3, signed: signed(1, 3), files: [new Uint8Array(1)] });
   board.table(signed(1, 9));
   const [same, behind] = [createSlow(), createSlow()];

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { listenText } from "../../../../../src/config/listen.ts";
 import {
   type ClusterServer,
-  checkServerWish,
+  checkServerOptions,
   connectedServers,
   currentServers,
 } from "../../../../../src/features/cluster/raft/servers.ts";
@@ -54,7 +54,7 @@ test("a wish that would end badly is refused with what to do", () => {
   ) => {
     const servers = currentServers(configured, changes);
     const present = { servers, changes, raft: raftOfThree(), reachable: new Set(reachable) };
-    return checkServerWish({ name, address, removed, author: "ada" }, present);
+    return checkServerOptions({ name, address, removed, author: "ada" }, present);
   };
   assert.equal(check("ns3", true), "192.0.2.3:5301");
   assert.equal(check("ns3", true, { reachable: ["ns1", "ns2"] }), "192.0.2.3:5301");

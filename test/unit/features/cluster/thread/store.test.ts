@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { installFrom } from "../../../../../src/features/cluster/raft/install.ts";
 import { digestOf } from "../../../../../src/features/cluster/thread/files.ts";
-import { createNews } from "../../../../../src/features/cluster/thread/news.ts";
+import { createNotifier } from "../../../../../src/features/cluster/thread/news.ts";
 import {
   openStore,
   type Store,
@@ -158,7 +158,10 @@ test("a start in the middle of a catch-up announces the revision that is served"
   await store.show();
   await change(store, { "azimuth.yaml": "2" });
   const numbers: number[] = [];
-  const news = createNews(store, (one) => one.kind === "revision" && numbers.push(one.revision));
+  const news = createNotifier(
+    store,
+    (one) => one.kind === "revision" && numbers.push(one.revision),
+  );
   await news.begin(true);
   await news.after(null, false);
   await change(store, { "azimuth.yaml": "3" });
