@@ -37,8 +37,8 @@ import { latencySources } from "../control/documents.ts";
 import { roles } from "../control/roles.ts";
 import { completeEndpoints, completeStatus } from "./older-reply.ts";
 import type { Problem } from "./problem.ts";
+import { clusterShape, filePartShape, revisionShape, rolloutShape } from "./schema-cluster.ts";
 import { databaseChangeShape, databaseShape } from "./schema-databases.ts";
-import { clusterShape, filePartShape, revisionShape, rolloutShape } from "./schema-fleet.ts";
 import { upstreamShape } from "./schema-upstreams.ts";
 
 const text = z.string();

@@ -4,10 +4,10 @@
  * accepts.
  */
 import type { LocalForced, SharedForced } from "./changes.ts";
+import type { AbsentFollower, FollowerDocument, FollowingDocument } from "./followers.ts";
 import type { FileDigest, Revision } from "./revision.ts";
 import type { GuardResult } from "./rollout-guard.ts";
 import type { Standing } from "./served.ts";
-import type { AbsentFollower, FollowerDocument, FollowingDocument } from "./subscribers.ts";
 
 /** One server, as the one that was asked knows it. */
 export interface ClusterMember extends Standing {

@@ -70,15 +70,15 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "test/e2e/upgrade.test.ts has one program take over and one fail",
   "src/features/cluster/follow/install.ts":
     "test/unit/features/cluster/follow/run.test.ts installs revisions",
-  "src/features/cluster/follow/kept.ts":
+  "src/features/cluster/follow/saved.ts":
     "test/unit/features/cluster/follow/receiver.test.ts starts from it",
   "src/features/cluster/follow/link.ts":
     "test/unit/features/cluster/follow/sources.test.ts connects to servers",
   "src/features/cluster/publish/publishing.ts":
     "test/unit/features/cluster/follow/run.test.ts follows whole clusters",
-  "src/features/cluster/publish/revision-news.ts":
+  "src/features/cluster/publish/revision-notifier.ts":
     "test/unit/features/cluster/follow/run.test.ts gets revisions",
-  "src/features/cluster/publish/subscriber-port.ts":
+  "src/features/cluster/publish/follower-port.ts":
     "test/unit/features/cluster/follow/run.test.ts has a relay",
   "src/server/threads/cluster.ts": "test/e2e/cluster.test.ts runs it in three servers",
   "workers/cluster/index.ts": "a thread entry; test/e2e/cluster.test.ts runs it",
@@ -92,7 +92,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "test/unit/features/cluster/thread/agreement.test.ts runs whole clusters",
   "src/features/cluster/etcd/state.ts":
     "test/unit/features/cluster/thread/agreement.test.ts runs whole clusters",
-  "src/features/cluster/thread/news.ts":
+  "src/features/cluster/thread/notifier.ts":
     "test/unit/features/cluster/thread/agreement.test.ts hears it",
   "src/features/cluster/raft/submit.ts":
     "test/unit/features/cluster/raft/run.test.ts runs whole clusters",

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Servers that follow a cluster, as text for people. */
 import type { ClusterDocument } from "../../revision/documents.ts";
+import type { FollowerDocument, FollowingDocument } from "../../revision/followers.ts";
 import { progressOf } from "../../revision/progress.ts";
-import type { FollowerDocument, FollowingDocument } from "../../revision/subscribers.ts";
 import { type Cell, cell, tableText } from "../../terminal/table.ts";
 
 /** Rows that are shown; JSON has all. */

@@ -32,7 +32,7 @@ import type {
   ClusterReply,
 } from "../../../revision/documents.ts";
 import type { ForcedPlan, ForcedService } from "../../drain/service.ts";
-import { createTurns } from "../thread/news.ts";
+import { createTurns } from "../thread/notifier.ts";
 
 export interface SharedForcedService {
   order(wish: ForcedRequest): ForcedReply | Promise<ForcedReply>;

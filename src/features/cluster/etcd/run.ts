@@ -18,6 +18,10 @@ import { followersForEtcd, publishByEtcd, type Subscribers } from "../publish/pu
 import { type ChangeService, createChangeService } from "../thread/changes.ts";
 import { createClusterClock } from "../thread/clock.ts";
 import { createFigureBoard, type Figures } from "../thread/figures.ts";
+import { createForcedAgreement, isAboutForced } from "../thread/forced.ts";
+import { createNotifier, createTurns } from "../thread/notifier.ts";
+import { listenToOperators } from "../thread/operators.ts";
+import { createRolloutService } from "../thread/rollout.ts";
 import {
   ableToSave,
   diskText,
@@ -28,11 +32,7 @@ import {
   servedAfter,
   staysText,
   withDifferences,
-} from "../thread/fleet-status.ts";
-import { createForcedAgreement, isAboutForced } from "../thread/forced.ts";
-import { createNotifier, createTurns } from "../thread/news.ts";
-import { listenToOperators } from "../thread/operators.ts";
-import { createRolloutService } from "../thread/rollout.ts";
+} from "../thread/status.ts";
 import { openStore, type Store } from "../thread/store.ts";
 import { createVantageBoard } from "../thread/vantages.ts";
 import { createEtcdClient } from "./client.ts";

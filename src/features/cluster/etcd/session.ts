@@ -18,7 +18,7 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";
-import type { ServerStatus } from "../thread/fleet-status.ts";
+import type { ServerStatus } from "../thread/status.ts";
 import type { EtcdClient, EtcdEvent, EtcdKey } from "./client.ts";
 import { type EtcdState, stateKey } from "./state.ts";
 

@@ -36,8 +36,8 @@ import type { Log } from "../../../telemetry/log.ts";
 import { fetchFilesOf, PIECE_SIZE } from "../raft/install.ts";
 import type { Agreement } from "../thread/agreement.ts";
 import { diskReason, isDiskError } from "../thread/disk.ts";
-import { diskText, staysText } from "../thread/fleet-status.ts";
-import type { News } from "../thread/news.ts";
+import type { News } from "../thread/notifier.ts";
+import { diskText, staysText } from "../thread/status.ts";
 import { inTurn as eachOf, type Store } from "../thread/store.ts";
 import { type EtcdClient, EtcdError, type EtcdKey, type EtcdPut } from "./client.ts";
 

@@ -3,8 +3,8 @@
 
 import type { Beliefs } from "../../../health/beliefs.ts";
 import type { SavedCluster } from "../../../revision/changes.ts";
+import type { FollowerStatus } from "../../../revision/followers.ts";
 import type { Generation } from "../../../revision/generation.ts";
-import type { FollowerStatus } from "../../../revision/subscribers.ts";
 
 /** The first frame of a subscriber: what it has already. */
 export interface FollowHello {

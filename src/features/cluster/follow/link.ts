@@ -3,7 +3,7 @@
 import { connect, type SecureContext } from "node:tls";
 import type { NamedAddress } from "../../../config/node/cluster.ts";
 import { receiveFrames, sendFrame } from "../../../net/frames.ts";
-import type { FollowerStatus } from "../../../revision/subscribers.ts";
+import type { FollowerStatus } from "../../../revision/followers.ts";
 import {
   certificateTrouble,
   FRAME_MAX,

@@ -20,7 +20,7 @@ import { currentNumber } from "../../../revision/changes.ts";
 import { compareGenerations, generationText } from "../../../revision/generation.ts";
 import type { FollowedReport } from "../../../threads/messages.ts";
 import type { Published, PublisherFrame, Signed, StateTable } from "./frames.ts";
-import type { SavedState } from "./kept.ts";
+import type { SavedState } from "./saved.ts";
 
 /** Before a revision is taken over again for which the disk had no room. Milliseconds. */
 const AGAIN_MS = 10_000;

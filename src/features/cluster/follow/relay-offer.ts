@@ -4,8 +4,8 @@
  * subscriber that is further behind would serve it on its way to the latest.
  */
 
-import type { FollowerBoard } from "../publish/subscribers.ts";
-import type { SavedState } from "./kept.ts";
+import type { FollowerBoard } from "../publish/followers.ts";
+import type { SavedState } from "./saved.ts";
 
 export interface RelayOffer extends Pick<FollowerBoard, "revision" | "table"> {
   /** Tables that come from now on are from the cluster, and not from the disk. */

@@ -10,10 +10,10 @@ import { join } from "node:path";
 import type { FollowCluster } from "../../../config/node/follow.ts";
 import { currentNumber } from "../../../revision/changes.ts";
 import type { ClusterDocument, ClusterQuestion } from "../../../revision/documents.ts";
+import type { FollowerStatus } from "../../../revision/followers.ts";
 import { generationText } from "../../../revision/generation.ts";
 import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
 import { NO_REPORT } from "../../../revision/served.ts";
-import type { FollowerStatus } from "../../../revision/subscribers.ts";
 import { createLog, type Log } from "../../../telemetry/log.ts";
 import type {
   BeliefsReport,
@@ -21,18 +21,16 @@ import type {
   RaftData,
   RaftReport,
 } from "../../../threads/messages.ts";
+import { createIdentity, listenToFollowers } from "../publish/follower-port.ts";
+import { createFollowerBoard, type FollowerBoard, followerDocument } from "../publish/followers.ts";
 import { createVerifier, identityTrouble } from "../publish/signatures.ts";
-import { createIdentity, listenToFollowers } from "../publish/subscriber-port.ts";
-import {
-  createFollowerBoard,
-  type FollowerBoard,
-  followerDocument,
-} from "../publish/subscribers.ts";
 import type { Agreement } from "../thread/agreement.ts";
 import { announceUrgent } from "../thread/catch-up.ts";
 import { createChangeService } from "../thread/changes.ts";
 import { followClock } from "../thread/clock.ts";
 import { createFigureBoard, type Figures } from "../thread/figures.ts";
+import { createNotifier, createTurns, type News } from "../thread/notifier.ts";
+import { listenToOperators } from "../thread/operators.ts";
 import {
   REFUSES,
   type Served,
@@ -40,15 +38,13 @@ import {
   servedAfter,
   standingOf,
   staysText,
-} from "../thread/fleet-status.ts";
-import { createNotifier, createTurns, type News } from "../thread/news.ts";
-import { listenToOperators } from "../thread/operators.ts";
+} from "../thread/status.ts";
 import { forgetRevisions, openStore, type Store, StoreDamaged } from "../thread/store.ts";
 import type { PieceQuestion } from "./frames.ts";
 import { installSigned } from "./install.ts";
-import { openSavedState, type SavedState } from "./kept.ts";
 import { createReceiver, isOfSystem, type Receiver, type RevisionMessage } from "./receiver.ts";
 import { createRelayOffer } from "./relay-offer.ts";
+import { openSavedState, type SavedState } from "./saved.ts";
 import { openSources, type Sources } from "./sources.ts";
 
 /** How often this server reports itself: a server ends connections that are silent for 5 s. Milliseconds. */

@@ -3,7 +3,7 @@
  * Remembers subscribers, so that one that has lost its connection is named, and does not just vanish from
  * the list. Subscribers are not registered anywhere: a restart of this server forgets them.
  */
-import type { AbsentFollower, FollowerStatus } from "../../../revision/subscribers.ts";
+import type { AbsentFollower, FollowerStatus } from "../../../revision/followers.ts";
 
 /** After that it counts as removed for good. Milliseconds. */
 const REMEMBERED_MS = 24 * 3600 * 1000;

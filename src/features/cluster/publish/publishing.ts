@@ -6,8 +6,8 @@ import { leads } from "../../../raft/raft.ts";
 import type { Raft } from "../../../raft/state.ts";
 import { currentNumber } from "../../../revision/changes.ts";
 import type { ClusterDocument } from "../../../revision/documents.ts";
+import type { AbsentFollower, FollowerStatus } from "../../../revision/followers.ts";
 import { NO_REPORT } from "../../../revision/served.ts";
-import type { AbsentFollower, FollowerStatus } from "../../../revision/subscribers.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import type { RaftReport } from "../../../threads/messages.ts";
 import type { StateTable } from "../follow/frames.ts";
@@ -16,15 +16,15 @@ import type { Peers } from "../raft/peers.ts";
 import type { ClusterClock } from "../thread/clock.ts";
 import type { Store } from "../thread/store.ts";
 import { createAbsences } from "./absences.ts";
+import { createIdentity, listenToFollowers, type ServerFiles } from "./follower-port.ts";
+import { createFollowerBoard, type FollowerBoard, followerDocument } from "./followers.ts";
 import {
   createStatePublisher,
   type StatePublisher,
   type StatePublisherOptions,
 } from "./publisher.ts";
-import { createRevisionNotifier } from "./revision-news.ts";
+import { createRevisionNotifier } from "./revision-notifier.ts";
 import { createSigner } from "./signatures.ts";
-import { createIdentity, listenToFollowers, type ServerFiles } from "./subscriber-port.ts";
-import { createFollowerBoard, type FollowerBoard, followerDocument } from "./subscribers.ts";
 
 /** How long `azimuth fleet` waits for another server's list of subscribers. Milliseconds. */
 const ANSWER_MS = 1000;

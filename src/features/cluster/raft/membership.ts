@@ -8,7 +8,7 @@
 import { nextMembers } from "../../../raft/members.ts";
 import type { ClusterAnswers, ServerOptions } from "../../../revision/documents.ts";
 import type { ChangeService } from "../thread/changes.ts";
-import { historyTrouble, type Known } from "../thread/fleet-status.ts";
+import { historyTrouble, type Known } from "../thread/status.ts";
 import type { Driver } from "./driver.ts";
 import { checkServerOptions } from "./servers.ts";
 

@@ -7,7 +7,7 @@ import type { Entry } from "../../../raft/types.ts";
 import { type Command, type SavedCluster, savedOf } from "../../../revision/changes.ts";
 import type { StateTable } from "../follow/frames.ts";
 import type { Publishing } from "../publish/publishing.ts";
-import { type DatedVantage, isOutsider, type Known, troubleOf } from "../thread/fleet-status.ts";
+import { type DatedVantage, isOutsider, type Known, troubleOf } from "../thread/status.ts";
 import type { Store } from "../thread/store.ts";
 import type { VantageBoard } from "../thread/vantages.ts";
 import type { Driver } from "./driver.ts";

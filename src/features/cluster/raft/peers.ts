@@ -21,7 +21,7 @@ import { receiveFrames, sendFrame } from "../../../net/frames.ts";
 import type { Message } from "../../../raft/types.ts";
 import { refuseAddress } from "../../../threads/claim.ts";
 import type { FollowerFrame } from "../follow/frames.ts";
-import { FOLLOWERS_MAX, type FollowerBoard } from "../publish/subscribers.ts";
+import { FOLLOWERS_MAX, type FollowerBoard } from "../publish/followers.ts";
 import { everySecond } from "../thread/pulse.ts";
 import {
   createLink,

@@ -28,6 +28,12 @@ import { createChangeService } from "../thread/changes.ts";
 import { createClusterClock, createPeerTime } from "../thread/clock.ts";
 import { createDisk, type Disk } from "../thread/disk.ts";
 import { createFigureBoard, type Figures } from "../thread/figures.ts";
+import { createForcedAgreement, isAboutForced } from "../thread/forced.ts";
+import { createKnowledge } from "../thread/knowledge.ts";
+import { createNotifier, createTurns, type News } from "../thread/notifier.ts";
+import { listenToOperators } from "../thread/operators.ts";
+import { everySecond } from "../thread/pulse.ts";
+import { createRolloutService } from "../thread/rollout.ts";
 import {
   ableToSave,
   clusterDocument,
@@ -37,13 +43,7 @@ import {
   rolloutOf,
   type ServedReport,
   withDifferences,
-} from "../thread/fleet-status.ts";
-import { createForcedAgreement, isAboutForced } from "../thread/forced.ts";
-import { createKnowledge } from "../thread/knowledge.ts";
-import { createNotifier, createTurns, type News } from "../thread/news.ts";
-import { listenToOperators } from "../thread/operators.ts";
-import { everySecond } from "../thread/pulse.ts";
-import { createRolloutService } from "../thread/rollout.ts";
+} from "../thread/status.ts";
 import { openStore, type Store } from "../thread/store.ts";
 import { createVantageBoard } from "../thread/vantages.ts";
 import { createDriver, type Driver } from "./driver.ts";

@@ -9,7 +9,7 @@ import type { Entry, Message } from "../../../raft/types.ts";
 import type { SavedCluster } from "../../../revision/changes.ts";
 import type { RaftReport } from "../../../threads/messages.ts";
 import type { AskPeer } from "../raft/peer-questions.ts";
-import type { Known } from "./fleet-status.ts";
+import type { Known } from "./status.ts";
 
 export interface CatchUp {
   /** To be called with each message, also while it cannot be taken in. */

@@ -15,7 +15,7 @@
 import type { Log } from "../../../telemetry/log.ts";
 import type { RaftReport } from "../../../threads/messages.ts";
 import type { Peers } from "../raft/peers.ts";
-import type { Known } from "./fleet-status.ts";
+import type { Known } from "./status.ts";
 
 /** Above the errors of measuring: etcd gives whole seconds. Milliseconds. */
 export const CLOCK_TOLERANCE_MS = 5000;

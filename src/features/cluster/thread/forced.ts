@@ -20,8 +20,8 @@ import type { Log } from "../../../telemetry/log.ts";
 import { peekForced } from "../../drain/file.ts";
 import type { Agreement } from "./agreement.ts";
 import type { ClusterClock } from "./clock.ts";
-import type { Served } from "./fleet-status.ts";
-import type { News } from "./news.ts";
+import type { News } from "./notifier.ts";
+import type { Served } from "./status.ts";
 import type { Store } from "./store.ts";
 
 /** How long a command waits until this server has loaded the latest revision. Milliseconds. */

@@ -19,7 +19,7 @@ import {
   type ServedReport,
   type ServerStatus,
   servedAfter,
-} from "./fleet-status.ts";
+} from "./status.ts";
 
 const SUSPECT =
   "the log of the cluster is a copy or has lost its end; it is compared with the others";

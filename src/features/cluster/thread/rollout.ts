@@ -29,7 +29,7 @@ import {
 } from "../../../revision/rollout-progress.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import type { ClusterReport, RolloutMoved } from "../../../threads/messages.ts";
-import type { ServerStatus } from "./fleet-status.ts";
+import type { ServerStatus } from "./status.ts";
 
 /** Time in which nothing was looked at, because the machine slept, is no time of a stage. */
 const ELAPSED_MS_MAX = 2000;

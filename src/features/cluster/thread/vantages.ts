@@ -7,7 +7,7 @@
  * every second, for servers that were not connected.
  */
 import type { VantageReport, Vantages } from "../../../health/agree.ts";
-import type { DatedVantage, ServerStatus } from "./fleet-status.ts";
+import type { DatedVantage, ServerStatus } from "./status.ts";
 
 export interface VantageBoard {
   /** Of this server. */

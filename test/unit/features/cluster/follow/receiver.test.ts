@@ -4,12 +4,12 @@ import { rmSync } from "node:fs";
 import { test } from "node:test";
 import { encode } from "@msgpack/msgpack";
 import type { Published, Signed } from "../../../../../src/features/cluster/follow/frames.ts";
-import { openSavedState } from "../../../../../src/features/cluster/follow/kept.ts";
 import {
   createReceiver,
   type ReceiverOptions,
   type RevisionMessage,
 } from "../../../../../src/features/cluster/follow/receiver.ts";
+import { openSavedState } from "../../../../../src/features/cluster/follow/saved.ts";
 import { openStore } from "../../../../../src/features/cluster/thread/store.ts";
 import { NOTHING_SAVED } from "../../../../../src/revision/changes.ts";
 import type { FollowedReport } from "../../../../../src/threads/messages.ts";

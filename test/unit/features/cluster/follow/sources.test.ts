@@ -4,7 +4,7 @@ import { type TestContext, test } from "node:test";
 import type { NamedAddress } from "../../../../../src/config/node/cluster.ts";
 import type { Signed } from "../../../../../src/features/cluster/follow/frames.ts";
 import { openSources } from "../../../../../src/features/cluster/follow/sources.ts";
-import { createFollowerBoard } from "../../../../../src/features/cluster/publish/subscribers.ts";
+import { createFollowerBoard } from "../../../../../src/features/cluster/publish/followers.ts";
 import { listen } from "../../../../../src/features/cluster/raft/peers.ts";
 import { createAuthorities } from "../../../../../src/net/authorities.ts";
 import { newAuthority, skipTls } from "../../../../support/certificates.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { installFrom } from "../../../../../src/features/cluster/raft/install.ts";
 import { digestOf } from "../../../../../src/features/cluster/thread/files.ts";
-import { createNotifier } from "../../../../../src/features/cluster/thread/news.ts";
+import { createNotifier } from "../../../../../src/features/cluster/thread/notifier.ts";
 import {
   openStore,
   type Store,

@@ -13,7 +13,7 @@ import {
 import type { FileDigest } from "../../../revision/revision.ts";
 import type { Published, Signed } from "../follow/frames.ts";
 import type { Store } from "../thread/store.ts";
-import type { FollowerBoard } from "./subscribers.ts";
+import type { FollowerBoard } from "./followers.ts";
 
 /** Octets of all files that are sent without being asked for. */
 export const SENT_MAX = 256 * 1024;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withDifferences } from "../../../../../src/features/cluster/thread/fleet-status.ts";
+import { withDifferences } from "../../../../../src/features/cluster/thread/status.ts";
 import { progressOf } from "../../../../../src/revision/progress.ts";
 
 test("the revision of an earlier cluster is not in force, even if it has the same number", () => {

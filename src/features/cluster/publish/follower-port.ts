@@ -7,7 +7,7 @@ import type { SecureContext } from "node:tls";
 import type { ListenAddress } from "../../../config/listen.ts";
 import { createAuthorities } from "../../../net/authorities.ts";
 import { listen } from "../raft/peers.ts";
-import type { FollowerBoard } from "./subscribers.ts";
+import type { FollowerBoard } from "./followers.ts";
 
 export interface ServerFiles {
   readonly certificate: string;

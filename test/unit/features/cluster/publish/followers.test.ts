@@ -6,7 +6,7 @@ import type { PublisherFrame, Signed } from "../../../../../src/features/cluster
 import {
   createFollowerBoard,
   followerDocument,
-} from "../../../../../src/features/cluster/publish/subscribers.ts";
+} from "../../../../../src/features/cluster/publish/followers.ts";
 import { receiveFrames } from "../../../../../src/net/frames.ts";
 import { until } from "../../../../support/daemon.ts";
 
