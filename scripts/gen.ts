@@ -9,21 +9,24 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { layoutFiles } from "./gen/layout.ts";
 
+type Files = Record<string, string>;
+
 const root = join(import.meta.dirname, "..");
 const check = process.argv.includes("--check");
 
-/** Each generator gives path → content; the path is relative to the top of the tree. */
-const generators: (() => Record<string, string> | Promise<Record<string, string>>)[] = [
-  layoutFiles,
-];
-for (const name of ["config", "faults", "log2", "cli", "agent", "page", "proto"] as const) {
-  const module = (await import(`./gen/${name}.ts`)) as { files: () => Record<string, string> };
-  generators.push(module.files);
-}
+/** Each gives path → content, from the top of the tree. Later ones import what earlier ones wrote. */
+const generators = ["features", "config", "faults", "log2", "cli", "agent", "page", "proto"];
 
 let stale = 0;
-for (const generate of generators) {
-  for (const [path, content] of Object.entries(await generate())) {
+write(layoutFiles());
+for (const name of generators) {
+  const module = (await import(`./gen/${name}.ts`)) as { files: () => Files | Promise<Files> };
+  write(await module.files());
+}
+if (check && stale > 0) process.exit(1);
+
+function write(files: Files): void {
+  for (const [path, content] of Object.entries(files)) {
     const file = join(root, path);
     let before = "";
     try {
@@ -42,4 +45,3 @@ for (const generate of generators) {
     }
   }
 }
-if (check && stale > 0) process.exit(1);

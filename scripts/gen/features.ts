@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The lists of src/features/gen: for each part, the features of the registry that have it. */
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { type FeaturePart, featureParts, features } from "../../src/features/index.ts";
+
+const FOLDER = join(import.meta.dirname, "../../src/features");
+
+export function files(): Record<string, string> {
+  return Object.fromEntries(
+    featureParts.map((part) => [`src/features/gen/${part}.ts`, listText(part)]),
+  );
+}
+
+/** Reads the text and does not import it: the file may need a list that is not written yet. */
+function hasPart(feature: string, part: FeaturePart): boolean {
+  const file = join(FOLDER, feature, `${part}.ts`);
+  const exported = new RegExp(`^export const ${part}\\b`, "m");
+  return existsSync(file) && exported.test(readFileSync(file, "utf8"));
+}
+
+function listText(part: FeaturePart): string {
+  const found = features.filter((feature) => hasPart(feature, part));
+  const nameOf = (feature: string): string => `${feature.replaceAll("-", "_")}_${part}`;
+  return [
+    "// Generated from src/features/index.ts by `npm run gen`. Do not edit.",
+    ...found.map((one) => `import { ${part} as ${nameOf(one)} } from "../${one}/${part}.ts";`),
+    "",
+    `export const ${part === "service" ? "services" : part} = [`,
+    ...found.map((one) => `  ${nameOf(one)},`),
+    "] as const;",
+    "",
+  ].join("\n");
+}

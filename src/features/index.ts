@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The registry of features: one line for each folder here. README.md has the steps for a new one.
+ *
+ * `npm run gen` writes one list of imports for each part to gen/, so the command line loads only
+ * commands, and the control thread only services. Lazy imports in one common list would do that
+ * too, but the bundler would then cut the program into many small files, which slows the start.
+ */
+
+/** Services are created and called in this order. A feature stands after those that it imports. */
+export const features = [
+  "webhooks",
+  "opentelemetry",
+  "zones",
+  "transfers",
+  "resolve",
+  "drain",
+  "acme",
+  "anycast",
+  "strategies",
+  "what-if",
+  "databases",
+  "probes",
+  "latency",
+  "redirect",
+  "overview",
+  "cluster",
+  "upgrade",
+  "import",
+] as const;
+
+export type Feature = (typeof features)[number];
+
+/**
+ * The parts that a feature may have. Each is a file of that name in its folder, which exports a
+ * constant of that name: `export const commands` in `src/features/acme/commands.ts` becomes an
+ * element of `commands` in `src/features/gen/commands.ts`. The importer of a list gives it its type.
+ */
+export const featureParts = ["service", "routes", "commands"] as const;
+
+export type FeaturePart = (typeof featureParts)[number];
