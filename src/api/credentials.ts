@@ -20,7 +20,7 @@ import type { ApiCertificate } from "../control/documents.ts";
 import { makeSelfSigned } from "../net/self-signed.ts";
 import { type LoadedTls, loadPem, loadTls, PEM_SIZE_MAX } from "../net/tls-files.ts";
 import { createTokens } from "../net/token-file.ts";
-import { writePieces } from "../state/zone-file.ts";
+import { writePieces } from "../state/write-file.ts";
 import { readRegular } from "../system/file.ts";
 import { type AccessRules, type Caller, DEFAULT_RULES } from "./access.ts";
 import type { Access } from "./app.ts";

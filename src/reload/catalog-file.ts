@@ -11,7 +11,7 @@
  *   M1  An unreadable file is ignored. Then only the table is used.
  */
 import { join } from "node:path";
-import { writePieces } from "../state/zone-file.ts";
+import { writePieces } from "../state/write-file.ts";
 import { readRegular } from "../system/file.ts";
 import type { CatalogMember, Membership } from "../transfer/catalog.ts";
 

@@ -30,7 +30,7 @@ import { nameFromText } from "../dns/names.ts";
 import { apexOf, zoneAt } from "../resource/changes.ts";
 import { savedFile } from "../resource/decode-zones.ts";
 import type { CatalogTemplates, DesiredState, MemberTemplate, Zone } from "../resource/types.ts";
-import { removeSavedZone } from "../state/zone-file.ts";
+import { removeSavedZone } from "../state/saved-zone.ts";
 import { findZoneHeader } from "../table/find-zone.ts";
 import type { TableViews } from "../table/reader.ts";
 import { servedZone, zoneRRsets } from "../table/zone-records.ts";

@@ -8,7 +8,7 @@
 import { zoneAt, zoneChanges } from "../resource/changes.ts";
 import { hasOwnFile, isSecondary } from "../resource/roles.ts";
 import type { DesiredState } from "../resource/types.ts";
-import { removeSavedZone } from "../state/zone-file.ts";
+import { removeSavedZone } from "../state/saved-zone.ts";
 
 type Zones = Pick<DesiredState, "zones">;
 

@@ -22,7 +22,7 @@ import type { Fault } from "../base/faults.ts";
 import { readConfig } from "../config/read-text.ts";
 import { octetsDigest } from "../config/text-digest.ts";
 import { changeState, type StateChanges, stateChanges } from "../resource/changes.ts";
-import { writePieces } from "../state/zone-file.ts";
+import { writePieces } from "../state/write-file.ts";
 import { defaultCountryFile, movedCountryFile } from "../system/default-country.ts";
 import type { LastGood, Packed } from "../threads/messages.ts";
 import { guessFolder } from "./guess.ts";

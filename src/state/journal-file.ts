@@ -14,21 +14,16 @@
 import {
   closeSync,
   existsSync,
-  ftruncateSync,
   openSync,
   readdirSync,
   readFileSync,
   readSync,
-  renameSync,
   rmSync,
   truncateSync,
-  writeFileSync,
-  writeSync,
 } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { reasonOf } from "../base/reason.ts";
 import { sha256 } from "../system/digest.ts";
-import { makeFolder } from "../system/folder.ts";
 import {
   type Checksum,
   decodeEntry,
@@ -41,6 +36,7 @@ import {
 } from "../transfer/journal.ts";
 import type { TransferStep } from "../transfer/receive.ts";
 import { soaSerial } from "../zone/serial.ts";
+import { type AppendLog, appendLog } from "./append-log.ts";
 
 export interface JournalBounds {
   /** Octets of one journal. */
@@ -51,7 +47,7 @@ export interface JournalBounds {
 
 export interface ZoneJournal {
   readonly entries: readonly JournalEntry[];
-  /** Adds a step; the oldest ones go if the bounds ask for it. */
+  /** Adds a step; drops the oldest ones if the journal exceeds its bounds. */
   append(step: TransferStep, mark: Uint8Array): void;
   /** The steps of some entries; null if they cannot be read. */
   read(entries: readonly JournalEntry[]): TransferStep[] | null;
@@ -81,21 +77,22 @@ export function sweepJournals(folder: string, apexes: readonly string[]): void {
   }
 }
 
-/** Opens the journal at `path`, or begins one. `onDamage` hears why something of it was lost. */
+/** Opens the journal at `path`, or begins one. `onDamage` gets the reason if entries are lost. */
 export function openJournal(
   path: string,
   bounds: JournalBounds,
   onDamage: (reason: string) => void,
 ): ZoneJournal {
   let entries: JournalEntry[] = [];
-  let size = 0;
+  const logOf = (size: number): AppendLog => appendLog(path, { size, isDurable: false });
+  let file = logOf(0);
   const forget = (): void => {
     entries = [];
-    size = 0;
+    file = logOf(0);
     try {
-      rmSync(path, { force: true });
+      file.remove();
     } catch {
-      // What cannot even be removed is cut when the next entry is written, or read as damaged.
+      // The next entry replaces the file.
     }
   };
   /** F2: carries out a change of the file, or gives the journal up. */
@@ -111,28 +108,25 @@ export function openJournal(
     if (!existsSync(path)) return;
     const index = readJournal(readFileSync(path), checksum);
     entries = [...index.entries];
-    size = index.size;
+    file = logOf(index.size);
     if (!index.damaged) return;
     onDamage("the end of the journal was damaged and has been removed");
-    truncateSync(path, size);
+    truncateSync(path, index.size);
   });
 
   const append = (step: TransferStep, mark: Uint8Array): void => {
     const octets = encodeEntry(step, mark, checksum);
-    const at = writeEntry(path, size, octets);
-    entries.push(entryOf(step, at, octets.length, mark));
-    size = at + octets.length;
+    if (file.size === 0) file.rewrite(Buffer.concat([JOURNAL_HEAD, octets]));
+    else file.append(octets);
+    entries.push(entryOf(step, file.size - octets.length, octets.length, mark));
   };
 
   const dropOldest = (count: number): void => {
-    const kept = entries.slice(count);
-    const from = kept[0]?.at ?? size;
-    const octets = readFileSync(path).subarray(from, size);
-    writeFileSync(`${path}.new`, Buffer.concat([JOURNAL_HEAD, octets]), { mode: 0o600 });
-    renameSync(`${path}.new`, path);
+    const remaining = entries.slice(count);
+    const from = remaining[0]?.at ?? file.size;
+    file.rewrite(Buffer.concat([JOURNAL_HEAD, readFileSync(path).subarray(from, file.size)]));
     const shift = from - JOURNAL_HEAD.length;
-    entries = kept.map((entry) => ({ ...entry, at: entry.at - shift }));
-    size -= shift;
+    entries = remaining.map((entry) => ({ ...entry, at: entry.at - shift }));
   };
 
   return {
@@ -154,21 +148,6 @@ export function openJournal(
 function entryOf(step: TransferStep, at: number, size: number, mark: Uint8Array): JournalEntry {
   const [from, to] = [soaSerial(step.from.rdata), soaSerial(step.to.rdata)];
   return { from, to, at, size, mark: new Uint8Array(mark.subarray(0, MARK_SIZE)) };
-}
-
-/** F1: writes an entry after the first `size` bytes, or into a new file; returns where it begins. */
-function writeEntry(path: string, size: number, octets: Uint8Array): number {
-  makeFolder(dirname(path), 0o700);
-  const at = size === 0 ? JOURNAL_HEAD.length : size;
-  const fd = openSync(path, size === 0 ? "w" : "r+", 0o600);
-  try {
-    if (size === 0) writeSync(fd, JOURNAL_HEAD);
-    ftruncateSync(fd, at);
-    writeSync(fd, octets, 0, octets.length, at);
-  } finally {
-    closeSync(fd);
-  }
-  return at;
 }
 
 /** Null if one of them cannot be read. */

@@ -14,7 +14,7 @@ import { appendFile, constants } from "node:fs/promises";
 import { join } from "node:path";
 import type { Fault } from "../base/faults.ts";
 import { readRegular } from "../system/file.ts";
-import { replaceFile } from "./replace-file.ts";
+import { replaceFile } from "./write-file.ts";
 
 export const KNOWN_ZONES_NAME = "zones.known";
 

@@ -12,17 +12,8 @@
  *   K3  When the journal is larger than FOLD_SIZE_MIN and than twice the net difference of its
  *       updates, its entries are merged into one.
  */
-import {
-  closeSync,
-  fsyncSync,
-  ftruncateSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeSync,
-} from "node:fs";
-import { dirname, join } from "node:path";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { isTransient, reasonOf } from "../base/reason.ts";
 import { hasOwnFile } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
@@ -32,8 +23,8 @@ import { encodeEntry, MARK_SIZE } from "../transfer/journal.ts";
 import type { TransferStep } from "../transfer/receive.ts";
 import { encodeUpdatesHead, readUpdates, stepsAfter, type UpdateLog } from "../transfer/updates.ts";
 import { serialNewer, soaSerial } from "../zone/serial.ts";
+import { appendLog } from "./append-log.ts";
 import { journalPath } from "./journal-file.ts";
-import { syncFolder, writePieces } from "./zone-file.ts";
 
 /** Below the state folder. */
 const UPDATES_FOLDER = "updates";
@@ -73,7 +64,7 @@ export function updatesFinder(stateFolder: string | undefined): UpdatesFinder {
   };
 }
 
-/** The octets of a journal; null if there is none. Throws what the file system says. */
+/** The octets of a journal; null if there is none. Throws errors of the file system. */
 export function readUpdatesFile(path: string): Uint8Array | null {
   try {
     return readFileSync(path);
@@ -95,7 +86,7 @@ export interface UpdatesFile {
   remove(): void;
 }
 
-/** All that changes it throws what the file system says, and has changed nothing then. */
+/** A change that fails throws the error of the file system, and has no effect. */
 export function openUpdates(path: string, foldSizeMin: number = FOLD_SIZE_MIN): UpdatesFile {
   let log: UpdateLog | null = null;
   let broken: string | null = null;
@@ -109,11 +100,12 @@ export function openUpdates(path: string, foldSizeMin: number = FOLD_SIZE_MIN): 
   } catch (error) {
     broken = reasonOf(error);
   }
+  const file = appendLog(path, { size: log?.size ?? 0, isDurable: true });
   const encode = (step: TransferStep): Uint8Array => encodeEntry(step, NO_MARK, sha256);
 
   const begin: UpdatesFile["begin"] = (base, flushed, steps) => {
     const octets = Buffer.concat([encodeUpdatesHead(base, flushed, sha256), ...steps.map(encode)]);
-    writePieces(path, [octets]);
+    file.rewrite(octets);
     log = { base, flushed, steps, size: octets.length };
     folded = octets.length;
   };
@@ -127,27 +119,25 @@ export function openUpdates(path: string, foldSizeMin: number = FOLD_SIZE_MIN): 
     },
     begin,
     append(step, served) {
-      const { base, flushed, steps, size } = log!;
-      const octets = encode(step);
-      writeAt(path, size, octets);
-      log = { base, flushed, steps: [...steps, step], size: size + octets.length };
+      const { base, flushed, steps } = log!;
+      file.append(encode(step));
+      log = { base, flushed, steps: [...steps, step], size: file.size };
       if (log.size <= Math.max(foldSizeMin, 2 * folded)) return false;
       return fold(log, served);
     },
     remove() {
-      rmSync(path, { force: true });
-      syncFolder(dirname(path));
+      file.remove();
       log = null;
       folded = 0;
     },
   };
 
-  /** K3. What is not served yet stays as it is: an update that comes is to see it. */
+  /** K3. Steps that are not served yet stay separate, because the next update must see them. */
   function fold({ base, flushed, steps }: UpdateLog, served: number): boolean {
     const waiting = stepsAfter(steps, served) ?? [];
     const done = steps.slice(0, steps.length - waiting.length);
     if (done.length < 2) return false;
-    // A journal's serials may have gone round by more than one entry can say (RFC 1982 §3.2).
+    // A journal's serials may have gone round by more than one entry can express (RFC 1982 §3.2).
     const [from, to] = [done[0]!.from, done.at(-1)!.to].map(({ rdata }) => soaSerial(rdata));
     if (!serialNewer(to!, from!)) return false;
     try {
@@ -157,19 +147,5 @@ export function openUpdates(path: string, foldSizeMin: number = FOLD_SIZE_MIN): 
       // The entry itself is on disk, so the update counts. The next one tries again.
       return false;
     }
-  }
-}
-
-/** K1. Whatever stands behind `size` is the rest of a write that failed. */
-function writeAt(path: string, size: number, octets: Uint8Array): void {
-  const fd = openSync(path, "r+");
-  try {
-    ftruncateSync(fd, size);
-    for (let at = 0; at < octets.length; ) {
-      at += writeSync(fd, octets, at, octets.length - at, size + at);
-    }
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
   }
 }

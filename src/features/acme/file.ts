@@ -9,7 +9,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";
 import { reasonOf } from "../../base/reason.ts";
-import { writePieces } from "../../state/zone-file.ts";
+import { writePieces } from "../../state/write-file.ts";
 import { readRegular } from "../../system/file.ts";
 
 const FILE_NAME = "challenges.json";

@@ -29,7 +29,7 @@ import { basename, dirname, join } from "node:path";
 import type { DatabaseStatus } from "../../control/databases.ts";
 import { metadataStart } from "../../mmdb/guard.ts";
 import type { Version } from "../../net/download.ts";
-import { syncFolder, writePieces } from "../../state/zone-file.ts";
+import { syncFolder, writePieces } from "../../state/write-file.ts";
 import { openRegular } from "../../system/file.ts";
 import { isRunning } from "../../system/running.ts";
 

@@ -28,7 +28,7 @@ import {
   type Version,
 } from "../../net/download.ts";
 import { readToken } from "../../net/token-file.ts";
-import { beginZoneFile } from "../../state/zone-file.ts";
+import { beginFile } from "../../state/write-file.ts";
 import { FILE_SIZE_MAX } from "../../system/file.ts";
 import type { DatabaseOutcome, WhatIfReport } from "../../terminal/actions.ts";
 import { whatIf } from "../what-if/what-if.ts";
@@ -154,7 +154,7 @@ async function consider(
   const octets = await databaseIn(offered);
   if (typeof octets === "string") return fail(database, octets, isSilent);
   try {
-    const writer = beginZoneFile(file, 0o644, candidateOf(file));
+    const writer = beginFile(file, 0o644, candidateOf(file));
     try {
       writer.write(octets);
       const candidate = writer.finish();

@@ -16,7 +16,7 @@ import { reasonOf } from "../../base/reason.ts";
 import { SERVER, subjectText } from "../../control/forced.ts";
 import { FORCED_MAX, parseSubject, REASON_MAX } from "../../control/forced-order.ts";
 import type { ForcedState } from "../../health/verdict.ts";
-import { writePieces } from "../../state/zone-file.ts";
+import { writePieces } from "../../state/write-file.ts";
 import { readRegular } from "../../system/file.ts";
 
 export const FORCED_FILE_NAME = "forced.json";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { clientSources } from "../../control/documents.ts";
 import type { MeasuredLatency } from "../../control/latencies.ts";
 import { readRows } from "../../state/rows-file.ts";
-import { writePieces } from "../../state/zone-file.ts";
+import { writePieces } from "../../state/write-file.ts";
 
 export const LATENCIES_FILE_NAME = "latencies.json";
 const VERSION = 1;

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import * as z from "zod";
 import { reasonOf } from "../../base/reason.ts";
 import type { HistoryPoints, HistorySpan, TransitionDocument } from "../../control/documents.ts";
-import { replaceFile } from "../../state/replace-file.ts";
+import { replaceFile } from "../../state/write-file.ts";
 import { readRegular } from "../../system/file.ts";
 
 export const RECENT_FILE_NAME = "recent.json";

@@ -9,7 +9,7 @@
 import { join } from "node:path";
 import { type Delay, delayPhases, delayWays, type EndpointDelays } from "../../health/delay.ts";
 import { readRows } from "../../state/rows-file.ts";
-import { writePieces } from "../../state/zone-file.ts";
+import { writePieces } from "../../state/write-file.ts";
 
 export const DELAYS_FILE_NAME = "delays.json";
 const VERSION = 1;

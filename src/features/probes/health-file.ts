@@ -9,7 +9,7 @@ import { join } from "node:path";
 import type { EarlierTarget } from "../../control/earlier.ts";
 import type { PlaceStatuses } from "../../health/speakers.ts";
 import { readRows } from "../../state/rows-file.ts";
-import { writePieces } from "../../state/zone-file.ts";
+import { writePieces } from "../../state/write-file.ts";
 
 export const HEALTH_FILE_NAME = "health.json";
 const VERSION = 1;

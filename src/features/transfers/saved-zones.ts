@@ -14,9 +14,9 @@ import {
   readSavedZone,
   removeSavedZone,
   type SavedZone,
-  writePieces,
   writeSavedZone,
-} from "../../state/zone-file.ts";
+} from "../../state/saved-zone.ts";
+import { writePieces } from "../../state/write-file.ts";
 import type { Log } from "../../telemetry/log.ts";
 
 /** From a failed write to the next attempt. */

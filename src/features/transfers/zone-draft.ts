@@ -2,7 +2,7 @@
 /** The text of a zone while it is received: in a file beside that of the zone, or in memory. */
 import { reasonOf } from "../../base/reason.ts";
 import type { ReceivedText } from "../../dataplane/transfer-link.ts";
-import { beginZoneFile, type ZoneFileWriter } from "../../state/zone-file.ts";
+import { beginFile, type FileWriter } from "../../state/write-file.ts";
 import { FILE_SIZE_MAX } from "../../system/file.ts";
 
 export interface ZoneDraft {
@@ -20,10 +20,10 @@ export class DiskError extends Error {}
 
 /** The file is created by the first piece. */
 export function draftOnDisk(file: string): ZoneDraft {
-  let writer: ZoneFileWriter | null = null;
-  const attempt = <T>(use: (writer: ZoneFileWriter) => T): T => {
+  let writer: FileWriter | null = null;
+  const attempt = <T>(use: (writer: FileWriter) => T): T => {
     try {
-      writer ??= beginZoneFile(file);
+      writer ??= beginFile(file);
       return use(writer);
     } catch (error) {
       throw new DiskError(reasonOf(error), { cause: error });

@@ -32,7 +32,7 @@ import {
   COUNTER_UPDATE_FOLDED,
 } from "../../layout/gen/counters.ts";
 import { openUpdates, type UpdatesFile, updatesPath } from "../../state/updates-file.ts";
-import { beginZoneFile } from "../../state/zone-file.ts";
+import { beginFile } from "../../state/write-file.ts";
 import { sha256 } from "../../system/digest.ts";
 import type { TableViews } from "../../table/reader.ts";
 import type { ZoneHeader } from "../../table/table-image.ts";
@@ -236,7 +236,7 @@ function rewrite(
   rrsets: () => Iterable<RRset>,
 ): boolean {
   const target = realpathSync(path);
-  const writer = beginZoneFile(target);
+  const writer = beginFile(target);
   try {
     writer.takeRights(statSync(target));
     const hash = createHash("sha256");

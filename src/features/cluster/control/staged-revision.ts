@@ -28,7 +28,7 @@ import { faultLine } from "../../../reload/unserved-text.ts";
 import { type Staged, type WithStaged, withStaged } from "../../../resource/staged.ts";
 import type { DesiredState } from "../../../resource/types.ts";
 import { STAGE_FILE } from "../../../revision/revision.ts";
-import { writePieces } from "../../../state/zone-file.ts";
+import { writePieces } from "../../../state/write-file.ts";
 import { defaultCountryFile } from "../../../system/default-country.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import type { ClusterReport, ControlData, StagedRevision } from "../../../threads/messages.ts";

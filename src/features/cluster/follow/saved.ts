@@ -18,7 +18,7 @@ import { decode, encode } from "@msgpack/msgpack";
 import { reasonOf } from "../../../base/reason.ts";
 import type { OwnBeliefs } from "../../../control/following.ts";
 import { type Generation, NO_GENERATION } from "../../../revision/generation.ts";
-import { writePieces } from "../../../state/zone-file.ts";
+import { writePieces } from "../../../state/write-file.ts";
 import type { Signed } from "./frames.ts";
 
 /** What must not be followed by anything older. */

@@ -17,19 +17,19 @@
  */
 import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, rmSync } from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 import { decode, encode } from "@msgpack/msgpack";
 import { NO_SNAPSHOT } from "../../../raft/raft.ts";
 import type { Entry, HardState, Ready, SnapshotMeta } from "../../../raft/types.ts";
-import { writePieces } from "../../../state/zone-file.ts";
+import { type AsyncAppendLog, openAsyncAppendLog } from "../../../state/append-log.ts";
+import { writePieces } from "../../../state/write-file.ts";
 import { makeFolder } from "../../../system/folder.ts";
 import { isDiskError, type Persist } from "../thread/disk.ts";
 
-/** All that a log has to keep. */
+/** The persistent state of Raft. */
 export interface LogContent {
-  /** Made by chance with the log: without it this is another server. */
+  /** Random id, created with the log; a new log means a new member. */
   readonly incarnation: string;
   readonly hardState: HardState;
   readonly snapshot: SnapshotMeta;
@@ -39,7 +39,7 @@ export interface LogContent {
 export type LogWrite = Pick<Ready, "hardState" | "restored" | "entries">;
 
 export interface LogFile {
-  /** What was there when it was opened. */
+  /** The content when it was opened. */
   readonly content: LogContent;
   /** Octets of the present file. */
   readonly size: () => number;
@@ -50,7 +50,7 @@ export interface LogFile {
   close(): Promise<void>;
 }
 
-/** The log cannot be used, and a person has to decide; the message says how. */
+/** The log cannot be used, and a person has to decide; the message explains how. */
 export class LogDamaged extends Error {}
 
 /** Before each record: its size, a checksum of that, and one of the record. Octets. */
@@ -58,7 +58,7 @@ const HEAD = 12;
 const FORMAT = 1;
 
 /**
- * Opens the log of a folder, or begins one. Throws LogDamaged, or what the file system says. `onSync` gets
+ * Opens the log of a folder, or begins one. Throws LogDamaged, or an error of the file system. `onSync` gets
  * how long the disk has taken to confirm each write, in milliseconds. `onTorn` is called before an
  * incomplete last record is dropped.
  */
@@ -117,7 +117,7 @@ export async function openLogFile(
 
   return {
     content,
-    size: () => current?.size ?? 0,
+    size: () => current?.log.size ?? 0,
     write(what) {
       const isEmpty = !hasContent(what);
       if (isEmpty && busy === null && failed === null) return null;
@@ -126,7 +126,7 @@ export async function openLogFile(
     renew: (next) => enqueue([], { ...next, incarnation: content.incarnation }),
     async close() {
       await busy;
-      await current?.handle.close();
+      await current?.log.close();
     },
   };
 }
@@ -144,8 +144,8 @@ function hasContent({ hardState, restored, entries }: LogWrite): boolean {
 
 interface OpenFile {
   readonly number: number;
-  readonly handle: FileHandle;
-  size: number;
+  readonly log: AsyncAppendLog;
+  /** Checksum of the last record. */
   sum: number;
 }
 
@@ -157,14 +157,7 @@ async function append(
 ): Promise<void> {
   if (writes.length === 0) return;
   const { octets, sum } = recordOf(writes, file.sum);
-  let at = 0;
-  while (at < octets.length) {
-    at += (await file.handle.write(octets, at, octets.length - at, file.size + at)).bytesWritten;
-  }
-  const since = performance.now();
-  await file.handle.datasync();
-  onSync(performance.now() - since);
-  file.size += octets.length;
+  onSync(await file.log.append(octets));
   file.sum = sum;
 }
 
@@ -186,7 +179,7 @@ async function replace(
   content: LogContent,
 ): Promise<OpenFile> {
   const next = await begin(folder, before.number + 1, content);
-  await before.handle?.close();
+  await before.log?.close();
   return next;
 }
 
@@ -196,7 +189,7 @@ async function begin(folder: string, number: number, content: LogContent): Promi
   const path = join(folder, nameOf(number));
   writePieces(path, [octets]);
   for (const old of numbersIn(folder)) if (old < number) rmSync(join(folder, nameOf(old)));
-  return { number, handle: await open(path, "r+"), size: octets.length, sum };
+  return { number, log: await openAsyncAppendLog(path, octets.length), sum };
 }
 
 const nameOf = (number: number): string => `${String(number).padStart(8, "0")}.log`;
@@ -260,7 +253,7 @@ function readRecord(
   return isZeroFrom(end) ? "torn" : "damaged";
 }
 
-/** What a write makes of the content before it. */
+/** The content after a write. */
 function after<T extends LogContent>(content: T, what: LogWrite): T {
   const kept = what.restored === null ? content.entries : [];
   const first = what.entries[0]?.index ?? Number.POSITIVE_INFINITY;

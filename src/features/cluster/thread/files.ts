@@ -10,7 +10,7 @@ import { dirname, join } from "node:path";
 import { CHANGE_SIZE_MAX } from "../../../revision/changes.ts";
 import type { FilePart } from "../../../revision/documents.ts";
 import type { FileDigest } from "../../../revision/revision.ts";
-import { replaceFile } from "../../../state/replace-file.ts";
+import { replaceFile } from "../../../state/write-file.ts";
 import { makeFolder } from "../../../system/folder.ts";
 
 export interface Files {

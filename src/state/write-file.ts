@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Writes the server's own zone files, for zones that were received or updated, each with a file for
- * its state.
+ * Replaces files atomically. A reader finds the old file or the new one, never a part: the new one
+ * is written under another name and then renamed.
  *
- * Invariants
- *   F1  A reader finds the old file or the new one, never a part: the new one is written under
- *       another name, forced to disk, and renamed.
- *   F2  The state of a zone may be lost, but is never wrong: an unreadable file is ignored.
+ * `writePieces` and `beginFile` block the thread, and survive a power failure once they return.
+ * `replaceFile` is for large or frequent writes that the thread must not wait for.
  */
 import {
   closeSync,
@@ -14,51 +12,51 @@ import {
   fchownSync,
   fsyncSync,
   openSync,
-  readFileSync,
   renameSync,
   rmSync,
   type Stats,
   writeSync,
 } from "node:fs";
+import { type FileHandle, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
-import { reasonOf } from "../base/reason.ts";
 import { makeFolder } from "../system/folder.ts";
-import type { SoaTimes } from "../transfer/secondary.ts";
 
-/** A zone file while it is written. */
-export interface ZoneFileWriter {
-  /** Appends octets, or ASCII text: what is beyond stands escaped in a master file. */
+/** The new version of a file while it is written. */
+export interface FileWriter {
+  /** Appends octets, or text that is ASCII, such as that of a master file. */
   write(piece: string | Uint8Array): void;
-  /** Makes what was written durable, and gives the file that it is in until it is put in place. */
+  /** Forces the content to disk, and returns the temporary name of the file. */
   finish(): string;
   /** Gives it this mode, and this owner and group as far as the process may. */
   takeRights(of: Pick<Stats, "mode" | "uid" | "gid">): void;
-  /** Puts it in the place of the old one. */
+  /** Forces it to disk, and replaces the old version. */
   commit(): void;
-  /** Forgets it. Never throws. */
+  /** Replaces the old version without waiting for the disk. A power failure may truncate it. */
+  commitUnsynced(): void;
+  /** Removes it, unless it was committed. Never throws. */
   discard(): void;
 }
 
 /** Octets that are gathered before they are written. */
 const BUFFER_SIZE = 256 * 1024;
 
-/** Begins a new version of `file`, aside. Throws what the file system says. */
-export function beginZoneFile(file: string, mode = 0o600, aside = `${file}.new`): ZoneFileWriter {
+/** Begins a new version of `file`, aside. Throws errors of the file system. */
+export function beginFile(file: string, mode = 0o600, aside = `${file}.new`): FileWriter {
   makeFolder(dirname(file), 0o700);
   const temporary = freeName(aside);
   const fd = openSync(temporary, "w", mode);
   inUse.add(temporary);
   // Octets and not a text that grows: to flatten one takes longer than to write it.
-  const waiting = Buffer.allocUnsafe(BUFFER_SIZE);
+  let waiting = Buffer.alloc(0);
   let size = 0;
-  let open = true;
+  let isOpen = true;
   const flush = (): void => {
     for (let from = 0; from < size; ) from += writeSync(fd, waiting, from, size - from);
     size = 0;
   };
   const close = (): void => {
-    if (!open) return;
-    open = false;
+    if (!isOpen) return;
+    isOpen = false;
     inUse.delete(temporary);
     closeSync(fd);
   };
@@ -74,6 +72,7 @@ export function beginZoneFile(file: string, mode = 0o600, aside = `${file}.new`)
         for (let from = 0; from < piece.length; ) from += writeSync(fd, piece, from);
         return;
       }
+      if (waiting.length === 0) waiting = Buffer.allocUnsafe(BUFFER_SIZE);
       for (let from = 0; from < piece.length; ) {
         if (size === BUFFER_SIZE) flush();
         const part = from === 0 ? piece : piece.slice(from);
@@ -90,8 +89,13 @@ export function beginZoneFile(file: string, mode = 0o600, aside = `${file}.new`)
       close();
       syncFolder(dirname(file));
     },
+    commitUnsynced() {
+      flush();
+      renameSync(temporary, file);
+      close();
+    },
     discard() {
-      const isOurs = open;
+      const isOurs = isOpen;
       try {
         close();
         if (isOurs) rmSync(temporary, { force: true });
@@ -116,7 +120,7 @@ function setRights(fd: number, { mode, uid, gid }: Pick<Stats, "mode" | "uid" | 
 /** Files that are being written by this thread. */
 const inUse = new Set<string>();
 
-/** A transfer that nobody wants any more may still write when the next one begins. */
+/** A cancelled transfer may still write when the next one begins. */
 function freeName(name: string): string {
   for (let i = 1; ; i += 1) {
     const one = i === 1 ? name : `${name}${i}`;
@@ -124,13 +128,13 @@ function freeName(name: string): string {
   }
 }
 
-/** Puts a file of these pieces in the place of the old one. Throws what the file system says. */
+/** Puts a file of these pieces in the place of the old one. Throws errors of the file system. */
 export function writePieces(
   file: string,
   pieces: Iterable<string | Uint8Array>,
   mode?: number,
 ): void {
-  const writer = beginZoneFile(file, mode);
+  const writer = beginFile(file, mode);
   try {
     for (const piece of pieces) writer.write(piece);
     writer.commit();
@@ -148,46 +152,25 @@ export function syncFolder(folder: string): void {
   }
 }
 
-/** What is kept of a secondary beside its file. */
-export interface SavedZone {
-  readonly serial: number;
-  readonly times: SoaTimes;
-  /** Milliseconds of UNIX time. */
-  readonly confirmedAt: number;
-  readonly expiresAt: number;
-}
-
-export function writeSavedZone(file: string, kept: SavedZone): void {
-  writePieces(keptName(file), [`${JSON.stringify(kept)}\n`]);
-}
-
-/** Forgets a secondary: its file, and what is kept beside it. Why that failed, or null. */
-export function removeSavedZone(file: string): string | null {
+/**
+ * Replaces a file without blocking the thread: `write` fills the new version, and forces it to disk
+ * if it must. Only one call at a time for a file. If it rejects, the old file is unchanged.
+ */
+export async function replaceFile<T>(
+  file: string,
+  mode: number,
+  write: (handle: FileHandle) => Promise<T>,
+): Promise<T> {
+  // A fixed name, so that the leftovers of power cuts do not pile up.
+  const temporary = `${file}.tmp`;
   try {
-    rmSync(file, { force: true });
-    rmSync(keptName(file), { force: true });
-    return null;
+    const handle = await open(temporary, "w", mode);
+    const result = await write(handle).finally(() => handle.close());
+    await rename(temporary, file);
+    return result;
   } catch (error) {
-    return reasonOf(error);
+    // On a full disk the half that was written would keep it full.
+    await rm(temporary, { force: true });
+    throw error;
   }
-}
-
-/** Null if there is nothing that can be read (F2). */
-export function readSavedZone(file: string): SavedZone | null {
-  try {
-    const { serial, times, confirmedAt, ...rest } = JSON.parse(
-      readFileSync(keptName(file), "utf8"),
-    );
-    const { refreshSecs, retrySecs, expireSecs } = times;
-    const { expiresAt = confirmedAt + expireSecs * 1000 } = rest;
-    const numbers = [serial, confirmedAt, expiresAt, refreshSecs, retrySecs, expireSecs];
-    if (!numbers.every((one) => Number.isSafeInteger(one) && one >= 0)) return null;
-    return { serial, times: { refreshSecs, retrySecs, expireSecs }, confirmedAt, expiresAt };
-  } catch {
-    return null;
-  }
-}
-
-function keptName(file: string): string {
-  return file.replace(/\.zone$/, ".json");
 }

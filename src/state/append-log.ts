@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * A file that grows at its end, and is rewritten now and then to make it smaller. The journals for
+ * IXFR and for updates and the Raft log are such files. Each has its own format with checksums, and
+ * finds out itself how much of a file is valid.
+ *
+ * Invariants
+ *   A1  A record is written directly after the last complete one. So the rest of a failed write
+ *       never stands between two records.
+ *   A2  `size` changes only when a write has succeeded, so a failed write can be repeated.
+ *   A3  A rewrite is atomic (write-file.ts).
+ */
+import { closeSync, fsyncSync, ftruncateSync, openSync, rmSync, writeSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { dirname } from "node:path";
+import { beginFile, syncFolder } from "./write-file.ts";
+
+/** All methods block the thread, and throw errors of the file system. */
+export interface AppendLog {
+  /** Octets of complete records. */
+  readonly size: number;
+  /** The file must exist: `rewrite` creates it. */
+  append(record: Uint8Array): void;
+  rewrite(content: Uint8Array): void;
+  remove(): void;
+}
+
+export interface AppendLogOptions {
+  /** Octets at the start of the file that are valid; 0 if there is no file. */
+  readonly size: number;
+  /** Every change is forced to disk before it returns. */
+  readonly isDurable: boolean;
+}
+
+/** Holds no descriptor between writes, because a server may have a log for each of many zones. */
+export function appendLog(path: string, options: AppendLogOptions): AppendLog {
+  const { isDurable } = options;
+  let { size } = options;
+  return {
+    get size() {
+      return size;
+    },
+    append(record) {
+      const fd = openSync(path, "r+");
+      try {
+        ftruncateSync(fd, size);
+        for (let at = 0; at < record.length; ) {
+          at += writeSync(fd, record, at, record.length - at, size + at);
+        }
+        if (isDurable) fsyncSync(fd);
+      } finally {
+        closeSync(fd);
+      }
+      size += record.length;
+    },
+    rewrite(content) {
+      const writer = beginFile(path);
+      try {
+        writer.write(content);
+        if (isDurable) writer.commit();
+        else writer.commitUnsynced();
+      } finally {
+        writer.discard();
+      }
+      size = content.length;
+    },
+    remove() {
+      rmSync(path, { force: true });
+      if (isDurable) syncFolder(dirname(path));
+      size = 0;
+    },
+  };
+}
+
+/** A durable log for a thread that must not wait for the disk. */
+export interface AsyncAppendLog {
+  readonly size: number;
+  /**
+   * Resolves when the record is on disk, with the milliseconds that the disk took to confirm it. One
+   * call at a time. Nothing is truncated, so after a failure only the same record may follow (A1).
+   */
+  append(record: Uint8Array): Promise<number>;
+  close(): Promise<void>;
+}
+
+/** Opens a file that has exactly `sizeAtStart` octets, and keeps it open. */
+export async function openAsyncAppendLog(
+  path: string,
+  sizeAtStart: number,
+): Promise<AsyncAppendLog> {
+  const handle = await open(path, "r+");
+  let size = sizeAtStart;
+  return {
+    get size() {
+      return size;
+    },
+    async append(record) {
+      for (let at = 0; at < record.length; ) {
+        at += (await handle.write(record, at, record.length - at, size + at)).bytesWritten;
+      }
+      const since = performance.now();
+      await handle.datasync();
+      size += record.length;
+      return performance.now() - since;
+    },
+    close: () => handle.close(),
+  };
+}
