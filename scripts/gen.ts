@@ -15,7 +15,17 @@ const root = join(import.meta.dirname, "..");
 const check = process.argv.includes("--check");
 
 /** Each gives path → content, from the top of the tree. Later ones import what earlier ones wrote. */
-const generators = ["features", "config", "faults", "log2", "cli", "agent", "page", "proto"];
+const generators = [
+  "features",
+  "config",
+  "faults",
+  "log2",
+  "cli",
+  "agent",
+  "page",
+  "proto",
+  "routes",
+];
 
 let stale = 0;
 write(layoutFiles());
