@@ -9,8 +9,8 @@
  *   npm run try:dockerfile -- --base <folder>   keeps the base, for the next time
  *
  * Needs root, debootstrap, dig, the network for Debian and npm, two gigabytes in /tmp and some
- * minutes. The one difference to an engine is the base: the image that FROM names cannot be pulled
- * here, so Debian comes from debootstrap and Node 24 from the npm package `node`.
+ * minutes. The one difference to an engine is the base: the image that FROM names is not pulled,
+ * so Debian comes from debootstrap and Node 24 from the npm package `node`.
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawnSync } from "node:child_process";

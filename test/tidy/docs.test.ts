@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The documentation tells the truth: paths exist, links lead somewhere, faults are documented. */
 import assert from "node:assert/strict";
-import { dirname, join, normalize } from "node:path";
+import { dirname, join, normalize, relative } from "node:path";
 import { test } from "node:test";
 import { faults } from "../../src/base/faults.ts";
 import { loadConfigText } from "../../src/config/load.ts";
@@ -112,11 +112,12 @@ test("every link to a heading leads to one", () => {
   assert.equal(wrong.length, 0, list(wrong));
 });
 
-test("the README lists every page, and nothing else does", () => {
-  const index = read("README.md");
+test("the index of the manual lists every page", () => {
+  assert.ok(read("README.md").includes("(docs/README.md)"));
+  const index = read("docs/README.md");
   const wrong = filesIn("docs", ".md").filter((page) => {
     const inList = /^docs\/internals\/decisions\/\d/.test(page);
-    return !inList && !index.includes(`(${page})`);
+    return !inList && page !== "docs/README.md" && !index.includes(`(${relative("docs", page)})`);
   });
   // Offsets are for readers of the page on the table format.
   assert.deepEqual(wrong, ["docs/reference/gen/memory.md"]);
