@@ -78,3 +78,9 @@ export function listenText(listen: ListenAddress): string {
   const host = listen.family === 6 ? `[${listen.address}]` : listen.address;
   return `${host}:${listen.port}`;
 }
+
+/** Another server, and where it is reached. */
+export interface NamedAddress {
+  readonly name: string;
+  readonly address: ListenAddress;
+}

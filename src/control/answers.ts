@@ -5,19 +5,12 @@
  * sends one query for many clients, so the counts only compare regions. The amount of load comes
  * from load reports.
  */
+
 import { runOf, runStart } from "../base/runs.ts";
-import type { ControlCore } from "./state.ts";
+import type { AnswerCounts, ControlCore } from "./state.ts";
 
 /** What is left of a count after one step. The last minute counts for most. */
 const KEPT = 0.92;
-
-export interface AnswerCounts {
-  /** Since the words were taken, by run of neighbouring regions (src/dataplane/tallies.ts). Null after a restart. */
-  readonly totals: Float64Array | null;
-  readonly recent: Float64Array;
-  /** Whether anything was asked of late. */
-  readonly isAsked: boolean;
-}
 
 export function countAnswers(
   core: ControlCore,

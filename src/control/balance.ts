@@ -6,7 +6,7 @@ import { absentAt, inTrouble, seenStrengths } from "../steer/absent.ts";
 import { BALANCE_STEP_MS, type Balance, balanceClients, balanceStepMs } from "../steer/balance.ts";
 import { leaseOfPlan } from "../steer/lease.ts";
 import { overlayShares, replaceLeft, type Sharing } from "../steer/overlay.ts";
-import type { RegionPlan } from "../steer/plans.ts";
+import type { RegionPlan } from "../steer/region-plan.ts";
 import { relieve } from "../steer/relief.ts";
 import { type BalanceInput, rowAt, siteLoads } from "../steer/rows.ts";
 import { latenciesOf } from "../steer/score.ts";

@@ -32,32 +32,25 @@
  */
 
 import { unreachable } from "../base/assert.ts";
-import { mainFault } from "../base/faults.ts";
 import { sameValue } from "../base/same-value.ts";
-import type { ListChanges } from "../base/sorted-list.ts";
 import { inheritTracks } from "../health/inherit.ts";
 import { planTargets } from "../health/targets.ts";
 import { keepTracks, observeOutcome, type Track } from "../health/track.ts";
 import { zoneChanges } from "../resource/changes.ts";
-import { isSecondary } from "../resource/roles.ts";
-import type { DesiredState, GeoMap, Zone } from "../resource/types.ts";
+import type { DesiredState } from "../resource/types.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import { countAnswers } from "./answers.ts";
 import { inheritStates } from "./delays.ts";
 import { recallTargets } from "./earlier.ts";
-import type { ControlEffect, TransitionNote } from "./effect.ts";
+import { type ControlEffect, noteEffect, type TransitionNote } from "./effect.ts";
 import type {
   Configured,
   ControlEvent,
   FilesChanged,
   Forced,
   LoadReported,
-  MapCompiled,
   ProbeReported,
   PublicationDone,
-  ZoneCompiled,
-  ZoneExpired,
-  ZonesKnown,
 } from "./event.ts";
 import { admitOutcome, follow, hearFollowed, probedHere } from "./following.ts";
 import { forcedTable, noteForced } from "./forced.ts";
@@ -65,7 +58,7 @@ import { recallLearned } from "./learned.ts";
 import { ageLoads, createLoadTable, reportLoads, wantLoads } from "./loads.ts";
 import { judgeAll, noteOverload, replan, retime } from "./plan.ts";
 import {
-  isCompiling,
+  onTurnEnded,
   publishIfReady,
   publishSaved,
   publishUnsteered,
@@ -76,12 +69,16 @@ import {
 } from "./publication.ts";
 import { noteRemovals } from "./removals.ts";
 import { retimedPolicies } from "./retime.ts";
-import { type ControlCore, served, type ZoneRecord } from "./state.ts";
-import { wantMap, wantMaps } from "./wanted-maps.ts";
-import { createZoneTable, dropZone, isSameZone, putForwarded, putZone } from "./zone-table.ts";
-
-/** Between two publications while results keep coming. Milliseconds. */
-const PUBLISH_INTERVAL_MS = 50;
+import { type ControlCore, served } from "./state.ts";
+import { onMapCompiled, wantMap, wantMaps } from "./wanted-maps.ts";
+import {
+  compileZones,
+  onZoneCompiled,
+  onZoneExpired,
+  onZonesKnown,
+  wantZones,
+} from "./wanted-zones.ts";
+import { createZoneTable, putZone } from "./zone-table.ts";
 
 export const NOTHING_DESIRED: DesiredState = {
   pops: [],
@@ -102,7 +99,10 @@ export function createCore(): ControlCore {
     endpoints: indexEndpoints(NOTHING_DESIRED),
     targets: planTargets(NOTHING_DESIRED),
     tracks: new Map(),
-    ...{ vantages: null, agreed: new Map(), places: [], following: null },
+    vantages: null,
+    agreed: new Map(),
+    places: [],
+    following: null,
     earlierPlaces: new Map(),
     earlierBalance: null,
     loads: loadTable.facts,
@@ -117,8 +117,11 @@ export function createCore(): ControlCore {
     verdicts: [],
     forced: [],
     unixOffsetMs: 0,
-    ...{ returns: new Map(), delays: new Map(), ends: new Map() },
-    ...{ serving: null, saved: null },
+    returns: new Map(),
+    delays: new Map(),
+    ends: new Map(),
+    serving: null,
+    saved: null,
     probed: new Map(),
     zones: createZoneTable(),
     maps: new Map(),
@@ -135,12 +138,14 @@ export function createCore(): ControlCore {
     steeringDirty: false,
     zonesDirty: false,
     removed: new Set(),
-    ...{ settleBy: null, firstRoundBy: null },
+    settleBy: null,
+    firstRoundBy: null,
     policiesInForce: new Set(),
     publishing: null,
     publishedAt: Number.NEGATIVE_INFINITY,
     called: false,
-    ...{ refusal: [], steeringRefusal: [] },
+    refusal: [],
+    steeringRefusal: [],
   };
 }
 
@@ -291,55 +296,6 @@ function isSameSteering(before: DesiredState, state: DesiredState): boolean {
   return parts.every((part) => sameValue(before[part], state[part], "drain"));
 }
 
-/** Zones that are new or steered otherwise. What its file says is the shell's to notice. */
-function wantZones(
-  core: ControlCore,
-  { removed, put }: ListChanges<Zone>,
-  inForce: Configured["zonesInForce"],
-): ControlEffect[] {
-  for (const apex of removed) {
-    dropZone(core.zones, apex);
-    core.removed.add(apex);
-  }
-  for (const { apex } of put) core.removed.delete(apex);
-  const wanted = put.filter((zone) => {
-    const old = core.zones.get(zone.apex);
-    if (old === undefined || !isSameZone(old.zone, zone)) return true;
-    if (old.zone !== zone) putZone(core.zones, zone.apex, { ...old, zone });
-    return false;
-  });
-  const own = wanted.filter((zone) => !putForwarded(core, zone));
-  return compileZones(core, own, inForce);
-}
-
-function compileZones(
-  core: ControlCore,
-  zones: readonly Zone[],
-  inForce?: Configured["zonesInForce"],
-): ControlEffect[] {
-  if (zones.length === 0) return [];
-  for (const zone of zones) {
-    const old = core.zones.get(zone.apex);
-    const served = old === undefined ? inForce?.get(zone.apex) : undefined;
-    // N9
-    const expired = old?.expired === true && isSecondary(zone);
-    putZone(core.zones, zone.apex, {
-      zone,
-      phase: old === undefined || old.expired !== expired ? "loading" : old.phase,
-      serial: old?.serial ?? served ?? 0,
-      owners: old?.owners ?? 0,
-      faults: old?.faults ?? [],
-      waiting: old?.waiting ?? null,
-      compiling: true,
-      inForce: old?.inForce ?? served !== undefined,
-      held: old?.held ?? false,
-      expired,
-      loadedAt: old?.loadedAt ?? null,
-    });
-  }
-  return [{ kind: "compile-zones", zones }];
-}
-
 function onFilesChanged(core: ControlCore, event: FilesChanged): readonly ControlEffect[] {
   const known = event.zones.flatMap((apex) => core.zones.get(apex)?.zone ?? []);
   const zones = known.filter(({ forward }) => forward === undefined);
@@ -347,154 +303,6 @@ function onFilesChanged(core: ControlCore, event: FilesChanged): readonly Contro
   const effects = compileZones(core, zones);
   for (const map of maps) effects.push(wantMap(core, map));
   return effects;
-}
-
-function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly ControlEffect[] {
-  const old = core.zones.get(event.apex);
-  if (old === undefined || old.zone.forward !== undefined) return [];
-  const { built, now, updated = false } = event;
-  const faults = updated ? old.faults : event.faults;
-  // N9
-  if (old.expired) {
-    putZone(core.zones, event.apex, { ...old, faults, compiling: false });
-    return callAgain(core);
-  }
-  const next: ZoneRecord =
-    built === null
-      ? { ...old, phase: servesOld(old) ? "stale" : "failed", faults, compiling: false }
-      : {
-          ...old,
-          phase: updated && old.phase === "stale" ? "stale" : "loaded",
-          faults,
-          waiting: built,
-          compiling: false,
-          loadedAt: now,
-        };
-  putZone(core.zones, event.apex, next);
-  // One that came without data is news for the table as well (N8).
-  if (next.phase === "failed" && !next.held) core.zonesDirty = true;
-  const notes: TransitionNote[] =
-    old.phase === next.phase && compiledSerial(old) === compiledSerial(next)
-      ? []
-      : [
-          {
-            subject: "zone",
-            name: event.apex,
-            from: `${old.phase} ${compiledSerial(old)}`,
-            to: `${next.phase} ${compiledSerial(next)}`,
-            reason: mainFault(event.faults)?.detail ?? (updated ? "updated" : "compiled"),
-          },
-        ];
-  return [...noteEffect(notes), ...callAgain(core)];
-}
-
-function onZonesKnown(core: ControlCore, { now, zones }: ZonesKnown): readonly ControlEffect[] {
-  for (const { apex, owners, faults } of zones) {
-    const old = core.zones.get(apex);
-    if (old === undefined || !old.compiling) continue;
-    const found = { ...old, owners, faults, compiling: false };
-    // N9
-    putZone(core.zones, apex, old.expired ? found : { ...found, phase: "loaded", loadedAt: now });
-  }
-  return callAgain(core);
-}
-
-/** Of the version that waits, else of the one that serves. */
-function compiledSerial(zone: ZoneRecord): number {
-  return zone.waiting?.serial ?? zone.serial;
-}
-
-/** An older version serves, or will as soon as it is published. */
-function servesOld(zone: ZoneRecord): boolean {
-  return zone.inForce || zone.waiting !== null;
-}
-
-function onMapCompiled(core: ControlCore, event: MapCompiled): readonly ControlEffect[] {
-  const old = core.maps.get(event.id);
-  if (old === undefined) return [];
-  const { built, faults } = event;
-  if (built === null) {
-    // The last good map serves on.
-    core.maps.set(event.id, { ...old, faults, compiling: false });
-    const serves = old.built !== null || isMapInForce(core, event.id);
-    const bare = serves ? null : withoutDatabases(core, event.id);
-    if (bare !== null) {
-      core.maps.set(event.id, { ...old, faults, compiling: true, bare: true });
-      return [{ kind: "compile-map", map: bare, pops: core.desired.pops }];
-    }
-  } else {
-    const kept = old.built === null ? [...old.faults, ...faults] : faults;
-    core.maps.set(event.id, {
-      ...old,
-      built,
-      regions: event.regions,
-      latencies: new Map(
-        event.latencies?.map(({ region, pop, ms }) => [
-          `${event.regions[region]!.name} ${pop}`,
-          ms,
-        ]),
-      ),
-      faults: kept,
-      compiling: false,
-    });
-    core.steeringDirty = true;
-  }
-  const to = built === null ? "refused" : "compiled";
-  const reason = mainFault(faults)?.detail ?? `${event.regions.length} regions`;
-  const note: TransitionNote = { subject: "map", name: event.id, from: "", to, reason };
-  return [...noteEffect([note]), ...callAgain(core)];
-}
-
-/** A policy of the saved table has it: as it was when its databases were good. */
-function isMapInForce({ desired, policiesInForce }: ControlCore, id: string): boolean {
-  return desired.policies.some((one) => one.map === id && policiesInForce.has(one.id));
-}
-
-/** N7: once for all results of a turn. */
-function callAgain(core: ControlCore, afterMs = 0): ControlEffect[] {
-  if (core.called) return [];
-  core.called = true;
-  return [{ kind: "call-again", afterMs }];
-}
-
-function onTurnEnded(core: ControlCore, now: number): readonly ControlEffect[] {
-  core.called = false;
-  const leftMs = core.publishedAt + PUBLISH_INTERVAL_MS - now;
-  // What else is compiled right now may be one slow zone or five thousand quick ones.
-  if (leftMs > 0 && isCompiling(core)) return callAgain(core, leftMs);
-  return publishIfReady(core, now);
-}
-
-/**
- * The map from its rules alone: for a start with a broken database, when there is no good map to
- * keep. Every client is then in the default region or in a network of the operator, and is served.
- */
-function withoutDatabases(core: ControlCore, id: string): GeoMap | null {
-  const map = core.desired.maps.find((one) => one.id === id);
-  if (map === undefined || `${map.cityFile}${map.countryFile}${map.asnFile}` === "") return null;
-  const record = core.maps.get(id);
-  // A second refusal means that the rules are at fault, too.
-  if (record === undefined || record.bare) return null;
-  return { ...map, cityFile: "", countryFile: "", asnFile: "", asns: [] };
-}
-
-/** N9. */
-function onZoneExpired(core: ControlCore, event: ZoneExpired): readonly ControlEffect[] {
-  const { apex, expired } = event;
-  const old = core.zones.get(apex);
-  if (old === undefined || old.expired === expired || !isSecondary(old.zone)) return [];
-  const phase = expired ? "expired" : "loading";
-  const reason = expired
-    ? "no primary has confirmed the zone before its expire time"
-    : "a primary has confirmed the zone";
-  const note = { subject: "zone", name: apex, from: old.phase, to: phase, reason } as const;
-  if (!expired) {
-    putZone(core.zones, apex, { ...old, expired, phase });
-    return [...noteEffect([note]), ...compileZones(core, [old.zone])];
-  }
-  putZone(core.zones, apex, { ...old, expired, phase, waiting: null, inForce: false, held: false });
-  core.zonesDirty = true;
-  return [...noteEffect([note]), ...callAgain(core)];
 }
 
 /** In force at once: the verb that asked for it reports what is so. */
@@ -587,8 +395,4 @@ function planEffects(
   return groups.length + rows.length > 0
     ? [{ kind: "write-plans", groups, rows }, ...noted]
     : noted;
-}
-
-function noteEffect(notes: readonly TransitionNote[]): ControlEffect[] {
-  return notes.length === 0 ? [] : [{ kind: "note", notes }];
 }

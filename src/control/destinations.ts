@@ -12,7 +12,7 @@ import { endpointFlags } from "../layout/table.ts";
 import type { Policy } from "../resource/types.ts";
 import { type Absent, absentAt, seenStrengths } from "../steer/absent.ts";
 import type { PolicyStructure } from "../steer/lines.ts";
-import type { RegionPlan } from "../steer/plans.ts";
+import type { RegionPlan } from "../steer/region-plan.ts";
 import type { Strength } from "../steer/strength.ts";
 import type { Destination } from "./documents.ts";
 import type { ControlCore, PolicyRecord } from "./state.ts";

@@ -6,7 +6,7 @@
  */
 import type { ProbeTarget } from "../health/types.ts";
 import type { DesiredState, GeoMap, Policy, Pop, Zone } from "../resource/types.ts";
-import type { RegionEntry } from "../steer/plans.ts";
+import type { RegionEntry } from "../steer/region-plan.ts";
 import type { MemberShare } from "../steer/strength.ts";
 import type { BuiltMap } from "../table/build-map.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
@@ -100,3 +100,7 @@ export type ControlEffect =
       readonly rows: readonly RowChange[];
     }
   | { readonly kind: "note"; readonly notes: readonly TransitionNote[] };
+
+export function noteEffect(notes: readonly TransitionNote[]): ControlEffect[] {
+  return notes.length === 0 ? [] : [{ kind: "note", notes }];
+}

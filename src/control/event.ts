@@ -1,20 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What can happen to the control plane. Every event carries the time; the core has no clock. */
+
 import type { Fault } from "../base/faults.ts";
 import type { Latency } from "../geo/latency.ts";
 import type { Region } from "../geo/types.ts";
-import type { PlacedLatencies, Vantages } from "../health/agree.ts";
 import type { EndpointDelays } from "../health/delay.ts";
-import type { LoadReading, Outcome } from "../health/types.ts";
+import type { LoadReading, Outcome, Vantages } from "../health/types.ts";
 import type { ForcedState } from "../health/verdict.ts";
 import type { DesiredState } from "../resource/types.ts";
 import type { BuiltMap } from "../table/build-map.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
-import type { clientSources } from "./documents.ts";
 import type { EarlierTarget } from "./earlier.ts";
-import type { Followed } from "./following.ts";
 import type { Recalled } from "./learned.ts";
-import type { SavedSteering } from "./state.ts";
+import type { Followed, MeasuredLatencies, SavedSteering } from "./state.ts";
 
 /** The operator's wishes changed: a whole, checked configuration. */
 export interface Configured {
@@ -155,17 +153,11 @@ export interface RegionsScored {
   readonly scores: ReadonlyMap<string, number | null>;
 }
 
-/** Milliseconds by map and `region pop`. */
-export type LatencyMatrix = ReadonlyMap<string, ReadonlyMap<string, number>>;
-
 /** Latencies that were measured: all of them, by source. */
 export interface LatenciesMeasured {
   readonly kind: "latencies-measured";
   readonly now: number;
-  readonly latencies: Readonly<Record<(typeof clientSources)[number], LatencyMatrix>> & {
-    /** Those of this server; null if it does not know its place. */
-    readonly probes?: PlacedLatencies | null;
-  };
+  readonly latencies: MeasuredLatencies;
 }
 
 /** The server gets more queries than it can answer since then, or no longer (null). */

@@ -22,61 +22,23 @@
 
 import { type AgreedTrack, listTargets, type TargetList, targetList } from "../health/agree.ts";
 import { type Beliefs, unpackLoads } from "../health/beliefs.ts";
-import type { PlaceStatuses } from "../health/speakers.ts";
 import type { Track } from "../health/track.ts";
 import type { Outcome, ProbeTarget } from "../health/types.ts";
 import { doubtTargets, type GuardedWay } from "../revision/guard.ts";
 import type { ControlEffect, TransitionNote } from "./effect.ts";
 import { forcedFor, forcedTable } from "./forced.ts";
-import { type ControlCore, served } from "./state.ts";
-
-/** What has come from the cluster. */
-export interface Followed {
-  /** Of the configuration that the publisher had. */
-  readonly revision: number;
-  readonly beliefs: Beliefs;
-  /** When it came, by the clock of events; before the start if it was kept on disk. Milliseconds. */
-  readonly at: number;
-  /** What this server believed last, for one that has just started; null if it never did. */
-  readonly own: OwnBeliefs | null;
-}
-
-/** Of a server that follows: with the revision of the table that it has taken over. */
-export interface OwnBeliefs extends Pick<Beliefs, "digest" | "statuses"> {
-  readonly revision: number;
-}
-
-/** What a table is about. */
-interface TakenTable {
-  readonly revision: number;
-  /** Of its list of targets. */
-  readonly digest: string;
-}
-
-export interface Following {
-  readonly latest: Followed | null;
-  /** Targets for which `latest` was taken over; null: it was not. */
-  readonly takenFor: ControlCore["probed"] | null;
-  /** Of the table that was taken over last; null before the first. */
-  readonly taken: TakenTable | null;
-  /** W2. */
-  readonly doubted: ReadonlySet<string>;
-  /** Where single regions differ; null if they do not. */
-  readonly regions: FollowedRegions | null;
-  /** From when on the health is old, by the clock of events; null before the first configuration. */
-  readonly oldAt: number | null;
-  /** W5, W6: the address families in which own probes count; null while the cluster decides. */
-  readonly alone: Set<ProbeTarget["family"]> | null;
-}
-
-interface FollowedRegions {
-  readonly places: readonly string[];
-  /** By key of the target. */
-  readonly divided: ReadonlyMap<string, PlaceStatuses>;
-}
+import {
+  type ControlCore,
+  type Followed,
+  type FollowedRegions,
+  type Following,
+  served,
+} from "./state.ts";
 
 const NOTHING_FOLLOWED: Following = {
-  ...{ latest: null, takenFor: null, taken: null },
+  latest: null,
+  takenFor: null,
+  taken: null,
   doubted: new Set(),
   regions: null,
   oldAt: null,
@@ -282,8 +244,12 @@ function toldTrack(track: Track, status: "up" | "down", now: number): Track {
   const hasRecovered = isNew && track.status === "down";
   return {
     ...track,
-    ...{ status, against: 0, provisional: false, abstained: false },
-    ...{ since: isNew ? now : track.since, seenAt: now },
+    status,
+    against: 0,
+    provisional: false,
+    abstained: false,
+    since: isNew ? now : track.since,
+    seenAt: now,
     reason: status === "up" ? "the cluster finds it up" : "the cluster finds it down",
     fallen: status === "down",
     recoveredAt: hasRecovered ? now : track.recoveredAt,

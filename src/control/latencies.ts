@@ -27,8 +27,7 @@ import { distanceKm } from "../geo/distance.ts";
 import type { Region } from "../geo/types.ts";
 import { leastMs } from "../steer/score.ts";
 import type { clientSources, LatencyDocument } from "./documents.ts";
-import type { LatenciesMeasured } from "./event.ts";
-import type { ControlCore } from "./state.ts";
+import type { ControlCore, MeasuredLatencies } from "./state.ts";
 
 /** Below it a median is the luck of a few. */
 const NETWORKS_MIN = 20;
@@ -237,7 +236,7 @@ const LOOKUPS = Object.keys(lookups) as readonly (keyof typeof lookups)[];
 export function latencyMatrices(
   table: LatencyTable,
   { maps, desired }: Pick<ControlCore, "maps" | "desired">,
-): Omit<LatenciesMeasured["latencies"], "probes"> {
+): Omit<MeasuredLatencies, "probes"> {
   const matrices = {
     browsers: new Map<string, Map<string, number>>(),
     agents: new Map<string, Map<string, number>>(),

@@ -13,8 +13,9 @@
  *       written at once, and this only now and then.
  *   R4  A load that is taken over has a new lease, so that its agent has time to answer.
  */
-import type { PlacedLatencies } from "../health/agree.ts";
+
 import type { Track } from "../health/track.ts";
+import type { PlacedLatencies } from "../health/types.ts";
 import { type LearnedBalance, learnedOf } from "../steer/learned.ts";
 import type { EarlierTarget } from "./earlier.ts";
 import { type LearnedLoad, learnedLoads, recallLoads } from "./loads.ts";

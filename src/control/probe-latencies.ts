@@ -3,7 +3,7 @@
  * Latencies that the probes of name servers measure. A server that knows its place measures them for the
  * clients of its region, as long as no client has: its probes take the same way to a POP.
  */
-import type { PlacedLatencies } from "../health/agree.ts";
+import type { PlacedLatencies } from "../health/types.ts";
 import type { LatencyDocument } from "./documents.ts";
 import type { ControlCore } from "./state.ts";
 

@@ -214,3 +214,21 @@ export function settleTime(core: ControlCore, now: number): number | null {
   }
   return longest === 0 ? null : now + Math.min(longest + SETTLE_SLACK_MS, SETTLE_MS_MAX);
 }
+
+/** Between two publications while results keep coming. Milliseconds. */
+const PUBLISH_INTERVAL_MS = 50;
+
+/** N7: once for all results of a turn. */
+export function callAgain(core: ControlCore, afterMs = 0): ControlEffect[] {
+  if (core.called) return [];
+  core.called = true;
+  return [{ kind: "call-again", afterMs }];
+}
+
+export function onTurnEnded(core: ControlCore, now: number): readonly ControlEffect[] {
+  core.called = false;
+  const leftMs = core.publishedAt + PUBLISH_INTERVAL_MS - now;
+  // What else is compiled right now may be one slow zone or five thousand quick ones.
+  if (leftMs > 0 && isCompiling(core)) return callAgain(core, leftMs);
+  return publishIfReady(core, now);
+}

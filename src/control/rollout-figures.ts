@@ -198,7 +198,9 @@ function answersOf(
   const [answers, servfail] = growthOf(samples);
   const load = samples.at(-1)!.load;
   return {
-    ...{ answers, servfail, servfailBefore: before.servfail },
+    answers,
+    servfail,
+    servfailBefore: before.servfail,
     load: load && { ...load, before: before.load },
   };
 }

@@ -19,7 +19,7 @@ import { sameValue } from "../base/same-value.ts";
 import { planStates } from "../layout/plan.ts";
 import { endpointFlags } from "../layout/table.ts";
 import type { Policy } from "../resource/types.ts";
-import type { RegionPlan } from "../steer/plans.ts";
+import type { RegionPlan } from "../steer/region-plan.ts";
 import { createPopWeights } from "./destinations.ts";
 import type { ControlCore, PolicyRecord } from "./state.ts";
 

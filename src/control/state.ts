@@ -2,15 +2,17 @@
 /**
  * The state of the control plane between two events: desired state, compiled parts, health, plans.
  */
+
 import type { Fault } from "../base/faults.ts";
 import type { PlacedPop, Region } from "../geo/types.ts";
-import type { AgreedTrack, Vantages } from "../health/agree.ts";
+import type { AgreedTrack } from "../health/agree.ts";
+import type { Beliefs } from "../health/beliefs.ts";
 import type { EndpointDelays } from "../health/delay.ts";
 import type { LoadFact } from "../health/load.ts";
 import type { PlaceStatuses } from "../health/speakers.ts";
 import type { TargetPlan } from "../health/targets.ts";
 import type { Track } from "../health/track.ts";
-import type { ProbeTarget } from "../health/types.ts";
+import type { PlacedLatencies, ProbeTarget, Vantages } from "../health/types.ts";
 import type { EndpointVerdict, ForcedState, Leaving } from "../health/verdict.ts";
 import type { DesiredState, GeoMap, Zone } from "../resource/types.ts";
 import type { Balance } from "../steer/balance.ts";
@@ -19,15 +21,11 @@ import type { Group } from "../steer/groups.ts";
 import type { LearnedBalance } from "../steer/learned.ts";
 import type { PolicyStructure } from "../steer/lines.ts";
 import type { Sharing } from "../steer/overlay.ts";
-import type { RegionPlan } from "../steer/plans.ts";
+import type { RegionPlan } from "../steer/region-plan.ts";
 import type { Strength } from "../steer/strength.ts";
 import type { BuiltMap } from "../table/build-map.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
-import type { AnswerCounts } from "./answers.ts";
-import type { LatenciesMeasured } from "./event.ts";
-import type { Following } from "./following.ts";
 import type { LoadTable } from "./loads.ts";
-import type { ZoneTable } from "./zone-table.ts";
 
 export type ZonePhase = "loading" | "loaded" | "stale" | "failed" | "expired";
 
@@ -179,7 +177,7 @@ export interface ControlCore extends Judged {
   /** Scores of the operator's own strategies, by scoreKey; null: the site is left out. */
   scores: ReadonlyMap<string, number | null>;
   /** Latencies that were measured. Those of the list of a map are with the map. */
-  measured: LatenciesMeasured["latencies"];
+  measured: MeasuredLatencies;
   /** Since when the server gets more queries than it can answer; null: it does not. */
   overloadedSince: number | null;
   /** What operators force by verbs; those of the configuration are in `desired`. */
@@ -229,4 +227,79 @@ export function isAwaited(
   const zone = core.zones.get(apex)?.zone;
   const isSecondary = zone !== undefined && zone.transfer.primaries.length > 0;
   return isSecondary && faults.every((one) => one.key === "FILE_UNREADABLE");
+}
+
+export interface AnswerCounts {
+  /** Since the words were taken, by run of neighbouring regions (src/dataplane/tallies.ts). Null after a restart. */
+  readonly totals: Float64Array | null;
+  readonly recent: Float64Array;
+  /** Whether anything was asked of late. */
+  readonly isAsked: boolean;
+}
+
+/** By apex. Changed by putZone and dropZone alone, and so a read-only map for everybody else. */
+export interface ZoneTable extends ReadonlyMap<string, ZoneRecord> {
+  readonly compiling: ReadonlyMap<string, ZoneRecord>;
+  /** Compiled and not yet published. */
+  readonly waiting: ReadonlyMap<string, ZoneRecord>;
+  /** Neither data nor a placeholder of them is in the table. */
+  readonly absent: ReadonlyMap<string, ZoneRecord>;
+  /** Those with a new record since `takeTouched`. */
+  readonly touched: ReadonlyMap<string, ZoneRecord>;
+}
+
+/** Milliseconds by map and `region pop`. */
+export type LatencyMatrix = ReadonlyMap<string, ReadonlyMap<string, number>>;
+
+/** By source. */
+export interface MeasuredLatencies {
+  readonly browsers: LatencyMatrix;
+  readonly agents: LatencyMatrix;
+  /** Those of this server; null if it has no location. */
+  readonly probes?: PlacedLatencies | null;
+}
+
+/** What has come from the cluster. */
+export interface Followed {
+  /** Of the configuration that the publisher had. */
+  readonly revision: number;
+  readonly beliefs: Beliefs;
+  /** When it came, by the clock of events; before the start if it was kept on disk. Milliseconds. */
+  readonly at: number;
+  /** What this server believed last, for one that has just started; null if it never did. */
+  readonly own: OwnBeliefs | null;
+}
+
+/** Of a server that follows: with the revision of the table that it has taken over. */
+export interface OwnBeliefs extends Pick<Beliefs, "digest" | "statuses"> {
+  readonly revision: number;
+}
+
+/** What a table is about. */
+interface TakenTable {
+  readonly revision: number;
+  /** Of its list of targets. */
+  readonly digest: string;
+}
+
+export interface Following {
+  readonly latest: Followed | null;
+  /** Targets for which `latest` was taken over; null: it was not. */
+  readonly takenFor: ControlCore["probed"] | null;
+  /** Of the table that was taken over last; null before the first. */
+  readonly taken: TakenTable | null;
+  /** W2. */
+  readonly doubted: ReadonlySet<string>;
+  /** Where single regions differ; null if they do not. */
+  readonly regions: FollowedRegions | null;
+  /** From when on the health is old, by the clock of events; null before the first configuration. */
+  readonly oldAt: number | null;
+  /** W5, W6: the address families in which own probes count; null while the cluster decides. */
+  readonly alone: Set<ProbeTarget["family"]> | null;
+}
+
+export interface FollowedRegions {
+  readonly places: readonly string[];
+  /** By key of the target. */
+  readonly divided: ReadonlyMap<string, PlaceStatuses>;
 }

@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Asks for the compilation of maps that a configuration needs. */
+/** The maps of the configuration: which must be compiled, and what the results do to their records. */
+
+import { mainFault } from "../base/faults.ts";
 import { sameValue } from "../base/same-value.ts";
 import type { GeoMap } from "../resource/types.ts";
-import type { ControlEffect } from "./effect.ts";
+import { type ControlEffect, noteEffect, type TransitionNote } from "./effect.ts";
+import type { MapCompiled } from "./event.ts";
+import { callAgain } from "./publication.ts";
 import type { ControlCore, MapRecord } from "./state.ts";
 
 /** Maps that are new, or made of other things than before. */
@@ -36,4 +40,58 @@ function sourceOf({ desired }: ControlCore, map: GeoMap): MapRecord["source"] {
     return { id, latitude, longitude, country };
   });
   return [map, pops];
+}
+
+export function onMapCompiled(core: ControlCore, event: MapCompiled): readonly ControlEffect[] {
+  const old = core.maps.get(event.id);
+  if (old === undefined) return [];
+  const { built, faults } = event;
+  if (built === null) {
+    // The last good map serves on.
+    core.maps.set(event.id, { ...old, faults, compiling: false });
+    const serves = old.built !== null || isMapInForce(core, event.id);
+    const bare = serves ? null : withoutDatabases(core, event.id);
+    if (bare !== null) {
+      core.maps.set(event.id, { ...old, faults, compiling: true, bare: true });
+      return [{ kind: "compile-map", map: bare, pops: core.desired.pops }];
+    }
+  } else {
+    const kept = old.built === null ? [...old.faults, ...faults] : faults;
+    core.maps.set(event.id, {
+      ...old,
+      built,
+      regions: event.regions,
+      latencies: new Map(
+        event.latencies?.map(({ region, pop, ms }) => [
+          `${event.regions[region]!.name} ${pop}`,
+          ms,
+        ]),
+      ),
+      faults: kept,
+      compiling: false,
+    });
+    core.steeringDirty = true;
+  }
+  const to = built === null ? "refused" : "compiled";
+  const reason = mainFault(faults)?.detail ?? `${event.regions.length} regions`;
+  const note: TransitionNote = { subject: "map", name: event.id, from: "", to, reason };
+  return [...noteEffect([note]), ...callAgain(core)];
+}
+
+/** A policy of the saved table has it: as it was when its databases were good. */
+function isMapInForce({ desired, policiesInForce }: ControlCore, id: string): boolean {
+  return desired.policies.some((one) => one.map === id && policiesInForce.has(one.id));
+}
+
+/**
+ * The map from its rules alone: for a start with a broken database, when there is no good map to
+ * keep. Every client is then in the default region or in a network of the operator, and is served.
+ */
+function withoutDatabases(core: ControlCore, id: string): GeoMap | null {
+  const map = core.desired.maps.find((one) => one.id === id);
+  if (map === undefined || `${map.cityFile}${map.countryFile}${map.asnFile}` === "") return null;
+  const record = core.maps.get(id);
+  // A second refusal means that the rules are at fault, too.
+  if (record === undefined || record.bare) return null;
+  return { ...map, cityFile: "", countryFile: "", asnFile: "", asns: [] };
 }

@@ -10,20 +10,10 @@
  *   Z1  `compiling`, `waiting` and `absent` contain exactly the zones in the state that their names
  *       describe.
  */
+
 import { isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
-import type { ControlCore, ZoneRecord } from "./state.ts";
-
-/** By apex. Changed by putZone and dropZone alone, and so a read-only map for everybody else. */
-export interface ZoneTable extends ReadonlyMap<string, ZoneRecord> {
-  readonly compiling: ReadonlyMap<string, ZoneRecord>;
-  /** Compiled and not yet published. */
-  readonly waiting: ReadonlyMap<string, ZoneRecord>;
-  /** Neither data nor a placeholder of them is in the table. */
-  readonly absent: ReadonlyMap<string, ZoneRecord>;
-  /** Those with a new record since `takeTouched`. */
-  readonly touched: ReadonlyMap<string, ZoneRecord>;
-}
+import type { ControlCore, ZoneRecord, ZoneTable } from "./state.ts";
 
 type Writable = Map<string, ZoneRecord>;
 

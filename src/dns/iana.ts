@@ -266,9 +266,22 @@ export function isMetaType(type: number): boolean {
 
 /** Types that say how zones hang together or are signed: a server follows them itself. */
 const STRUCTURE_TYPES: ReadonlySet<number> = new Set([
-  ...[Type.NS, Type.SOA, Type.DNAME, Type.DS, Type.CSYNC, Type.ZONEMD],
-  ...[Type.DNSKEY, Type.RRSIG, Type.NSEC, Type.NSEC3, Type.NSEC3PARAM, Type.CDS, Type.CDNSKEY],
-  ...[Type.SIG, Type.KEY, Type.NXT],
+  Type.NS,
+  Type.SOA,
+  Type.DNAME,
+  Type.DS,
+  Type.CSYNC,
+  Type.ZONEMD,
+  Type.DNSKEY,
+  Type.RRSIG,
+  Type.NSEC,
+  Type.NSEC3,
+  Type.NSEC3PARAM,
+  Type.CDS,
+  Type.CDNSKEY,
+  Type.SIG,
+  Type.KEY,
+  Type.NXT,
 ]);
 
 /** Whether an RRset of this type may differ from client to client. */

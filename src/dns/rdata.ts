@@ -297,8 +297,13 @@ export function validRdata(type: number, rdata: Uint8Array): boolean {
 
 /** Types that are read when zones are built and answers made, and so must be what they should be. */
 const READ_TYPES: ReadonlySet<number> = new Set([
-  ...[Type.A, Type.AAAA, Type.SOA],
-  ...[Type.RRSIG, Type.NSEC, Type.NSEC3, Type.NSEC3PARAM],
+  Type.A,
+  Type.AAAA,
+  Type.SOA,
+  Type.RRSIG,
+  Type.NSEC,
+  Type.NSEC3,
+  Type.NSEC3PARAM,
 ]);
 
 /**

@@ -81,7 +81,14 @@ export function truncatedHead(reply: Uint8Array): Message | null {
 export function keepAnswer(message: Message, question: Question): CachedAnswer {
   const octets = composeMessage({
     ...message,
-    ...{ id: 0, opcode: 0, qr: true, aa: false, tc: false, rd: false, ad: false, cd: false },
+    id: 0,
+    opcode: 0,
+    qr: true,
+    aa: false,
+    tc: false,
+    rd: false,
+    ad: false,
+    cd: false,
     ra: true,
     questions: [question],
     edns: null,

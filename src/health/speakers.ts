@@ -19,7 +19,7 @@
  *       the target up as down.
  *   V3  Where all servers speak, the common status counts: it also knows of servers that are silent.
  */
-import type { Vantages } from "./agree.ts";
+import type { Vantages } from "./types.ts";
 
 /** The regions that no path contains. */
 export const ELSEWHERE = "default";

@@ -208,3 +208,35 @@ export interface ProbedEndpoint {
   /** What it can take; 0 if not said. */
   readonly capacity?: number;
 }
+
+/** What one server believes: a letter for each target, in the order of their keys. */
+export interface VantageReport {
+  /** Of the list of targets (G3). */
+  readonly digest: string;
+  /** `u` up, `d` down, `-` not judged. */
+  readonly statuses: string;
+  /** Not given by a server that does not know its place. */
+  readonly latencies?: PlacedLatencies;
+  /** Location paths of the regions that it speaks for; not given: all. */
+  readonly speaksFor?: readonly string[];
+  /** Who reports. Added by the server that receives it. */
+  readonly name?: string;
+}
+
+/** How long the probes of a server take. */
+export interface PlacedLatencies {
+  /** Location path of the server. */
+  readonly location: string;
+  /** Milliseconds by POP. */
+  readonly ms: Readonly<Record<string, number>>;
+}
+
+/** What is known of the others. */
+export interface Vantages {
+  /** Servers of the cluster, this one too. */
+  readonly servers: number;
+  readonly reports: readonly VantageReport[];
+  /** Of this server, as in its own report. */
+  readonly name?: string;
+  readonly speaksFor?: readonly string[];
+}

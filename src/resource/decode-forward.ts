@@ -9,8 +9,13 @@ import type { AccessRule, Zone, ZoneTransfer } from "./types.ts";
 
 /** An open forwarder would let anybody send large answers to forged addresses. */
 const ALLOWED_PREFIXES = [
-  ...["127.0.0.0/8", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"],
-  ...["::1/128", "fc00::/7", "fe80::/10"],
+  "127.0.0.0/8",
+  "10.0.0.0/8",
+  "172.16.0.0/12",
+  "192.168.0.0/16",
+  "::1/128",
+  "fc00::/7",
+  "fe80::/10",
 ];
 
 const ALLOWED: readonly AccessRule[] = ALLOWED_PREFIXES.map((prefix) => {
@@ -21,8 +26,13 @@ const FORWARD_KEYS = ["forward", "allowForward"];
 
 /** Nothing of the zone is here, so nothing of it can be exchanged. */
 const NOTHING: ZoneTransfer = {
-  ...{ primaries: [], notify: [], catalog: null, steered: "refuse" },
-  ...{ allowTransfer: [], allowNotify: [], allowUpdate: [] },
+  primaries: [],
+  notify: [],
+  catalog: null,
+  steered: "refuse",
+  allowTransfer: [],
+  allowNotify: [],
+  allowUpdate: [],
 };
 
 interface ForwardOptions {

@@ -104,7 +104,8 @@ function decodeRows(
     placeOf: NOWHERE,
     soleMap: maps.length === 1 ? maps[0]!.id : "",
     // Only maps need these.
-    ...{ defaultCountryFile: "", learnedFolder: "" },
+    defaultCountryFile: "",
+    learnedFolder: "",
   });
   return faults.length === 0 ? decoded : null;
 }

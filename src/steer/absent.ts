@@ -20,7 +20,7 @@ import { planStates } from "../layout/plan.ts";
 import type { Policy } from "../resource/types.ts";
 import { degradedTtl, type Lease } from "./lease.ts";
 import type { PolicyStructure } from "./lines.ts";
-import type { RegionPlan } from "./plans.ts";
+import type { RegionPlan } from "./region-plan.ts";
 import { type LeftOut, leaveNone } from "./skips.ts";
 import { type Strength, ways } from "./strength.ts";
 

@@ -26,7 +26,8 @@ import { newWalk, nextRank, type PolicyStructure } from "./lines.ts";
 import { createMissed } from "./missed.ts";
 import { familiesOf, only, type Sharing, shareEntries } from "./overlay.ts";
 import { moveShares } from "./pace.ts";
-import { planRegion, type RegionEntry } from "./plans.ts";
+import { planRegion } from "./plans.ts";
+import type { RegionEntry } from "./region-plan.ts";
 import {
   type BalanceInput,
   type Row,

@@ -16,9 +16,8 @@ import type { Region } from "../geo/types.ts";
 import { namedBy, namedPolicy, sharedPools } from "../resource/chain.ts";
 import type { Policy } from "../resource/types.ts";
 import { type GroupTable, type Section, sectionOf } from "./groups.ts";
-import { type Line, type PolicyStructure, slowStartOf, structureOf } from "./lines.ts";
+import { type Line, type PolicyStructure, skippedBy, slowStartOf, structureOf } from "./lines.ts";
 import { regionsOfPolicy } from "./site-region.ts";
-import { skippedBy } from "./skips.ts";
 
 /**
  * The structures of all policies, in their order. None may name itself through others: `check-chains.ts`

@@ -23,7 +23,6 @@ import type { Policy } from "../resource/types.ts";
 import { type Group, type GroupTable, type Section, sectionOf } from "./groups.ts";
 import { type NearestPops, nearestPops, popAt } from "./nearest.ts";
 import { reachKm } from "./reach.ts";
-import { skippedBy } from "./skips.ts";
 
 export interface Line {
   /** Location of the row. */
@@ -158,4 +157,10 @@ export function* ranksOf(
     yield rank;
     rank = nextRank(structure, region, section, walk);
   }
+}
+
+/** The sections with a policy that leaves out the best of them. */
+export function skippedBy(policy: Policy, sections: readonly Section[]): readonly Section[] {
+  if ((policy.skip ?? 0) === 0) return sections;
+  return sections.map((one) => ({ ...one, skipping: [...(one.skipping ?? []), policy] }));
 }

@@ -5,7 +5,7 @@
  * are chosen such that weight times fraction is proportional to the shares.
  */
 import { PLAN_FAMILIES, PLAN_PART_ALL, SPREAD_MAX } from "../layout/limits.ts";
-import type { RegionEntry, RegionPlan } from "./plans.ts";
+import type { RegionEntry, RegionPlan } from "./region-plan.ts";
 import type { Share } from "./spill.ts";
 import { type Strength, ways } from "./strength.ts";
 

@@ -10,7 +10,7 @@ import { absentAt, seenStrengths } from "./absent.ts";
 import type { EndpointIndex } from "./endpoints.ts";
 import type { Group } from "./groups.ts";
 import { type PolicyStructure, ranksOf } from "./lines.ts";
-import type { RegionPlan } from "./plans.ts";
+import type { RegionPlan } from "./region-plan.ts";
 import { type EndpointLoad, kmTo, loadsOf, type SiteLoads, type Sites, sitesOf } from "./sites.ts";
 import { type Strength, ways } from "./strength.ts";
 

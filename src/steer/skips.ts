@@ -36,12 +36,6 @@ interface Place {
   readonly looked: number[];
 }
 
-/** The sections with a policy that leaves out the best of them. */
-export function skippedBy(policy: Policy, sections: readonly Section[]): readonly Section[] {
-  if ((policy.skip ?? 0) === 0) return sections;
-  return sections.map((one) => ({ ...one, skipping: [...(one.skipping ?? []), policy] }));
-}
-
 /** How many of the best ranks of a section are left out. */
 export function skipsOf({ skipping = [] }: Section): number {
   return skipping.reduce((sum, { skip = 0 }) => sum + skip, 0);

@@ -6,7 +6,7 @@
 import { planStates } from "../layout/plan.ts";
 import type { Policy } from "../resource/types.ts";
 import { allocators, type Scored } from "./allocate.ts";
-import type { RegionPlan } from "./plans.ts";
+import type { RegionPlan } from "./region-plan.ts";
 import { type BalanceInput, kmFrom, type Row, type Rows, rowAt, siteRanks } from "./rows.ts";
 import { type Candidate, scorers } from "./score.ts";
 import type { SiteLoads } from "./sites.ts";

@@ -1,20 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decodes the section `node.cluster` for the cluster thread. */
+
 import { type Fault, fault, type Place } from "../../base/faults.ts";
 import type { PlaceOf } from "../../resource/place.ts";
 import type { RolloutPlan } from "../../revision/rollout.ts";
-import { isSamePlace, type ListenAddress, lastAddress } from "../listen.ts";
+import { isSamePlace, type ListenAddress, lastAddress, type NamedAddress } from "../listen.ts";
 import type { NodeFields } from "../schema.ts";
 import { decodeFollow, type FollowCluster, ownAddressText, refuseTwice } from "./follow.ts";
 
 /** Plain data: passes between threads. */
 export type ClusterConfig = RaftCluster | EtcdCluster | FollowCluster;
-
-/** Another server, and where it is reached. */
-export interface NamedAddress {
-  readonly name: string;
-  readonly address: ListenAddress;
-}
 
 /** Servers that agree among themselves. */
 export interface RaftCluster {
@@ -164,7 +159,10 @@ function decodeEtcd(
   return {
     endpoints: endpoints.map((url) => new URL(url).origin),
     prefix: prefix.replace(/\/+$/, ""),
-    ...{ ca: path(ca), certificate: path(certificate), key: path(key) },
-    ...{ user, passwordFile: path(passwordFile) },
+    ca: path(ca),
+    certificate: path(certificate),
+    key: path(key),
+    user,
+    passwordFile: path(passwordFile),
   };
 }

@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Decodes `node.cluster.follow`: a server that takes its configuration from a cluster, and only answers. */
 import { type Fault, fault, type Place } from "../../base/faults.ts";
-import { isSamePlace, type ListenAddress, lastAddress, listenText } from "../listen.ts";
+import {
+  isSamePlace,
+  type ListenAddress,
+  lastAddress,
+  listenText,
+  type NamedAddress,
+} from "../listen.ts";
 import type { NodeFields } from "../schema.ts";
-import type { NamedAddress } from "./cluster.ts";
 
 export interface FollowCluster {
   /** Servers of the cluster by name: what they sign counts, whoever passes it on. */

@@ -19,8 +19,7 @@ import {
 } from "../../control/latencies.ts";
 import { probeDocuments, probeLatencies } from "../../control/probe-latencies.ts";
 import { parsePrefix, printAddress } from "../../geo/prefix.ts";
-import type { PlacedLatencies } from "../../health/agree.ts";
-import type { LoadReading } from "../../health/types.ts";
+import type { LoadReading, PlacedLatencies } from "../../health/types.ts";
 import type { Loop } from "../../reload/loop.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import type { Log } from "../../telemetry/log.ts";

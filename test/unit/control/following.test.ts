@@ -3,14 +3,8 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { createCore } from "../../../src/control/core.ts";
 import type { ControlEffect } from "../../../src/control/effect.ts";
-import {
-  type Followed,
-  HEALTH_OLD_MS,
-  LOADS_FADE_MS,
-  LOADS_KEPT_MS,
-  type OwnBeliefs,
-} from "../../../src/control/following.ts";
-import type { ControlCore } from "../../../src/control/state.ts";
+import { HEALTH_OLD_MS, LOADS_FADE_MS, LOADS_KEPT_MS } from "../../../src/control/following.ts";
+import type { ControlCore, Followed, OwnBeliefs } from "../../../src/control/state.ts";
 import { targetList } from "../../../src/health/agree.ts";
 import { packLoads } from "../../../src/health/beliefs.ts";
 import type { ForcedState } from "../../../src/health/verdict.ts";

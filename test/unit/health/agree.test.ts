@@ -6,9 +6,9 @@ import {
   agreeOnTracks,
   listTargets,
   reportOf,
-  type VantageReport,
 } from "../../../src/health/agree.ts";
 import { newTrack, type Track } from "../../../src/health/track.ts";
+import type { VantageReport } from "../../../src/health/types.ts";
 
 const list = listTargets(["b", "a"]);
 const track = (status: Track["status"], changes: Partial<Track> = {}): Track => {

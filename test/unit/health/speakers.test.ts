@@ -2,14 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import {
-  type AgreedTrack,
-  agreeOnTracks,
-  listTargets,
-  type VantageReport,
-} from "../../../src/health/agree.ts";
+import { type AgreedTrack, agreeOnTracks, listTargets } from "../../../src/health/agree.ts";
 import { listSpeakers, placeStatuses } from "../../../src/health/speakers.ts";
 import { newTrack, type Track } from "../../../src/health/track.ts";
+import type { VantageReport } from "../../../src/health/types.ts";
 import "../../support/seeded.ts";
 
 const { digest } = listTargets(["a"]);

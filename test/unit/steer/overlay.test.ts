@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { planStates } from "../../../src/layout/plan.ts";
 import { overlayShares, type Sharing } from "../../../src/steer/overlay.ts";
-import type { RegionPlan } from "../../../src/steer/plans.ts";
+import type { RegionPlan } from "../../../src/steer/region-plan.ts";
 import type { Strength } from "../../../src/steer/strength.ts";
 
 const strengths = (...weights: number[]) =>

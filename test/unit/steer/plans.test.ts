@@ -10,7 +10,8 @@ import type { Endpoint, Policy, Pool } from "../../../src/resource/types.ts";
 import { type EndpointIndex, indexEndpoints } from "../../../src/steer/endpoints.ts";
 import { createGroups } from "../../../src/steer/groups.ts";
 import { type PolicyStructure, structureOf } from "../../../src/steer/lines.ts";
-import { planRegion, type RegionPlan } from "../../../src/steer/plans.ts";
+import { planRegion } from "../../../src/steer/plans.ts";
+import type { RegionPlan } from "../../../src/steer/region-plan.ts";
 import { type EndpointFact, type Strength, strengthOf } from "../../../src/steer/strength.ts";
 import { DOWN, endpoint, policy, pool, pop, region, UP } from "./world.ts";
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** One connection of a subscriber to a server that it follows. It ends once, and is not opened again. */
 import { connect, type SecureContext } from "node:tls";
-import type { NamedAddress } from "../../../config/node/cluster.ts";
+import type { NamedAddress } from "../../../config/listen.ts";
 import { receiveFrames, sendFrame } from "../../../net/frames.ts";
 import type { FollowerStatus } from "../../../revision/followers.ts";
 import {

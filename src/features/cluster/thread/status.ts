@@ -2,7 +2,7 @@
 /** The status that a server sends to the others, and the summary of all of them for operators. */
 
 import { listenText } from "../../../config/listen.ts";
-import type { VantageReport } from "../../../health/agree.ts";
+import type { VantageReport } from "../../../health/types.ts";
 import { membersOf, termAt } from "../../../raft/log.ts";
 import { serverOf } from "../../../raft/members.ts";
 import type { Raft } from "../../../raft/state.ts";

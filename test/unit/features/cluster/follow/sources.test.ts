@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { NamedAddress } from "../../../../../src/config/node/cluster.ts";
+import type { NamedAddress } from "../../../../../src/config/listen.ts";
 import type { Signed } from "../../../../../src/features/cluster/follow/frames.ts";
 import { openSources } from "../../../../../src/features/cluster/follow/sources.ts";
 import { createFollowerBoard } from "../../../../../src/features/cluster/publish/followers.ts";

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The zones of the configuration: which must be compiled, and what results and expiry do to their
+ * records. The invariants N8 and N9 are those of core.ts.
+ */
+
+import { mainFault } from "../base/faults.ts";
+import type { ListChanges } from "../base/sorted-list.ts";
+import { isSecondary } from "../resource/roles.ts";
+import type { Zone } from "../resource/types.ts";
+import { type ControlEffect, noteEffect, type TransitionNote } from "./effect.ts";
+import type { Configured, ZoneCompiled, ZoneExpired, ZonesKnown } from "./event.ts";
+import { callAgain } from "./publication.ts";
+import type { ControlCore, ZoneRecord } from "./state.ts";
+import { dropZone, isSameZone, putForwarded, putZone } from "./zone-table.ts";
+
+/** Zones that are new or steered otherwise. What its file says is the shell's to notice. */
+export function wantZones(
+  core: ControlCore,
+  { removed, put }: ListChanges<Zone>,
+  inForce: Configured["zonesInForce"],
+): ControlEffect[] {
+  for (const apex of removed) {
+    dropZone(core.zones, apex);
+    core.removed.add(apex);
+  }
+  for (const { apex } of put) core.removed.delete(apex);
+  const wanted = put.filter((zone) => {
+    const old = core.zones.get(zone.apex);
+    if (old === undefined || !isSameZone(old.zone, zone)) return true;
+    if (old.zone !== zone) putZone(core.zones, zone.apex, { ...old, zone });
+    return false;
+  });
+  const own = wanted.filter((zone) => !putForwarded(core, zone));
+  return compileZones(core, own, inForce);
+}
+
+export function compileZones(
+  core: ControlCore,
+  zones: readonly Zone[],
+  inForce?: Configured["zonesInForce"],
+): ControlEffect[] {
+  if (zones.length === 0) return [];
+  for (const zone of zones) {
+    const old = core.zones.get(zone.apex);
+    const served = old === undefined ? inForce?.get(zone.apex) : undefined;
+    // N9
+    const expired = old?.expired === true && isSecondary(zone);
+    putZone(core.zones, zone.apex, {
+      zone,
+      phase: old === undefined || old.expired !== expired ? "loading" : old.phase,
+      serial: old?.serial ?? served ?? 0,
+      owners: old?.owners ?? 0,
+      faults: old?.faults ?? [],
+      waiting: old?.waiting ?? null,
+      compiling: true,
+      inForce: old?.inForce ?? served !== undefined,
+      held: old?.held ?? false,
+      expired,
+      loadedAt: old?.loadedAt ?? null,
+    });
+  }
+  return [{ kind: "compile-zones", zones }];
+}
+
+export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly ControlEffect[] {
+  const old = core.zones.get(event.apex);
+  if (old === undefined || old.zone.forward !== undefined) return [];
+  const { built, now, updated = false } = event;
+  const faults = updated ? old.faults : event.faults;
+  // N9
+  if (old.expired) {
+    putZone(core.zones, event.apex, { ...old, faults, compiling: false });
+    return callAgain(core);
+  }
+  const next: ZoneRecord =
+    built === null
+      ? { ...old, phase: servesOld(old) ? "stale" : "failed", faults, compiling: false }
+      : {
+          ...old,
+          phase: updated && old.phase === "stale" ? "stale" : "loaded",
+          faults,
+          waiting: built,
+          compiling: false,
+          loadedAt: now,
+        };
+  putZone(core.zones, event.apex, next);
+  // One that came without data is news for the table as well (N8).
+  if (next.phase === "failed" && !next.held) core.zonesDirty = true;
+  const notes: TransitionNote[] =
+    old.phase === next.phase && compiledSerial(old) === compiledSerial(next)
+      ? []
+      : [
+          {
+            subject: "zone",
+            name: event.apex,
+            from: `${old.phase} ${compiledSerial(old)}`,
+            to: `${next.phase} ${compiledSerial(next)}`,
+            reason: mainFault(event.faults)?.detail ?? (updated ? "updated" : "compiled"),
+          },
+        ];
+  return [...noteEffect(notes), ...callAgain(core)];
+}
+
+export function onZonesKnown(
+  core: ControlCore,
+  { now, zones }: ZonesKnown,
+): readonly ControlEffect[] {
+  for (const { apex, owners, faults } of zones) {
+    const old = core.zones.get(apex);
+    if (old === undefined || !old.compiling) continue;
+    const found = { ...old, owners, faults, compiling: false };
+    // N9
+    putZone(core.zones, apex, old.expired ? found : { ...found, phase: "loaded", loadedAt: now });
+  }
+  return callAgain(core);
+}
+
+/** Of the version that waits, else of the one that serves. */
+function compiledSerial(zone: ZoneRecord): number {
+  return zone.waiting?.serial ?? zone.serial;
+}
+
+/** An older version serves, or will as soon as it is published. */
+function servesOld(zone: ZoneRecord): boolean {
+  return zone.inForce || zone.waiting !== null;
+}
+
+/** N9. */
+export function onZoneExpired(core: ControlCore, event: ZoneExpired): readonly ControlEffect[] {
+  const { apex, expired } = event;
+  const old = core.zones.get(apex);
+  if (old === undefined || old.expired === expired || !isSecondary(old.zone)) return [];
+  const phase = expired ? "expired" : "loading";
+  const reason = expired
+    ? "no primary has confirmed the zone before its expire time"
+    : "a primary has confirmed the zone";
+  const note = { subject: "zone", name: apex, from: old.phase, to: phase, reason } as const;
+  if (!expired) {
+    putZone(core.zones, apex, { ...old, expired, phase });
+    return [...noteEffect([note]), ...compileZones(core, [old.zone])];
+  }
+  putZone(core.zones, apex, { ...old, expired, phase, waiting: null, inForce: false, held: false });
+  core.zonesDirty = true;
+  return [...noteEffect([note]), ...callAgain(core)];
+}

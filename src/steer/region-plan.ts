@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The plan of one region. plans.ts computes it, and absent.ts and overlay.ts adjust it. */
+import type { Policy } from "../resource/types.ts";
+
+/** A group that serves a region. */
+export interface RegionEntry {
+  /** Number of the group in its GroupTable. */
+  readonly group: number;
+  /** endpointFlags that it serves here. */
+  readonly families: number;
+  /** The part of its weight that counts, 1..PLAN_PART_ALL. */
+  readonly part: number;
+}
+
+export interface RegionPlan {
+  readonly ttlSecs: number;
+  /** One of planStates. */
+  readonly state: number;
+  /** The preferred first. */
+  readonly entries: readonly RegionEntry[];
+  /** Groups that serve, or would if they could. */
+  readonly looked: readonly number[];
+  /** Groups of all POPs of a pool, of which something was missing. */
+  readonly gates: readonly number[];
+  /** Infinity: forever. */
+  readonly nextChangeAt: number;
+  /** Of a policy that names others: whose options the answer has (Section.by). */
+  readonly by?: Policy;
+  /** Of such a policy: those whose pools were tried. */
+  readonly asked?: readonly Policy[];
+  /** How many of the best POPs are left out, and the groups that they have here (skips.ts). */
+  readonly skip?: number;
+  readonly left?: ReadonlySet<number>;
+  /** endpointFlags that it has also from groups that are down for it (absent.ts A2); not given: none. */
+  readonly despite?: number;
+  /** endpointFlags that groups serve although they are down, while another family lives; not given: none. */
+  readonly failed?: number;
+}
