@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Read this first: one request in a slot, its answer in the same slot. Twin of
-// src/answer/answer.ts: its invariants E1 to E3 hold here too.
+// src/answer/answer.ts, whose invariants E1 to E3 hold here too, and of resolve.ts, alias.ts,
+// conclude.ts and count.ts beside it. Callees come first, so start at `answer` at the end.
 //
-// The one difference of form: parsing stands apart, in `accept`, so that a group of requests can be
+// The one difference in order: `accept` is called separately, so that a group of requests can be
 // parsed before the first of them is answered. It changes nothing but its own lane and counters, so
 // no octet depends on the order.
 #include <algorithm>
@@ -13,7 +14,6 @@
 namespace azimuth {
 
 namespace {
-
 
 // Counters by RCODE.
 constexpr std::array<size_t, 7> rcode_counters = {
@@ -40,7 +40,7 @@ uint32_t rcode_of(Verdict verdict) noexcept {
   return verdict == Verdict::Badvers || verdict == Verdict::Probe ? rcode_noerror : rcode_formerr;
 }
 
-// RFC 6891 §6.2.3: the asker's offer, but no more than we send; 512 without EDNS.
+// RFC 6891 §6.2.3: the client's offer, but no more than we send; 512 without EDNS.
 void set_limit(Kernel& k, bool udp, uint32_t room) noexcept {
   const Question& q = *k.question;
   uint32_t limit = room;
@@ -78,32 +78,32 @@ void count_zone(Kernel& k) noexcept {
 
 void count_hit(Kernel& k) noexcept { k.count(offsetof(Counters, hit)); }
 
-// TC, and nothing but the question: the asker comes back over TCP (RFC 2181 §9).
+// TC, and nothing but the question: the client retries over TCP (RFC 2181 §9).
 void truncate(Kernel& k) noexcept {
   clear(k.out, k.question->end);
   k.out.truncated = 1;
   k.proof.wildcards = 0;
 }
 
-// Keeps an expansion of a wildcard in mind, if its proof will be wanted.
-void note(Kernel& k) noexcept {
+// Records the expansion of a wildcard, if the client wants DNSSEC proofs.
+void note_expansion(Kernel& k) noexcept {
   if (k.found.synthesized != 0 && k.question->dnssec_ok != 0) note_wildcard(k);
 }
 
 // Writes the proofs of expansions; false if they do not fit, and TC is set.
-bool settle_wildcards(Kernel& k) noexcept {
+bool prove_or_truncate(Kernel& k) noexcept {
   if (prove_wildcards(k)) return true;
   truncate(k);
   return false;
 }
 
-// As settle_wildcards, if there are any expansions.
-inline bool settle(Kernel& k) noexcept {
+// As prove_or_truncate, if there are any expansions.
+inline bool prove_expansions(Kernel& k) noexcept {
   if (k.proof.wildcards == 0) [[likely]] return true;
-  return settle_wildcards(k);
+  return prove_or_truncate(k);
 }
 
-// The proof of a negative answer, for those who want one; false if it does not fit.
+// The proof of a negative answer, if the client wants one; false if it does not fit.
 bool proved(Kernel& k, Lookup result) noexcept {
   return k.question->dnssec_ok == 0 || prove_negative(k, result);
 }
@@ -147,7 +147,7 @@ void conclude_hinted(Kernel& k) noexcept {
     return;
   }
   const uint32_t to = k.out.at;
-  if (settle(k)) additional_in(k, from, to, service_target_at);
+  if (prove_expansions(k)) additional_in(k, from, to, service_target_at);
 }
 
 void conclude_steered(Kernel& k) noexcept {
@@ -165,7 +165,7 @@ void conclude_steered(Kernel& k) noexcept {
   const uint32_t to = k.out.at;
   if (target_at == records_full) {
     truncate(k);
-  } else if (settle(k) && target_at != no_target) {
+  } else if (prove_expansions(k) && target_at != no_target) {
     additional_in(k, from, to, target_at);
   }
 }
@@ -179,7 +179,7 @@ uint32_t passed_at(const Kernel& k, uint32_t depth) noexcept {
 
 // What was asked for, unless it is a DNAME that led here: an RRset stands once (RFC 2181 §5).
 void conclude_hit(Kernel& k, uint32_t depth) noexcept {
-  // ANY: what we make up cannot be signed, so a signed RRset of the name speaks (RFC 8482 §4.1).
+  // ANY: a synthesized record cannot be signed, so a signed RRset is returned (RFC 8482 §4.1).
   if (k.found.rrset == 0 && k.question->dnssec_ok != 0) {
     k.found.rrset = find_signed(k.table, k.found.node);
   }
@@ -201,14 +201,14 @@ void conclude_hit(Kernel& k, uint32_t depth) noexcept {
     if (!answer_static(k)) {
       truncate(k);
     } else {
-      note(k);
-      if (settle(k)) additional_of(k, from);
+      note_expansion(k);
+      if (prove_expansions(k)) additional_of(k, from);
     }
   }
   count_hit(k);
 }
 
-// The end of the chain: data, nothing, no such name, or somebody else's zone.
+// The end of the chain: data, NODATA, NXDOMAIN or a referral.
 void conclude(Kernel& k, Lookup result, uint32_t depth) noexcept {
   if (k.found.synthesized != 0) k.count(offsetof(Counters, synthesized));
   if (result == Lookup::hit) {
@@ -218,7 +218,7 @@ void conclude(Kernel& k, Lookup result, uint32_t depth) noexcept {
   if (result == Lookup::referral) {
     k.count(offsetof(Counters, referral));
     // Before the first record of the additional section.
-    if (settle(k) && !authority_referral(k)) truncate(k);
+    if (prove_expansions(k) && !authority_referral(k)) truncate(k);
     return;
   }
   if (result == Lookup::nxdomain) k.out.rcode = rcode_nxdomain;
@@ -244,7 +244,7 @@ Followed follow_subtree(Kernel& k, uint32_t depth) noexcept {
 }
 
 // Writes the alias and says how the answer goes on. A name that was met before is a loop: what was
-// written so far is the answer, without SERVFAIL. The node alone does not tell: one wildcard or
+// written so far is the answer, without SERVFAIL. The node alone is not enough: one wildcard or
 // DNAME may well stand behind several names.
 Followed follow_alias(Kernel& k, Lookup result, uint32_t depth) noexcept {
   const Question& q = *k.question;
@@ -274,7 +274,7 @@ Followed follow_alias(Kernel& k, Lookup result, uint32_t depth) noexcept {
     return ended;
   }
   if (answer_static(k)) {
-    note(k);
+    note_expansion(k);
     return {Step::next, at + rr_head_size};
   }
   truncate(k);
@@ -294,7 +294,7 @@ void resolve_foreign(Kernel& k) noexcept {
   k.out.rcode = rcode_refused;
 }
 
-// The name is in no zone of ours; before the first table nobody knows.
+// The name is in none of our zones, or no table is loaded yet.
 void refuse(Kernel& k) noexcept {
   k.out.rcode = k.root == 0 ? rcode_servfail : rcode_refused;
   k.opt.error = k.root == 0 ? ExtendedError::not_ready : ExtendedError::not_authoritative;
@@ -320,15 +320,15 @@ void follow(Kernel& k) noexcept {
         }
         k.slot->verdict = static_cast<uint8_t>(Verdict::Slow);
       }
-      // Another server may have the zone's data. What a chain has said before it stays (answer.ts E3).
+      // Another server may have the zone's data. Earlier records of the chain stay (answer.ts E3).
       k.out.rcode = rcode_servfail;
       k.opt.error = ExtendedError::invalid_data;
       k.picked.scope = 0;
       return;
     }
     if (result == Lookup::refused) {
-      // At the end of a chain this only means that the rest is not ours to say.
-      // Before the first table nothing can be said at all: another server may know (RFC 8906 §3).
+      // At the end of a chain this only means that the rest is outside our zones.
+      // Before the first table the answer is SERVFAIL, so that clients try another server (RFC 8906 §3).
       if (depth == 0) {
         refuse(k);
       } else {
@@ -361,7 +361,7 @@ void follow(Kernel& k) noexcept {
 void resolve(Kernel& k) noexcept {
   if (k.question->dnssec_ok != 0) k.proof.count = 0;
   follow(k);
-  settle(k);
+  prove_expansions(k);
 }
 
 }  // namespace
@@ -430,7 +430,7 @@ void answer(Kernel& k, Lane& lane) noexcept {
     return;
   }
   if (lane.question.edns != 0) {
-    // Both codes that need more than four bits are 16 and a bit.
+    // Both codes that need more than four bits are between 16 and 31.
     const bool extended = lane.verdict == Verdict::Badvers || lane.verdict == Verdict::Badcookie;
     write_opt(k.out, lane.question, extended ? 1 : 0, k.answer_size_max, k.picked.scope);
     append_options(k);

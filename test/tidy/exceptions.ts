@@ -112,6 +112,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "test/unit/features/cluster/raft/run.test.ts runs whole clusters",
   "src/features/cluster/raft/peer-questions.ts":
     "test/unit/features/cluster/raft/run.test.ts runs whole clusters",
+  "src/answer/conclude.ts": "test/rfc has each end of a chain; test/parity compares its twin",
   "src/raft/election.ts": "test/unit/raft/raft.test.ts: clusters, scenarios and wrong variants",
   "src/raft/replication.ts": "test/unit/raft/raft.test.ts, as election.ts",
   "src/raft/state.ts": "test/unit/raft/raft.test.ts, as election.ts",

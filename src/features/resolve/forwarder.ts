@@ -2,7 +2,7 @@
 /**
  * Answers queries for forwarded zones: from the cache, or by asking upstream resolvers.
  *
- * The threads that answer hand over queries for zones without data (src/answer/answer.ts). So a
+ * The threads that answer hand over queries for zones without data (src/answer/resolve.ts). So a
  * forwarded query costs them no more than a request for a transfer.
  *
  * Invariants

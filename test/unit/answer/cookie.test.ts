@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { addressText } from "../../../src/base/address.ts";
 import { settingsOff, writeSettings } from "../../../src/dataplane/settings.ts";
-import { addressText } from "../../../src/dns/address.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
 import { SLOT_FLAG_VALID_COOKIE } from "../../../src/layout/gen/enums.ts";
 import { PACKET_SLOT_FLAGS } from "../../../src/layout/gen/slab.ts";

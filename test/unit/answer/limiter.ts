@@ -2,8 +2,8 @@
 /** What the tests of limits share: a limiter with the settings of a node, and clients as a slot has them. */
 import { createLimiter, LIMIT_MEMORY_WORDS } from "../../../src/answer/limit.ts";
 import { createSettings, observeSettings } from "../../../src/answer/settings.ts";
+import { addressFromText } from "../../../src/base/address.ts";
 import { type LimitValues, settingsOff, writeSettings } from "../../../src/dataplane/settings.ts";
-import { addressFromText } from "../../../src/dns/address.ts";
 import { COUNTER_BLOCK_WORDS } from "../../../src/layout/gen/counters.ts";
 import { SETTINGS_SIZE } from "../../../src/layout/gen/settings.ts";
 

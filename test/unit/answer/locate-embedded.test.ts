@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { parseAddress, printAddress, v4Octets } from "../../../src/geo/prefix.ts";
+import { addressText } from "../../../src/base/address.ts";
+import { parseAddress, v4Octets } from "../../../src/geo/prefix.ts";
 import { findEmbedded } from "../../support/embedded.ts";
 
 const look = (text: string, bits: number) => {
   const found = findEmbedded(parseAddress(text)!.octets, bits);
-  return found && [printAddress(v4Octets(found.address)), found.sourceBits, found.offset];
+  return found && [addressText(v4Octets(found.address)), found.sourceBits, found.offset];
 };
 
 test("each form is found", () => {

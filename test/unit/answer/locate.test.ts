@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { locate, setClient } from "../../../src/answer/locate.ts";
 import type { Client } from "../../../src/answer/scratch.ts";
-import { addressFromText } from "../../../src/dns/address.ts";
+import { addressFromText } from "../../../src/base/address.ts";
 import { foldMap } from "../../../src/geo/build.ts";
 import type { FoldedMap } from "../../../src/geo/types.ts";
 import { sha256 } from "../../../src/system/digest.ts";

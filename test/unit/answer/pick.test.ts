@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ipv4Text } from "../../../src/dns/address.ts";
+import { ipv4Text } from "../../../src/base/address.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
 import type { EndpointVerdict } from "../../../src/health/verdict.ts";
 import type { Policy } from "../../../src/resource/types.ts";
