@@ -18,8 +18,9 @@
  *
  * RFC 9110 §7.2, §7.4; RFC 6454 §7.
  */
+import { addressText } from "../base/address.ts";
 import { SOCKET_HEADER } from "../control/documents.ts";
-import { parseAddress, printAddress } from "../geo/prefix.ts";
+import { parseAddress } from "../geo/prefix.ts";
 import { problemReply, type Reply } from "../http/problem.ts";
 
 export interface GuardedRequest {
@@ -67,7 +68,7 @@ export function refuseMistaken(request: GuardedRequest, socketPath: string | nul
 export function isLoopbackAddress(text: string): boolean {
   const address = parseAddress(text);
   if (address === null) return false;
-  return address.family === 4 ? address.octets[0] === 127 : printAddress(address.octets) === "::1";
+  return address.family === 4 ? address.octets[0] === 127 : addressText(address.octets) === "::1";
 }
 
 function isOurs(host: string, address: string): boolean {

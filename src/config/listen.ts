@@ -7,7 +7,8 @@
  * means every address that the machine has. The daemon binds each one separately, so that
  * a UDP answer is sent from the address that was queried (RFC 2181 §4).
  */
-import { parseAddress, parseLogged, printAddress } from "../geo/prefix.ts";
+import { addressText } from "../base/address.ts";
+import { parseAddress, parseLogged } from "../geo/prefix.ts";
 
 export interface ListenAddress {
   readonly family: 4 | 6;
@@ -50,7 +51,7 @@ export function parseListen(text: string, usualPort = "PORT"): readonly ListenAd
   if (address === null || isBracketed !== host.includes(":")) {
     return `${JSON.stringify(host)} is not an IP address`;
   }
-  const canonical = printAddress(address.octets);
+  const canonical = addressText(address.octets);
   const every = address.octets.every((octet) => octet === 0);
   return [{ family: address.family, address: canonical, port, every }];
 }

@@ -3,9 +3,9 @@
  * Records a sampled query as spans: one from its receipt until its answer is sent, with the
  * question and the result, and within it one for each stage.
  */
+import { addressText } from "../base/address.ts";
 import { RCODES, typeText } from "../dns/iana.ts";
 import { nameSize, nameToText } from "../dns/names.ts";
-import { printAddress } from "../geo/prefix.ts";
 import { HEADER_SIZE } from "../layout/limits.ts";
 import { transports } from "../layout/slab.ts";
 import { createLog } from "../telemetry/log.ts";
@@ -64,7 +64,7 @@ function wholeSpan(sample: TimedSample): Span {
         ? {}
         : { "dns.response_code": rcode, "dns.response.size": answer.length }),
       "network.transport": TRANSPORTS.get(transport) ?? "",
-      "client.address": printAddress(client.subarray(0, family === 4 ? 4 : 16)),
+      "client.address": addressText(client.subarray(0, family === 4 ? 4 : 16)),
     },
     error: rcode === "SERVFAIL" ? rcode : "",
   };

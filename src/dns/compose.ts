@@ -7,8 +7,9 @@
  *
  * RFC 1035 §4.1, §4.1.4; RFC 3597 §4 no compression in newer types; RFC 6891 §6.1.2; RFC 7871 §6.
  */
+
+import { addressFromText } from "../base/address.ts";
 import { assert } from "../base/assert.ts";
-import { addressFromText } from "./address.ts";
 import { Class, EdnsOption, Type, typeNumber } from "./iana.ts";
 import type { ClientSubnet, Edns, EdnsOptionValue, Message, ResourceRecord } from "./message.ts";
 import { lowerName, nameFromText } from "./names.ts";

@@ -8,7 +8,7 @@
  * RFC 4648 §4 Base64, §7 Base32 with the extended hex alphabet; RFC 7043 EUI; RFC 6742 locators;
  * RFC 1706 NSAP.
  */
-import { hexDigit } from "./address.ts";
+import { hexDigit } from "../base/address.ts";
 import { type Field, present, tokenText } from "./fields.ts";
 import { BASE32_DIGITS } from "./hash-label.ts";
 import { get16, put8, put16, refuse, type Sink } from "./sink.ts";

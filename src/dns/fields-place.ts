@@ -8,7 +8,7 @@
  *
  * RFC 1876 LOC; RFC 3123 APL; RFC 4025 §2, §3 IPSECKEY; RFC 8777 §4 AMTRELAY.
  */
-import { ipv4Text, ipv6Text, writeIPv4, writeIPv6 } from "./address.ts";
+import { ipv4Text, ipv6Text, writeIPv4, writeIPv6 } from "../base/address.ts";
 import { type Field, ipv4, ipv6, name, present, tokenText } from "./fields.ts";
 import { get16, get32, put8, put16, put32, refuse, type Sink } from "./sink.ts";
 import type { TokenList } from "./tokens.ts";

@@ -14,7 +14,7 @@
  *   F3  `text` is called on fields that `size` accepted, and gives what `read` reads back to the
  *       same octets.
  */
-import { ipv4Text, ipv6Text, writeIPv4, writeIPv6 } from "./address.ts";
+import { ipv4Text, ipv6Text, writeIPv4, writeIPv6 } from "../base/address.ts";
 import {
   escapedOctet,
   escapeSize,

@@ -16,7 +16,7 @@
  *       in wire form (§7.3). Only text can express it, and it is never sent
  *       (docs/internals/decisions/0012-steered-hints.md).
  */
-import { ipv4Text, ipv6Text, writeIPv4, writeIPv6 } from "./address.ts";
+import { ipv4Text, ipv6Text, writeIPv4, writeIPv6 } from "../base/address.ts";
 import { type Field, quotedText, tokenText, writeDecoded } from "./fields.ts";
 import { base64Text, readBase64 } from "./fields-code.ts";
 import { createSink, get16, put8, put16, refuse, type Sink } from "./sink.ts";

@@ -5,7 +5,7 @@
  * There is one record per line, with single spaces and not in columns, so that tests can compare
  * lines without counting spaces.
  */
-import { addressText } from "./address.ts";
+import { addressText } from "../base/address.ts";
 import { hexText } from "./fields-code.ts";
 import {
   classText,

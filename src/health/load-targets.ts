@@ -8,8 +8,9 @@
  * machine, however many addresses it has. Endpoints that lead to the same address and port share
  * it.
  */
+
+import { addressFromText, addressText } from "../base/address.ts";
 import { plainId } from "../base/staged-id.ts";
-import { addressFromText, addressText } from "../dns/address.ts";
 import { targetKey } from "./targets.ts";
 import type {
   LoadSettings,

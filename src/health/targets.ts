@@ -10,7 +10,7 @@
  * answers. An endpoint that only has a CNAME target and no `probeAddress` is not probed, because
  * the core does not resolve names; like every endpoint without probes it counts as up.
  */
-import { addressFromText, addressText } from "../dns/address.ts";
+import { addressFromText, addressText } from "../base/address.ts";
 import type {
   ProbedConfiguration,
   ProbedEndpoint,

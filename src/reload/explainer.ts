@@ -8,12 +8,12 @@
 import { explain } from "../answer/explain.ts";
 import { createKernel, type Kernel } from "../answer/scratch.ts";
 import { createSelector } from "../answer/select.ts";
+import { addressFromText } from "../base/address.ts";
 import { comparedLatencies } from "../control/balance.ts";
 import { sharedBy } from "../control/destinations.ts";
 import type { ExplainDocument, ExplainQuery, SelectDocument } from "../control/documents.ts";
 import { type ControlCore, served } from "../control/state.ts";
 import { type Memory, planRowsOf } from "../dataplane/memory.ts";
-import { addressFromText } from "../dns/address.ts";
 import { composeQuery } from "../dns/compose.ts";
 import { typeNumber, typeText } from "../dns/iana.ts";
 import { isMessage, readMessage } from "../dns/message.ts";

@@ -6,9 +6,10 @@
  * Errors that concern two keys of one resource are found here, because only here it is still known
  * which keys were written.
  */
+import { addressText } from "../base/address.ts";
 import { type Fault, type FaultKey, fault } from "../base/faults.ts";
 import { lowerName, nameFromText, nameToText } from "../dns/names.ts";
-import { parseAddress, parsePrefix, printAddress, printPrefix } from "../geo/prefix.ts";
+import { parseAddress, parsePrefix, printPrefix } from "../geo/prefix.ts";
 import { asciiAuthority } from "./host.ts";
 import { keysOf } from "./issues.ts";
 import { parseMoment } from "./moment.ts";
@@ -331,7 +332,7 @@ function decodeMatch(id: string, fields: PolicyFields, context: RowContext): Geo
 /** RFC 5952 for IPv6, so that equal addresses are equal texts. */
 function canonicalAddress(text: string | undefined): string | null {
   const address = text === undefined ? null : parseAddress(text);
-  return address === null ? null : printAddress(address.octets);
+  return address === null ? null : addressText(address.octets);
 }
 
 function canonicalPrefix(text: string): string {

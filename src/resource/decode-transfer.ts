@@ -6,10 +6,10 @@
  * No error message or other text made here contains a secret.
  */
 
-import type { Fault } from "../base/faults.ts";
-import { type FaultKey, fault } from "../base/faults.ts";
+import { addressText } from "../base/address.ts";
+import { type Fault, type FaultKey, fault } from "../base/faults.ts";
 import { isBase64 } from "../base/text.ts";
-import { parseAddress, parsePrefix, printAddress, printPrefix } from "../geo/prefix.ts";
+import { parseAddress, parsePrefix, printPrefix } from "../geo/prefix.ts";
 import { canonicalName } from "./decode-rows.ts";
 import { asciiHost } from "./host.ts";
 import type { Path, PlaceOf } from "./place.ts";
@@ -215,7 +215,7 @@ function shortRules(text: string, path: Path, context: TransferContext): readonl
 }
 
 function hostPrefix(octets: Uint8Array): string {
-  return `${printAddress(octets)}/${octets.length * 8}`;
+  return `${addressText(octets)}/${octets.length * 8}`;
 }
 
 function referRemote(id: string, path: Path, context: TransferContext): void {

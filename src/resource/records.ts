@@ -10,8 +10,9 @@
  *   string or begin a comment, and few people write quotes inside the quotes of YAML. A text that
  *   begins with a quote is read as in a zone file.
  */
+
+import { addressFromText } from "../base/address.ts";
 import { type Fault, fault } from "../base/faults.ts";
-import { addressFromText } from "../dns/address.ts";
 import { Type, typeNumber, typeText } from "../dns/iana.ts";
 import { labelCount, nameToText, ROOT_NAME } from "../dns/names.ts";
 import { awaitsHints, rdataNames, rdataToText, writeRdata } from "../dns/rdata.ts";

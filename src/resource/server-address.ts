@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Addresses of other servers as operators write them: `192.0.2.1`, `192.0.2.1:5353`, `[2001:db8::1]:53`. */
-import { parseAddress, printAddress } from "../geo/prefix.ts";
+import { addressText } from "../base/address.ts";
+import { parseAddress } from "../geo/prefix.ts";
 
 export interface ServerAddress {
   /** In canonical form. */
@@ -18,7 +19,7 @@ export function parseServer(text: string, port: number): ServerAddress | string 
   const written = bracketed?.[2] ?? plain?.[2];
   const number = written === undefined ? port : Number(written);
   if (number < 1 || number > 65_535) return "the port is not between 1 and 65535";
-  return { host: printAddress(address.octets), port: number };
+  return { host: addressText(address.octets), port: number };
 }
 
 /** The inverse of parseServer, with the port always. */

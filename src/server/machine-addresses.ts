@@ -5,9 +5,10 @@
  * Node.js lists only those of interfaces with a carrier, and does not say whether an IPv6 address
  * can be used yet. Linux has the rest in /proc. Elsewhere the list of Node.js is all.
  */
+
 import { closeSync, openSync, readSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import { printAddress } from "../geo/prefix.ts";
+import { addressText } from "../base/address.ts";
 
 export interface MachineAddress {
   readonly host: string;
@@ -52,7 +53,7 @@ export function localIpv4(text: string): readonly string[] {
 /** From /proc/net/if_inet6: address, interface, prefix length, scope and flags, in hexadecimal. */
 export function localIpv6(text: string): readonly { host: string; isUsable: boolean }[] {
   return [...text.matchAll(/^([0-9a-f]{32}) \S+ \S+ \S+ (\S+) /gm)].map(([, digits, flags]) => ({
-    host: printAddress(Buffer.from(digits!, "hex")),
+    host: addressText(Buffer.from(digits!, "hex")),
     isUsable: (Number.parseInt(flags!, 16) & UNUSABLE_FLAGS) === 0,
   }));
 }

@@ -5,7 +5,7 @@
  * The memory has a fixed size and one address for the life of the process. The operating system
  * commits pages when they are first written, and views of a growable buffer are some 30 times
  * slower to read. If the arena is full, the publication is refused and the last good root stays in
- * use: memory is bounded (law 6), and last good wins (law 7).
+ * use.
  *
  * Invariants
  *   R1  Offset 0 is never allocated: zero is the null reference.

@@ -9,7 +9,7 @@
  * Invariants
  *   DN1  The first key of a segment is chosen by the keys themselves and not by their number. So an
  *        edit replaces only the segment in which it falls.
- *   DN2  Equal zones give equal segments, whatever the order of records (law 3).
+ *   DN2  Equal zones give equal segments, whatever the order of records.
  */
 import type { Fault } from "../base/faults.ts";
 import { hashLabel, mixHash, NAME_HASH_ROOT } from "../base/hash.ts";

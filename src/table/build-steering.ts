@@ -12,10 +12,11 @@
  *   G2  A hashSeed is the first 4 octets of SHA-256 of the id. It does not change when other
  *       endpoints are added or removed, so rendezvous picking moves only the clients that it must.
  */
+
+import { addressFromText } from "../base/address.ts";
 import { type Fault, type FaultKey, fault } from "../base/faults.ts";
 import { bad, good, type Result } from "../base/result.ts";
 import { plainId } from "../base/staged-id.ts";
-import { addressFromText } from "../dns/address.ts";
 import { typeNumber } from "../dns/iana.ts";
 import { lowerName, nameFromText } from "../dns/names.ts";
 import { rdatasFromText } from "../dns/rdata-text.ts";

@@ -8,8 +8,7 @@
  * digest of the root is therefore a Merkle tree over everything (layout/table.ts T1).
  *
  * Invariants
- *   D1  The digest depends on the state alone: not on positions, not on the order of changes (law
- *       3).
+ *   D1  The digest depends on the state alone: not on positions, not on the order of changes.
  *   D2  Three fields count as zeros. `Directory.planRows` and `Zone.tally` are local to the
  *       process, and plans are soft state. `Directory.revision` depends on the history of a server,
  *       and two servers with the same data may have different histories.

@@ -13,7 +13,7 @@
  *
  * Invariants
  *   C1  All or nothing: after a fault, the arena and the control side's index are as before.
- *   C2  The new root's digest is a function of the state alone (law 3): the same as if the table
+ *   C2  The new root's digest is a function of the state alone: the same as if the table
  *       had been built from nothing.
  *   C3  `retired` lists the segments that the old root reaches and the new one does not.
  */

@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { ipv4Text } from "../../src/dns/address.ts";
+import { ipv4Text } from "../../src/base/address.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
 import type { Policy } from "../../src/resource/types.ts";
 import { rounds } from "../support/long.ts";

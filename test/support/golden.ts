@@ -5,7 +5,7 @@
  * Both kernels' readers are held to the same files, so nothing here may depend on the day, the
  * machine or the order of a directory.
  */
-import { addressFromText } from "../../src/dns/address.ts";
+import { addressFromText } from "../../src/base/address.ts";
 import type { FoldedMap } from "../../src/geo/types.ts";
 import { RAMP_STEPS } from "../../src/layout/limits.ts";
 import type { DesiredState } from "../../src/resource/types.ts";

@@ -10,6 +10,7 @@ import { answer } from "../../src/answer/answer.ts";
 import { LIMIT_MEMORY_WORDS } from "../../src/answer/limit.ts";
 import { createKernel, type Kernel } from "../../src/answer/scratch.ts";
 import { observeSettings } from "../../src/answer/settings.ts";
+import { addressFromText } from "../../src/base/address.ts";
 import { type Fault, hasError } from "../../src/base/faults.ts";
 import { groupContents, policyPlans } from "../../src/control/plan.ts";
 import { counterBlock, type Memory, mapMemory, READER_WORDS } from "../../src/dataplane/memory.ts";
@@ -20,7 +21,6 @@ import {
   publish,
   writePlans,
 } from "../../src/dataplane/publisher.ts";
-import { addressFromText } from "../../src/dns/address.ts";
 import { typeNumber } from "../../src/dns/iana.ts";
 import { isMessage, type Message, readMessage } from "../../src/dns/message.ts";
 import { nameFromText } from "../../src/dns/names.ts";

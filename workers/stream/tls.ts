@@ -3,7 +3,7 @@
  * TLS below DNS (RFC 7858) and below HTTP (RFC 8484): the certificate in force, and handshakes.
  *
  * A certificate is replaced between two handshakes, and open connections keep the old one. A new
- * certificate that cannot be used changes nothing (law 7).
+ * certificate that cannot be used changes nothing.
  */
 import { TLSSocket } from "node:tls";
 import { COUNTER_TLS_ACCEPTED, COUNTER_TLS_FAILED } from "../../src/layout/gen/counters.ts";

@@ -4,6 +4,7 @@
  * with the results (src/control/latencies.ts). The address of a user is discarded as soon as its
  * region is known.
  */
+import { addressText } from "../../base/address.ts";
 import { reasonOf } from "../../base/reason.ts";
 import { serverPlace } from "../../config/site.ts";
 import type { LatencyDocument } from "../../control/documents.ts";
@@ -18,7 +19,7 @@ import {
   settleLatencies,
 } from "../../control/latencies.ts";
 import { probeDocuments, probeLatencies } from "../../control/probe-latencies.ts";
-import { parsePrefix, printAddress } from "../../geo/prefix.ts";
+import { parsePrefix } from "../../geo/prefix.ts";
 import type { LoadReading, PlacedLatencies } from "../../health/types.ts";
 import type { Loop } from "../../reload/loop.ts";
 import type { DesiredState } from "../../resource/types.ts";
@@ -185,7 +186,7 @@ function takeReports(
       seen.set(key, at);
       for (const [text, ms] of networks.slice(0, NETWORKS_MAX)) {
         const prefix = parsePrefix(text);
-        if (typeof prefix !== "string") note(printAddress(prefix.octets), { pop, ms });
+        if (typeof prefix !== "string") note(addressText(prefix.octets), { pop, ms });
       }
     }
   };

@@ -5,9 +5,9 @@
  */
 import { randomInt } from "node:crypto";
 import { locate, setClient } from "../../answer/locate.ts";
+import { addressFromText } from "../../base/address.ts";
 import { mixHash } from "../../base/hash.ts";
 import type { Publisher } from "../../dataplane/publisher.ts";
-import { addressFromText } from "../../dns/address.ts";
 import { regionName } from "../../table/map-regions.ts";
 
 export interface User {

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The sender of a slow request, in the form that access rules need. */
 
+import { addressText } from "../../base/address.ts";
 import { nameToText } from "../../dns/names.ts";
-import { parsePrefix, printAddress } from "../../geo/prefix.ts";
+import { parsePrefix } from "../../geo/prefix.ts";
 import { TRANSPORT_TLS } from "../../layout/gen/enums.ts";
 import type { AccessRule } from "../../resource/types.ts";
 import { type AccessCheck, type Asker, mayPass } from "../../transfer/access.ts";
@@ -23,7 +24,7 @@ export function askerOf(context: TransferContext, { job, key }: Asked): Asker {
 /** Its address for people, and as remotes have theirs. */
 export function addressOf({ job }: Asked): string {
   const { client, family } = job.request;
-  return printAddress(client.subarray(0, family === 4 ? 4 : 16));
+  return addressText(client.subarray(0, family === 4 ? 4 : 16));
 }
 
 /** Whether a list of the configuration lets it pass. */

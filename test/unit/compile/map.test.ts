@@ -18,7 +18,7 @@ test("a database becomes a segment and its regions", (t) => {
     [join(folder, "country.mmdb")],
   );
   assert.ok(result.networkCount > 2);
-  // Law 3: the same input, the same digest.
+  // The same input gives the same digest.
   assert.deepEqual(compileMap({ map: maps[0]!, pops }).built!.digest, result.built!.digest);
 });
 

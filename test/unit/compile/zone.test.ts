@@ -51,7 +51,7 @@ test("what cannot fit into the table is refused before it is read, with the file
   }
 });
 
-test("law 3: two compilations give equal digests; known shards are left out", (t) => {
+test("two compilations give equal digests; known shards are left out", (t) => {
   const { folder } = createFolder(t);
   const file = join(folder, "example.org.zone");
   const one = compileZone(job(file)).built!;

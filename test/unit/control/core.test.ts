@@ -7,7 +7,6 @@ import type { ControlEffect } from "../../../src/control/effect.ts";
 import { type ControlCore, served } from "../../../src/control/state.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
 import type { Outcome } from "../../../src/health/types.ts";
-import type { DesiredState } from "../../../src/resource/types.ts";
 import { CONFIG, createFolder, desiredState, drive, publications } from "../../support/control.ts";
 import { countryMmdb, zoneText } from "../../support/daemon.ts";
 
@@ -343,15 +342,6 @@ test("zones that go are told of", (t) => {
   const note = notes.find((one) => one.subject === "configuration")!;
   assert.deepEqual([note.from, note.to], ["2 zones", "1 removed"]);
 });
-
-/** plain.example is received, into the file that it had. */
-function withSecondary(state: DesiredState): DesiredState {
-  const zones = state.zones.map((zone) => {
-    const transfer = { ...zone.transfer, primaries: ["p"] };
-    return zone.apex === "plain.example." ? { ...zone, transfer } : zone;
-  });
-  return { ...state, zones };
-}
 
 test("N10: what serves is probed and judged while other steering waits or is refused", (t) => {
   const { folder } = createFolder(t);

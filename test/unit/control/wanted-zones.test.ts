@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compileZone } from "../../../src/compile/zone.ts";
 import { createCore, step } from "../../../src/control/core.ts";
 import { served } from "../../../src/control/state.ts";
+import type { DesiredState } from "../../../src/resource/types.ts";
 import { CONFIG, createFolder, desiredState, drive, publications } from "../../support/control.ts";
 import { zoneText } from "../../support/daemon.ts";
 
@@ -142,3 +144,12 @@ test("N9: a zone that expires is a placeholder, whatever is compiled, until it i
   assert.equal(publications(back)[0]?.put.length, 1);
   assert.deepEqual([core.zones.get(apex)!.phase, core.zones.get(apex)!.serial], ["loaded", 3]);
 });
+
+/** plain.example is received, into the file that it had. */
+function withSecondary(state: DesiredState): DesiredState {
+  const zones = state.zones.map((zone) => {
+    const transfer = { ...zone.transfer, primaries: ["p"] };
+    return zone.apex === "plain.example." ? { ...zone, transfer } : zone;
+  });
+  return { ...state, zones };
+}

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { isIP } from "node:net";
 import { test } from "node:test";
 import fc from "fast-check";
+import { addressText } from "../../../src/base/address.ts";
 import {
   covers,
   keyHigh,
@@ -11,14 +13,13 @@ import {
   parseAddress,
   parseLogged,
   parsePrefix,
-  printAddress,
   printPrefix,
   v4Octets,
 } from "../../../src/geo/prefix.ts";
 import { v6Octets } from "../../support/networks.ts";
 
 const prefix = (text: string) => parsePrefix(text) as Prefix;
-const normal = (text: string) => printAddress(parseAddress(text)!.octets);
+const normal = (text: string) => addressText(parseAddress(text)!.octets);
 
 test("addresses are printed as RFC 5952 says", () => {
   assert.equal(normal("2001:DB8:0:0:0:0:0:1"), "2001:db8::1");
@@ -64,7 +65,7 @@ test("what is no address is refused", () => {
 
 test("a mapped address in a log is the IPv4 address that it stands for", () => {
   const texts = ["::ffff:192.0.2.1", "::FFFF:c000:201", "192.0.2.1", "::192.0.2.1", "::fffe:0:1"];
-  const read = texts.map((text) => printAddress(parseLogged(text)!.octets));
+  const read = texts.map((text) => addressText(parseLogged(text)!.octets));
   assert.deepEqual(read, ["192.0.2.1", "192.0.2.1", "192.0.2.1", "::c000:201", "::fffe:0:1"]);
   assert.equal(parseLogged("::ffff:192.0.2"), null);
 });
@@ -90,7 +91,7 @@ test("keys are the first 64 bits", () => {
   const v6 = prefix("fe80:1:ffff:2::/64").octets;
   assert.deepEqual([keyHigh(v6), keyLow(v6)], [0xfe800001, 0xffff0002]);
   assert.deepEqual(v6Octets(keyHigh(v6), keyLow(v6)), v6);
-  assert.equal(printAddress(v4Octets(0xfffefd01)), "255.254.253.1");
+  assert.equal(addressText(v4Octets(0xfffefd01)), "255.254.253.1");
 });
 
 test("covering is lying inside, in one family", () => {
@@ -119,7 +120,7 @@ test("what is printed is read back, whatever the octets", () => {
   fc.assert(
     fc.property(octets, (list) => {
       const bytes = Uint8Array.from(list);
-      assert.deepEqual(parseAddress(printAddress(bytes))?.octets, bytes);
+      assert.deepEqual(parseAddress(addressText(bytes))?.octets, bytes);
     }),
   );
 });

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Reader, type Response } from "maxmind";
+import { addressText } from "../../../src/base/address.ts";
 import { foldMap } from "../../../src/geo/build.ts";
-import { printAddress, v4Octets } from "../../../src/geo/prefix.ts";
+import { v4Octets } from "../../../src/geo/prefix.ts";
 import type { WalkedDatabase } from "../../../src/geo/types.ts";
 import { readMmdb, walkMmdb } from "../../../src/mmdb/mmdb.ts";
 import { readRecord } from "../../../src/mmdb/record.ts";
@@ -29,11 +31,11 @@ function lines(db: WalkedDatabase): readonly string[] {
     return [r.continent, r.country, r.subdivision, r.city, r.asn || ""].join(" ").trim();
   };
   const v4 = Array.from(db.v4Starts, (start, i) => {
-    return `${printAddress(v4Octets(start))}/${db.v4Lengths[i]} ${say(db.v4Records[i]!)}`;
+    return `${addressText(v4Octets(start))}/${db.v4Lengths[i]} ${say(db.v4Records[i]!)}`;
   });
   const v6 = Array.from(db.v6High, (high, i) => {
     const octets = v6Octets(high, db.v6Low[i]!);
-    return `${printAddress(octets)}/${db.v6Lengths[i]} ${say(db.v6Records[i]!)}`;
+    return `${addressText(octets)}/${db.v6Lengths[i]} ${say(db.v6Records[i]!)}`;
   });
   return [...v4, ...v6];
 }
@@ -43,7 +45,7 @@ function agreeWithLibrary(octets: Uint8Array, db: WalkedDatabase, every = 1): nu
   const reader = new Reader<Response>(Buffer.from(octets));
   let seen = 0;
   const compare = (address: Uint8Array, length: number, record: number, extraBits: number) => {
-    const text = printAddress(address);
+    const text = addressText(address);
     const [data, found] = reader.getWithPrefixLength(text);
     assert.deepEqual(readRecord(data), db.records[record], text);
     assert.equal(Math.min(found, 64 + extraBits), length + extraBits, text);

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import fc from "fast-check";
+import { addressText } from "../../../src/base/address.ts";
 import { createCore } from "../../../src/control/core.ts";
 import { createAnswerer } from "../../../src/dataplane/answerer.ts";
 import { createMemory, planRowsOf } from "../../../src/dataplane/memory.ts";
 import { createPublisher, publish } from "../../../src/dataplane/publisher.ts";
 import { putQuestion } from "../../../src/dataplane/slow-link.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
-import { printAddress } from "../../../src/geo/prefix.ts";
 import { COUNTER_BLOCK_WORDS } from "../../../src/layout/gen/counters.ts";
 import { TRANSPORT_UDP } from "../../../src/layout/gen/enums.ts";
 import { PACKET_SLOT_SIZE } from "../../../src/layout/gen/slab.ts";
@@ -144,7 +145,7 @@ test("select, explain and the DNS answer never differ", (t) => {
   );
   fc.assert(
     fc.property(address, (one) => {
-      const client = printAddress(one);
+      const client = addressText(one);
       const selected = explainer.select("www.example.org", client)!.endpoints;
       const explained = explainer.explain({ ...ASKED, client });
       assert.ok("steering" in explained);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { addressFromText } from "../../../src/dns/address.ts";
+import { addressFromText } from "../../../src/base/address.ts";
 import { writeAddress } from "../../../src/system/address.ts";
 
 function octetsOf(text: string): { family: number; octets: number[] } {

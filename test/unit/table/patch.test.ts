@@ -71,7 +71,7 @@ const step = fc.oneof(
 /** The policies of variant `extra`: `p` has another number in each. */
 const policySets = [["p"], ["a", "p"], ["a", "b", "p"]] as const;
 
-test("patch law: any way to a state gives the table that is built from nothing", () => {
+test("any sequence of patches gives the same table as a full build", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
       const image = newImage(8 << 20);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { addressFromText } from "../../../src/dns/address.ts";
+import { addressFromText } from "../../../src/base/address.ts";
 import { Type, typeNumber } from "../../../src/dns/iana.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
 import { rdataToText } from "../../../src/dns/rdata.ts";

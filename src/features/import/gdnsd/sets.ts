@@ -6,7 +6,8 @@
  * Settings are inherited: an address family inherits from its resource, and a resource from its
  * plugin. So they are looked up in a list of scopes, the innermost first.
  */
-import { parseAddress, printAddress } from "../../../geo/prefix.ts";
+import { addressText } from "../../../base/address.ts";
+import { parseAddress } from "../../../geo/prefix.ts";
 import { WEIGHT_MAX } from "../../../layout/limits.ts";
 import { type Draft, ImportError, note } from "../draft.ts";
 import type { WatchOf } from "./probes.ts";
@@ -248,7 +249,7 @@ function scaled(members: readonly Written[]): readonly Written[] {
 export function addressOf({ at }: Value, text: string): Pick<Member, "v4" | "v6" | "target"> {
   const address = parseAddress(text);
   if (address !== null) {
-    const printed = printAddress(address.octets);
+    const printed = addressText(address.octets);
     return address.family === 4 ? { v4: printed } : { v6: printed };
   }
   if (/^[^\s%!/]+\.$/.test(text)) return { target: text.toLowerCase() };

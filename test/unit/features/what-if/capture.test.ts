@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { addressFromText, addressText } from "../../../../src/dns/address.ts";
+import { addressFromText, addressText } from "../../../../src/base/address.ts";
 import { composeQuery } from "../../../../src/dns/compose.ts";
 import { capturedClients, isCapture } from "../../../../src/features/what-if/capture.ts";
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * IPv4 and IPv6 addresses between text octets and wire octets.
+ * Converts IPv4 and IPv6 addresses between text and octets, for zones and configuration alike.
  *
  * Written by hand, without the runtime's parser: the core does not import `node:net`, the zone
  * scanner works on octets and not on strings, and half of a large zone's lines are addresses.
@@ -30,7 +30,7 @@ export function writeIPv4(
       continue;
     }
     const digit = octet - 0x30;
-    // A leading zero is refused: some read it as octal, and we shall not choose.
+    // A leading zero is refused: some programs read `010` as 8 and others as 10.
     if (digit < 0 || digit > 9 || (digits > 0 && part === 0)) return false;
     part = part * 10 + digit;
     digits += 1;
@@ -60,7 +60,7 @@ export function writeIPv6(
   let gap = -1;
   let i = from;
   if (text[i] === 0x3a) {
-    // Only a double colon may stand in front.
+    // A leading colon must be a double one.
     if (i + 1 >= end || text[i + 1] !== 0x3a) return false;
     gap = 0;
     i += 2;
@@ -128,15 +128,23 @@ export function ipv6Text(octets: Uint8Array, at = 0): string {
   return `${hex.slice(0, runAt).join(":")}::${hex.slice(runAt + runSize).join(":")}`;
 }
 
-const encoder = new TextEncoder();
+/** Characters of the longest address: six groups and a dotted quad. */
+const TEXT_SIZE_MAX = 45;
+/** Reused, because the API parses an address for every request. */
+const ascii = new Uint8Array(TEXT_SIZE_MAX);
 
-/** Four or sixteen octets from text, whichever it is; null if it is neither. */
+/** Four or sixteen octets from text, without a zone index; null if it is no address. */
 export function addressFromText(text: string): Uint8Array | null {
-  const octets = encoder.encode(text);
+  if (text.length > TEXT_SIZE_MAX) return null;
+  for (let i = 0; i < text.length; i += 1) {
+    const code = text.charCodeAt(i);
+    if (code > 0x7f) return null;
+    ascii[i] = code;
+  }
   const v4 = new Uint8Array(4);
-  if (writeIPv4(octets, 0, octets.length, v4, 0)) return v4;
+  if (writeIPv4(ascii, 0, text.length, v4, 0)) return v4;
   const v6 = new Uint8Array(16);
-  return writeIPv6(octets, 0, octets.length, v6, 0) ? v6 : null;
+  return writeIPv6(ascii, 0, text.length, v6, 0) ? v6 : null;
 }
 
 /** The text of four or sixteen octets. */

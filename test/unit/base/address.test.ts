@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { isIP, SocketAddress } from "node:net";
 import test from "node:test";
 import fc from "fast-check";
-import { addressFromText, addressText, hexDigit } from "../../../src/dns/address.ts";
+import { addressFromText, addressText, hexDigit } from "../../../src/base/address.ts";
 
 test("RFC 5952 forms", () => {
   const forms: readonly (readonly [string, string])[] = [
@@ -68,4 +68,12 @@ test("hexadecimal digits", () => {
     const value = Number.parseInt(String.fromCharCode(octet), 16);
     assert.equal(hexDigit(octet), Number.isNaN(value) ? -1 : value, String(octet));
   }
+});
+
+test("the longest address is accepted; longer text and non-ASCII digits are refused", () => {
+  const longest = "ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255";
+  assert.deepEqual(addressFromText(longest), new Uint8Array(16).fill(255));
+  assert.equal(addressFromText(`${longest}5`), null);
+  // The low octet of U+0131 is the digit 1.
+  assert.equal(addressFromText("192.0.2.\u0131"), null);
 });
