@@ -5,11 +5,17 @@
  * All three shells use one table, which lists the words that may follow others. If it has none, the
  * shell completes file names.
  */
-import type { OptionRow } from "../terminal/verb-rows.ts";
-import { completionShells, importSources } from "../terminal/verb-rows.ts";
-import { verbGroups, verbs } from "./verbs.ts";
 
-export type Shell = (typeof completionShells)[number];
+import type { GroupRow, OptionRow, VerbRow } from "../terminal/verb-rows.ts";
+
+export const shells = ["bash", "zsh", "fish"] as const;
+
+export type Shell = (typeof shells)[number];
+
+interface Table {
+  readonly verbs: readonly VerbRow[];
+  readonly groups: readonly GroupRow[];
+}
 
 interface Word {
   readonly word: string;
@@ -23,20 +29,14 @@ interface Place {
   readonly options: readonly OptionRow[];
 }
 
-/** Values of arguments that are one of a few. */
-const VALUES: Readonly<Record<string, readonly string[]>> = {
-  from: importSources,
-  shell: completionShells,
-};
-
-function places(): readonly Place[] {
+function places({ verbs, groups }: Table): readonly Place[] {
   const rows = verbs.map(({ name, summary, arguments: args, options }) => ({
     name,
     summary,
     options,
-    values: args.flatMap((arg) => VALUES[arg.name] ?? []),
+    values: args.flatMap((arg) => arg.values ?? []),
   }));
-  const firsts = [...rows.filter(({ name }) => !name.includes(" ")), ...verbGroups];
+  const firsts = [...rows.filter(({ name }) => !name.includes(" ")), ...groups];
   const below = (group: string): Word[] =>
     rows.flatMap(({ name, summary }) => {
       const [first, second] = name.split(" ");
@@ -51,7 +51,7 @@ function places(): readonly Place[] {
         { flags: "-v, --version", doc: "Print the version." },
       ],
     },
-    ...verbGroups.map(({ name }) => ({ after: name, words: below(name), options: [] })),
+    ...groups.map(({ name }) => ({ after: name, words: below(name), options: [] })),
     ...rows.map(({ name, values, options }) => ({
       after: name,
       words: [...values.map((word) => ({ word, doc: "" })), ...below(name)],
@@ -73,19 +73,22 @@ function partsOf({ flags }: OptionRow) {
 }
 
 /** The script for a shell. */
-export function completionScript(shell: Shell): string {
-  if (shell === "bash") return bashScript();
-  return shell === "zsh" ? zshScript() : fishScript();
+export function completionScript(shell: Shell, table: Table): string {
+  if (shell === "bash") return bashScript(table);
+  return shell === "zsh" ? zshScript(table) : fishScript(table);
 }
 
 const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
-/** First words of verbs that have two. */
-const groups = [
-  ...new Set(verbs.flatMap(({ name }) => (name.includes(" ") ? [name.split(" ")[0]!] : []))),
-].join("|");
 
-function bashScript(): string {
-  const cases = places().map(({ after, words, options }) => {
+/** First words of verbs that have two. */
+function firstWords({ verbs }: Table): readonly string[] {
+  return [
+    ...new Set(verbs.flatMap(({ name }) => (name.includes(" ") ? [name.split(" ")[0]!] : []))),
+  ];
+}
+
+function bashScript(table: Table): string {
+  const cases = places(table).map(({ after, words, options }) => {
     const flags = options.flatMap((one) => partsOf(one).all).join(" ");
     const values = words.map(({ word }) => word).join(" ");
     return `    ${quoted(after)}) words=${quoted(values)} options=${quoted(flags)} ;;`;
@@ -94,7 +97,7 @@ function bashScript(): string {
 _azimuth() {
   local current="\${COMP_WORDS[COMP_CWORD]}" after="" words="" options=""
   [ "$COMP_CWORD" -gt 1 ] && after="\${COMP_WORDS[1]}"
-  [ "$COMP_CWORD" -gt 2 ] && case "$after" in ${groups}) after="$after \${COMP_WORDS[2]}" ;; esac
+  [ "$COMP_CWORD" -gt 2 ] && case "$after" in ${firstWords(table).join("|")}) after="$after \${COMP_WORDS[2]}" ;; esac
   case "$after" in
 ${cases.join("\n")}
   esac
@@ -105,10 +108,10 @@ complete -o default -F _azimuth azimuth
 `;
 }
 
-function zshScript(): string {
+function zshScript(table: Table): string {
   const described = ({ word, doc }: Word): string =>
     quoted(doc === "" ? word : `${word}:${doc.replaceAll(":", "\\:")}`);
-  const cases = places().map(({ after, words, options }) => {
+  const cases = places(table).map(({ after, words, options }) => {
     const flags = options.flatMap((one) =>
       partsOf(one).all.map((word) => described({ word, doc: one.doc })),
     );
@@ -120,7 +123,7 @@ _azimuth() {
   local after=""
   local -a words_ options_
   (( CURRENT > 2 )) && after="$words[2]"
-  (( CURRENT > 3 )) && case "$after" in ${groups}) after="$after $words[3]" ;; esac
+  (( CURRENT > 3 )) && case "$after" in ${firstWords(table).join("|")}) after="$after $words[3]" ;; esac
   case "$after" in
 ${cases.join("\n")}
   esac
@@ -133,8 +136,8 @@ if [[ "$funcstack[1]" == _azimuth ]]; then _azimuth "$@"; else compdef _azimuth 
 `;
 }
 
-function fishScript(): string {
-  const lines = places().flatMap(({ after, words, options }) => {
+function fishScript(table: Table): string {
+  const lines = places(table).flatMap(({ after, words, options }) => {
     const here = `complete -c azimuth -n ${quoted(`__azimuth_after ${quoted(after)}`)}`;
     return [
       ...words.map(
@@ -152,7 +155,7 @@ function __azimuth_after
     set -l said (commandline -opc)
     set -e said[1]
     set -l after "$said[1]"
-    if test (count $said) -gt 1; and contains -- "$after" ${groups.replaceAll("|", " ")}
+    if test (count $said) -gt 1; and contains -- "$after" ${firstWords(table).join(" ")}
         set after "$said[1] $said[2]"
     end
     test "$after" = "$argv"

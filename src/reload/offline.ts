@@ -17,12 +17,30 @@ import { publishTable } from "../dataplane/saved/saved.ts";
 import { SAVED_TABLE_NAME } from "../dataplane/saved/saved-name.ts";
 import { makeFolder } from "../system/folder.ts";
 import { digestText } from "../table/digest.ts";
-import type { CheckReport, CompileReport, Refusal } from "../terminal/actions.ts";
+import type { Refusal } from "../terminal/actions.ts";
 import { serverIn } from "../threads/claim.ts";
 import { adviceOn } from "./advice.ts";
 import { compileAll } from "./compiled.ts";
 import { createExplainer } from "./explainer.ts";
 import { createScorer, strategyFaults } from "./offline-strategies.ts";
+
+/** What was found in a configuration and everything that it names. */
+export interface CheckReport {
+  readonly faults: readonly Fault[];
+  /** How many there are of what, in order: `{ zones: 3, policies: 2 }`. Plural nouns as keys. */
+  readonly summary: Readonly<Record<string, number>>;
+}
+
+/** What came of compiling: the file that was written, or null if faults kept it from being. */
+export interface CompileReport {
+  readonly faults: readonly Fault[];
+  readonly written: null | {
+    readonly file: string;
+    readonly octets: number;
+    /** Hex digest of the table. */
+    readonly digest: string;
+  };
+}
 
 /** `azimuth check`: everything that a server would read, all faults at once. */
 export async function checkConfig(config: string, anywhere = false): Promise<CheckReport> {

@@ -7,7 +7,7 @@
  */
 import { existsSync } from "node:fs";
 import { isIPv6 } from "node:net";
-import { dirname, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { Breach } from "../base/assert.ts";
 import type { Fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
@@ -29,16 +29,12 @@ import { createLog } from "../telemetry/log.ts";
 import { logLine, writeStderr } from "../telemetry/stderr.ts";
 import type { Actions } from "../terminal/actions.ts";
 import { exitCodes } from "../terminal/verb-rows.ts";
-import { untilReleased } from "../threads/claim.ts";
 import { isAlive, threadEntries } from "../threads/entries.ts";
 import type { LastGood } from "../threads/messages.ts";
-import { type Early } from "./early.ts";
+import type { Early } from "./early.ts";
 import { type Daemon, type DaemonOptions, startDaemon } from "./supervisor.ts";
 import type { ServiceManager } from "./systemd.ts";
 import type { Predecessor } from "./upgrade/handover.ts";
-
-/** The longest that `azimuth stop` waits: a large table is saved before the end. Milliseconds. */
-const END_WAIT_MS = 60_000;
 
 /** What a start has beside its configuration. */
 export type Start = Pick<DaemonOptions, "early" | "predecessor" | "onUpgrade">;
@@ -226,56 +222,6 @@ export function createActions(early: Early | null): Actions {
     program: { script: resolve(process.argv[1] ?? ""), node: process.execPath },
     readers: async () => (await import("../http/schemas.ts")).readers,
     serve: (config) => serve(config, early),
-    agent: async (file) => {
-      guardThread("main");
-      return (await import("../agent/main.ts")).runAgent(file, writeStderr);
-    },
-    announce: async (config) => {
-      guardThread("main");
-      return (await import("./announce.ts")).announce(config);
-    },
-    check: async (config, anywhere) =>
-      (await import("../reload/offline.ts")).checkConfig(config, anywhere),
-    compile: async (config, out) =>
-      (await import("../reload/offline.ts")).compileConfig(config, out),
-    explainOffline: async (config, query) => {
-      return (await import("../reload/offline.ts")).explainConfig(config, query);
-    },
-    explainPast: async (config, query, atMs) => {
-      return (await import("../reload/offline.ts")).explainPast(config, query, atMs);
-    },
-    whatIf: async (wish) => (await import("../features/what-if/what-if.ts")).whatIf(wish),
-    lostAddresses: async (wish) =>
-      (await import("../features/cluster/revision-losses.ts")).revisionLosses(wish),
-    databases: async (config) =>
-      (await import("../features/databases/offline.ts")).listDatabases(config),
-    changeDatabase: async (config, wish) => {
-      return (await import("../features/databases/offline.ts")).changeDatabase(config, wish);
-    },
-    readFile: async (file) => (await import("../features/databases/offline.ts")).octetsOf(file),
-    test: async (config, file) =>
-      (await import("../features/what-if/expectations.ts")).testConfig(config, file),
-    checkZone: async (wish) => {
-      const { checkZoneFile, withText } = await import("../features/zones/offline.ts");
-      return withText(wish, (text) => checkZoneFile(wish, text));
-    },
-    diffZone: async (wish) => {
-      const { diffZoneFile, withText } = await import("../features/zones/offline.ts");
-      return withText(wish, (text) => diffZoneFile(wish, text));
-    },
-    importConfig: async (from, file, zonesFolder) => {
-      const report = (await import("../features/import/offline.ts")).importConfig(
-        from,
-        file,
-        zonesFolder,
-      );
-      return (await import("../features/import/check.ts")).withErrors(report);
-    },
-    askFleet: async (socket, question) => {
-      return (await import("../features/cluster/client.ts")).askFleet(socket, question);
-    },
-    sharedFiles: async (config) =>
-      (await import("../features/cluster/client.ts")).sharedFiles(config),
     apiAddress: async (config) => {
       const { salvageNode } = await import("../config/salvage.ts");
       const { api = null } = salvageNode(config) ?? {};
@@ -290,6 +236,5 @@ export function createActions(early: Early | null): Actions {
       const folder = loaded.value?.node.stateFolder ?? guessFolder(config);
       return folder === null ? null : resolve(folder, CONTROL_SOCKET_NAME);
     },
-    hasEnded: (socketPath) => untilReleased(dirname(socketPath), END_WAIT_MS),
   };
 }

@@ -16,7 +16,7 @@ import { isColoured } from "./terminal.ts";
 import { exitCodes } from "./verb-rows.ts";
 
 /** A verb's context, and the control socket of the server it asks. */
-export interface ServerContext extends VerbContext {
+export interface ServerContext<Own = unknown> extends VerbContext<Own> {
   readonly socketPath: string;
   /** Where else it may listen. */
   readonly apiAddress?: ApiAddress | null;
@@ -34,10 +34,6 @@ export interface Question<T> {
   readonly print: (document: T, colour: boolean) => string;
   /** Exit code of a document; good unless given. */
   readonly code?: (document: T) => number;
-}
-
-export function zonePath(zone: string): string {
-  return `/api/v1/zones/${encodeURIComponent(zone)}`;
 }
 
 export async function ask<T>(context: ServerContext, question: Question<T>): Promise<number> {

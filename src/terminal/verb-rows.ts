@@ -6,10 +6,19 @@
  * effect. Options of several commands are defined once.
  */
 
+/** A condition for an argument or the value of an option, and the usage error if it fails. */
+export interface Check {
+  readonly holds: (text: string) => boolean;
+  readonly message: string;
+}
+
 export interface ArgumentRow {
   readonly name: string;
   readonly required: boolean;
   readonly doc: string;
+  readonly check?: Check;
+  /** All valid values, for the parser and for completion. */
+  readonly values?: readonly string[];
 }
 
 export interface OptionRow {
@@ -19,6 +28,7 @@ export interface OptionRow {
   readonly default?: string;
   readonly choices?: readonly string[];
   readonly required?: true;
+  readonly check?: Check;
 }
 
 export interface ExampleRow {
@@ -26,22 +36,29 @@ export interface ExampleRow {
   readonly doc: string;
 }
 
-export interface VerbRow {
-  /** One word, or two: the group (`verbGroups`) and the verb in it. */
+/** The first word of verbs that have two, if it is not a verb itself. */
+export interface GroupRow {
   readonly name: string;
   readonly summary: string;
-  /** What it does beyond the summary, in sentences. */
+  readonly doc: string;
+}
+
+export interface VerbRow {
+  /** One word, or two: the group and the verb in it. */
+  readonly name: string;
+  readonly summary: string;
+  /** Details beyond the summary, in sentences. */
   readonly doc: string;
   readonly arguments: readonly ArgumentRow[];
   readonly options: readonly OptionRow[];
   /** Meaning of exit code 1, or null if the verb never ends with it. */
   readonly negative: string | null;
-  /** What exit code 2 means beside a command line that is not understood. */
+  /** Meaning of exit code 2, in addition to a usage error. */
   readonly trouble?: string;
   readonly examples: readonly ExampleRow[];
 }
 
-/** Where a configuration is looked for if none is named. */
+/** Default paths of the configuration, in the order in which they are tried. */
 export const CONFIG_PLACES = ["./azimuth.yaml", "/etc/azimuth/azimuth.yaml"] as const;
 
 const places = CONFIG_PLACES.join(", then ");
@@ -78,7 +95,7 @@ export const remote: readonly OptionRow[] = [
     doc: "PEM file with the certificate of --server, or with its authorities. Default: AZIMUTH_CA, then the authorities of the system.",
   },
 ];
-/** What every verb takes that asks a server. */
+/** Options of every verb that sends requests to a server. */
 export const ofServer = [socket, config, ...remote, json, color] as const;
 
 /** Exit codes of all verbs. 70 is EX_SOFTWARE of sysexits.h. */
@@ -90,11 +107,3 @@ export const exitCodes = {
   UNABLE: 4,
   BREACH: 70,
 } as const;
-
-/** Whose configuration can be taken over. */
-export const importSources = ["bind", "gdnsd", "knot", "nsd"] as const;
-
-export type ImportSource = (typeof importSources)[number];
-
-/** Shells that the command line can be completed in. */
-export const completionShells = ["bash", "zsh", "fish"] as const;

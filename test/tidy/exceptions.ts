@@ -44,7 +44,8 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/anycast/announcer.ts": "test/e2e/anycast.test.ts runs it with a server and BIRD",
   "src/features/anycast/local-address.ts":
     "test/slow/anycast.test.ts removes addresses and adds local routes",
-  "src/server/announce.ts": "test/e2e/anycast.test.ts starts it with a typo in the configuration",
+  "src/features/anycast/start.ts":
+    "test/e2e/anycast.test.ts starts it with a typo in the configuration",
   "src/features/anycast/main.ts": "test/slow/anycast.test.ts sends it signals",
   "src/features/anycast/routes.ts": "test/e2e/anycast.test.ts: reports and orders",
   "src/config/node/schema-anycast.ts": "rows; test/unit/config/node/anycast.test.ts reads them",
@@ -57,13 +58,19 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/server/listener-watch.ts": "test/slow/addresses.test.ts adds and removes addresses",
   "src/zone/strict.ts": "test/unit/reload/offline-released.test.ts has a zone for each warning",
   "src/features/drain/saved-states.ts": "test/e2e/threads.test.ts ends the thread after a drain",
-  "src/terminal/words.ts": "test/unit/cli/program.test.ts gives wrong words",
+  "src/terminal/checks.ts": "test/unit/cli/program.test.ts gives invalid arguments",
+  "src/terminal/state-text.ts":
+    "test/unit/cli/status-text.test.ts prints states, counts and faults",
+  "src/features/what-if/text.ts": "test/unit/features/what-if/commands.test.ts prints both reports",
+  "src/features/cluster/run-context.ts":
+    "test/unit/features/cluster/run.test.ts sends every request through it",
   "src/features/databases/commands.ts":
-    "rows; test/unit/cli/verbs.test.ts checks those of all verbs",
+    "test/unit/features/databases/run.test.ts runs each command",
   "src/config/node/schema-databases.ts": "rows; test/unit/config/node/databases.test.ts reads them",
   "workers/databases/index.ts": "a thread entry; test/e2e/reload.test.ts runs it",
   "src/features/cluster/text.ts": "test/unit/features/cluster/run.test.ts prints all of them",
-  "src/features/cluster/commands.ts": "rows; test/unit/cli/verbs.test.ts checks those of all verbs",
+  "src/features/cluster/commands.ts":
+    "run.test.ts and run-rollout.test.ts of the feature run each command",
   "src/config/node/schema-cluster.ts": "rows; test/unit/config/node/cluster.test.ts reads them",
   "src/system/descriptors.ts": "test/e2e/upgrade.test.ts hands sockets of both kinds over",
   "src/server/upgrade/upgrade.ts":
@@ -162,8 +169,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/api/grpc/proto-descriptor.ts": "test/e2e/grpc.test.ts: grpcurl reads it",
   "src/api/grpc/proto-text.ts": "test/e2e/grpc.test.ts loads the file that it writes",
   "src/api/carry-out.ts": "test/unit/api/app.test.ts asks over a socket",
-  "src/features/acme/commands.ts": "test/unit/cli/verbs.test.ts checks each row",
-  "src/features/acme/run.ts": "test/e2e/acme.test.ts runs each command",
+  "src/features/acme/commands.ts": "test/e2e/acme.test.ts runs each command",
   "workers/udp/index.ts":
     "a thread entry of ten lines; test/e2e/serve.test.ts and threads.test.ts run it",
   "workers/stream/answer.ts": "test/rfc/rfc7766.test.ts asks it, of a whole stream thread",

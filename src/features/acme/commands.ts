@@ -1,16 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for ACME challenges: `azimuth acme <verb>`. */
-import { type ArgumentRow, ofServer, type VerbRow } from "../../terminal/verb-rows.ts";
 
-export const acmeGroup = {
+import { challengeName } from "../../control/challenge-name.ts";
+import type { ChallengeStatus } from "../../control/documents.ts";
+import { durationCheck, nameCheck } from "../../terminal/checks.ts";
+import { type Call, type Commands, type Verb, withServer } from "../../terminal/command.ts";
+import { ask, type ServerContext } from "../../terminal/request.ts";
+import { cell, printable, tableText } from "../../terminal/table.ts";
+import { type ArgumentRow, type GroupRow, ofServer } from "../../terminal/verb-rows.ts";
+
+const PATH = "/api/v1/acme";
+
+const group: GroupRow = {
   name: "acme",
   summary: "answer DNS challenges of certificate authorities",
   doc: "Adds and removes the TXT records of ACME challenges (dns-01). A record that nobody removes expires.",
-} as const;
+};
 
 const domain: ArgumentRow = {
   name: "name",
   required: true,
+  check: nameCheck,
   doc: "Name of the certificate, such as www.example.org or *.example.org, or of the record, as `azimuth acme list` prints it.",
 };
 const value: ArgumentRow = {
@@ -21,7 +31,7 @@ const value: ArgumentRow = {
 
 const refused = "no zone of the server has the name, or the zone cannot be changed there";
 
-export const acmeVerbs = [
+const verbs: readonly Verb[] = [
   {
     name: "acme add",
     summary: "add the record of a challenge",
@@ -30,6 +40,7 @@ export const acmeVerbs = [
     options: [
       {
         flags: "--for <duration>",
+        check: durationCheck,
         doc: "The record is removed after this time, such as 15m or 2h.",
         default: "1h",
       },
@@ -42,6 +53,10 @@ export const acmeVerbs = [
         doc: "in a hook of certbot",
       },
     ],
+    run: (call: Call<{ readonly for: string }>) =>
+      withServer(call, (server) =>
+        runAcmeAdd(server, call.args[0]!, call.args[1]!, call.options.for),
+      ),
   },
   {
     name: "acme remove",
@@ -56,6 +71,8 @@ export const acmeVerbs = [
         doc: "in the cleanup hook of certbot",
       },
     ],
+    run: (call) =>
+      withServer(call, (server) => runAcmeRemove(server, call.args[0]!, call.args[1]!)),
   },
   {
     name: "acme list",
@@ -65,15 +82,65 @@ export const acmeVerbs = [
     options: ofServer,
     negative: null,
     examples: [{ line: "azimuth acme list", doc: "all records that are served now" }],
+    run: (call) => withServer(call, runAcmeList),
   },
-] as const satisfies readonly VerbRow[];
+];
+
+export const commands: Commands = { heading: "Zones", groups: [group], verbs, prepare: valueLast };
 
 /**
  * Moves the value of a challenge behind `--` if it begins with a hyphen, as one in 64 does: the
  * parser would take it for an option. It is known by its form, 43 characters of base64url.
  */
-export function valueLast(words: readonly string[]): readonly string[] {
+function valueLast(words: readonly string[]): readonly string[] {
   if (words[0] !== "acme" || words.includes("--")) return words;
   const at = words.findLastIndex((word) => /^-[\w-]{42}$/.test(word));
   return at < 0 ? words : [...words.toSpliced(at, 1), "--", words[at]!];
+}
+
+function runAcmeAdd(
+  context: ServerContext,
+  name: string,
+  value: string,
+  duration: string,
+): Promise<number> {
+  return ask(context, {
+    method: "POST",
+    path: `${PATH}/present`,
+    body: { fqdn: challengeName(name), value, for: duration },
+    read: ({ challenge }) => challenge,
+    print: (one) => `${printable(`${one.name} is served until ${one.until}.`)}\n`,
+  });
+}
+
+function runAcmeRemove(context: ServerContext, name: string, value: string): Promise<number> {
+  return ask(context, {
+    method: "POST",
+    path: `${PATH}/cleanup`,
+    body: { fqdn: challengeName(name), value },
+    read: ({ challenge }) => challenge,
+    print: ({ name, missing = false }) => {
+      const result = missing
+        ? "has no such value: nothing was removed"
+        : "no longer has this value";
+      return `${printable(`${name} ${result}.`)}\n`;
+    },
+  });
+}
+
+function runAcmeList(context: ServerContext): Promise<number> {
+  return ask(context, {
+    path: PATH,
+    read: ({ challenges }) => challenges,
+    print: challengesText,
+  });
+}
+
+function challengesText(list: readonly ChallengeStatus[], colour: boolean): string {
+  if (list.length === 0) return "There are no challenges.\n";
+  return tableText(
+    [{ heading: "NAME" }, { heading: "VALUE" }, { heading: "UNTIL" }],
+    list.map(({ name, value, until }) => [cell(name, "bold"), cell(value), cell(until, "dim")]),
+    colour,
+  );
 }

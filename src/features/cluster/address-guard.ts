@@ -7,9 +7,10 @@
  */
 import type { RevisionFiles } from "../../revision/documents.ts";
 import { SHARED_CONFIG_NAME } from "../../revision/revision.ts";
-import type { LossRequest } from "../../terminal/actions.ts";
 import { request, type ServerContext } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
+import type { LossRequest } from "./revision-losses.ts";
+import type { ClusterContext } from "./run-context.ts";
 
 export interface GuardOptions {
   readonly keepAddresses?: true;
@@ -22,13 +23,13 @@ const SHOWN_MAX = 20;
 
 /** Prints the losses; false if the change must not be made. */
 export async function guardAddresses(
-  context: ServerContext,
+  context: ClusterContext,
   revisions: Pick<LossRequest, "before" | "after" | "read">,
   { keepAddresses, staged, force }: GuardOptions,
 ): Promise<boolean> {
   const { actions, terminal } = context;
   const [old, next] = [configOf(revisions.before), configOf(revisions.after)];
-  if (old === undefined || old === next || actions.lostAddresses === undefined) return true;
+  if (old === undefined || old === next) return true;
   const tell = (line: string): void => terminal.err(`azimuth: ${printable(line)}\n`);
   const losses = await actions.lostAddresses({ ...revisions, ...(await presentHealth(context)) });
   if ("error" in losses) {

@@ -3,6 +3,7 @@
  * Sends requests to the cluster thread over its socket in the state folder. It also reads a
  * configuration with its zone files, to propose them as a change.
  */
+
 import { hash } from "node:crypto";
 import { connect } from "node:net";
 import { dirname, isAbsolute, join, relative, resolve } from "node:path";
@@ -15,6 +16,7 @@ import { parseYaml } from "../../config/yaml.ts";
 import { receiveFrames, sendFrame } from "../../net/frames.ts";
 import { CHANGE_SIZE_MAX } from "../../revision/changes.ts";
 import type { ClusterQuestion, ClusterReply } from "../../revision/documents.ts";
+import type { FileDigest } from "../../revision/revision.ts";
 import {
   CLUSTER_FAILURE_NAME,
   CLUSTER_SOCKET_NAME,
@@ -23,9 +25,18 @@ import {
 } from "../../revision/revision.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import { readRegular } from "../../system/file.ts";
-import type { Refusal, SharedFiles } from "../../terminal/actions.ts";
+import type { Refusal } from "../../terminal/actions.ts";
 import { serverIn } from "../../threads/claim.ts";
 import { lookAhead } from "../../zone/ahead.ts";
+
+/** What servers share of a configuration, by path below its folder. */
+export interface SharedFiles {
+  readonly files: readonly {
+    readonly path: string;
+    readonly digest: FileDigest;
+    readonly octets: Uint8Array;
+  }[];
+}
 
 /** One question, one answer. `controlSocket` lies in the same folder. */
 export function askFleet(controlSocket: string, question: ClusterQuestion): Promise<ClusterReply> {

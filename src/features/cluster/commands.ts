@@ -1,9 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for clusters, which are servers that share one configuration. */
-import { type OptionRow, ofServer, type VerbRow } from "../../terminal/verb-rows.ts";
+
+import { isStagedId } from "../../base/staged-id.ts";
+import { parseDuration, parseSubject } from "../../control/forced-order.ts";
+import type { StagesRequest } from "../../revision/documents.ts";
+import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../../revision/rollout.ts";
+import { must, reasonCheck } from "../../terminal/checks.ts";
+import {
+  type Call,
+  type Commands,
+  type Outcome,
+  type Verb,
+  withActions,
+  withServer,
+} from "../../terminal/command.ts";
+import { chooseConfig } from "../../terminal/config-path.ts";
+import { type OptionRow, ofServer } from "../../terminal/verb-rows.ts";
+import {
+  type ChangeOptions,
+  runApply,
+  runDiff,
+  runFleet,
+  runFleetServer,
+  runHistory,
+  runRollback,
+} from "./run.ts";
+import { type ClusterActions, ownActions } from "./run-context.ts";
+import { runRollout, runRolloutMove } from "./run-rollout.ts";
 
 const yes: OptionRow = { flags: "-y, --yes", doc: "Do not ask." };
-const reason: OptionRow = { flags: "--reason <text>", doc: "Reason, which `history` shows." };
+const reason: OptionRow = {
+  flags: "--reason <text>",
+  check: reasonCheck,
+  doc: "Reason, which `history` shows.",
+};
 const dryRun: OptionRow = { flags: "--dry-run", doc: "Only show what would change." };
 const keepAddresses: OptionRow = {
   flags: "--keep-addresses",
@@ -11,10 +41,30 @@ const keepAddresses: OptionRow = {
 };
 const force: OptionRow = { flags: "--force", doc: "Go on even if names lose addresses." };
 
+const revisionCheck = must(
+  (text) => /^[1-9]\d{0,8}$/.test(text),
+  "It must be the number of a revision.",
+);
+/** The name of a server is written as an id without a scope. */
+const memberCheck = must(
+  (text) => parseSubject(text)?.scope === null && !isStagedId(text),
+  "It is not the name of a server.",
+);
+
+interface ClusterOptions extends ChangeOptions {
+  readonly staged?: true;
+  readonly stages?: string;
+  readonly stageTime?: string;
+  readonly to?: string;
+  readonly after?: string;
+}
+
+type ClusterCall = Call<ClusterOptions, ClusterActions>;
+
 const refused =
   "the configuration has an error, names would lose addresses (with --keep-addresses or --staged), somebody else has changed it meanwhile, or no majority of the servers can be reached";
 
-export const clusterVerbs = [
+const verbs: readonly Verb<ClusterActions>[] = [
   {
     name: "apply",
     summary: "bring a configuration into force on all servers of a cluster",
@@ -38,10 +88,15 @@ export const clusterVerbs = [
       },
       {
         flags: "--stages <percentages>",
+        check: must((text) => stagesTrouble(parseStages(text)) === "", `${STAGES_WANTED}.`),
         doc: "Stages of --staged, such as 5,30,100. Default: node.cluster.rollout.",
       },
       {
         flags: "--stage-time <duration>",
+        check: must(
+          (text) => (parseDuration(text) ?? Number.POSITIVE_INFINITY) <= STAGE_SECS_MAX * 1000,
+          "It must be a duration such as 90s, 10m or 2h, at most 30 days.",
+        ),
         doc: "Time for each stage, such as 10m. Default: node.cluster.rollout.",
       },
       ...ofServer,
@@ -55,15 +110,20 @@ export const clusterVerbs = [
       },
       { line: "azimuth apply azimuth.yaml --yes", doc: "the same from a script" },
     ],
+    run: apply,
   },
   {
     name: "rollback",
     summary: "bring an earlier revision into force again",
     doc: "Makes a new revision with the files of an earlier one. A revision that is being rolled out is withdrawn first.",
-    arguments: [{ name: "revision", required: true, doc: "Number of the revision." }],
+    arguments: [
+      { name: "revision", required: true, check: revisionCheck, doc: "Number of the revision." },
+    ],
     options: [yes, reason, dryRun, keepAddresses, force, ...ofServer],
     negative: refused,
     examples: [{ line: "azimuth rollback 11", doc: "return to revision 11" }],
+    run: (call: ClusterCall) =>
+      withServer(call, (server) => runRollback(server, Number(call.args[0]), call.options)),
   },
   {
     name: "rollout",
@@ -73,6 +133,7 @@ export const clusterVerbs = [
     options: ofServer,
     negative: "the last revision was withdrawn",
     examples: [{ line: "azimuth rollout", doc: "the present stage" }],
+    run: (call) => withServer(call, runRollout),
   },
   {
     name: "rollout promote",
@@ -82,10 +143,15 @@ export const clusterVerbs = [
     options: [
       {
         flags: "--to <percentage>",
+        check: must(
+          (text) => /^[1-9]\d{0,2}$/.test(text) && Number(text) <= 100,
+          "It must be a percentage, 1 to 100.",
+        ),
         doc: "Percentage of the clients. 100 brings the revision into force. Default: the next stage.",
       },
       {
         flags: "--after <percentage>",
+        check: must((text) => /^[1-9]\d?$/.test(text), "It must be a percentage, 1 to 99."),
         doc: "Percentage that `azimuth rollout` has shown. If the rollout is elsewhere by now, nothing changes.",
       },
       reason,
@@ -97,6 +163,7 @@ export const clusterVerbs = [
       { line: "azimuth rollout promote --after 5", doc: "begin the stage after that of 5 %" },
       { line: "azimuth rollout promote --to 100", doc: "bring it into force now" },
     ],
+    run: promote,
   },
   {
     name: "rollout abort",
@@ -106,6 +173,8 @@ export const clusterVerbs = [
     options: [reason, ...ofServer],
     negative: "there is no rollout, or no majority of the servers can be reached",
     examples: [{ line: "azimuth rollout abort --reason weights", doc: "end the rollout" }],
+    run: (call: ClusterCall) =>
+      withServer(call, (server) => runRolloutMove(server, { percent: 0 }, call.options.reason)),
   },
   {
     name: "history",
@@ -115,14 +184,20 @@ export const clusterVerbs = [
     options: ofServer,
     negative: "the server refused the request",
     examples: [{ line: "azimuth history", doc: "who changed what, when and why" }],
+    run: (call) => withServer(call, runHistory),
   },
   {
     name: "diff",
     summary: "show what a revision has changed",
     doc: "With one number, compares the revision with the previous one. With two numbers, compares the first with the second.",
     arguments: [
-      { name: "revision", required: true, doc: "Number of the revision." },
-      { name: "other", required: false, doc: "Number of the second revision." },
+      { name: "revision", required: true, check: revisionCheck, doc: "Number of the revision." },
+      {
+        name: "other",
+        required: false,
+        check: revisionCheck,
+        doc: "Number of the second revision.",
+      },
     ],
     options: ofServer,
     negative: "there is no such revision",
@@ -130,6 +205,11 @@ export const clusterVerbs = [
       { line: "azimuth diff 12", doc: "what revision 12 changed" },
       { line: "azimuth diff 9 12", doc: "what changed from revision 9 to 12" },
     ],
+    run: (call) => {
+      const [first, second] = call.args;
+      const other = second === undefined ? null : Number(second);
+      return withServer(call, (server) => runDiff(server, Number(first), other));
+    },
   },
   {
     name: "fleet",
@@ -140,13 +220,19 @@ export const clusterVerbs = [
     negative:
       "no change is possible, a server does not serve all of the latest revision, or servers serve different data",
     examples: [{ line: "azimuth fleet", doc: "all servers, with their revisions" }],
+    run: (call) => withServer(call, runFleet),
   },
   {
     name: "fleet add",
     summary: "add a server to the cluster",
     doc: "Also changes the address of a server, and adds a removed one again. Its certificate must be in the file `node.cluster.ca` of the others.",
     arguments: [
-      { name: "member", required: true, doc: "Name of the server, its `node.name`." },
+      {
+        name: "member",
+        required: true,
+        check: memberCheck,
+        doc: "Name of the server, its `node.name`.",
+      },
       {
         name: "address",
         required: false,
@@ -156,14 +242,59 @@ export const clusterVerbs = [
     options: ofServer,
     negative: "the server is in the cluster already, or no majority of the servers can be reached",
     examples: [{ line: "azimuth fleet add ns4 192.0.2.54:5301", doc: "add a fourth server" }],
+    run: (call) =>
+      withServer(call, (server) => runFleetServer(server, call.args[0]!, call.args[1] ?? "")),
   },
   {
     name: "fleet remove",
     summary: "remove a server from the cluster",
     doc: "The server goes on answering with its last revision, but gets no more changes.",
-    arguments: [{ name: "member", required: true, doc: "Name of the server." }],
+    arguments: [{ name: "member", required: true, check: memberCheck, doc: "Name of the server." }],
     options: ofServer,
     negative: "there is no such server, or the others would not be a majority without it",
     examples: [{ line: "azimuth fleet remove ns2", doc: "go on without ns2" }],
+    run: (call) => withServer(call, (server) => runFleetServer(server, call.args[0]!, null)),
   },
-] as const satisfies readonly VerbRow[];
+];
+
+export const commands: Commands = { heading: "Cluster", verbs: withActions(ownActions, verbs) };
+
+/** The new configuration may be another file than that by which the server is found. */
+async function apply(call: ClusterCall): Promise<Outcome> {
+  const { terminal, args, options } = call;
+  const chosen = chooseConfig(terminal, args[0] ?? options.config, undefined);
+  if ("error" in chosen) return { misuse: chosen.error };
+  const staged = stagesRequest(options);
+  if (staged !== undefined && "misuse" in staged) return staged;
+  return withServer(call, (server) => runApply(server, chosen.path, options, staged));
+}
+
+/** How a change is to be rolled out; undefined: all clients get it at once. */
+function stagesRequest({
+  staged,
+  stages,
+  stageTime,
+  force,
+}: ClusterOptions): StagesRequest | undefined | { readonly misuse: string } {
+  if (staged === undefined) {
+    const isUseless = (stages ?? stageTime) !== undefined;
+    return isUseless ? { misuse: "--stages and --stage-time need --staged" } : undefined;
+  }
+  const wish = {
+    ...(stages !== undefined && { stages: parseStages(stages) }),
+    ...(stageTime !== undefined && { stageSecs: parseDuration(stageTime)! / 1000 }),
+  };
+  return force ? { ...wish, force } : wish;
+}
+
+/** `5,30,100`, also with percent signs. */
+function parseStages(text: string): readonly number[] {
+  return text.split(",").map((one) => Number(one.trim().replace(/%$/, "") || Number.NaN));
+}
+
+function promote(call: ClusterCall): Promise<Outcome> {
+  const { to, after, reason } = call.options;
+  const seen = after === undefined ? {} : { after: Number(after) };
+  const move = { percent: to === undefined ? null : Number(to), ...seen };
+  return withServer(call, (server) => runRolloutMove(server, move, reason));
+}

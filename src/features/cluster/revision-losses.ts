@@ -6,6 +6,7 @@
  * revision may have thousands of zone files; only those are fetched in which a name begins or ceases
  * to be steered.
  */
+
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, relative, resolve } from "node:path";
@@ -30,10 +31,21 @@ import { checkState } from "../../resource/check.ts";
 import { decodeState } from "../../resource/decode.ts";
 import { applyPeriods } from "../../resource/periods.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
+import type { RevisionFiles } from "../../revision/documents.ts";
+import type { FileDigest } from "../../revision/revision.ts";
 import { isInside, SHARED_CONFIG_NAME } from "../../revision/revision.ts";
-import type { LossRequest, Refusal } from "../../terminal/actions.ts";
+import type { Refusal } from "../../terminal/actions.ts";
 import { lookAhead } from "../../zone/ahead.ts";
 import { findRRset } from "../../zone/owner-index.ts";
+
+/** Two revisions of a cluster, and what a server knows of endpoints now. */
+export interface LossRequest {
+  readonly before: RevisionFiles["files"];
+  readonly after: RevisionFiles["files"];
+  read(digest: FileDigest): Promise<Uint8Array>;
+  readonly endpoints: readonly EndpointStatus[];
+  readonly forced: readonly ForcedStatus[];
+}
 
 export async function revisionLosses(wish: LossRequest): Promise<readonly AddressLoss[] | Refusal> {
   const scratch = createScratch();

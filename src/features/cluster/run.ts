@@ -8,9 +8,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { hasError } from "../../base/faults.ts";
 import type {
-  ClusterAnswers,
   ClusterDocument,
-  ClusterQuestion,
   RevisionFiles,
   RolloutDocument,
   StagesRequest,
@@ -19,14 +17,13 @@ import { conditionOf, progressOf } from "../../revision/progress.ts";
 import type { FileDigest } from "../../revision/revision.ts";
 import { busyText } from "../../revision/rollout.ts";
 import { diffTexts } from "../../revision/text-diff.ts";
-import { jsonText, tellFaults } from "../../terminal/context.ts";
-import type { ServerContext } from "../../terminal/request.ts";
+import { jsonText, printDocument, tellFaults } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
 import { isColoured } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import { type GuardOptions, guardAddresses } from "./address-guard.ts";
-import { askClusterRemote } from "./remote.ts";
 import { NOT_STAGED, rolloutText } from "./rollout-text.ts";
+import { ask, type ClusterContext, endWith } from "./run-context.ts";
 import { differenceLines, inForceLines, obstacleLines } from "./served-text.ts";
 import { clusterText, diffText, historyText } from "./text.ts";
 
@@ -34,15 +31,6 @@ export interface ChangeOptions extends GuardOptions {
   readonly yes?: true;
   readonly reason?: string;
   readonly dryRun?: true;
-}
-
-/** An exit code that ends the verb: people have been told why. */
-class Ended extends Error {
-  readonly code: number;
-  constructor(code: number) {
-    super();
-    this.code = code;
-  }
 }
 
 /** The longest that a change is watched on its way into force. Milliseconds. */
@@ -59,7 +47,7 @@ const SHOWN_MAX = 16 * 1024 * 1024;
 
 /** `staged`: only a part of the clients gets it at first. */
 export function runApply(
-  context: ServerContext,
+  context: ClusterContext,
   config: string,
   options: ChangeOptions,
   staged?: StagesRequest,
@@ -81,7 +69,7 @@ export function runApply(
 }
 
 export function runRollback(
-  context: ServerContext,
+  context: ClusterContext,
   revision: number,
   options: ChangeOptions,
 ): Promise<number> {
@@ -100,24 +88,24 @@ export function runRollback(
   });
 }
 
-export function runHistory(context: ServerContext): Promise<number> {
+export function runHistory(context: ClusterContext): Promise<number> {
   return endWith(async () => {
-    show(context, await ask(context, { kind: "history" }), historyText);
+    printDocument(context, await ask(context, { kind: "history" }), historyText);
     return exitCodes.GOOD;
   });
 }
 
-export function runFleet(context: ServerContext): Promise<number> {
+export function runFleet(context: ClusterContext): Promise<number> {
   return endWith(async () => {
     const fleet = await clusterWhen(context, SETTLE_MS, (one) => conditionOf(one) !== "unsettled");
-    show(context, fleet, clusterText);
+    printDocument(context, fleet, clusterText);
     return conditionOf(fleet) === "sound" ? exitCodes.GOOD : exitCodes.NEGATIVE;
   });
 }
 
 /** Takes a server in, or removes it (`address` null), and follows it until that is done. */
 export function runFleetServer(
-  context: ServerContext,
+  context: ClusterContext,
   name: string,
   address: string | null,
 ): Promise<number> {
@@ -159,7 +147,7 @@ function serverText(name: string, removed: boolean, isDone: boolean): string {
 }
 
 export function runDiff(
-  context: ServerContext,
+  context: ClusterContext,
   first: number,
   second: number | null,
 ): Promise<number> {
@@ -178,7 +166,7 @@ export function runDiff(
 }
 
 /** The one that this one has replaced: revisions that were withdrawn do not count. */
-async function revisionBefore(context: ServerContext, revision: number): Promise<number> {
+async function revisionBefore(context: ClusterContext, revision: number): Promise<number> {
   const history = await ask(context, { kind: "history" });
   const before = history.findLast(
     ({ number, rollout }) => number < revision && (rollout?.percent ?? 100) === 100,
@@ -199,7 +187,7 @@ interface Proposal {
 
 /** Shows what would change, asks, and changes it. */
 async function propose(
-  context: ServerContext,
+  context: ClusterContext,
   next: Proposal,
   { yes, dryRun, reason = next.reason, ...guards }: ChangeOptions,
 ): Promise<number> {
@@ -251,7 +239,7 @@ async function propose(
   return staged === undefined ? watch(context, number) : watchFirstStage(context, number);
 }
 
-async function isWanted({ terminal }: ServerContext, isStaged: boolean): Promise<boolean> {
+async function isWanted({ terminal }: ClusterContext, isStaged: boolean): Promise<boolean> {
   const what = isStaged ? "Give this to some of the clients now?" : "Apply this to all servers?";
   const reply = await terminal.ask?.(`${what} [y/N] `);
   if (reply === undefined)
@@ -263,7 +251,7 @@ async function isWanted({ terminal }: ServerContext, isStaged: boolean): Promise
  * Waits until every server that can be reached serves a revision or refuses it, also those that follow the
  * cluster. One that cannot be reached is named, and is no failure: it gets the revision when it is back.
  */
-export async function watch(context: ServerContext, revision: number): Promise<number> {
+export async function watch(context: ClusterContext, revision: number): Promise<number> {
   const { terminal } = context;
   const statesOf = ({ members, subscribers = [] }: ClusterDocument) =>
     new Set([...members, ...subscribers].map((one) => progressOf(one, revision)));
@@ -280,7 +268,7 @@ export async function watch(context: ServerContext, revision: number): Promise<n
 
 /** The state of the cluster as soon as it `holds`, or after `waitMs`. */
 async function clusterWhen(
-  context: ServerContext,
+  context: ClusterContext,
   waitMs: number,
   holds: (fleet: ClusterDocument) => boolean,
 ): Promise<ClusterDocument> {
@@ -293,7 +281,7 @@ async function clusterWhen(
 }
 
 /** A server may refuse the revision, and so end its rollout at once. */
-async function watchFirstStage(context: ServerContext, revision: number): Promise<number> {
+async function watchFirstStage(context: ClusterContext, revision: number): Promise<number> {
   const { terminal } = context;
   const rollout = await watchStage(context, revision);
   if (rollout.revision === revision && rollout.percent === 0) {
@@ -317,7 +305,7 @@ async function watchFirstStage(context: ServerContext, revision: number): Promis
 
 /** Follows a rollout until every server that can be reached serves the present share. */
 export async function watchStage(
-  context: ServerContext,
+  context: ClusterContext,
   revision: number,
 ): Promise<RolloutDocument> {
   const until = Date.now() + WATCH_MS;
@@ -337,7 +325,7 @@ export function isAwaited(rollout: RolloutDocument, revision: number): boolean {
 
 /** Prints the difference of each file; false if there is none. `contents`: what is not on the servers. */
 async function showChanges(
-  context: ServerContext,
+  context: ClusterContext,
   before: Files,
   after: Files,
   contents: ReadonlyMap<FileDigest, Uint8Array>,
@@ -361,35 +349,4 @@ async function showChanges(
     context.terminal.out(diffText(path, lines, colour));
   }
   return paths.length > 0;
-}
-
-/** Asks the cluster; ends the verb if there is no answer. */
-export async function ask<K extends ClusterQuestion["kind"]>(
-  { actions, terminal, socketPath, remote = null }: ServerContext,
-  question: Extract<ClusterQuestion, { readonly kind: K }>,
-): Promise<ClusterAnswers[K]> {
-  const reply = await (remote === null
-    ? actions.askFleet(socketPath, question)
-    : askClusterRemote(remote, question, await actions.readers()));
-  if (reply.kind === "answer") return reply.value as ClusterAnswers[K];
-  terminal.err(`azimuth: ${printable(reply.detail)}\n`);
-  throw new Ended(reply.kind === "refused" ? exitCodes.NEGATIVE : exitCodes.UNREACHABLE);
-}
-
-function show<T extends object>(
-  context: ServerContext,
-  document: T,
-  print: (document: T, colour: boolean) => string,
-): void {
-  const colour = isColoured(context.terminal, "out", context.color);
-  context.terminal.out(context.json ? jsonText(document) : print(document, colour));
-}
-
-export async function endWith(run: () => Promise<number>): Promise<number> {
-  try {
-    return await run();
-  } catch (error) {
-    if (error instanceof Ended) return error.code;
-    throw error;
-  }
 }

@@ -1,20 +1,40 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands for geographic databases: `azimuth database <verb>`. */
+
+import {
+  type Call,
+  type Commands,
+  pathOf,
+  type Verb,
+  withActions,
+  withConfig,
+  withServer,
+} from "../../terminal/command.ts";
+import { chooseRemote } from "../../terminal/remote.ts";
 import {
   type ArgumentRow,
   color,
   config,
+  type GroupRow,
   json,
   type OptionRow,
   remote,
-  type VerbRow,
 } from "../../terminal/verb-rows.ts";
+import type { DatabaseRequest } from "./install.ts";
+import {
+  changeDatabaseOf,
+  type DatabaseActions,
+  listDatabasesOf,
+  ownActions,
+  runDatabaseChange,
+  runDatabaseList,
+} from "./run.ts";
 
-export const databaseGroup = {
+const group: GroupRow = {
   name: "database",
   summary: "update geographic databases, or return to the previous version",
   doc: "Works on the databases of `node.databases`, with or without a running server. A running server notices the new file.",
-} as const;
+};
 
 const id: ArgumentRow = {
   name: "id",
@@ -32,7 +52,7 @@ const dryRun: OptionRow = {
 const refused =
   "the new version cannot be fetched, is damaged, or moves more clients than `maxMovedPercent` allows; the version in use stays";
 
-export const databaseVerbs = [
+const verbs: readonly Verb<DatabaseActions>[] = [
   {
     name: "database list",
     summary: "show the databases that the server updates",
@@ -41,6 +61,10 @@ export const databaseVerbs = [
     options: [config, ...remote, json, color],
     negative: "the configuration has an error, or the server refuses the request",
     examples: [{ line: "azimuth database list", doc: "all databases of this machine" }],
+    run: (call) =>
+      isLocal(call)
+        ? withConfig(call, undefined, (config) => runDatabaseList(call, config))
+        : withServer(call, listDatabasesOf),
   },
   {
     name: "database update",
@@ -56,6 +80,7 @@ export const databaseVerbs = [
       },
       { line: "azimuth database update city --force", doc: "use it even if it moves many clients" },
     ],
+    run: changing("update"),
   },
   {
     name: "database put",
@@ -74,6 +99,7 @@ export const databaseVerbs = [
         doc: "from standard input, such as that of ssh or kubectl exec",
       },
     ],
+    run: changing("put"),
   },
   {
     name: "database rollback",
@@ -83,5 +109,29 @@ export const databaseVerbs = [
     options: [config, ...remote, json, color],
     negative: "there is no previous version",
     examples: [{ line: "azimuth database rollback city", doc: "undo the last update" }],
+    run: changing("rollback"),
   },
-] as const satisfies readonly VerbRow[];
+];
+
+export const commands: Commands = {
+  heading: "Configuration",
+  groups: [group],
+  verbs: withActions(ownActions, verbs),
+};
+
+/** Whether the verb works on the files of this machine, without a server. */
+function isLocal({ terminal, options }: Call): boolean {
+  return chooseRemote(terminal, options) === null;
+}
+
+function changing(action: DatabaseRequest["action"]): Verb<DatabaseActions>["run"] {
+  return (call: Call<{ readonly force?: true; readonly dryRun?: true }, DatabaseActions>) => {
+    const { force = false, dryRun = false } = call.options;
+    const [id, named = "-"] = call.args;
+    const file = named === "-" ? null : pathOf(call, named);
+    const request = { action, id: id!, file, force, dryRun };
+    return isLocal(call)
+      ? withConfig(call, undefined, (config) => runDatabaseChange(call, config, request))
+      : withServer(call, (server) => changeDatabaseOf(server, request));
+  };
+}

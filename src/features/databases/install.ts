@@ -19,6 +19,7 @@ import { existsSync } from "node:fs";
 import { hasError, severityOf } from "../../base/faults.ts";
 import { reasonOf } from "../../base/reason.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
+import type { DatabaseOutcome, WhatIfReport } from "../../control/databases.ts";
 import { readMmdb } from "../../mmdb/mmdb.ts";
 import { createAuthorities } from "../../net/authorities.ts";
 import {
@@ -30,7 +31,6 @@ import {
 import { readToken } from "../../net/token-file.ts";
 import { beginFile } from "../../state/write-file.ts";
 import { FILE_SIZE_MAX } from "../../system/file.ts";
-import type { DatabaseOutcome, WhatIfReport } from "../../terminal/actions.ts";
 import { whatIf } from "../what-if/what-if.ts";
 import { databaseIn } from "./archive.ts";
 import {
@@ -44,6 +44,15 @@ import {
   restorePrevious,
   writeNote,
 } from "./files.ts";
+
+export interface DatabaseRequest {
+  readonly action: "update" | "put" | "rollback";
+  readonly id: string;
+  /** For `put`: a file, or null for standard input. */
+  readonly file?: string | null;
+  readonly force: boolean;
+  readonly dryRun: boolean;
+}
 
 /** The largest databases have a gigabyte or two: minutes on a slow line. */
 const DOWNLOAD_MS = 1_800_000;

@@ -7,16 +7,12 @@ import { readFileSync } from "node:fs";
 import { reasonOf } from "../../base/reason.ts";
 import { loadConfig } from "../../config/load.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
+import type { DatabaseOutcome, DatabaseStatus } from "../../control/databases.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import { readRegular } from "../../system/file.ts";
-import type {
-  DatabaseOutcome,
-  DatabaseRequest,
-  DatabaseStatus,
-  Refusal,
-} from "../../terminal/actions.ts";
+import type { Refusal } from "../../terminal/actions.ts";
 import { databaseStatus } from "./files.ts";
-import { putDatabase, rollbackDatabase, updateDatabase } from "./install.ts";
+import { type DatabaseRequest, putDatabase, rollbackDatabase, updateDatabase } from "./install.ts";
 
 export async function listDatabases(config: string): Promise<readonly DatabaseStatus[] | Refusal> {
   const found = databasesOf(config);

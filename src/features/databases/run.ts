@@ -1,44 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Implements `azimuth database`. */
 import { hash } from "node:crypto";
-import { resolve } from "node:path";
-import type { DatabaseChange } from "../../control/databases.ts";
-import type {
-  DatabaseOutcome,
-  DatabaseRequest,
-  DatabaseStatus,
-  Refusal,
-} from "../../terminal/actions.ts";
-import { jsonText, tellFaults, type VerbContext } from "../../terminal/context.ts";
+import type { DatabaseChange, DatabaseOutcome, DatabaseStatus } from "../../control/databases.ts";
+import { lazy } from "../../terminal/command.ts";
+import { jsonText, printDocument, refuse, type VerbContext } from "../../terminal/context.ts";
 import { ask, fetchDocument, type ServerContext, tellForeign } from "../../terminal/request.ts";
 import { type Cell, cell, printable, tableText } from "../../terminal/table.ts";
 import { isColoured } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
-import { whatIfText } from "../what-if/run.ts";
+import { whatIfText } from "../what-if/text.ts";
+import type { DatabaseRequest } from "./install.ts";
 
-export async function runDatabaseList(context: VerbContext, config: string): Promise<number> {
+/** Imported on first use. */
+export const ownActions = {
+  databases: lazy(async () => (await import("./offline.ts")).listDatabases),
+  changeDatabase: lazy(async () => (await import("./offline.ts")).changeDatabase),
+  readFile: lazy(async () => (await import("./offline.ts")).octetsOf),
+};
+
+export type DatabaseActions = typeof ownActions;
+
+export async function runDatabaseList(
+  context: VerbContext<DatabaseActions>,
+  config: string,
+): Promise<number> {
   const found = await context.actions.databases(config);
   if ("error" in found) return refuse(context, found);
-  const colour = isColoured(context.terminal, "out", context.color);
-  context.terminal.out(context.json ? jsonText(found) : listText(found, colour));
+  printDocument(context, found, listText);
   return exitCodes.GOOD;
 }
 
-/** What the words of a verb ask for; the file `-` is standard input. */
-export function databaseRequest(
-  { terminal }: VerbContext,
-  verb: `database ${DatabaseRequest["action"]}`,
-  [id, file]: readonly (string | undefined)[],
-  { force = false, dryRun = false }: { readonly force?: boolean; readonly dryRun?: boolean },
-): DatabaseRequest {
-  const action = verb.slice("database ".length) as DatabaseRequest["action"];
-  const isInput = file === undefined || file === "-";
-  const path = isInput ? null : resolve(terminal.folder, file);
-  return { action, id: id!, file: path, force, dryRun };
-}
-
 export async function runDatabaseChange(
-  context: VerbContext,
+  context: VerbContext<DatabaseActions>,
   config: string,
   wish: DatabaseRequest,
 ): Promise<number> {
@@ -57,7 +50,7 @@ export function listDatabasesOf(server: ServerContext): Promise<number> {
 }
 
 export async function changeDatabaseOf(
-  server: ServerContext,
+  server: ServerContext<DatabaseActions>,
   wish: DatabaseRequest,
 ): Promise<number> {
   const { id, action, force, dryRun } = wish;
@@ -147,10 +140,4 @@ function lastCell({ state, detail, error }: DatabaseStatus): Cell {
   if (error !== "") return cell(`failed: ${error}`, "bad");
   const text = state === "none" ? "none yet" : `${state}: ${detail}`;
   return cell(text, state === "refused" ? "warn" : "plain");
-}
-
-function refuse(context: VerbContext, { error, faults }: Refusal): number {
-  tellFaults(context, faults ?? []);
-  context.terminal.err(`azimuth: ${printable(error)}\n`);
-  return exitCodes.NEGATIVE;
 }

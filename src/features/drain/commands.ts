@@ -1,21 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The commands that take something out of service, or override its health. */
+/** The commands that show the health of endpoints, take them out of service, or override their health. */
+
+import { plainId } from "../../base/staged-id.ts";
+import type { EndpointStatus } from "../../control/documents.ts";
+import { type ForcedSubject, subjectText } from "../../control/forced.ts";
+import {
+  type ForcedAction,
+  findSubject,
+  parseRate,
+  parseSubject,
+  RATE_WORDS,
+} from "../../control/forced-order.ts";
+import { durationCheck, must, reasonCheck } from "../../terminal/checks.ts";
+import { type Call, type Commands, type Verb, withServer } from "../../terminal/command.ts";
+import { jsonText } from "../../terminal/context.ts";
+import { ask, fetchDocument, type ServerContext, tellForeign } from "../../terminal/request.ts";
+import { printable } from "../../terminal/table.ts";
+import { isColoured } from "../../terminal/terminal.ts";
 import {
   type ArgumentRow,
+  exitCodes,
+  type GroupRow,
   type OptionRow,
   ofServer,
-  type VerbRow,
 } from "../../terminal/verb-rows.ts";
+import { endpointsListText, forcedResultText, summaryText } from "./text.ts";
 
-export const forceGroup = {
+const group: GroupRow = {
   name: "force",
   summary: "force a POP, a pool or an endpoint up or down",
   doc: "A forced state replaces the probe results until it expires or `force auto` ends it.",
-} as const;
+};
 
-export const subjectArgument: ArgumentRow = {
+const subjectArgument: ArgumentRow = {
   name: "subject",
   required: true,
+  check: must((text) => parseSubject(text) !== null, "It is not a POP, pool or endpoint."),
   doc: "Id of a POP or pool, or an endpoint as pool/endpoint. If a POP and a pool have the same id, write pop:fra or pool:fra.",
 };
 
@@ -30,9 +50,14 @@ const dryRun: OptionRow = {
 const begins: readonly OptionRow[] = [
   {
     flags: "--for <duration>",
+    check: durationCheck,
     doc: "Duration, such as 90s, 15m, 2h, 1d or 1h30m. Without it, a new state has no end.",
   },
-  { flags: "--reason <text>", doc: "Reason, which is shown together with the state." },
+  {
+    flags: "--reason <text>",
+    check: reasonCheck,
+    doc: "Reason, which is shown together with the state.",
+  },
   force,
   dryRun,
   ...ofServer,
@@ -43,7 +68,22 @@ const refused =
   "there is no such POP, pool or endpoint, or some clients would have no endpoint in service";
 const remains = `${refused}, or another forced state still applies`;
 
-export const forcedVerbs = [
+const verbs: readonly Verb[] = [
+  {
+    name: "endpoints",
+    summary: "show the health of the endpoints",
+    doc: "Prints the number of endpoints by POP and pool, and each endpoint that is not up, with the reason. With a name or --all, it prints one line for each probed address.",
+    arguments: [{ ...subjectArgument, required: false }],
+    options: [{ flags: "--all", doc: "List every endpoint." }, ...ofServer],
+    negative: "there is no such POP, pool or endpoint",
+    examples: [
+      { line: "azimuth endpoints", doc: "a summary, and all endpoints that are not up" },
+      { line: "azimuth endpoints fra", doc: "all endpoints of one POP" },
+      { line: "azimuth endpoints --json", doc: "all endpoints as JSON" },
+    ],
+    run: (call: Call<{ readonly all?: true }>) =>
+      withServer(call, (server) => runEndpoints(server, call.args[0], call.options.all === true)),
+  },
   {
     name: "drain",
     summary: "take a POP, a pool or an endpoint out of service",
@@ -52,6 +92,7 @@ export const forcedVerbs = [
     options: [
       {
         flags: "--rate <percent>",
+        check: must((text) => parseRate(text) !== null, `It must be a rate ${RATE_WORDS}.`),
         doc: "Let clients leave bit by bit, such as 5%/min or 20%/h, and return at the same pace. Without it they leave at once.",
       },
       ...begins,
@@ -66,6 +107,7 @@ export const forcedVerbs = [
       { line: "azimuth drain edge/fra1", doc: "drain one endpoint until `undrain`" },
       { line: "azimuth drain fra --dry-run", doc: "show which regions would move where" },
     ],
+    run: forcing("drain"),
   },
   {
     name: "undrain",
@@ -75,6 +117,7 @@ export const forcedVerbs = [
     options: ends,
     negative: remains,
     examples: [{ line: "azimuth undrain fra", doc: "end the maintenance" }],
+    run: forcing("undrain"),
   },
   {
     name: "resume",
@@ -87,6 +130,7 @@ export const forcedVerbs = [
       { line: "azimuth resume edge/fra1", doc: "one endpoint gets clients again" },
       { line: "azimuth resume fra --dry-run", doc: "show which regions would move back" },
     ],
+    run: forcing("resume"),
   },
   {
     name: "force down",
@@ -101,6 +145,7 @@ export const forcedVerbs = [
         doc: "take one endpoint out for half an hour",
       },
     ],
+    run: forcing("down"),
   },
   {
     name: "force up",
@@ -115,6 +160,7 @@ export const forcedVerbs = [
         doc: "keep a pool up while you repair its probes",
       },
     ],
+    run: forcing("up"),
   },
   {
     name: "force auto",
@@ -133,5 +179,96 @@ export const forcedVerbs = [
       { line: "azimuth force auto edge/fra1", doc: "let the probes decide again" },
       { line: "azimuth force auto --all", doc: "end all drains and forced states at once" },
     ],
+    run: forcing("auto"),
   },
-] as const satisfies readonly VerbRow[];
+];
+
+export const commands: Commands = { heading: "Clients and endpoints", groups: [group], verbs };
+
+/** A summary; with `all` or the name of something a list. */
+async function runEndpoints(
+  context: ServerContext,
+  name: string | undefined,
+  all: boolean,
+): Promise<number> {
+  const path = "/api/v1/endpoints";
+  if (name === undefined)
+    return ask(context, {
+      path,
+      read: ({ endpoints }) => endpoints,
+      print: all ? endpointsListText : summaryText,
+    });
+  const { terminal } = context;
+  const said = await fetchDocument(context, path);
+  if ("code" in said) return said.code;
+  const endpoints = (await context.actions.readers()).endpoints(said.document);
+  if (endpoints === null) return tellForeign(context);
+  const subject = findSubject(name, subjectsOf(endpoints));
+  if ("refusal" in subject) {
+    terminal.err(`azimuth: ${printable(subject.refusal)}\n`);
+    return exitCodes.NEGATIVE;
+  }
+  const wanted = subjectText(subject);
+  const own = endpoints.filter((one) =>
+    subjectsOf([one]).some((each) => subjectText(each) === wanted),
+  );
+  const colour = isColoured(terminal, "out", context.color);
+  terminal.out(context.json ? jsonText(own) : endpointsListText(own, colour));
+  return exitCodes.GOOD;
+}
+
+function subjectsOf(endpoints: readonly EndpointStatus[]): readonly ForcedSubject[] {
+  return (["pop", "pool", "endpoint"] as const).flatMap((scope) =>
+    [...new Set(endpoints.map((one) => plainId(one[scope])))].map((id) => ({ scope, id })),
+  );
+}
+
+interface ForcedOptions {
+  readonly for?: string;
+  readonly reason?: string;
+  readonly rate?: string;
+  readonly force?: true;
+  readonly dryRun?: true;
+  readonly all?: true;
+}
+
+function forcing(action: ForcedAction): Verb["run"] {
+  return (call: Call<ForcedOptions>) => {
+    const { args, options } = call;
+    if (action === "auto" && (args[0] === undefined) !== (options.all === true)) {
+      return { misuse: "force auto needs either a subject or --all" };
+    }
+    return withServer(call, (server) => runForced(server, action, args[0] ?? null, options));
+  };
+}
+
+function runForced(
+  context: ServerContext,
+  action: ForcedAction,
+  /** Null: all that commands have forced. */
+  subject: string | null,
+  options: ForcedOptions,
+): Promise<number> {
+  const { for: duration, reason, rate, force, dryRun } = options;
+  const query = new URLSearchParams({
+    ...(subject === null ? { all: "true" } : { subject }),
+    author: context.terminal.user(),
+    ...(duration === undefined ? {} : { for: duration }),
+    ...(reason === undefined ? {} : { reason }),
+    ...(rate === undefined ? {} : { rate }),
+    ...(force === undefined ? {} : { force: "true" }),
+    ...(dryRun === undefined ? {} : { dryRun: "true" }),
+  });
+  const ends = action === "undrain" || action === "auto";
+  return ask(context, {
+    method: "POST",
+    path: `/api/v1/forced/${action}?${query}`,
+    read: ({ forced }) => forced,
+    print: forcedResultText,
+    code: ({ done, saved, shared = true, forced, lastLiving }) => {
+      const isRefused = !done && force === undefined && lastLiving.length > 0;
+      const remains = ends && forced !== null;
+      return isRefused || remains || !saved || !shared ? exitCodes.NEGATIVE : exitCodes.GOOD;
+    },
+  });
+}

@@ -10,9 +10,9 @@
 import type { EndpointStatus, ForcedResult, ForcedStatus } from "../../control/documents.ts";
 import { downForText } from "../../control/endpoint-status.ts";
 import { SERVER, sourceText } from "../../control/forced.ts";
-import { loadLines, unknownLoadLines } from "../../terminal/load-text.ts";
-import { countsCell, endpointsText, state } from "../../terminal/status-text.ts";
+import { countsCell, state } from "../../terminal/state-text.ts";
 import { type Cell, cell, paint, printable, tableText } from "../../terminal/table.ts";
+import { loadLines, unknownLoadLines } from "./load-text.ts";
 
 /** Names of regions or policies that are shown before the rest is a number. */
 const NAMES_SHOWN = 6;
@@ -282,4 +282,39 @@ function reasonsText(endpoints: readonly EndpointStatus[]): string {
   const parts = [...regions, more > 0 ? `${shown} and ${more} more` : shown];
   if (last !== undefined) parts.push(delayText(last, Date.now()));
   return parts.filter((part) => part !== "").join("; ");
+}
+
+export function endpointsText(endpoints: readonly EndpointStatus[], colour: boolean): string {
+  if (endpoints.length === 0) return "There are no endpoints.\n";
+  const hasTls = endpoints.some((one) => one.addresses.some((each) => each.certificateExpiresAt));
+  const rows = endpoints.flatMap((endpoint) => {
+    const head = [cell(endpoint.endpoint, "bold"), cell(endpoint.pop), state(endpoint.status)];
+    // Only the first address stands beside the endpoint; the others belong to the line above.
+    const addresses = endpoint.addresses.map((each) => [
+      cell(each.address),
+      state(each.status),
+      cell(each.rttMs === null ? "-" : each.rttMs.toFixed(1)),
+      cell(each.since ?? "-"),
+      ...(hasTls ? [cell(each.certificateExpiresAt?.slice(0, 10) ?? "-")] : []),
+      cell(each.reason),
+    ]);
+    const blank = [cell(""), cell(""), cell("")];
+    if (addresses.length === 0) return [head];
+    return addresses.map((each, i) => [...(i === 0 ? head : blank), ...each]);
+  });
+  return tableText(
+    [
+      { heading: "ENDPOINT" },
+      { heading: "POP" },
+      { heading: "STATUS" },
+      { heading: "ADDRESS" },
+      { heading: "PROBE" },
+      { heading: "RTT MS", right: true },
+      { heading: "SINCE" },
+      ...(hasTls ? [{ heading: "CERTIFICATE" }] : []),
+      { heading: "REASON" },
+    ],
+    rows,
+    colour,
+  );
 }

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { type Fault, fault, severityOf } from "../../base/faults.ts";
 import { reasonOf } from "../../base/reason.ts";
 import { checkConfig } from "../../reload/offline.ts";
-import type { ImportReport } from "../../terminal/actions.ts";
+import type { ImportReport } from "./offline.ts";
 
 /** The name of the printed configuration in places of faults. */
 const OUTPUT = "(output)";

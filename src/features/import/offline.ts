@@ -1,19 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 /** `azimuth import`: runs the importers with access to the files of this machine. */
+
 import { isUtf8 } from "node:buffer";
 import { resolve } from "node:path";
+import type { Fault } from "../../base/faults.ts";
 import { encodingOf, textOf } from "../../base/text.ts";
 import type { WalkedDatabase } from "../../geo/types.ts";
 import { readMmdb } from "../../mmdb/mmdb.ts";
 import { readRegular } from "../../system/file.ts";
-import type { ImportReport } from "../../terminal/actions.ts";
-import type { ImportSource } from "../../terminal/verb-rows.ts";
 import { importBind } from "./bind/convert.ts";
 import type { Imported, ReadText } from "./draft.ts";
 import { writeImported } from "./files.ts";
 import { importGdnsd } from "./gdnsd/convert.ts";
 import { importKnot } from "./knot/convert.ts";
 import { importNsd } from "./nsd/convert.ts";
+
+/** The servers whose configuration can be converted. */
+export type ImportSource = "bind" | "gdnsd" | "knot" | "nsd";
+
+/** The result of a conversion. */
+export interface ImportReport {
+  /** An azimuth.yaml; null if the source could not be read. */
+  readonly yaml: string | null;
+  /** What was not mapped, and where it stands; line 0 is the file as a whole. */
+  readonly notes: readonly {
+    readonly file: string;
+    readonly line: number;
+    readonly text: string;
+  }[];
+  /** Files that the configuration needs and that were written for it. */
+  readonly written?: readonly string[];
+  /** For which `check` refuses the configuration. */
+  readonly errors?: readonly Fault[];
+}
 
 /** A list of a hundred thousand zones has some ten million octets. */
 const SOURCE_SIZE_MAX = 256 * 1024 * 1024;

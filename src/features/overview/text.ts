@@ -9,7 +9,7 @@ import type {
   StatusDocument,
   TransitionDocument,
 } from "../../control/documents.ts";
-import { countsCell, state } from "../../terminal/status-text.ts";
+import { countsCell, state } from "../../terminal/state-text.ts";
 import { cell, paint, tableText } from "../../terminal/table.ts";
 
 export interface Top {

@@ -1,8 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The commands that try a configuration before it is in force. */
-import { color, config, configArgument, json, type VerbRow } from "../../terminal/verb-rows.ts";
 
-export const trialVerbs = [
+import { parseMoment } from "../../resource/moment.ts";
+import { must, timeCheck } from "../../terminal/checks.ts";
+import {
+  type Call,
+  type Commands,
+  lazy,
+  pathOf,
+  type Verb,
+  withActions,
+  withConfig,
+} from "../../terminal/command.ts";
+import { printDocument, refuse } from "../../terminal/context.ts";
+import { color, config, configArgument, exitCodes, json } from "../../terminal/verb-rows.ts";
+import { percent, testText, whatIfText } from "./text.ts";
+
+/** Imported on first use. */
+const own = {
+  whatIf: lazy(async () => (await import("./what-if.ts")).whatIf),
+  test: lazy(async () => (await import("./expectations.ts")).testConfig),
+};
+
+export type WhatIfActions = typeof own;
+
+interface WhatIfOptions {
+  readonly queries?: string;
+  readonly load?: string;
+  readonly down?: string;
+  readonly at?: string;
+  readonly maxMoved?: string;
+}
+
+type WhatIfCall = Call<WhatIfOptions, WhatIfActions>;
+type TestCall = Call<{ readonly file?: string }, WhatIfActions>;
+
+const verbs: readonly Verb<WhatIfActions>[] = [
   {
     name: "what-if",
     summary: "show what a new configuration would change for clients",
@@ -15,15 +48,21 @@ export const trialVerbs = [
       },
       {
         flags: "--load <n>",
+        check: must((text) => Number(text) > 0, "It must be a positive number."),
         doc: "Load of all clients together, in the unit of `capacity`. Shows how full the POPs get.",
       },
       { flags: "--down <subjects>", doc: "POPs, pools or endpoints that are down, with commas." },
       {
         flags: "--at <time>",
+        check: timeCheck,
         doc: "Compare both at that time, with the POPs, pools and endpoints that are `active` then; in UTC if no time zone is given.",
       },
       {
         flags: "--max-moved <percent>",
+        check: must(
+          (text) => /^\d+(\.\d+)?$/.test(text) && Number(text) <= 100,
+          "It must be a percentage, 0 to 100.",
+        ),
         doc: "End with exit code 1 if more clients than this would move.",
       },
       config,
@@ -42,6 +81,7 @@ export const trialVerbs = [
         doc: "refuse a change, such as a new geographic database, that moves more than 5 % of clients",
       },
     ],
+    run: (call: WhatIfCall) => withConfig(call, undefined, (before) => runWhatIf(call, before)),
   },
   {
     name: "test",
@@ -61,5 +101,35 @@ export const trialVerbs = [
     examples: [
       { line: "azimuth test azimuth.yaml", doc: "check all expectations in azimuth.tests.yaml" },
     ],
+    run: (call: TestCall) => withConfig(call, call.args[0], (config) => runTest(call, config)),
   },
-] as const satisfies readonly VerbRow[];
+];
+
+export const commands: Commands = { heading: "Configuration", verbs: withActions(own, verbs) };
+
+async function runWhatIf(call: WhatIfCall, before: string): Promise<number> {
+  const { actions, terminal, args, options } = call;
+  const report = await actions.whatIf({
+    before,
+    after: pathOf(call, args[0]!),
+    queries: options.queries === undefined ? null : pathOf(call, options.queries),
+    load: options.load === undefined ? null : Number(options.load),
+    down: options.down?.split(",").filter((one) => one !== "") ?? [],
+    atMs: options.at === undefined ? null : parseMoment(options.at),
+  });
+  if ("error" in report) return refuse(call, report);
+  printDocument(call, report, whatIfText);
+  const most = Math.max(0, ...report.cases.map(({ moved }) => moved));
+  const limit = Number(options.maxMoved ?? Number.POSITIVE_INFINITY);
+  if (most * 100 <= limit) return exitCodes.GOOD;
+  terminal.err(`azimuth: ${percent(most)} of the clients would move; the limit is ${limit} %\n`);
+  return exitCodes.NEGATIVE;
+}
+
+async function runTest(call: TestCall, config: string): Promise<number> {
+  const file = call.options.file ?? config.replace(/(\.ya?ml)?$/, ".tests.yaml");
+  const report = await call.actions.test(config, pathOf(call, file));
+  if ("error" in report) return refuse(call, report);
+  printDocument(call, report, testText);
+  return report.results.some(({ why }) => why !== null) ? exitCodes.NEGATIVE : exitCodes.GOOD;
+}

@@ -25,10 +25,21 @@ import { check } from "../../resource/issues.ts";
 import { parseMoment } from "../../resource/moment.ts";
 import { suggestionText } from "../../resource/suggest.ts";
 import type { SteeredName } from "../../resource/types.ts";
-import type { Refusal, TestReport, TestResult } from "../../terminal/actions.ts";
+import type { Refusal } from "../../terminal/actions.ts";
 import { fullness, loadsOf } from "./fullness.ts";
 import { type SampleClient, sampleClients } from "./samples.ts";
 import { type Trial, tryConfig } from "./trial.ts";
+
+/** One expectation; `why` is null if it holds. */
+export interface TestResult {
+  readonly what: string;
+  readonly why: string | null;
+}
+
+export interface TestReport {
+  readonly file: string;
+  readonly results: readonly TestResult[];
+}
 
 const words = z.union([z.string().transform((one) => [one]), z.array(z.string())]);
 

@@ -12,22 +12,33 @@
  * Names with the same policies before and after are one case, because their results would be equal.
  */
 
+import type { WhatIfCase, WhatIfMove, WhatIfReport } from "../../control/databases.ts";
 import { SITE_REGION } from "../../geo/location.ts";
 import type { SteeredName } from "../../resource/types.ts";
 import type { MapNetworks } from "../../table/map-networks.ts";
-import type {
-  Refusal,
-  WhatIfCase,
-  WhatIfMove,
-  WhatIfReport,
-  WhatIfRequest,
-} from "../../terminal/actions.ts";
+import type { Refusal } from "../../terminal/actions.ts";
 import { asksSite } from "./expectations.ts";
 import { fullness, loadsOf } from "./fullness.ts";
 import { readQueryList } from "./query-list.ts";
 import { type SampleClient, sampleClients } from "./samples.ts";
 import { type Refused, type Trial, tryConfig } from "./trial.ts";
 import { answersOf, changedPart, moveTexts, placesOf, plainAnswer } from "./trial-answers.ts";
+
+/** Two configurations that are to be compared. */
+export interface WhatIfRequest {
+  readonly before: string;
+  readonly after: string;
+  /** A list of clients; null: networks of the maps stand for them. */
+  readonly queries: string | null;
+  /** Of all clients together, in the unit of the capacities; null: not looked at. */
+  readonly load: number | null;
+  /** POPs, pools and endpoints that are down in both. */
+  readonly down: readonly string[];
+  /** UNIX time in milliseconds at which both are looked at; null: now. */
+  readonly atMs: number | null;
+  /** Files that stand for databases of `after`, by the path that its maps name. */
+  readonly databases?: ReadonlyMap<string, string>;
+}
 
 /** Clients that ask in each case: shares are then right to about half a percent. */
 const SAMPLES = 20_000;

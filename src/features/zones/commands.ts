@@ -5,26 +5,46 @@
  * They are separate commands and not values of an argument, because they differ: check and diff
  * read a file, check needs no server, and each has its own exit codes.
  */
-import { zoneActions } from "../../control/documents.ts";
+
+import type { ZoneAction } from "../../control/documents.ts";
+import { nameCheck } from "../../terminal/checks.ts";
+import {
+  type Call,
+  type Commands,
+  pathOf,
+  type Verb,
+  withActions,
+  withServer,
+} from "../../terminal/command.ts";
 import {
   type ArgumentRow,
   color,
+  type GroupRow,
   json,
   type OptionRow,
   ofServer,
-  type VerbRow,
 } from "../../terminal/verb-rows.ts";
+import type { MasterFile } from "./offline.ts";
+import {
+  ownActions,
+  runZoneAction,
+  runZoneCheck,
+  runZoneDiff,
+  runZoneDump,
+  runZones,
+  type ZoneActions,
+} from "./run.ts";
 
-/** What the words after `zone` have in common. */
-export const zoneGroup = {
+const group: GroupRow = {
   name: "zone",
   summary: "check, compare, show or update one zone",
   doc: "`check` and `diff` read a master file like the server does. The other commands show a zone of the running server or start an action on it.",
-} as const;
+};
 
 const apex: ArgumentRow = {
   name: "apex",
   required: true,
+  check: nameCheck,
   doc: "Name of the zone; the final dot may be left out.",
 };
 
@@ -41,12 +61,8 @@ const steering: OptionRow = {
   doc: "Also check for conflicts with the names that this configuration steers in the zone.",
 };
 
-const cannot = "there is no such zone, or the action failed";
-
-type Said = Pick<VerbRow, "summary" | "doc" | "examples">;
-
-/** What the server is told to do with a zone. */
-const told: Readonly<Record<(typeof zoneActions)[number], Said>> = {
+/** The help of each action that the server can start on a zone. */
+const actionTexts: Readonly<Record<ZoneAction, Pick<Verb, "summary" | "doc" | "examples">>> = {
   reload: {
     summary: "read the file of a zone again",
     doc: "Waits until the new version is in force or has been refused. Only needed if `node.watch` is false.",
@@ -81,17 +97,17 @@ const told: Readonly<Record<(typeof zoneActions)[number], Said>> = {
   },
 };
 
-const actionRow = <Name extends keyof typeof told>(name: Name) =>
-  ({
-    name: `zone ${name}`,
-    ...told[name],
-    arguments: [apex],
-    options: ofServer,
-    negative: cannot,
-  }) as const;
+const actionRow = (action: ZoneAction): Verb => ({
+  name: `zone ${action}`,
+  ...actionTexts[action],
+  arguments: [apex],
+  options: ofServer,
+  negative: "there is no such zone, or the action failed",
+  run: (call) => withServer(call, (server) => runZoneAction(server, action, call.args[0]!)),
+});
 
-/** The same as `zone status`, in the word that says so for all zones. */
-export const zonesRow = {
+/** Like `zone status`, but a zone that is not in service does not change the exit code. */
+const zones: Verb = {
   name: "zones",
   summary: "show the zones of the running server",
   doc: "Prints serial, state, source, and the errors and warnings of the last load. With a name, it prints all details of that zone.",
@@ -101,9 +117,11 @@ export const zonesRow = {
   options: ofServer,
   negative: "there is no such zone",
   examples: [{ line: "azimuth zones example.org", doc: "one zone" }],
-} as const satisfies VerbRow;
+  run: (call) => withServer(call, (server) => runZones(server, call.args[0])),
+};
 
-export const zoneVerbs = [
+const verbs: readonly Verb<ZoneActions>[] = [
+  zones,
   {
     name: "zone check",
     summary: "check a master file for errors",
@@ -122,6 +140,11 @@ export const zoneVerbs = [
         doc: "print errors and warnings as JSON",
       },
     ],
+    run: (call: Call<{ readonly strict?: true }, ZoneActions>) => {
+      const { config: named, strict = false } = call.options;
+      const config = named === undefined ? null : pathOf(call, named);
+      return runZoneCheck(call, { ...masterFileOf(call), config, strict });
+    },
   },
   {
     name: "zone diff",
@@ -134,14 +157,16 @@ export const zoneVerbs = [
     examples: [
       { line: "azimuth zone diff example.org new.zone", doc: "what a reload would change" },
     ],
+    run: (call) => withServer(call, (server) => runZoneDiff(server, masterFileOf(call))),
   },
   {
-    ...zonesRow,
+    ...zones,
     name: "zone status",
     summary: "show one zone of the running server, or all",
     arguments: [{ ...apex, required: false }],
     negative: "there is no such zone, or the content of its file is not in service",
     examples: [{ line: "azimuth zone status example.org", doc: "all details of one zone" }],
+    run: (call) => withServer(call, (server) => runZones(server, call.args[0], true)),
   },
   {
     name: "zone dump",
@@ -151,10 +176,23 @@ export const zoneVerbs = [
     options: ofServer,
     negative: "there is no such zone",
     examples: [{ line: "azimuth zone dump example.org", doc: "print the served records" }],
+    run: (call) => withServer(call, (server) => runZoneDump(server, call.args[0]!)),
   },
   actionRow("reload"),
   actionRow("refresh"),
   actionRow("retransfer"),
   actionRow("notify"),
   actionRow("flush"),
-] as const satisfies readonly VerbRow[];
+];
+
+export const commands: Commands = {
+  heading: "Zones",
+  groups: [group],
+  verbs: withActions(ownActions, verbs),
+};
+
+/** The arguments `<apex> <file>`; `-` is standard input. */
+function masterFileOf(call: Call): MasterFile {
+  const [apex, file] = call.args as [string, string];
+  return { apex, file: pathOf(call, file), ...(file === "-" ? { isInput: true } : {}) };
+}

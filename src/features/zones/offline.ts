@@ -6,22 +6,64 @@
  * those that appear only when the table is built. For the difference, the served zone is read from
  * the text of a dump like any other master file, so equal records are equal bytes.
  */
+
 import { createReadStream, createWriteStream, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
+import type { Fault } from "../../base/faults.ts";
 import { compileZone, readZone } from "../../compile/zone.ts";
 import { loadConfig } from "../../config/load.ts";
+import type { ZoneStatus } from "../../control/documents.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import type { SteeredName } from "../../resource/types.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
-import type { Actions, Refusal, ZoneDiffReport, ZoneReport } from "../../terminal/actions.ts";
+import type { Refusal } from "../../terminal/actions.ts";
 import { diffZones } from "../../zone/diff.ts";
 import { diffLines } from "../../zone/master.ts";
 import { scanZone } from "../../zone/scan.ts";
 
-type CheckRequest = Parameters<Actions["checkZone"]>[0];
-type DiffRequest = Parameters<Actions["diffZone"]>[0];
+/** What was found in a master file. */
+export interface ZoneReport {
+  readonly faults: readonly Fault[];
+  /** Null if a server would refuse it. */
+  readonly zone: null | {
+    /** Text form, absolute. */
+    readonly apex: string;
+    readonly serial: number;
+    readonly records: number;
+    /** Empty non-terminals included. */
+    readonly owners: number;
+    readonly signed: boolean;
+  };
+}
+
+/** What a master file would change. */
+export interface ZoneDiffReport {
+  readonly faults: readonly Fault[];
+  /** Null if the faults forbid the file; in canonical order, what goes before what comes. */
+  readonly lines: null | readonly { readonly sign: "-" | "+"; readonly text: string }[];
+}
+
+/** A zone, and a file that may be its text; the path is absolute. */
+export interface MasterFile {
+  readonly apex: string;
+  readonly file: string;
+  /** The text comes from standard input, as if it stood in `file`. */
+  readonly isInput?: boolean;
+}
+
+export interface CheckRequest extends MasterFile {
+  /** A configuration, for the names that it steers in the zone. */
+  readonly config: string | null;
+  readonly strict: boolean;
+}
+
+export interface DiffRequest extends MasterFile {
+  /** The zone in force, as a master file. */
+  readonly served: string;
+  readonly steered: ZoneStatus["steered"];
+}
 
 /** A server without `limits.tableMiB` has as much. */
 const TABLE_OCTETS = 1024 * 2 ** 20;

@@ -1,47 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The commands of `azimuth zone` that need more than one request: check a master file, and compare
- * it with the served zone. Also those that make the server do something with a zone.
+ * The handlers of `azimuth zones` and `azimuth zone`.
  *
  * Each resolves with the exit code. `diff` ends as diff(1) does: 0 for no difference, 1 for some, 2
  * for an error. If no server answers, the code is 3, as for all commands.
  */
 import { hasError } from "../../base/faults.ts";
 import type { ZoneAction, ZoneStatus } from "../../control/documents.ts";
-import type { ZoneDiffReport } from "../../terminal/actions.ts";
-import { jsonText, tellFaults, type VerbContext } from "../../terminal/context.ts";
+import { jsonText, refuse, tellFaults, type VerbContext } from "../../terminal/context.ts";
 import { faultsDocument, reportFaults } from "../../terminal/report.ts";
-import {
-  ask,
-  fetchDocument,
-  type ServerContext,
-  tellForeign,
-  zonePath,
-} from "../../terminal/request.ts";
+import { ask, fetchDocument, type ServerContext, tellForeign } from "../../terminal/request.ts";
 import { paint, printable } from "../../terminal/table.ts";
 import { isColoured } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
-import { steeredText } from "./text.ts";
+import type { CheckRequest, DiffRequest, MasterFile, ZoneDiffReport } from "./offline.ts";
+import { steeredText, zonesText, zoneText } from "./text.ts";
 
-/** A zone, and a file that may be its text; the path is absolute. */
-export interface MasterFile {
-  readonly apex: string;
-  readonly file: string;
-  /** The text comes from standard input, as if it stood in `file`. */
-  readonly isInput?: boolean;
-}
+/** Imported on first use. */
+export const ownActions = {
+  checkZone: async (request: CheckRequest) => {
+    const { checkZoneFile, withText } = await import("./offline.ts");
+    return withText(request, (text) => checkZoneFile(request, text));
+  },
+  diffZone: async (request: DiffRequest) => {
+    const { diffZoneFile, withText } = await import("./offline.ts");
+    return withText(request, (text) => diffZoneFile(request, text));
+  },
+};
+
+export type ZoneActions = typeof ownActions;
 
 export async function runZoneCheck(
-  context: VerbContext,
-  wish: MasterFile & { readonly config: string | null; readonly strict: boolean },
+  context: VerbContext<ZoneActions>,
+  wish: CheckRequest,
 ): Promise<number> {
   const { terminal } = context;
   const report = await context.actions.checkZone(wish);
-  if ("error" in report) {
-    tellFaults(context, report.faults ?? []);
-    terminal.err(`azimuth: ${printable(report.error)}\n`);
-    return exitCodes.NEGATIVE;
-  }
+  if ("error" in report) return refuse(context, report);
   const { faults, zone } = report;
   const code = zone === null || hasError(faults) ? exitCodes.NEGATIVE : exitCodes.GOOD;
   if (context.json) {
@@ -61,7 +56,10 @@ export async function runZoneCheck(
 }
 
 /** `azimuth zone diff`: what the file would remove from what is served, and add to it. */
-export async function runZoneDiff(context: ServerContext, wish: MasterFile): Promise<number> {
+export async function runZoneDiff(
+  context: ServerContext<ZoneActions>,
+  wish: MasterFile,
+): Promise<number> {
   const { terminal, actions } = context;
   const said = await fetchDocument(context, zonePath(wish.apex));
   if ("code" in said) return troubleOf(said.code);
@@ -132,4 +130,40 @@ export function runZoneAction(
     print: () => `${SAID[action]}\n`,
     code: ({ ok }) => (ok ? exitCodes.GOOD : exitCodes.NEGATIVE),
   });
+}
+
+/** States of a zone that does not serve what its file says. */
+const UNSOUND: readonly ZoneStatus["state"][] = ["stale", "failed", "expired"];
+
+/** All zones, or all about the one that is named; `strict`: an unsound one is a negative answer. */
+export function runZones(
+  context: ServerContext,
+  zone: string | undefined,
+  strict = false,
+): Promise<number> {
+  const codeOf = (list: readonly ZoneStatus[]): number =>
+    strict && list.some(({ state }) => UNSOUND.includes(state))
+      ? exitCodes.NEGATIVE
+      : exitCodes.GOOD;
+  if (zone === undefined) {
+    return ask(context, {
+      path: "/api/v1/zones",
+      read: ({ zones }) => zones,
+      print: zonesText,
+      code: codeOf,
+    });
+  }
+  return ask(context, {
+    path: zonePath(zone),
+    read:
+      ({ zones }) =>
+      (value) =>
+        zones([value])?.[0] ?? null,
+    print: (document, colour) => zoneText(document, Date.now(), colour),
+    code: (document) => codeOf([document]),
+  });
+}
+
+function zonePath(zone: string): string {
+  return `/api/v1/zones/${encodeURIComponent(zone)}`;
 }

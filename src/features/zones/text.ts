@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The complete state of one zone on a running server, as text for people. */
+/** The zones of a running server, all in a table or one in detail, as text for people. */
 import type { ZoneStatus } from "../../control/documents.ts";
-import { faultLines, state } from "../../terminal/status-text.ts";
-import { type Cell, cell, listText } from "../../terminal/table.ts";
+import { faultLines, state } from "../../terminal/state-text.ts";
+import { type Cell, cell, listText, tableText } from "../../terminal/table.ts";
 
 /** `now`: UNIX time in milliseconds, for ages. */
 export function zoneText(zone: ZoneStatus, now: number, colour: boolean): string {
@@ -69,4 +69,58 @@ function moment(time: string | null, now: number): string {
   const [unit, word] = UNITS.find(([secs]) => size >= secs) ?? UNITS.at(-1)!;
   const age = `${Math.floor(size / unit)} ${word}`;
   return `${time}, ${secs > 0 ? `in ${age}` : `${age} ago`}`;
+}
+
+export function zonesText(zones: readonly ZoneStatus[], colour: boolean): string {
+  if (zones.length === 0) return "There are no zones.\n";
+  const hasMembers = zones.some(({ member }) => member !== null);
+  const table = tableText(
+    [
+      { heading: "ZONE" },
+      { heading: "STATE" },
+      { heading: "SERIAL", right: true },
+      { heading: "OWNERS", right: true },
+      { heading: "SOURCE" },
+      { heading: "LOADED" },
+      ...(hasMembers ? [{ heading: "CATALOG" }, { heading: "GROUP" }] : []),
+      { heading: "FILE" },
+    ],
+    zones.map((zone) => [
+      cell(zone.zone, "bold"),
+      state(zone.state),
+      cell(zone.serial),
+      cell(zone.owners),
+      cell(zone.source),
+      cell(zone.loadedAt ?? "-"),
+      ...(hasMembers ? [cell(zone.member?.catalog ?? "-"), cell(zone.member?.group ?? "-")] : []),
+      cell(zone.file),
+    ]),
+    colour,
+  );
+  const faults = zones.map(
+    (zone) =>
+      faultLines(`faults of ${zone.zone}`, firstFaults(zone), colour) +
+      faultLines(`catalog ${zone.zone}`, catalogLines(zone.catalog), colour),
+  );
+  return table + faults.join("");
+}
+
+/** Findings of one zone in the list of all, errors first. A thousand of one would hide the others. */
+const ZONE_FAULTS_SHOWN = 5;
+
+function firstFaults({ zone, faults }: ZoneStatus): readonly string[] {
+  const more = faults.length - ZONE_FAULTS_SHOWN;
+  if (more <= 1) return faults;
+  return [...faults.slice(0, ZONE_FAULTS_SHOWN), `${more} more: azimuth zone status ${zone}`];
+}
+
+/** What of a catalog an operator should look after. */
+function catalogLines(catalog: ZoneStatus["catalog"]): readonly string[] {
+  if (catalog === null) return [];
+  const { broken, clashes, withoutPrimaries } = catalog;
+  return [
+    ...(broken === null ? [] : [`it cannot be used, and its members stay as they were: ${broken}`]),
+    ...clashes.map(({ zone, owner }) => `${zone} already belongs to ${owner}`),
+    ...(withoutPrimaries === 0 ? [] : [`members without primaries: ${withoutPrimaries}`]),
+  ];
 }

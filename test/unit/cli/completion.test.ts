@@ -4,13 +4,15 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { completionScript, type Shell } from "../../../src/cli/completion.ts";
+import { verbGroups, verbs } from "../../../src/cli/verbs.ts";
 
+const table = { verbs, groups: verbGroups };
 const missing = (shell: Shell) =>
   spawnSync(shell, ["--version"]).status === 0 ? false : `${shell} is not installed`;
 
 /** Runs the script and then `code`; gives the words that it prints. */
 function complete(shell: Shell, code: string): readonly string[] {
-  const script = `${completionScript(shell)}\n${code}\n`;
+  const script = `${completionScript(shell, table)}\n${code}\n`;
   const run = spawnSync(shell, ["-c", script], {
     encoding: "utf8",
     stdio: ["ignore", "pipe", "pipe"],
@@ -60,7 +62,7 @@ _describe() { local each; for each in \${(P)2}; do
   [[ "$each" == "$PREFIX"* ]] && print -r -- "\${each%%:*}"; done; return 0 }
 words=(${typed.map((word) => `'${word}'`).join(" ")}); CURRENT=${typed.length}; PREFIX='${current}'
 _azimuth`;
-    const script = `compdef() { : }\n${completionScript("zsh")}${code}\n`;
+    const script = `compdef() { : }\n${completionScript("zsh", table)}${code}\n`;
     const run = spawnSync("zsh", ["-f"], { input: script, encoding: "utf8" });
     assert.equal(run.stderr, "", line);
     assertOffers(run.stdout.split("\n"), wanted, line);

@@ -8,7 +8,11 @@ import type {
   RolloutDocument,
 } from "../../../src/revision/documents.ts";
 import type { Revision } from "../../../src/revision/revision.ts";
-import type { Actions } from "../../../src/terminal/actions.ts";
+import type { AllActions } from "./fake.ts";
+
+/** The fake has no API, so a change of the configuration begins with this note. */
+export const NO_HEALTH =
+  "azimuth: the health of endpoints is not known, so the preview takes them as healthy\n";
 
 const octets = (text: string): Uint8Array => new TextEncoder().encode(text);
 const member = (name: string, revision: number) => ({
@@ -84,7 +88,7 @@ export function clusterOf(texts: string[], next = "") {
       }
     }
   };
-  const actions: Partial<Actions> = {
+  const actions: Partial<AllActions> = {
     askFleet: async (_, question): Promise<ClusterReply> => {
       asked.push(question);
       return { kind: "answer", value: answer(question) };

@@ -3,13 +3,35 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { TestContext } from "node:test";
 import { startApi } from "../../../src/api/server.ts";
+import type { ConfigActions } from "../../../src/cli/config-commands.ts";
+import type { ExplainActions } from "../../../src/cli/explain-commands.ts";
+import type { ProcessActions } from "../../../src/cli/process-commands.ts";
 import { runProgram } from "../../../src/cli/program.ts";
+import type { AnycastActions } from "../../../src/features/anycast/commands.ts";
+import type { ClusterActions } from "../../../src/features/cluster/run-context.ts";
+import type { DatabaseActions } from "../../../src/features/databases/run.ts";
+import type { ImportActions } from "../../../src/features/import/commands.ts";
+import type { WhatIfActions } from "../../../src/features/what-if/commands.ts";
+import type { ZoneActions } from "../../../src/features/zones/run.ts";
 import { readers } from "../../../src/http/schemas.ts";
 import type { ControlView } from "../../../src/http/view.ts";
 import type { Actions } from "../../../src/terminal/actions.ts";
 import type { Terminal } from "../../../src/terminal/terminal.ts";
 import { logOf, story } from "../api/sample.ts";
+
+/** The functions of the program and of all features that a test can replace. */
+export type AllActions = Actions &
+  ProcessActions &
+  ConfigActions &
+  ExplainActions &
+  AnycastActions &
+  ClusterActions &
+  DatabaseActions &
+  ImportActions &
+  WhatIfActions &
+  ZoneActions;
 
 export interface Ran {
   readonly code: number;
@@ -56,7 +78,7 @@ export function fakeTerminal(changes: Partial<Terminal> = {}): FakeTerminal {
   };
 }
 
-export function fakeActions(changes: Partial<Actions> = {}): Actions {
+export function fakeActions(changes: Partial<AllActions> = {}): AllActions {
   return {
     version: "0.1.0",
     program: { script: "/opt/azimuth/bin/azimuth.mjs", node: "/usr/bin/node" },
@@ -90,6 +112,7 @@ export function fakeActions(changes: Partial<Actions> = {}): Actions {
     }),
     askFleet: async () => ({ kind: "unreachable", detail: "no cluster" }),
     sharedFiles: async () => ({ files: [] }),
+    lostAddresses: async () => [],
     controlSocket: async () => null,
     hasEnded: async () => true,
     ...changes,
@@ -99,7 +122,7 @@ export function fakeActions(changes: Partial<Actions> = {}): Actions {
 /** Runs a command line of words without spaces in them. */
 export async function run(
   line: string,
-  actions: Partial<Actions> = {},
+  actions: Partial<AllActions> = {},
   terminal: Partial<Terminal> = {},
 ): Promise<Ran> {
   const fake = fakeTerminal(terminal);
@@ -125,4 +148,12 @@ export async function serveView(
     rmSync(folder, { recursive: true });
   };
   return { socketPath, close };
+}
+
+/** Serves `view` until the test ends; the result runs a command line against that server. */
+export async function runnerFor(t: TestContext, view: ControlView): Promise<typeof run> {
+  const server = await serveView(view);
+  t.after(() => server.close());
+  const controlSocket = async () => server.socketPath;
+  return (line, actions, terminal) => run(line, { controlSocket, ...actions }, terminal);
 }

@@ -6,12 +6,11 @@ import { Breach } from "../../../src/base/assert.ts";
 import { createProgram } from "../../../src/cli/program.ts";
 import { verbs } from "../../../src/cli/verbs.ts";
 import type { ExplainQuery } from "../../../src/control/documents.ts";
-import type { Actions } from "../../../src/terminal/actions.ts";
 import { story } from "../api/sample.ts";
-import { fakeActions, fakeTerminal, run } from "./fake.ts";
+import { type AllActions, fakeActions, fakeTerminal, run } from "./fake.ts";
 
 /** Actions that note what they are called with. */
-function noting(): { readonly calls: unknown[][]; readonly actions: Partial<Actions> } {
+function noting(): { readonly calls: unknown[][]; readonly actions: Partial<AllActions> } {
   const calls: unknown[][] = [];
   const fake = fakeActions();
   return {

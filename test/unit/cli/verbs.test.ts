@@ -1,15 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  exitRows,
-  helpHeadings,
-  programExamples,
-  verbGroups,
-  verbs,
-} from "../../../src/cli/verbs.ts";
-import type { VerbRow } from "../../../src/terminal/verb-rows.ts";
-import { exitCodes } from "../../../src/terminal/verb-rows.ts";
+import { exitRows, programExamples, verbGroups, verbs } from "../../../src/cli/verbs.ts";
+import { exitCodes, type VerbRow } from "../../../src/terminal/verb-rows.ts";
 import { run } from "./fake.ts";
 
 const rows: readonly VerbRow[] = verbs;
@@ -37,12 +30,6 @@ test("every verb of two words has its group or verb, and every group verbs", () 
   }
 });
 
-test("every command is below one heading of the help", () => {
-  const listed = helpHeadings.flatMap(([, names]) => names);
-  const commands = new Set(rows.map(({ name }) => name.split(" ")[0]!));
-  assert.deepEqual([...listed].sort(), [...commands].sort());
-});
-
 test("every exit code is documented once", () => {
   assert.deepEqual(
     exitRows.map(([code]) => code),
@@ -66,5 +53,13 @@ test("every example is understood", async () => {
     const { code, err } = await run(line.replace(/^azimuth /, ""));
     // There is no server here, and everything else about the line is good.
     assert.ok(code === 0 || code === 3, `${line}: ${code} ${err}`);
+  }
+});
+
+test("the help lists each command below the heading of its feature", async () => {
+  const sections = (await run("--help")).out.split("\n\n");
+  for (const { name, heading } of verbs) {
+    const section = sections.find((one) => one.startsWith(`${heading}:\n`)) ?? "";
+    assert.match(section, new RegExp(`^ {2}${name.split(" ")[0]} `, "m"), name);
   }
 });

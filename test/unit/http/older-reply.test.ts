@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { statusText } from "../../../src/cli/status-text.ts";
 import { readers } from "../../../src/http/schemas.ts";
-import { statusText } from "../../../src/terminal/status-text.ts";
 
 for (const release of ["e44e299", "9f1ebea6"]) {
   test(`status and endpoints of a running ${release} can be shown`, () => {

@@ -2,17 +2,20 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
+import { runProgram } from "../../../src/cli/program.ts";
 import { createActions, start } from "../../../src/server/actions.ts";
 import { version } from "../../../src/system/version.ts";
 import { CONFIG, createFolder } from "../../support/control.ts";
+import { fakeTerminal } from "../cli/fake.ts";
 
 test("verbs that need no server do their work", async (t) => {
   const { folder, write } = createFolder(t);
   const config = write("azimuth.yaml", `${CONFIG}node: { state: ./here }\n`);
   const actions = createActions(null);
   assert.equal(actions.version, version);
-  assert.deepEqual((await actions.check(config)).faults, []);
-  assert.ok((await actions.compile(config, join(folder, "out"))).written);
+  for (const words of [["check"], ["compile", "-o", join(folder, "out")]]) {
+    assert.equal(await runProgram(actions, [...words, config], fakeTerminal()), 0);
+  }
   assert.equal(await actions.controlSocket(config), join(folder, "here/control.sock"));
   const socket = await actions.controlSocket(write("bad.yaml", "zones: [\n"));
   assert.equal(

@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Actions } from "../../../../src/terminal/actions.ts";
-import { run } from "../../cli/fake.ts";
+import { type AllActions, run } from "../../cli/fake.ts";
 import { clusterOf } from "../../cli/fake-cluster.ts";
 
 /** The exit code, whether the cluster was asked to change, and stderr. */
-async function apply(
-  flags: string,
-  found: Awaited<ReturnType<Required<Actions>["lostAddresses"]>>,
-) {
+async function apply(flags: string, found: Awaited<ReturnType<AllActions["lostAddresses"]>>) {
   const cluster = clusterOf(["a"], "b");
   const actions = { ...cluster.actions, lostAddresses: async () => found };
   const { code, err } = await run(`apply --socket s --yes ${flags}`, actions);

@@ -7,10 +7,9 @@ import { startApi } from "../../../../src/api/server.ts";
 import { makeSelfSigned } from "../../../../src/net/self-signed.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../../src/revision/documents.ts";
 import { NO_REPORT } from "../../../../src/revision/served.ts";
-import type { Actions } from "../../../../src/terminal/actions.ts";
 import { logOf, view } from "../../api/sample.ts";
-import { run } from "../../cli/fake.ts";
-import { clusterOf } from "../../cli/fake-cluster.ts";
+import { type AllActions, run } from "../../cli/fake.ts";
+import { clusterOf, NO_HEALTH } from "../../cli/fake-cluster.ts";
 
 test("apply shows the change, asks, and says where it is in force", async () => {
   const cluster = clusterOf(["a\nb\n"], "a\nc\n");
@@ -36,7 +35,7 @@ test("a script that cannot be asked has to say yes, and --dry-run changes nothin
   const { code, err } = await run("apply --socket s", cluster.actions);
   assert.deepEqual(
     [code, err],
-    [1, "azimuth: there is no terminal to ask for confirmation; use --yes\n"],
+    [1, `${NO_HEALTH}azimuth: there is no terminal to ask for confirmation; use --yes\n`],
   );
   assert.equal((await run("apply --socket s --dry-run", cluster.actions)).code, 0);
   assert.equal(cluster.texts.length, 1);
@@ -111,7 +110,7 @@ test("the same verbs ask a server on another machine over its API", async (t) =>
   });
   t.after(() => api.close());
   const url = api.addresses[0]!;
-  const actionsWith = (token: string | null): Partial<Actions> => ({
+  const actionsWith = (token: string | null): Partial<AllActions> => ({
     sharedFiles: cluster.actions.sharedFiles!,
     openRemote: async () => ({ url, token, ca: null, pinned: [] }),
   });
@@ -164,7 +163,7 @@ test("apply waits for followers, and fails if one refuses a part, also when it i
     report: NO_REPORT,
   };
   let looks = 0;
-  const askFleet: Actions["askFleet"] = async (_, question) => {
+  const askFleet: AllActions["askFleet"] = async (_, question) => {
     const value = cluster.answer(question);
     if (question.kind !== "fleet") return { kind: "answer", value };
     looks += 1;
@@ -181,7 +180,7 @@ test("apply waits for followers, and fails if one refuses a part, also when it i
     const { code, out, err } = await run("apply --yes --socket s", actions);
     assert.equal(code, 1);
     assert.match(out, /It is in force on 0 of 1 connected servers that follow/);
-    assert.match(err, /^azimuth: edge1: no secret\nazimuth: edge2: cannot be reached/);
+    assert.match(err, /^azimuth: edge1: no secret\nazimuth: edge2: cannot be reached/m);
   }
   assert.equal((await run("fleet --socket s", actions)).code, 1);
 });

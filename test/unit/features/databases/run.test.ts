@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { test } from "node:test";
 import { startApi } from "../../../../src/api/server.ts";
-import type { DatabaseReply } from "../../../../src/control/databases.ts";
-import type { DatabaseRequest, DatabaseStatus } from "../../../../src/terminal/actions.ts";
+import type { DatabaseReply, DatabaseStatus } from "../../../../src/control/databases.ts";
+import type { DatabaseRequest } from "../../../../src/features/databases/install.ts";
 import { logOf, view } from "../../api/sample.ts";
 import { run } from "../../cli/fake.ts";
 

@@ -4,13 +4,14 @@ import { test } from "node:test";
 import type { EndpointStatus } from "../../../../src/control/documents.ts";
 import {
   endpointsListText,
+  endpointsText,
   forcedLines,
   forcedResultText,
   leftText,
   summaryText,
   whyText,
 } from "../../../../src/features/drain/text.ts";
-import { drained } from "../../api/sample.ts";
+import { drained, view } from "../../api/sample.ts";
 
 const NOW = Date.UTC(2026, 10, 22, 10, 1);
 const lines = (...list: readonly string[]) => [...list, ""].join("\n");
@@ -231,4 +232,24 @@ test("who, why and until when; text from outside does not reach the terminal as 
   ]) {
     assert.ok(shown.includes("\\x1b[2J\\x0a") && shown.includes("a\\x07"), shown);
   }
+});
+
+test("endpoints, one line per address", () => {
+  assert.equal(
+    endpointsText(view().endpoints(), false),
+    lines(
+      "ENDPOINT  POP  STATUS   ADDRESS       PROBE  RTT MS  SINCE                     REASON",
+      "fra-1     fra  up       192.0.2.10    up       12.3  2026-11-22T10:00:01.000Z  200 OK",
+      "                        2001:db8::10  down        -  -                         timeout",
+      "iad-1     iad  unknown",
+    ),
+  );
+  assert.equal(endpointsText([], false), "There are no endpoints.\n");
+  const [first] = view().endpoints();
+  const [address] = first!.addresses;
+  const secure = { ...address!, certificateExpiresAt: "2027-01-31T12:00:00.000Z" };
+  assert.match(
+    endpointsText([{ ...first!, addresses: [secure, address!] }], false),
+    /SINCE +CERTIFICATE +REASON\n.* 2027-01-31 +200 OK\n.* - +200 OK\n/,
+  );
 });

@@ -2,14 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { zoneActions } from "../../../../src/control/documents.ts";
-import { zoneGroup, zonesRow, zoneVerbs } from "../../../../src/features/zones/commands.ts";
-import type { VerbRow } from "../../../../src/terminal/verb-rows.ts";
+import { commands } from "../../../../src/features/zones/commands.ts";
 import { run } from "../../cli/fake.ts";
 
-const rows: readonly VerbRow[] = zoneVerbs;
+const [zones, ...rows] = commands.verbs;
 
 test("every verb is of the group, and whatever can be asked of a zone has one", () => {
-  for (const { name } of rows) assert.equal(name.split(" ")[0], zoneGroup.name);
+  for (const { name } of rows) assert.equal(name.split(" ")[0], "zone");
   for (const action of zoneActions) {
     assert.equal(rows.filter(({ name }) => name === `zone ${action}`).length, 1, action);
   }
@@ -28,6 +27,6 @@ test("the help of the group has a line for each, that of a verb its exit codes",
 
 test("status takes what zones takes", () => {
   const status = rows.find(({ name }) => name === "zone status")!;
-  assert.equal(status.options, zonesRow.options);
-  assert.equal(status.arguments[0]!.required, zonesRow.arguments[0].required);
+  assert.equal(status.options, zones!.options);
+  assert.equal(status.arguments[0]!.required, zones!.arguments[0]!.required);
 });

@@ -3,9 +3,8 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { fault } from "../../../../src/base/faults.ts";
-import type { Actions } from "../../../../src/terminal/actions.ts";
 import { view, zone } from "../../api/sample.ts";
-import { run as runLine, serveView } from "../../cli/fake.ts";
+import { type AllActions, run as runLine, runnerFor, serveView } from "../../cli/fake.ts";
 
 const place = { file: "/etc/here/z", line: 3, column: 5 };
 const error = fault("ZONE_RDATA", place, "A: 1.2.3");
@@ -18,14 +17,14 @@ before(async () => {
 });
 after(() => server.close());
 
-const run = (line: string, actions: Partial<Actions> = {}) =>
+const run = (line: string, actions: Partial<AllActions> = {}) =>
   runLine(line, { controlSocket: async () => server.socketPath, ...actions });
 
 test("check: findings, then what was read; a warning alone is good", async () => {
   const good = await run("zone check example.org z");
   const read = "example.org serial 7, records 12, owners 5, not signed.\n";
   assert.deepEqual(good, { code: 0, out: `${read}No findings.\n`, err: "" });
-  const of = (faults: readonly (typeof error)[], refused: boolean): Partial<Actions> => ({
+  const of = (faults: readonly (typeof error)[], refused: boolean): Partial<AllActions> => ({
     checkZone: async ({ apex }) => ({
       faults,
       zone: refused ? null : { apex, serial: 7, records: 12, owners: 5, signed: true },
@@ -55,7 +54,7 @@ test("diff: lines, colours, JSON, and the exit codes of diff(1)", async () => {
     { sign: "-", text: "a. 1 IN A 192.0.2.1" },
     { sign: "+", text: "a. 1 IN A 192.0.2.2" },
   ] as const;
-  const differing: Partial<Actions> = {
+  const differing: Partial<AllActions> = {
     diffZone: async (wish) => {
       wishes.push(wish);
       return { faults: [warning], lines };
@@ -82,13 +81,13 @@ test("diff: lines, colours, JSON, and the exit codes of diff(1)", async () => {
   });
   assert.deepEqual([json.code, json.err], [1, ""]);
   assert.deepEqual(await run("zone diff example.org z"), { code: 0, out: "", err: told });
-  const broken: Partial<Actions> = { diffZone: async () => ({ faults: [error], lines: null }) };
+  const broken: Partial<AllActions> = { diffZone: async () => ({ faults: [error], lines: null }) };
   const refused = await run("zone diff example.org z", broken);
   assert.deepEqual([refused.code, refused.out], [2, ""]);
   assert.match(refused.err, /^z:3:5 error ZONE_RDATA /);
   assert.equal((await run("zone diff example.com z")).code, 2);
   const readers = async () =>
-    ({ zones: () => null }) as unknown as Awaited<ReturnType<Actions["readers"]>>;
+    ({ zones: () => null }) as unknown as Awaited<ReturnType<AllActions["readers"]>>;
   const foreign = await run("zone diff example.org z", { readers });
   assert.equal(foreign.code, 2);
   assert.match(foreign.err, /another version/);
@@ -110,4 +109,36 @@ test("dump and the orders to the server", async () => {
   assert.equal(silent.code, 1);
   assert.match(silent.err, /no servers in `notify`/);
   assert.equal((await run("zone reload example.com")).code, 1);
+});
+
+test("zone status is bad if a zone does not serve what its file says", async (t) => {
+  const v = view();
+  const run = await runnerFor(t, v);
+  const { zones } = v;
+  v.zones = () => [{ ...zone, state: "stale" }];
+  assert.equal((await run("zone status")).code, 1);
+  assert.equal((await run("zone status example.org")).code, 1);
+  assert.equal((await run("zones")).code, 0);
+  v.zones = zones;
+  assert.equal((await run("zone status")).code, 0);
+});
+
+test("zones, all or one", async (t) => {
+  const run = await runnerFor(t, view());
+  assert.match((await run("zones")).out, /^example\.org\. /m);
+  assert.deepEqual(JSON.parse((await run("zones --json")).out), [zone]);
+  const single = await run("zones Example.org");
+  assert.deepEqual([single.code, single.err], [0, ""]);
+  assert.match(single.out, /^zone {5}example\.org\.\nstate {4}loaded\nserial {3}2026112203\n/);
+  assert.equal((await run("zone status")).out, (await run("zones")).out);
+  assert.match(
+    (await run("zone status example.org")).out,
+    /^loaded {3}2026-11-22T10.*, \d+ d ago$/m,
+  );
+  assert.deepEqual(JSON.parse((await run("zones example.org --json")).out), zone);
+  const none = await run("zones example.com");
+  assert.deepEqual(none, { code: 1, out: "", err: "azimuth: There is no zone example.com.\n" });
+  // A name is one part of the path, whatever is in it.
+  const odd = await run("zones example.org?x");
+  assert.equal(odd.err, "azimuth: There is no zone example.org?x.\n");
 });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { steeredText, zoneText } from "../../../../src/features/zones/text.ts";
+import { steeredText, zonesText, zoneText } from "../../../../src/features/zones/text.ts";
 import { zone } from "../../api/sample.ts";
 
 const NOW = Date.parse("2026-11-22T13:30:00.000Z");
@@ -56,4 +56,69 @@ test("of many steered names some are shown, and the rest is counted", () => {
     policy: "p",
   }));
   assert.match(steeredText(many), /^n0\. A \(p\), .*, n7\. A \(p\), and 3 more$/);
+});
+
+const lines = (...list: readonly string[]) => [...list, ""].join("\n");
+
+test("zones, with the faults of each below the table", () => {
+  const stale = {
+    ...zone,
+    zone: "b.",
+    state: "stale" as const,
+    loadedAt: null,
+    faults: ["b:1:1 x"],
+  };
+  assert.equal(
+    zonesText([zone, stale], false),
+    lines(
+      "ZONE          STATE       SERIAL  OWNERS  SOURCE  LOADED                    FILE",
+      "example.org.  loaded  2026112203      12  file    2026-11-22T10:00:00.000Z  /etc/azimuth/zones/example.org",
+      "b.            stale   2026112203      12  file    -                         /etc/azimuth/zones/example.org",
+      "",
+      "faults of b.",
+      "  b:1:1 x",
+    ),
+  );
+  assert.equal(zonesText([], false), "There are no zones.\n");
+});
+
+test("a zone with many findings does not hide those of others", () => {
+  const faults = Array.from({ length: 1000 }, (_, i) => `a:${i + 1}:1 x`);
+  const many = { ...zone, zone: "a.", faults };
+  const text = zonesText([many, { ...zone, zone: "b.", faults: ["b:1:1 x"] }], false);
+  assert.match(text, /\n {2}a:5:1 x\n {2}995 more: azimuth zone status a\.\n\nfaults of b\./);
+  const few = { ...many, faults: faults.slice(0, 6) };
+  assert.match(
+    zonesText([few], false),
+    /a:6:1 x\n$/,
+    "one more takes no more room than its number",
+  );
+});
+
+test("members with their catalog, and what is wrong with a catalog", () => {
+  const catalog = {
+    ...{ members: 3, withoutPrimaries: 1, broken: "the TXT record `version` is missing" },
+    clashes: [{ zone: "own.", owner: "the configuration" }],
+  };
+  const member = { catalog: "c.", groups: ["g", "h"], group: "g" };
+  const brief = { ...zone, serial: 1, loadedAt: null, file: "/f" };
+  assert.equal(
+    zonesText(
+      [
+        { ...brief, zone: "c.", catalog },
+        { ...brief, zone: "m.", member },
+      ],
+      false,
+    ),
+    lines(
+      "ZONE  STATE   SERIAL  OWNERS  SOURCE  LOADED  CATALOG  GROUP  FILE",
+      "c.    loaded       1      12  file    -       -        -      /f",
+      "m.    loaded       1      12  file    -       c.       g      /f",
+      "",
+      "catalog c.",
+      "  it cannot be used, and its members stay as they were: the TXT record `version` is missing",
+      "  own. already belongs to the configuration",
+      "  members without primaries: 1",
+    ),
+  );
 });

@@ -1,51 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The commands `what-if` and `test`: they try a configuration and print the result. */
-import type {
-  Refusal,
-  TestReport,
-  WhatIfCase,
-  WhatIfReport,
-  WhatIfRequest,
-} from "../../terminal/actions.ts";
-import { jsonText, tellFaults, type VerbContext } from "../../terminal/context.ts";
+/** The reports of `what-if` and `test` as text for people. */
+
+import type { WhatIfCase, WhatIfReport } from "../../control/databases.ts";
 import { type Cell, cell, paint, printable, tableText } from "../../terminal/table.ts";
-import { isColoured } from "../../terminal/terminal.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import type { TestReport } from "./expectations.ts";
 
 /** Names that a heading lists; of more it gives the number. */
 const NAMES_MAX = 3;
 const REGIONS_MAX = 4;
-
-export async function runWhatIf(
-  context: VerbContext,
-  wish: WhatIfRequest,
-  movedMax: number | null,
-): Promise<number> {
-  const { actions, terminal } = context;
-  const report = await actions.whatIf(wish);
-  if ("error" in report) return refuse(context, report);
-  const colour = isColoured(terminal, "out", context.color);
-  terminal.out(context.json ? jsonText(report) : whatIfText(report, colour));
-  const most = Math.max(0, ...report.cases.map(({ moved }) => moved));
-  if (movedMax === null || most * 100 <= movedMax) return exitCodes.GOOD;
-  terminal.err(`azimuth: ${percent(most)} of the clients would move; the limit is ${movedMax} %\n`);
-  return exitCodes.NEGATIVE;
-}
-
-export async function runTest(context: VerbContext, config: string, file: string): Promise<number> {
-  const { actions, terminal } = context;
-  const report = await actions.test(config, file);
-  if ("error" in report) return refuse(context, report);
-  const colour = isColoured(terminal, "out", context.color);
-  terminal.out(context.json ? jsonText(report) : testText(report, colour));
-  return report.results.some(({ why }) => why !== null) ? exitCodes.NEGATIVE : exitCodes.GOOD;
-}
-
-function refuse(context: VerbContext, { error, faults }: Refusal): number {
-  tellFaults(context, faults ?? []);
-  context.terminal.err(`azimuth: ${printable(error)}\n`);
-  return exitCodes.NEGATIVE;
-}
 
 export function whatIfText(report: WhatIfReport, colour: boolean): string {
   const notes = [
@@ -120,7 +82,7 @@ function fullCell(filled: number | null): Cell {
   return cell(percent(filled), filled > 1 ? "bad" : filled > 0.85 ? "warn" : "plain");
 }
 
-function testText({ results }: TestReport, colour: boolean): string {
+export function testText({ results }: TestReport, colour: boolean): string {
   const lines = results.map(({ what, why }) =>
     why === null
       ? `${paint("ok", "good", colour)}      ${printable(what)}\n`
@@ -132,7 +94,7 @@ function testText({ results }: TestReport, colour: boolean): string {
 }
 
 /** `12.3 %`; what is not nothing never looks like it. */
-function percent(part: number): string {
+export function percent(part: number): string {
   const text = (100 * part).toFixed(1);
   return part > 0 && text === "0.0" ? "< 0.1 %" : `${text} %`;
 }

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Starts `azimuth announce` with the same section `node` that a server would start with. */
-import { createAgentLog } from "../agent/log.ts";
-import { readNode, salvageNode } from "../config/salvage.ts";
-import { runAnnouncer } from "../features/anycast/main.ts";
-import { findLastGood } from "../reload/last-good.ts";
-import { writeStderr } from "../telemetry/stderr.ts";
+import { createAgentLog } from "../../agent/log.ts";
+import { readNode, salvageNode } from "../../config/salvage.ts";
+import { findLastGood } from "../../reload/last-good.ts";
+import { guardThread } from "../../telemetry/guard.ts";
+import { writeStderr } from "../../telemetry/stderr.ts";
+import { runAnnouncer } from "./main.ts";
 
 /** Gives the exit code. */
 export function announce(configFile: string): Promise<number> {
+  guardThread("main");
   const sources = {
     read: () => readNode(configFile),
     fallback: () => findLastGood(configFile)?.node ?? salvageNode(configFile),

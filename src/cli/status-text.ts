@@ -1,54 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The state of a running server as text for people: the server as a whole, its zones, its endpoints
- * and the last transitions. Programs use `--json`; these forms may change with every version.
+ * The state of a running server as text for people: the server as a whole, the last transitions and
+ * the audit log. Programs use `--json`; these forms may change with every version.
  */
 import type {
   AnycastStatus,
   AuditDocument,
   Condition,
   EndpointCounts,
-  EndpointStatus,
   ShareDifference,
   StatusDocument,
   TransitionDocument,
   XdpDocument,
-  ZoneStatus,
 } from "../control/documents.ts";
 import type { UpstreamStatus } from "../control/upstreams.ts";
-import { type HealthStatus, healthStatuses } from "../health/types.ts";
-import { type Cell, cell, listText, paint, type Style, tableText } from "./table.ts";
+import { countsCell, faultLines, state } from "../terminal/state-text.ts";
+import { type Cell, cell, listText, tableText } from "../terminal/table.ts";
 
 const MIB = 1024 * 1024;
 /** Stale zones that the status names. */
 const STALE_NAMED_MAX = 5;
-
-/** Styles of the words for states, of all kinds of things together. */
-const STATE_STYLES: Readonly<Record<string, Style>> = {
-  up: "good",
-  loaded: "good",
-  running: "good",
-  degraded: "warn",
-  draining: "warn",
-  stale: "warn",
-  loading: "warn",
-  unknown: "warn",
-  down: "bad",
-  failed: "bad",
-  dead: "bad",
-};
-
-export const state = (text: string): Cell => cell(text, STATE_STYLES[text] ?? "plain");
-
-/** `11 of 12 up, 1 draining`. */
-export function countsCell(total: number, countOf: (status: HealthStatus) => number): Cell {
-  const up = countOf("up");
-  const others = healthStatuses
-    .filter((status) => status !== "up" && countOf(status) > 0)
-    .map((status) => `${countOf(status)} ${status}`);
-  const text = [`${up} of ${total} up`, ...others].join(", ");
-  return cell(text, up === total ? "good" : up === 0 ? "bad" : "warn");
-}
 
 export function statusText(status: StatusDocument, colour: boolean): string {
   const usedShare = Math.ceil((100 * status.tableOctetsUsed) / status.tableOctetsMax);
@@ -171,95 +142,6 @@ function shareRow({ policy, pop, given, wanted }: ShareDifference): readonly [st
   return [`policy ${policy}`, cell(text, "warn")];
 }
 
-export function zonesText(zones: readonly ZoneStatus[], colour: boolean): string {
-  if (zones.length === 0) return "There are no zones.\n";
-  const hasMembers = zones.some(({ member }) => member !== null);
-  const table = tableText(
-    [
-      { heading: "ZONE" },
-      { heading: "STATE" },
-      { heading: "SERIAL", right: true },
-      { heading: "OWNERS", right: true },
-      { heading: "SOURCE" },
-      { heading: "LOADED" },
-      ...(hasMembers ? [{ heading: "CATALOG" }, { heading: "GROUP" }] : []),
-      { heading: "FILE" },
-    ],
-    zones.map((zone) => [
-      cell(zone.zone, "bold"),
-      state(zone.state),
-      cell(zone.serial),
-      cell(zone.owners),
-      cell(zone.source),
-      cell(zone.loadedAt ?? "-"),
-      ...(hasMembers ? [cell(zone.member?.catalog ?? "-"), cell(zone.member?.group ?? "-")] : []),
-      cell(zone.file),
-    ]),
-    colour,
-  );
-  const faults = zones.map(
-    (zone) =>
-      faultLines(`faults of ${zone.zone}`, firstFaults(zone), colour) +
-      faultLines(`catalog ${zone.zone}`, catalogLines(zone.catalog), colour),
-  );
-  return table + faults.join("");
-}
-
-/** Findings of one zone in the list of all, errors first. A thousand of one would hide the others. */
-const ZONE_FAULTS_SHOWN = 5;
-
-function firstFaults({ zone, faults }: ZoneStatus): readonly string[] {
-  const more = faults.length - ZONE_FAULTS_SHOWN;
-  if (more <= 1) return faults;
-  return [...faults.slice(0, ZONE_FAULTS_SHOWN), `${more} more: azimuth zone status ${zone}`];
-}
-
-/** What of a catalog an operator should look after. */
-function catalogLines(catalog: ZoneStatus["catalog"]): readonly string[] {
-  if (catalog === null) return [];
-  const { broken, clashes, withoutPrimaries } = catalog;
-  return [
-    ...(broken === null ? [] : [`it cannot be used, and its members stay as they were: ${broken}`]),
-    ...clashes.map(({ zone, owner }) => `${zone} already belongs to ${owner}`),
-    ...(withoutPrimaries === 0 ? [] : [`members without primaries: ${withoutPrimaries}`]),
-  ];
-}
-
-export function endpointsText(endpoints: readonly EndpointStatus[], colour: boolean): string {
-  if (endpoints.length === 0) return "There are no endpoints.\n";
-  const hasTls = endpoints.some((one) => one.addresses.some((each) => each.certificateExpiresAt));
-  const rows = endpoints.flatMap((endpoint) => {
-    const head = [cell(endpoint.endpoint, "bold"), cell(endpoint.pop), state(endpoint.status)];
-    // Only the first address stands beside the endpoint; the others belong to the line above.
-    const addresses = endpoint.addresses.map((each) => [
-      cell(each.address),
-      state(each.status),
-      cell(each.rttMs === null ? "-" : each.rttMs.toFixed(1)),
-      cell(each.since ?? "-"),
-      ...(hasTls ? [cell(each.certificateExpiresAt?.slice(0, 10) ?? "-")] : []),
-      cell(each.reason),
-    ]);
-    const blank = [cell(""), cell(""), cell("")];
-    if (addresses.length === 0) return [head];
-    return addresses.map((each, i) => [...(i === 0 ? head : blank), ...each]);
-  });
-  return tableText(
-    [
-      { heading: "ENDPOINT" },
-      { heading: "POP" },
-      { heading: "STATUS" },
-      { heading: "ADDRESS" },
-      { heading: "PROBE" },
-      { heading: "RTT MS", right: true },
-      { heading: "SINCE" },
-      ...(hasTls ? [{ heading: "CERTIFICATE" }] : []),
-      { heading: "REASON" },
-    ],
-    rows,
-    colour,
-  );
-}
-
 export function transitionsText(list: readonly TransitionDocument[], colour: boolean): string {
   if (list.length === 0) return "Nothing has changed yet.\n";
   return tableText(
@@ -321,13 +203,6 @@ function zonesCell({ zones, staleZones = [] }: StatusDocument): Cell {
 function condition({ ok, reasons, warnings = [] }: Condition): Cell {
   if (ok && warnings.length > 0) return cell(`yes, but ${warnings.join("; ")}`, "warn");
   return ok ? cell("yes", "good") : cell(`no: ${reasons.join("; ")}`, "bad");
-}
-
-/** Faults under a heading; "" if there are none. */
-export function faultLines(heading: string, faults: readonly string[], colour: boolean): string {
-  if (faults.length === 0) return "";
-  const lines = faults.map((line) => `  ${paint(line, "plain", colour)}\n`);
-  return `\n${paint(heading, "bold", colour)}\n${lines.join("")}`;
 }
 
 function mib(octets: number): string {

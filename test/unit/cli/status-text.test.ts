@@ -1,13 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  endpointsText,
-  statusText,
-  transitionsText,
-  zonesText,
-} from "../../../src/terminal/status-text.ts";
-import { view, zone } from "../api/sample.ts";
+import { statusText, transitionsText } from "../../../src/cli/status-text.ts";
+import { view } from "../api/sample.ts";
 
 const v = view();
 const status = { ...v.status(), live: v.live(), ready: v.ready() };
@@ -80,89 +75,6 @@ test("answers at XDP, if they were asked for", () => {
   assert.match(text, /^xdp eth1 +not in use: another program has the interface$/m);
   const none = statusText({ ...status, xdp: { ...base, refusal: "no rights" } }, false);
   assert.match(none, /^xdp {8}not in use: no rights$/m);
-});
-
-test("zones, with the faults of each below the table", () => {
-  const stale = {
-    ...zone,
-    zone: "b.",
-    state: "stale" as const,
-    loadedAt: null,
-    faults: ["b:1:1 x"],
-  };
-  assert.equal(
-    zonesText([zone, stale], false),
-    lines(
-      "ZONE          STATE       SERIAL  OWNERS  SOURCE  LOADED                    FILE",
-      "example.org.  loaded  2026112203      12  file    2026-11-22T10:00:00.000Z  /etc/azimuth/zones/example.org",
-      "b.            stale   2026112203      12  file    -                         /etc/azimuth/zones/example.org",
-      "",
-      "faults of b.",
-      "  b:1:1 x",
-    ),
-  );
-  assert.equal(zonesText([], false), "There are no zones.\n");
-});
-
-test("a zone with many findings does not hide those of others", () => {
-  const faults = Array.from({ length: 1000 }, (_, i) => `a:${i + 1}:1 x`);
-  const many = { ...zone, zone: "a.", faults };
-  const text = zonesText([many, { ...zone, zone: "b.", faults: ["b:1:1 x"] }], false);
-  assert.match(text, /\n {2}a:5:1 x\n {2}995 more: azimuth zone status a\.\n\nfaults of b\./);
-  const few = { ...many, faults: faults.slice(0, 6) };
-  assert.match(
-    zonesText([few], false),
-    /a:6:1 x\n$/,
-    "one more takes no more room than its number",
-  );
-});
-
-test("members with their catalog, and what is wrong with a catalog", () => {
-  const catalog = {
-    ...{ members: 3, withoutPrimaries: 1, broken: "the TXT record `version` is missing" },
-    clashes: [{ zone: "own.", owner: "the configuration" }],
-  };
-  const member = { catalog: "c.", groups: ["g", "h"], group: "g" };
-  const brief = { ...zone, serial: 1, loadedAt: null, file: "/f" };
-  assert.equal(
-    zonesText(
-      [
-        { ...brief, zone: "c.", catalog },
-        { ...brief, zone: "m.", member },
-      ],
-      false,
-    ),
-    lines(
-      "ZONE  STATE   SERIAL  OWNERS  SOURCE  LOADED  CATALOG  GROUP  FILE",
-      "c.    loaded       1      12  file    -       -        -      /f",
-      "m.    loaded       1      12  file    -       c.       g      /f",
-      "",
-      "catalog c.",
-      "  it cannot be used, and its members stay as they were: the TXT record `version` is missing",
-      "  own. already belongs to the configuration",
-      "  members without primaries: 1",
-    ),
-  );
-});
-
-test("endpoints, one line per address", () => {
-  assert.equal(
-    endpointsText(v.endpoints(), false),
-    lines(
-      "ENDPOINT  POP  STATUS   ADDRESS       PROBE  RTT MS  SINCE                     REASON",
-      "fra-1     fra  up       192.0.2.10    up       12.3  2026-11-22T10:00:01.000Z  200 OK",
-      "                        2001:db8::10  down        -  -                         timeout",
-      "iad-1     iad  unknown",
-    ),
-  );
-  assert.equal(endpointsText([], false), "There are no endpoints.\n");
-  const [first] = v.endpoints();
-  const [address] = first!.addresses;
-  const secure = { ...address!, certificateExpiresAt: "2027-01-31T12:00:00.000Z" };
-  assert.match(
-    endpointsText([{ ...first!, addresses: [secure, address!] }], false),
-    /SINCE +CERTIFICATE +REASON\n.* 2027-01-31 +200 OK\n.* - +200 OK\n/,
-  );
 });
 
 test("transitions in their order", () => {

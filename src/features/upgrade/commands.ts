@@ -6,18 +6,50 @@
  * a while, and the server that answers at the end, old or new, reports the result.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import type { UpgradeStatus } from "../../control/documents.ts";
+import { UPGRADE_WAIT_SECS, type UpgradeStatus } from "../../control/documents.ts";
+import { must } from "../../terminal/checks.ts";
+import { type Call, type Commands, type Verb, withServer } from "../../terminal/command.ts";
 import { jsonText } from "../../terminal/context.ts";
 import { request, type ServerContext, tellForeign, tellRefusal } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import { exitCodes, ofServer } from "../../terminal/verb-rows.ts";
 
 const PATH = "/api/v1/upgrade";
 const POLL_MS = 100;
 /** The old server needs this time beside that of the new one: it saves its table. Milliseconds. */
 const SPARE_MS = 60_000;
 
-export async function runUpgrade(context: ServerContext, waitSecs: number): Promise<number> {
+const verbs: readonly Verb[] = [
+  {
+    name: "upgrade",
+    summary: "have this version take over from the running server",
+    doc: "The running server starts the program that this command belongs to, and hands its sockets over when the new program is ready. No query is lost. If the new program does not become ready, the old one goes on. To change to a version in another folder, run the command there.",
+    arguments: [],
+    options: [
+      {
+        flags: "--wait <seconds>",
+        check: must(
+          (text) => /^[1-9]\d{0,3}$/.test(text) && Number(text) <= 3600,
+          "It must be 1 to 3600.",
+        ),
+        doc: "Time that the new program has to become ready.",
+        default: String(UPGRADE_WAIT_SECS),
+      },
+      ...ofServer,
+    ],
+    negative: "the new program did not become ready, and the old one goes on",
+    examples: [
+      { line: "azimuth upgrade", doc: "after the installation of a new version" },
+      { line: "azimuth upgrade --wait 300", doc: "a version that has to build its table first" },
+    ],
+    run: (call: Call<{ readonly wait: string }>) =>
+      withServer(call, (server) => runUpgrade(server, Number(call.options.wait))),
+  },
+];
+
+export const commands: Commands = { heading: "Run", verbs };
+
+async function runUpgrade(context: ServerContext, waitSecs: number): Promise<number> {
   const { actions, remote = null, terminal } = context;
   const query = new URLSearchParams({ waitSecs: String(waitSecs) });
   // On another machine it is what is installed there.

@@ -7,10 +7,11 @@
  * continue.
  */
 import type { HistoryPoint } from "../../control/documents.ts";
+import { type Commands, type Verb, withServer } from "../../terminal/command.ts";
 import { jsonText } from "../../terminal/context.ts";
 import { fetchDocument, type ServerContext, tellForeign } from "../../terminal/request.ts";
 import { isColoured } from "../../terminal/terminal.ts";
-import { exitCodes } from "../../terminal/verb-rows.ts";
+import { exitCodes, ofServer } from "../../terminal/verb-rows.ts";
 import { type Top, topText } from "./text.ts";
 
 /** From one look to the next. */
@@ -18,7 +19,25 @@ const EVERY_MS = 2000;
 /** Changes that one look asks for; more than there are lines for them. */
 const CHANGES = 20;
 
-export async function runTop(context: ServerContext): Promise<number> {
+const verbs: readonly Verb[] = [
+  {
+    name: "top",
+    summary: "show POPs, rates and changes, with live updates",
+    doc: "Runs until you press q or Ctrl-C. If the output is not a terminal, it is printed once.",
+    arguments: [],
+    options: ofServer,
+    negative: "the request was refused",
+    examples: [
+      { line: "azimuth top", doc: "watch the server on this machine" },
+      { line: "azimuth top --color never", doc: "the same without colours" },
+    ],
+    run: (call) => withServer(call, runTop),
+  },
+];
+
+export const commands: Commands = { heading: "Observe", verbs };
+
+async function runTop(context: ServerContext): Promise<number> {
   const { terminal, json, color } = context;
   const first = await look(context);
   if ("code" in first) return first.code;

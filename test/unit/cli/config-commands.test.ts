@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fault } from "../../../src/base/faults.ts";
-import { story } from "../api/sample.ts";
 import { run } from "./fake.ts";
 
 const place = { file: "/etc/here/azimuth.yaml", line: 3, column: 5 };
@@ -50,32 +49,4 @@ test("compile tells what it wrote; faults go to stderr", async () => {
   assert.match(refused.err, /CONFIG_KEY_UNKNOWN/);
   const json = await run("compile -o t.image --json", bad);
   assert.deepEqual([json.code, (JSON.parse(json.out) as { written: unknown }).written], [1, null]);
-});
-
-test("explain without a server prints the story, or why there is none", async () => {
-  const told = await run("explain www.example.org --offline");
-  assert.equal(told.code, 0);
-  assert.match(told.out, /^question {2}www\.example\.org\. A\n/);
-  assert.deepEqual(JSON.parse((await run("explain x. --offline --json")).out), story);
-  const refused = await run("explain x. --offline", {
-    explainOffline: async () => ({ error: "no table", faults: [error] }),
-  });
-  assert.deepEqual([refused.code, refused.out], [1, ""]);
-  assert.match(refused.err, /CONFIG_KEY_UNKNOWN[\s\S]*\nazimuth: no table\n$/);
-});
-
-test("import prints the configuration apart from what it lacks", async () => {
-  const usual = await run("import bind named.conf");
-  const note = "/etc/here/named.conf:3: view is not mapped\n";
-  assert.deepEqual(usual, { code: 0, out: "zones: {}\n", err: note });
-  assert.deepEqual(await run("import bind named.conf --strict"), { ...usual, code: 1 });
-  const broken = { importConfig: async () => ({ yaml: null, notes: [] }) };
-  assert.deepEqual(await run("import nsd nsd.conf", broken), { code: 1, out: "", err: "" });
-  const clean = { importConfig: async () => ({ yaml: "zones: {}\n", notes: [] }) };
-  assert.equal((await run("import nsd nsd.conf --strict", clean)).code, 0);
-  const written = {
-    importConfig: async () => ({ yaml: "", notes: [], written: ["/z/a", "/z/b"] }),
-  };
-  const told = "azimuth: wrote 2 zone files to /z\n";
-  assert.equal((await run("import gdnsd config --zones /z --strict", written)).err, told);
 });

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The commands that read a configuration without a server: check and compile.
+ *
+ * Results go to stdout and all other messages to stderr, so the output can always be piped.
+ */
+
+import { type Fault, hasError } from "../base/faults.ts";
+import type { CheckReport } from "../reload/offline.ts";
+import {
+  type Call,
+  type Commands,
+  lazy,
+  type Verb,
+  withActions,
+  withConfig,
+} from "../terminal/command.ts";
+import { jsonText, tellFaults, type VerbContext } from "../terminal/context.ts";
+import { faultsDocument, reportFaults } from "../terminal/report.ts";
+import { printable } from "../terminal/table.ts";
+import { isColoured } from "../terminal/terminal.ts";
+import { color, config, configArgument, exitCodes, json } from "../terminal/verb-rows.ts";
+
+/** Imported on first use. */
+const own = {
+  check: lazy(async () => (await import("../reload/offline.ts")).checkConfig),
+  compile: lazy(async () => (await import("../reload/offline.ts")).compileConfig),
+};
+
+export type ConfigActions = typeof own;
+
+const verbs: readonly Verb<ConfigActions>[] = [
+  {
+    name: "check",
+    summary: "check a configuration for errors",
+    doc: "Reads the configuration, its zones and its maps like a server, and prints all errors and warnings. Changes nothing.",
+    arguments: [configArgument],
+    options: [config, json, color],
+    negative: "there is an error; warnings do not count",
+    examples: [
+      { line: "azimuth check", doc: "check the configuration of this machine" },
+      { line: "azimuth check --json new.yaml", doc: "print errors and warnings as JSON" },
+    ],
+    run: (call) => withConfig(call, call.args[0], (config) => runCheck(call, config)),
+  },
+  {
+    name: "compile",
+    summary: "build the table for the next start of a server",
+    doc: "Writes `table.azimuth` to the state folder of the configuration. The server serves this table at its next start, before it reads any zone file.",
+    arguments: [configArgument],
+    options: [
+      {
+        flags: "-o, --output <file>",
+        doc: "File to write instead, or a folder for `table.azimuth`.",
+      },
+      config,
+      json,
+      color,
+    ],
+    negative: "there is an error, so nothing was written",
+    examples: [
+      { line: "azimuth compile azimuth.yaml", doc: "prepare the first start on this machine" },
+      {
+        line: "azimuth compile azimuth.yaml -o table.azimuth",
+        doc: "write a file to copy to another machine",
+      },
+    ],
+    run: (call: Call<{ readonly output?: string }, ConfigActions>) =>
+      withConfig(call, call.args[0], (config) =>
+        runCompile(call, config, call.options.output ?? null),
+      ),
+  },
+];
+
+export const configCommands: Commands = {
+  heading: "Configuration",
+  verbs: withActions(own, verbs),
+};
+
+async function runCheck(context: VerbContext<ConfigActions>, config: string): Promise<number> {
+  const { terminal } = context;
+  const report = await context.actions.check(config);
+  if (context.json) {
+    terminal.out(jsonText({ ...faultsDocument(report.faults), summary: report.summary }));
+  } else {
+    const colour = isColoured(terminal, "out", context.color);
+    terminal.out(reportFaults(report.faults, { colour, folder: terminal.folder }));
+    terminal.out(summaryText(report));
+  }
+  return codeOf(report.faults);
+}
+
+async function runCompile(
+  context: VerbContext<ConfigActions>,
+  config: string,
+  out: string | null,
+): Promise<number> {
+  const { terminal } = context;
+  const { faults, written } = await context.actions.compile(config, out);
+  if (context.json) {
+    terminal.out(jsonText({ ...faultsDocument(faults), written }));
+  } else {
+    tellFaults(context, faults);
+    if (written !== null) {
+      const { file, octets, digest } = written;
+      terminal.out(`${printable(file)}: ${octets} bytes, digest ${digest}\n`);
+    }
+  }
+  return written === null ? exitCodes.NEGATIVE : codeOf(faults);
+}
+
+/** `Read 3 zones, 2 policies.`, and what the absence of faults means. */
+function summaryText({ faults, summary }: CheckReport): string {
+  const counts = Object.entries(summary).map(([what, count]) => `${what} ${count}`);
+  const read = counts.length === 0 ? "" : `Read: ${counts.join(", ")}.\n`;
+  return faults.length === 0 ? `${read}No findings.\n` : read;
+}
+
+function codeOf(faults: readonly Fault[]): number {
+  return hasError(faults) ? exitCodes.NEGATIVE : exitCodes.GOOD;
+}

@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The commands that start, reload and stop a process: serve, agent, reload, stop. */
+
+import { dirname } from "node:path";
+import { guardThread } from "../telemetry/guard.ts";
+import { writeStderr } from "../telemetry/stderr.ts";
+import {
+  type Commands,
+  type Verb,
+  withActions,
+  withConfig,
+  withServer,
+} from "../terminal/command.ts";
+import { jsonText } from "../terminal/context.ts";
+import { ask, fetchDocument, type ServerContext } from "../terminal/request.ts";
+import { printable } from "../terminal/table.ts";
+import { config, configArgument, exitCodes, ofServer } from "../terminal/verb-rows.ts";
+import { untilReleased } from "../threads/claim.ts";
+
+/** The longest that `azimuth stop` waits: a large table is saved before the end. Milliseconds. */
+const END_WAIT_MS = 60_000;
+
+/** Tests replace them. */
+const own = {
+  agent: async (file: string | undefined) => {
+    guardThread("main");
+    return (await import("../agent/main.ts")).runAgent(file, writeStderr);
+  },
+  hasEnded: (socketPath: string) => untilReleased(dirname(socketPath), END_WAIT_MS),
+};
+
+export type ProcessActions = typeof own;
+
+const verbs: readonly Verb<ProcessActions>[] = [
+  {
+    name: "serve",
+    summary: "run the server",
+    doc: "Runs in the foreground until it receives SIGTERM or SIGINT. SIGHUP makes it read the configuration again.",
+    arguments: [configArgument],
+    options: [config],
+    negative: "the server could not start",
+    examples: [
+      {
+        line: "azimuth serve /etc/azimuth/azimuth.yaml",
+        doc: "serve the zones of this configuration",
+      },
+    ],
+    run: (call) => withConfig(call, call.args[0], (config) => call.actions.serve(config)),
+  },
+  {
+    name: "agent",
+    summary: "report the load of this machine to name servers",
+    doc: "Runs on a machine that serves clients, without a name server. It answers with load and capacity on port 8080. SIGHUP makes it read its configuration again.",
+    arguments: [
+      {
+        name: "file",
+        required: false,
+        doc: "Configuration of the agent. Default: /etc/azimuth/agent.yaml if that exists.",
+      },
+    ],
+    options: [],
+    negative: "the agent could not start",
+    examples: [
+      { line: "azimuth agent", doc: "report the load of this machine" },
+      { line: "azimuth agent /etc/azimuth/agent.yaml", doc: "with a configuration" },
+    ],
+    run: ({ actions, args }) => actions.agent(args[0]),
+  },
+  {
+    name: "reload",
+    summary: "read the configuration and the zone files again",
+    doc: "Waits until the new version is in force or has been refused, and prints errors.",
+    arguments: [],
+    options: ofServer,
+    negative: "the configuration or a zone was refused, and its previous version stays in service",
+    examples: [{ line: "azimuth reload", doc: "load changed files" }],
+    run: (call) => withServer(call, runReload),
+  },
+  {
+    name: "stop",
+    summary: "stop the running server",
+    doc: "Works like SIGTERM: the server sends the answers in progress and saves its table. The command returns when the server has stopped. A supervisor may start it again, so with systemd use `systemctl stop azimuth`.",
+    arguments: [],
+    options: ofServer,
+    negative: "the server has not stopped after a minute",
+    examples: [{ line: "azimuth stop", doc: "stop the server on this machine" }],
+    run: (call) => withServer(call, runStop),
+  },
+];
+
+export const processCommands: Commands = { heading: "Run", verbs: withActions(own, verbs) };
+
+function runReload(context: ServerContext): Promise<number> {
+  return ask(context, {
+    method: "POST",
+    path: "/api/v1/reload",
+    read: ({ condition }) => condition,
+    print: ({ warnings = [] }) =>
+      ["The configuration is in force.", ...warnings, ""].map(printable).join("\n"),
+    code: ({ ok }) => (ok ? exitCodes.GOOD : exitCodes.NEGATIVE),
+  });
+}
+
+/** Stops the server and waits for its end, so that the next one finds ports and folder free. */
+async function runStop(context: ServerContext<ProcessActions>): Promise<number> {
+  const { terminal, socketPath, actions, remote = null } = context;
+  const said = await fetchDocument(context, "/api/v1/stop", "POST");
+  if ("code" in said) return said.code;
+  if (remote !== null) {
+    // Its end cannot be seen from here: another server may answer at the same address.
+    terminal.out(context.json ? jsonText(said.document) : "The server is stopping.\n");
+    return exitCodes.GOOD;
+  }
+  const ended = await actions.hasEnded(socketPath);
+  if (context.json) terminal.out(jsonText({ ended }));
+  else terminal.out(ended ? "The server has stopped.\n" : "The server has not stopped yet.\n");
+  return ended ? exitCodes.GOOD : exitCodes.NEGATIVE;
+}

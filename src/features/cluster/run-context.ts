@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The context of the commands for clusters, and how they send a question to the cluster. */
+import type { ClusterAnswers, ClusterQuestion } from "../../revision/documents.ts";
+import { lazy } from "../../terminal/command.ts";
+import type { ServerContext } from "../../terminal/request.ts";
+import { printable } from "../../terminal/table.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
+import { askClusterRemote } from "./remote.ts";
+
+/** Imported on first use. */
+export const ownActions = {
+  check: lazy(async () => (await import("../../reload/offline.ts")).checkConfig),
+  sharedFiles: lazy(async () => (await import("./client.ts")).sharedFiles),
+  askFleet: lazy(async () => (await import("./client.ts")).askFleet),
+  lostAddresses: lazy(async () => (await import("./revision-losses.ts")).revisionLosses),
+};
+
+export type ClusterActions = typeof ownActions;
+
+export type ClusterContext = ServerContext<ClusterActions>;
+
+/** Ends the verb with an exit code. The reason has been printed. */
+class Ended extends Error {
+  readonly code: number;
+  constructor(code: number) {
+    super();
+    this.code = code;
+  }
+}
+
+/** Asks the cluster; ends the verb if there is no answer. */
+export async function ask<K extends ClusterQuestion["kind"]>(
+  { actions, terminal, socketPath, remote = null }: ClusterContext,
+  question: Extract<ClusterQuestion, { readonly kind: K }>,
+): Promise<ClusterAnswers[K]> {
+  const reply = await (remote === null
+    ? actions.askFleet(socketPath, question)
+    : askClusterRemote(remote, question, await actions.readers()));
+  if (reply.kind === "answer") return reply.value as ClusterAnswers[K];
+  terminal.err(`azimuth: ${printable(reply.detail)}\n`);
+  throw new Ended(reply.kind === "refused" ? exitCodes.NEGATIVE : exitCodes.UNREACHABLE);
+}
+
+export async function endWith(run: () => Promise<number>): Promise<number> {
+  try {
+    return await run();
+  } catch (error) {
+    if (error instanceof Ended) return error.code;
+    throw error;
+  }
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth import`: prints the new configuration on stdout, and what it lacks on stderr. */
+
+import {
+  type Call,
+  type Commands,
+  pathOf,
+  type Verb,
+  withActions,
+} from "../../terminal/command.ts";
+import { tellFaults } from "../../terminal/context.ts";
+import { printable } from "../../terminal/table.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
+import type { ImportSource } from "./offline.ts";
+
+/** Imported on first use. */
+const own = {
+  importConfig: async (from: ImportSource, file: string, zonesFolder: string) => {
+    const { importConfig } = await import("./offline.ts");
+    const { withErrors } = await import("./check.ts");
+    return withErrors(importConfig(from, file, zonesFolder));
+  },
+};
+
+export type ImportActions = typeof own;
+
+const sources: readonly ImportSource[] = ["bind", "gdnsd", "knot", "nsd"];
+
+const verbs: readonly Verb<ImportActions>[] = [
+  {
+    name: "import",
+    summary: "convert the configuration of BIND, gdnsd, Knot or NSD",
+    doc: "Prints an azimuth.yaml, and lists on stderr what could not be converted. Never changes the files of the other server.",
+    arguments: [
+      {
+        name: "from",
+        required: true,
+        values: sources,
+        doc: "Format of the file: `bind` for named.conf, `gdnsd` for the file config of gdnsd, `knot` for knot.conf, `nsd` for nsd.conf.",
+      },
+      { name: "file", required: true, doc: "Configuration file. Included files are read too." },
+    ],
+    options: [
+      { flags: "--strict", doc: "End with exit code 1 if anything could not be converted." },
+      {
+        flags: "--zones <folder>",
+        doc: "From gdnsd: folder for new versions of the zone files that have DYNA or DYNC records.",
+        default: "azimuth-zones",
+      },
+    ],
+    negative:
+      "the file cannot be read, `check` refuses the result, or with --strict something could not be converted",
+    examples: [
+      { line: "azimuth import bind /etc/bind/named.conf", doc: "from BIND" },
+      { line: "azimuth import gdnsd /etc/gdnsd/config", doc: "from gdnsd" },
+      { line: "azimuth import knot /etc/knot/knot.conf", doc: "from Knot" },
+      {
+        line: "azimuth import nsd --strict /etc/nsd/nsd.conf",
+        doc: "from NSD; fail if anything is lost",
+      },
+    ],
+    run: runImport,
+  },
+];
+
+export const commands: Commands = { heading: "Configuration", verbs: withActions(own, verbs) };
+
+async function runImport(
+  call: Call<{ readonly zones: string; readonly strict?: true }, ImportActions>,
+): Promise<number> {
+  const { actions, terminal, args, options } = call;
+  const zones = pathOf(call, options.zones);
+  const report = await actions.importConfig(args[0] as ImportSource, pathOf(call, args[1]!), zones);
+  const { yaml, notes, written = [], errors = [] } = report;
+  for (const { file, line, text } of notes) {
+    const where = line === 0 ? file : `${file}:${line}`;
+    terminal.err(`${printable(where)}: ${printable(text)}\n`);
+  }
+  if (yaml === null) return exitCodes.NEGATIVE;
+  if (written.length > 0) {
+    const count = written.length === 1 ? "1 zone file" : `${written.length} zone files`;
+    terminal.err(`azimuth: wrote ${count} to ${printable(zones)}\n`);
+  }
+  terminal.out(yaml);
+  if (errors.length > 0) {
+    tellFaults(call, errors);
+    terminal.err("azimuth: the configuration was printed, but `azimuth check` refuses it\n");
+    return exitCodes.NEGATIVE;
+  }
+  return options.strict && notes.length > 0 ? exitCodes.NEGATIVE : exitCodes.GOOD;
+}

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks of arguments and options that commands of several folders use. */
+
+import { DURATION_WORDS, isPlainText, parseDuration, REASON_MAX } from "../control/forced-order.ts";
+import { typeNumber } from "../dns/iana.ts";
+import { nameFromText } from "../dns/names.ts";
+import { parseAddress } from "../geo/prefix.ts";
+import { parseMoment } from "../resource/moment.ts";
+import type { Check } from "./verb-rows.ts";
+
+export function must(holds: (text: string) => boolean, message: string): Check {
+  return { holds, message };
+}
+
+export const nameCheck = must((text) => nameFromText(text) !== null, "It is not a domain name.");
+
+export const typeCheck = must((text) => typeNumber(text) >= 0, "It is not an RR type.");
+
+export const addressCheck = must((text) => parseAddress(text) !== null, "It is not an IP address.");
+
+export const timeCheck = must(
+  (text) => parseMoment(text) !== null,
+  'It must be a time such as "2026-12-20 14:02".',
+);
+
+export const durationCheck = must(
+  (text) => parseDuration(text) !== null,
+  `It must be a duration ${DURATION_WORDS}.`,
+);
+
+export const reasonCheck = must(
+  (text) => text.length <= REASON_MAX && isPlainText(text),
+  `It must have at most ${REASON_MAX} characters and no control characters.`,
+);

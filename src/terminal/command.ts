@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The interface between a feature and the command line: rows with their handlers.
+ *
+ * The `commands.ts` of every feature is imported for each command, also for `azimuth status`. So it
+ * imports only light modules at the top, and everything else with `lazy`.
+ */
+
+import { resolve } from "node:path";
+import { chooseConfig } from "./config-path.ts";
+import type { VerbContext } from "./context.ts";
+import { chooseRemote, type RemoteOptions } from "./remote.ts";
+import type { ServerContext } from "./request.ts";
+import { printable } from "./table.ts";
+import type { ColourOption } from "./terminal.ts";
+import { exitCodes, type GroupRow, type VerbRow } from "./verb-rows.ts";
+
+/** The options of verb-rows.ts, as the parser returns them. */
+interface SharedOptions extends RemoteOptions {
+  readonly json?: true;
+  readonly color?: ColourOption;
+}
+
+/** One call of a verb, after parsing. `Options` are its own: `--dry-run` is `dryRun`. */
+export interface Call<Options = unknown, Own = unknown> extends VerbContext<Own> {
+  readonly args: readonly (string | undefined)[];
+  readonly options: SharedOptions & Options;
+}
+
+/** An exit code, or a usage error. */
+export type Outcome = number | { readonly misuse: string };
+
+export interface Verb<Own = unknown> extends VerbRow {
+  /** A method, so that a handler can declare the options of its row as `Call<{ … }>`. */
+  run(call: Call<unknown, Own>): Outcome | Promise<Outcome>;
+}
+
+/** The type of `export const commands` in the `commands.ts` of a feature. */
+export interface Commands {
+  /** Heading in `azimuth --help`. Features may share one. */
+  readonly heading: string;
+  readonly groups?: readonly GroupRow[];
+  readonly verbs: readonly Verb[];
+  /** Rewrites the words of any command line before they are parsed. */
+  readonly prepare?: (words: readonly string[]) => readonly string[];
+}
+
+/** A function whose module is imported at its first call. */
+export function lazy<Args extends readonly unknown[], Result>(
+  load: () => Promise<(...args: Args) => Result | Promise<Result>>,
+): (...args: Args) => Promise<Result> {
+  return async (...args) => (await load())(...args);
+}
+
+/**
+ * Adds functions of a feature to the `actions` of its verbs. Those that were passed to the program
+ * take precedence, so a test can replace one that reads files or opens sockets.
+ */
+export function withActions<Own>(own: Own, verbs: readonly Verb<Own>[]): readonly Verb[] {
+  return verbs.map((verb) => ({
+    ...verb,
+    run: (call) => verb.run({ ...call, actions: { ...own, ...call.actions } }),
+  }));
+}
+
+/** The absolute path of a file that the command line names. */
+export function pathOf({ terminal }: VerbContext, file: string): string {
+  return resolve(terminal.folder, file);
+}
+
+/** Finds the configuration: `argument`, `--config`, or a default path. */
+export async function withConfig(
+  { terminal, options }: Call,
+  argument: string | undefined,
+  run: (config: string) => Promise<number>,
+): Promise<Outcome> {
+  const chosen = chooseConfig(terminal, argument, options.config);
+  return "error" in chosen ? { misuse: chosen.error } : run(chosen.path);
+}
+
+/** Finds the server: on another machine if one is named, else by its control socket. */
+export async function withServer<Own>(
+  call: Call<unknown, Own>,
+  run: (server: ServerContext<Own>) => Promise<number>,
+): Promise<Outcome> {
+  const { terminal, actions, options } = call;
+  const target = chooseRemote(terminal, options);
+  if (target === null) return withSocket(call, run);
+  if ("misuse" in target) return target;
+  const remote = (await actions.openRemote?.(target)) ?? "other machines cannot be asked";
+  if (typeof remote !== "string") return run({ ...call, socketPath: "", remote });
+  terminal.err(`azimuth: ${printable(remote)}\n`);
+  return exitCodes.NEGATIVE;
+}
+
+/** Finds the control socket; the configuration is read only if no socket is named. */
+async function withSocket<Own>(
+  call: Call<unknown, Own>,
+  run: (server: ServerContext<Own>) => Promise<number>,
+): Promise<Outcome> {
+  const { terminal, actions, options } = call;
+  if (options.socket !== undefined) {
+    return run({ ...call, socketPath: pathOf(call, options.socket) });
+  }
+  const chosen = chooseConfig(terminal, undefined, options.config);
+  if ("error" in chosen)
+    return { misuse: `${chosen.error}; or give the socket of a server with --socket` };
+  const socketPath = await actions.controlSocket(chosen.path);
+  if (socketPath !== null) {
+    const apiAddress = (await actions.apiAddress?.(chosen.path)) ?? null;
+    return run({ ...call, socketPath, apiAddress });
+  }
+  const config = printable(chosen.path);
+  const why = terminal.exists(chosen.path)
+    ? `cannot find the state folder of the server in ${config}: correct it`
+    : `the configuration ${config} does not exist: name another one`;
+  terminal.err(`azimuth: ${why}, or give --socket\n`);
+  return exitCodes.UNREACHABLE;
+}

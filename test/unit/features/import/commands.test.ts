@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { run } from "../../cli/fake.ts";
+
+test("import prints the configuration apart from what it lacks", async () => {
+  const usual = await run("import bind named.conf");
+  const note = "/etc/here/named.conf:3: view is not mapped\n";
+  assert.deepEqual(usual, { code: 0, out: "zones: {}\n", err: note });
+  assert.deepEqual(await run("import bind named.conf --strict"), { ...usual, code: 1 });
+  const broken = { importConfig: async () => ({ yaml: null, notes: [] }) };
+  assert.deepEqual(await run("import nsd nsd.conf", broken), { code: 1, out: "", err: "" });
+  const clean = { importConfig: async () => ({ yaml: "zones: {}\n", notes: [] }) };
+  assert.equal((await run("import nsd nsd.conf --strict", clean)).code, 0);
+  const written = {
+    importConfig: async () => ({ yaml: "", notes: [], written: ["/z/a", "/z/b"] }),
+  };
+  const told = "azimuth: wrote 2 zone files to /z\n";
+  assert.equal((await run("import gdnsd config --zones /z --strict", written)).err, told);
+});

@@ -1,0 +1,23 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { readers } from "../../../src/http/schemas.ts";
+import { view, zone } from "../api/sample.ts";
+import { runnerFor } from "../cli/fake.ts";
+
+test("a document of another version is reported, and passed on as JSON", async (t) => {
+  const run = await runnerFor(t, view());
+  const strange = { readers: async () => ({ ...readers, zones: () => null }) };
+  const text = await run("zones", strange);
+  assert.deepEqual([text.code, text.out], [1, ""]);
+  assert.match(text.err, /another version/);
+  const passed = await run("zones --json", strange);
+  assert.deepEqual(JSON.parse(passed.out), [zone]);
+});
+
+test("a refusal is printed on stderr with its reasons, also with --json", async (t) => {
+  const reload = async () => ({ ok: false, reasons: ["first", "second"] });
+  const { code, out, err } = await (await runnerFor(t, view({ reload })))("reload --json");
+  assert.deepEqual([code, out], [1, ""]);
+  assert.match(err, /^azimuth: .*\n {2}first\n {2}second\n$/);
+});
