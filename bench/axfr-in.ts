@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * AXFR in of one large zone: a new secondary is started with nothing, fetches the zone from one NSD
- * and answers from it. Azimuth, NSD, Knot and BIND in turns.
+ * and answers from it. Azimuth, NSD, Knot and BIND, interleaved.
  *
- *   node bench/axfr-in.ts [records] [rounds]        kept in bench/results
+ *   node bench/axfr-in.ts [records] [rounds]        saved in bench/results
  *
  * What is timed is what an operator waits for: from the start of the process to the first
- * authoritative answer for the zone's last name, TSIG checked, zone checked, zone kept on disk as the
- * server does it. So a server's start is in it, which is told beside it: the same without a zone.
+ * authoritative answer for the zone's last name, TSIG checked, zone checked, zone saved on disk as the
+ * server does it. So a server's start is in it, which is also measured: the same without a zone.
  */
 import { spawn } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -21,7 +21,7 @@ import {
   startPrimary,
 } from "../test/support/primaries.ts";
 import { startSecondary } from "../test/support/secondaries.ts";
-import { inFolder, inTurns, median, round, say, storeResults, tableText } from "./kit.ts";
+import { inFolder, interleave, logLine, median, round, storeResults, tableText } from "./kit.ts";
 import { compileProgram, openAsker } from "./server.ts";
 
 const RECORDS = Number(process.argv[2] ?? 1_000_000);
@@ -101,7 +101,7 @@ await inFolder(async (folder) => {
   for (const kind of PRIMARY_KINDS) {
     const why = missing(kind);
     if (why === false) starts[kind] = peer(kind);
-    else say(why);
+    else logLine(why);
   }
   const primary = async (name: string, text: string) => {
     mkdirSync(join(folder, name));
@@ -117,7 +117,7 @@ await inFolder(async (folder) => {
       sides[name] = timed(start, large.port, `h${RECORDS - 1}.${APEX}`);
       sides[`${name}, one host`] = timed(start, small.port, `h0.${APEX}`);
     }
-    const got = await inTurns(sides, ROUNDS);
+    const got = await interleave(sides, ROUNDS);
     const rows = Object.keys(starts).map((name) => {
       const ms = median(got[name]!);
       const startMs = median(got[`${name}, one host`]!);
@@ -126,10 +126,13 @@ await inFolder(async (folder) => {
     });
     const own = rows.find(({ name }) => name === "azimuth")!;
     const table = {
-      title: `A new secondary of ${RECORDS} records, median of ${ROUNDS} rounds in turns`,
+      title: `A new secondary of ${RECORDS} records, median of ${ROUNDS} interleaved rounds`,
       head: ["server", "ms", "with one host, ms", "records/s of the rest", "own rate to it"],
       rows: rows.map((row) => [
-        ...[row.name, row.ms, row.startMs, row.recordsPerSec],
+        row.name,
+        row.ms,
+        row.startMs,
+        row.recordsPerSec,
         round(own.recordsPerSec / row.recordsPerSec, 2),
       ]),
     };

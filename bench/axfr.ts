@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * AXFR out of one large zone: Azimuth, NSD and Knot in turn, one client that reads all of it.
+ * AXFR out of one large zone: Azimuth, NSD and Knot, interleaved, one client that reads all of it.
  *
- *   node bench/axfr.ts [records] [rounds]        kept in bench/results; NSD=<program> for another version
+ *   node bench/axfr.ts [records] [rounds]        saved in bench/results; NSD=<program> for another version
  *
  * Interleaved, since a machine that others use too changes from minute to minute: what counts are
  * the ratios of the medians. The client only counts octets and records, so that it is not what is
@@ -15,9 +15,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createFramer, pushChunk } from "../src/answer/stream.ts";
 import { composeQuery } from "../src/dns/compose.ts";
-import { findDaemon } from "../test/support/peers.ts";
+import { findDaemon, stopDaemon } from "../test/support/peers.ts";
 import { freePort } from "../test/support/ports.ts";
 import { median, storeResults } from "./kit.ts";
+import { compileProgram } from "./server.ts";
 
 const RECORDS = Number(process.argv[2] ?? 1_000_000);
 const ROUNDS = Number(process.argv[3] ?? 5);
@@ -76,7 +77,7 @@ const servers = {
     const node = `{ listen: ["127.0.0.1:${port}"], workers: 1, api: "off", state: ./state }`;
     const zone = `{ file: zone, allowTransfer: ["127.0.0.1"] }`;
     writeFileSync(file, `node: ${node}\nzones:\n  example.org: ${zone}\n`);
-    return [process.execPath, "bin/azimuth.mjs", "serve", "--config", file];
+    return [process.execPath, compileProgram(join(folder, "program")), "serve", "--config", file];
   },
   nsd: (port: number) => {
     const file = join(folder, "nsd.conf");
@@ -122,7 +123,7 @@ try {
     }
   }
 } finally {
-  for (const { child } of running) child.kill("SIGTERM");
+  await Promise.all(running.map(({ child }) => stopDaemon(child)));
   rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 }
 const rows = running.map(({ name, rounds }) => ({

@@ -16,7 +16,7 @@ import { compileMap } from "../src/compile/map.ts";
 import { countries } from "../src/geo/countries.ts";
 import { double, encode, type MmdbValue, uint16 } from "../test/support/mmdb-writer.ts";
 import { createPrng, nextRandom } from "../test/support/prng.ts";
-import { inFolder, round, say, storeResults, tableText } from "./kit.ts";
+import { inFolder, logLine, round, storeResults, tableText } from "./kit.ts";
 
 /** As many as large databases have; a map has room for 65,535 regions. */
 const CITIES = 50_000;
@@ -87,11 +87,9 @@ function databaseOf({ branches, nodes }: Tree, records: number): Uint8Array {
     record_size: uint16(32),
     ip_version: uint16(6),
     languages: ["en"],
-    ...{
-      database_type: "Generated-City",
-      build_epoch: 1_790_000_000n,
-      description: { en: "test" },
-    },
+    database_type: "Generated-City",
+    build_epoch: 1_790_000_000n,
+    description: { en: "test" },
     binary_format_major_version: uint16(2),
     binary_format_minor_version: uint16(0),
   };
@@ -184,6 +182,6 @@ else {
     };
     process.stdout.write(tableText(table as Parameters<typeof tableText>[0]));
     const command = `node bench/city.ts --networks ${values.networks}`;
-    say(storeResults("city", command, { rows }));
+    logLine(storeResults("city", command, { rows }));
   });
 }

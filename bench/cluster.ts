@@ -25,12 +25,12 @@ import { parseArgs } from "node:util";
 import { type Cluster, changeFiles, createCluster, isWhole } from "../test/support/cluster.ts";
 import {
   inFolder,
+  logLine,
   median,
   percentile,
   ROOT,
   round,
   rssMiBOf,
-  say,
   storeResults,
   tableText,
 } from "./kit.ts";
@@ -123,7 +123,7 @@ async function measureKills(cluster: Cluster): Promise<readonly Row[]> {
   for (let i = 0; i < kills; i += 1) {
     loads.push(loadavg()[0]!);
     times.push(await killLeader(cluster));
-    say(`${i + 1}: ${round(times.at(-1)!)} ms`);
+    logLine(`${i + 1}: ${round(times.at(-1)!)} ms`);
   }
   return [
     {
@@ -194,7 +194,7 @@ async function measureRestarts(cluster: Cluster): Promise<readonly Row[]> {
     const name = cluster.names[i % cluster.names.length]!;
     times.push(await restart(cluster, name));
     await cluster.until(name, isWhole);
-    say(
+    logLine(
       `${name}: ${times
         .at(-1)!
         .map((ms) => round(ms))

@@ -3,7 +3,7 @@
  * What an idle TCP connection takes: resident memory of the server with many of them, each of which
  * has asked once and been answered, beside what it had before.
  *
- *   node bench/connections.ts [connections] [rounds]        kept in bench/results
+ *   node bench/connections.ts [connections] [rounds]        saved in bench/results
  *
  * Each side holds a descriptor for every connection: `ulimit -n` must leave room.
  */
@@ -12,7 +12,7 @@ import { writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { join } from "node:path";
 import { composeQuery } from "../src/dns/compose.ts";
-import { inFolder, median, round, say, storeResults } from "./kit.ts";
+import { inFolder, logLine, median, round, storeResults } from "./kit.ts";
 import { compileProgram, startAzimuth } from "./server.ts";
 
 const CONNECTIONS = Number(process.argv[2] ?? 10_000);
@@ -67,7 +67,7 @@ await inFolder(async (folder) => {
       }
       await settle();
       each.push(((server.rssMiB() - before) * 2 ** 20) / CONNECTIONS);
-      say(`${sockets.length} connections: ${round(each.at(-1)!)} octets each`);
+      logLine(`${sockets.length} connections: ${round(each.at(-1)!)} octets each`);
     } finally {
       for (const socket of sockets) socket.destroy();
       await server.stop();

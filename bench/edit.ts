@@ -18,12 +18,12 @@ import {
   type Bench,
   type BenchOptions,
   inFolder,
-  inTurns,
+  interleave,
+  logLine,
   median,
   percentile,
   type Report,
   round,
-  say,
 } from "./kit.ts";
 import { type Asker, compileProgram, openAsker, startAzimuth } from "./server.ts";
 import { APEX, createChance, hostName, recordLine, writeZone } from "./zones.ts";
@@ -86,8 +86,8 @@ async function measure(folder: string, size: number, options: BenchOptions): Pro
     await one(rename(file));
     await one(inPlace(file));
     const edits = records > 200_000 ? Math.min(EDITS, 8) : EDITS;
-    say(`edit: ${records} records, ${edits} edits of each kind`);
-    const runs = await inTurns(
+    logLine(`edit: ${records} records, ${edits} edits of each kind`);
+    const runs = await interleave(
       { rename: () => one(rename(file)), "in place": () => one(inPlace(file)) },
       Math.max(edits, options.rounds),
     );

@@ -4,7 +4,7 @@
  *
  *     node bench/edits.ts [--edits 31] [--program <launcher>] [part of a name …]
  *
- * Both servers run at the same time, and are edited in turns. Each edit is timed from its last rename
+ * Both servers run at the same time, and are edited interleaved. Each edit is timed from its last rename
  * until a query gets its result.
  *
  * The processor time is that of all edits with what follows them, such as the saving of the table, less what
@@ -14,8 +14,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { untilCalm } from "./calm.ts";
-import { inFolder, median, round, say, storeResults, tableText } from "./kit.ts";
+import { untilIdle } from "./idle.ts";
+import { inFolder, logLine, median, round, storeResults, tableText } from "./kit.ts";
 import {
   COUNTRIES,
   FIRST_TTL_SECS,
@@ -148,7 +148,7 @@ async function openSide(folder: string, subject: Subject, program: string) {
   const resources = subject.resources(0);
   const { probe } = subject;
   const server = await startAzimuth({ folder, program, probe, resources, waitMs: 600_000 });
-  await untilCalm(server.pid);
+  await untilIdle(server.pid);
   const asker = await openAsker(server.port);
   const config = join(folder, "azimuth.yaml");
   const node = readFileSync(config, "utf8").slice(0, -resources.length);
@@ -205,7 +205,7 @@ function measure({ name, many, make }: Case, program: string, edits: number) {
         sides.push(await openSide(small, make(small, FEW, edits), program));
         sides.push(await openSide(large, make(large, many, edits), program));
         const [few, ofMany] = await compare(sides, edits);
-        say(`${name}: ${JSON.stringify([few, ofMany])}`);
+        logLine(`${name}: ${JSON.stringify([few, ofMany])}`);
         return { name, count: many, few: few!, many: ofMany! };
       } finally {
         for (const side of sides) await side.close();

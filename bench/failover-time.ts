@@ -8,13 +8,14 @@
  * anywhere between two probes.
  *
  *   node bench/failover-time.ts             all losses, four to six minutes, stored in bench/results/
- *   node bench/failover-time.ts drained     only rows with this word, not stored
+ *   node bench/failover-time.ts drained     only rows with this word; stored with --store
  */
 import { createSocket } from "node:dgram";
 import { mkdirSync } from "node:fs";
 import { loadavg } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { parseArgs } from "node:util";
 import type { EndpointStatus } from "../src/control/documents.ts";
 import { isMessage, readMessage } from "../src/dns/message.ts";
 import { CONTROL_SOCKET_NAME } from "../src/http/socket.ts";
@@ -27,7 +28,7 @@ import {
   resourcesText,
   startMachines,
 } from "./failover-site.ts";
-import { inFolder, percentile, round, say, storeResults, tableText } from "./kit.ts";
+import { inFolder, logLine, percentile, round, storeResults, tableText } from "./kit.ts";
 import { compileProgram, startAzimuth } from "./server.ts";
 import { APEX, createChance, hostName, queryOctets, writeZone } from "./zones.ts";
 
@@ -96,7 +97,7 @@ async function loseAll(
     .map((pop) => ({ pop, afterMs: (chance() / 2 ** 32) * SPREAD_MS }))
     .sort((a, b) => a.afterMs - b.afterMs);
   const all: { readonly at: number; readonly lost: readonly string[] }[] = [];
-  const progress = setInterval(() => say(`  ${all.length} of ${POPS} lost`), 5000);
+  const progress = setInterval(() => logLine(`  ${all.length} of ${POPS} lost`), 5000);
   const startedAt = performance.now();
   // An operator waits for the end of one order before the next, so a slow one delays no other.
   for (const { pop, afterMs } of moments) {
@@ -151,19 +152,22 @@ function watchAnswers(port: number): Answers {
   };
 }
 
-const words = process.argv.slice(2);
+const { values, positionals: words } = parseArgs({
+  allowPositionals: true,
+  options: { store: { type: "boolean", default: false } },
+});
 const rows: Record<string, string | number>[] = [];
 await inFolder(async (folder) => {
   const program = compileProgram(join(folder, "program"));
   for (const [i, loss] of losses.entries()) {
     const name = `${loss.what} ${loss.how}`;
     if (words.length > 0 && !words.some((word) => name.includes(word))) continue;
-    say(name);
+    logLine(name);
     const times = await measure(program, join(folder, `${i}`), loss);
     const secs = (p: number): number => round(percentile(times, p) / 1000, 2);
     const row = { loss: name, count: times.length, p50: secs(0.5), p99: secs(0.99), max: secs(1) };
     rows.push({ ...row, goal: loss.goalMs / 1000, load: round(loadavg()[0]!, 1) });
-    say(JSON.stringify(rows.at(-1)));
+    logLine(JSON.stringify(rows.at(-1)));
   }
 });
 const head = ["loss", "losses", "P50 s", "P99 s", "max s", "goal s", "load average"];
@@ -171,6 +175,7 @@ const title = "From a loss to the last answer that names it";
 process.stdout.write(
   `${tableText({ title, head, rows: rows.map((row) => Object.values(row)) })}\n`,
 );
-if (words.length === 0) {
-  storeResults("failover-time", "node bench/failover-time.ts", { failover: { pops: POPS, rows } });
+if (words.length === 0 || values.store) {
+  const command = ["node bench/failover-time.ts", ...process.argv.slice(2)].join(" ");
+  storeResults("failover-time", command, { failover: { pops: POPS, rows } });
 }

@@ -22,7 +22,7 @@ import { type Cluster, changeFiles, createCluster } from "../test/support/cluste
 import { zoneText } from "../test/support/daemon.ts";
 import { ask } from "../test/support/daemon-client.ts";
 import { makeSubscriber, untilFollowing } from "../test/support/follow.ts";
-import { cpuMsOf, inFolder, percentile, round, say, storeResults, tableText } from "./kit.ts";
+import { cpuMsOf, inFolder, logLine, percentile, round, storeResults, tableText } from "./kit.ts";
 import { compileProgram } from "./server.ts";
 
 const SIZES = [300, 3000];
@@ -54,7 +54,10 @@ async function openMany(cluster: Cluster, count: number) {
     const link = openFollowLink(
       { name: "ns1", address },
       {
-        ...{ name: "many", index: 0, context, ownTrouble: () => "" },
+        name: "many",
+        index: 0,
+        context,
+        ownTrouble: () => "",
         onFrame(frame) {
           opened.resolve();
           if (frame.kind === "files") hasFiles = true;
@@ -113,7 +116,7 @@ async function change(cluster: Cluster, base: number): Promise<string> {
 }
 
 async function measure(cluster: Cluster, count: number, from: number) {
-  say(`${count} connections`);
+  logLine(`${count} connections`);
   const many = await openMany(cluster, count);
   await pause(3000);
   const cpuBefore = cpuMsOf(cluster.pid("ns1"));
@@ -163,7 +166,7 @@ await inFolder(async (folder) => {
     for (const count of SIZES) {
       rows.push(await measure(cluster, count, revision));
       revision += changes;
-      say(JSON.stringify(rows.at(-1)));
+      logLine(JSON.stringify(rows.at(-1)));
     }
     const title = "A change, in milliseconds from the command: to the last one, and to an answer";
     const head = Object.keys(rows[0]!);

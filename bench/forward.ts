@@ -3,12 +3,12 @@
  * What a forwarded query costs, with a warm and a cold cache, beside unbound as a forwarder. Both ask the
  * same upstream, another unbound with a wildcard. A cold query has a name that nobody has asked for.
  *
- *   node bench/forward.ts [rounds]        kept in bench/results
+ *   node bench/forward.ts [rounds]        saved in bench/results
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "../test/support/ports.ts";
-import { hasCommand, inFolder, inTurns, median, round, say, storeResults } from "./kit.ts";
+import { hasCommand, inFolder, interleave, logLine, median, round, storeResults } from "./kit.ts";
 import { type Run, runDnsperf } from "./served.ts";
 import { compileProgram, type Server, startAzimuth, startProcess } from "./server.ts";
 import { queryOctets, writeQueries } from "./zones.ts";
@@ -78,14 +78,14 @@ async function measure(folder: string): Promise<Readonly<Record<string, readonly
   );
   try {
     for (const server of [azimuth, unbound]) await ask(server, true, 0)();
-    return await inTurns(Object.fromEntries(sides), ROUNDS);
+    return await interleave(Object.fromEntries(sides), ROUNDS);
   } finally {
     await Promise.all([azimuth.stop(), unbound.stop(), upstream.stop()]);
   }
 }
 
 if (!hasCommand("dnsperf") || !hasCommand("unbound")) {
-  say("needs dnsperf and unbound: scripts/install-peers.sh");
+  logLine("needs dnsperf and unbound: scripts/install-peers.sh");
   process.exit(0);
 }
 const runs = await inFolder(measure);

@@ -14,8 +14,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { spentMs, untilCalm } from "./calm.ts";
-import { inFolder, round, say, storeResults, tableText } from "./kit.ts";
+import { spentMs, untilIdle } from "./idle.ts";
+import { inFolder, logLine, round, storeResults, tableText } from "./kit.ts";
 import {
   COUNTRIES,
   networksMap,
@@ -79,7 +79,7 @@ async function quiet(
   before: number,
   startedAt: number,
 ): Promise<Step> {
-  const { cpuMs, at } = await untilCalm(server.pid);
+  const { cpuMs, at } = await untilIdle(server.pid);
   return { what, cpuMs: round(cpuMs - before), wallMs: round(at - startedAt) };
 }
 
@@ -101,7 +101,7 @@ async function measure(name: string, program: string, flags: readonly string[]):
         steps.push(await quiet(server, what, 0, startedAt));
         await pause(SETTLED_MS);
         const rssMiB = round(server.rssMiB());
-        say(
+        logLine(
           `${name}: ${JSON.stringify({ ...steps.at(-1), rssMiB, first: round(server.firstAnswerMs) })}`,
         );
         rss = Math.max(rss, rssMiB);
@@ -135,7 +135,7 @@ async function edits(
     await change();
     const changedMs = round(performance.now() - startedAt);
     steps.push(await quiet(server, what, before, startedAt));
-    say(`${name}: ${JSON.stringify({ ...steps.at(-1), changedMs })}`);
+    logLine(`${name}: ${JSON.stringify({ ...steps.at(-1), changedMs })}`);
   };
   const { editZone } = subject;
   if (editZone !== null) {

@@ -2,7 +2,7 @@
 /**
  * The two kernels side by side: nanoseconds of one answer, by kind of question, without sockets.
  *
- * Both work on the same world and the same requests, in turns. Only answerBatch is timed, a batch of
+ * Both work on the same world and the same requests, interleaved. Only answerBatch is timed, a batch of
  * BATCH_MAX slots at a time; filling the slots is not. The last row is a zone whose table is larger
  * than the caches: there a look-up waits for memory.
  *
@@ -15,7 +15,7 @@ import { createTraffic, type Traffic } from "../test/support/traffic.ts";
 import { createWorld, type World } from "../test/support/world.ts";
 import { kernelsOf, MS, measure } from "./both-kernels.ts";
 import { createBenchWorld, kinds, NAMES } from "./kernel.ts";
-import { inTurns, median, round, say, storeResults, tableText } from "./kit.ts";
+import { interleave, logLine, median, round, storeResults, tableText } from "./kit.ts";
 
 const ROUNDS = Number(process.env["ROUNDS"] ?? 7);
 const LARGE = Number(process.env["LARGE"] ?? 300_000);
@@ -28,7 +28,7 @@ interface Row {
 
 async function compare(kind: string, traffic: Traffic, world: World): Promise<Row> {
   const kernels = kernelsOf(world);
-  const got = await inTurns(
+  const got = await interleave(
     {
       native: async () => measure(traffic, kernels.native),
       script: async () => measure(traffic, kernels.script),
@@ -40,7 +40,7 @@ async function compare(kind: string, traffic: Traffic, world: World): Promise<Ro
     nativeNanos: round(median(got["native"]!), 1),
     scriptNanos: round(median(got["script"]!), 1),
   };
-  say(`${kind}: native ${row.nativeNanos} ns, TypeScript ${row.scriptNanos} ns`);
+  logLine(`${kind}: native ${row.nativeNanos} ns, TypeScript ${row.scriptNanos} ns`);
   return row;
 }
 
@@ -73,7 +73,10 @@ async function main(words: readonly string[]): Promise<void> {
     head: ["kind", "native /s", "ns", "TypeScript /s", "ns", "ratio"],
     rows: rows.map(({ kind, nativeNanos, scriptNanos }) => [
       kind,
-      ...[perSecond(nativeNanos), nativeNanos, perSecond(scriptNanos), scriptNanos],
+      perSecond(nativeNanos),
+      nativeNanos,
+      perSecond(scriptNanos),
+      scriptNanos,
       round(scriptNanos / nativeNanos, 1),
     ]),
   };

@@ -5,7 +5,7 @@
  *
  * A cycle is what a pump hands to a kernel: BATCH_MAX slots, filled with requests and answered by
  * one call. The filling is part of the time, because an answer stands where its request stood; the
- * row `fill only` says what it costs, so that it can be taken off.
+ * row `fill only` shows its cost, so that it can be taken off.
  *
  *   npm run bench -- kernel           all kinds, stored in bench/results/
  *   node bench/kernel.ts static wrr   only kinds with these words in their names, not stored
@@ -24,7 +24,7 @@ import { defaultCountryFile } from "../src/system/default-country.ts";
 import { serverCookie } from "../test/support/server-cookie.ts";
 import { createSlab, createTraffic, fillSlab, subnetOf } from "../test/support/traffic.ts";
 import { createWorld, type World } from "../test/support/world.ts";
-import { round, say, storeResults, tableText } from "./kit.ts";
+import { logLine, round, storeResults, tableText } from "./kit.ts";
 
 export const NAMES = 20_000;
 const SECONDS = Number(process.env["SECONDS"] ?? 2);
@@ -159,7 +159,7 @@ function main(words: readonly string[]): void {
       fillSlab(slab, traffic);
       answerBatch(world.kernel, slab, 0, UDP_SLOT_STRIDE, BATCH_MAX);
     });
-    say(`${kind}: ${row.perSecond} /s`);
+    logLine(`${kind}: ${row.perSecond} /s`);
     rows.push(row);
   }
   const table = {

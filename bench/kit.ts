@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What every measurement needs: medians, rounds in turns, tables, and the facts of the machine.
+ * Shared by all benchmarks: medians, interleaved rounds, tables, and the description of the machine.
  *
- * Why medians of rounds in turns and not one long run of each side: the speed of a shared machine
- * drifts by a tenth within minutes, and A B A B … gives both sides the same weather. A ratio of two
- * medians of one run is then worth more than either of them.
+ * The speed of a shared machine drifts by a tenth within minutes. Interleaved rounds (A B A B …) expose
+ * both sides to the same drift, so the ratio of two medians is more reliable than either of them.
  */
 import { execFileSync } from "node:child_process";
 import {
@@ -49,7 +48,7 @@ export interface BenchOptions {
   readonly records?: number;
   /** Other servers are started on the same zone, too. */
   readonly peers?: boolean;
-  /** Factor on sizes: 1 is what docs/benchmarks.md reports. */
+  /** Factor on the default sizes. */
   readonly scale: number;
 }
 
@@ -60,7 +59,7 @@ export interface Table {
 }
 
 /** One line of progress; stdout is kept for the tables. */
-export function say(text: string): void {
+export function logLine(text: string): void {
   process.stderr.write(`${text}\n`);
 }
 
@@ -84,8 +83,8 @@ export function round(value: number, digits = 0): number {
   return Math.round(value * factor) / factor;
 }
 
-/** Runs all sides in turns, A B A B …, and gives what each gave, by side. */
-export async function inTurns<T>(
+/** Runs all sides interleaved, A B A B …, and returns their results by side. */
+export async function interleave<T>(
   sides: Readonly<Record<string, () => Promise<T>>>,
   rounds: number,
 ): Promise<Readonly<Record<string, readonly T[]>>> {
@@ -111,30 +110,28 @@ export function hasCommand(name: string): boolean {
   return (process.env["PATH"] ?? "").split(":").some((folder) => existsSync(join(folder, name)));
 }
 
-/** Keeps what was measured in bench/results, with the command that gives it again; returns the file. */
+export const RESULTS = join(ROOT, "bench/results");
+
+/**
+ * Saves results with the command that repeats them, and returns the file. The variable BENCH_RESULTS
+ * names another folder than bench/results.
+ */
 export function storeResults(
   name: string,
   command: string,
-  results: Readonly<Record<string, unknown>>,
+  results: object,
+  facts: Readonly<Record<string, unknown>> = environment(),
 ): string {
-  const folder = join(ROOT, "bench/results");
+  const folder = process.env["BENCH_RESULTS"] ?? RESULTS;
   mkdirSync(folder, { recursive: true });
   const stamp = new Date().toISOString().slice(0, 19).replaceAll(":", "");
   const file = join(folder, `${stamp}-${name}.json`);
-  const written = { command, environment: environment(), results };
-  writeFileSync(file, `${JSON.stringify(written, null, 2)}\n`);
-  say(`written to ${file}`);
+  writeFileSync(file, `${JSON.stringify({ command, environment: facts, results }, null, 2)}\n`);
+  logLine(`written to ${file}`);
   return file;
 }
 
-/** Puts `drawn` between two lines of a page that is else written by hand. */
-export function replaceBetween(page: string, begin: string, end: string, drawn: string): string {
-  const [from, to] = [page.indexOf(begin), page.indexOf(end)];
-  if (from < 0 || to < from) throw new Error(`the page has no part that begins with ${begin}`);
-  return `${page.slice(0, from)}${begin}${drawn}${page.slice(to)}`;
-}
-
-/** Facts that a number is worthless without. */
+/** Date, commit and machine of a measurement. */
 export function environment(): Readonly<Record<string, unknown>> {
   const processors = cpus();
   return {

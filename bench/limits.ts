@@ -18,7 +18,7 @@ import { createTraffic } from "../test/support/traffic.ts";
 import type { World } from "../test/support/world.ts";
 import { kernelsOf, MS, measure } from "./both-kernels.ts";
 import { createBenchWorld, kinds, NAMES } from "./kernel.ts";
-import { inTurns, median, round, say, storeResults, tableText } from "./kit.ts";
+import { interleave, logLine, median, round, storeResults, tableText } from "./kit.ts";
 
 const ROUNDS = Number(process.env["ROUNDS"] ?? 7);
 
@@ -48,7 +48,7 @@ async function rowsOf(kind: string, world: World): Promise<Row[]> {
     works[`${mode} native`] = under(mode, "native");
     works[`${mode} script`] = under(mode, "script");
   }
-  const got = await inTurns(works, ROUNDS);
+  const got = await interleave(works, ROUNDS);
   return Object.keys(modes).map((mode) => ({
     kind,
     mode,
@@ -61,15 +61,19 @@ const world = createBenchWorld();
 const rows: Row[] = [];
 for (const kind of ["static hit", "NXDOMAIN", "referral, glue"]) {
   rows.push(...(await rowsOf(kind, world)));
-  say(`${kind}: done`);
+  logLine(`${kind}: done`);
 }
 const off = (row: Row): Row => rows.find((one) => one.kind === row.kind && one.mode === "off")!;
 const table = {
   title: "Cost of the rate limiter, one thread, without sockets",
   head: ["kind", "mode", "native ns", "to off", "TypeScript ns", "to off"],
   rows: rows.map((row) => [
-    ...[row.kind, row.mode, row.nativeNanos, round(row.nativeNanos / off(row).nativeNanos, 2)],
-    ...[row.scriptNanos, round(row.scriptNanos / off(row).scriptNanos, 2)],
+    row.kind,
+    row.mode,
+    row.nativeNanos,
+    round(row.nativeNanos / off(row).nativeNanos, 2),
+    row.scriptNanos,
+    round(row.scriptNanos / off(row).scriptNanos, 2),
   ]),
 };
 process.stdout.write(`${tableText(table)}\n`);

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * `node bench/load-loop.ts`: load sharing as a closed loop (test/support/load-loop.ts), when a POP is lost,
- * a crowd comes, and the name server is restarted. Prints the table of docs/benchmarks.md.
+ * a crowd comes, and the name server is restarted.
  *
  *   --real          a real server in real time, up to 12 minutes; otherwise the control core in simulated time
  *   --only TEXT     only the cases with this text in their name
  *   --tree FOLDER   another version of Azimuth, with its sources
  *   --seed N        other resolvers
- *   --store         keeps the figures in bench/results
+ *   --store         saves the figures in bench/results
  */
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How a thread should wait for datagrams: the bare responder in each of its ways, in turns, at its
+ * How a thread should wait for datagrams: the bare responder in each of its ways, interleaved, at its
  * highest rate and at two fixed ones. What docs/internals/decisions/0007 rests on.
  *
  * At a low rate a way must not cost latency, at a high one it must not cost throughput; and what it
@@ -12,12 +12,12 @@ import {
   type BenchOptions,
   hasCommand,
   inFolder,
-  inTurns,
+  interleave,
+  logLine,
   median,
   type Report,
   round,
   type Skipped,
-  say,
 } from "./kit.ts";
 import { BARE_LOOPS, type BareLoop, buildLoad, runLoad, startBare } from "./load/load.ts";
 import { questionsW1, writeQuestions } from "./load/questions.ts";
@@ -51,7 +51,7 @@ async function measure(folder: string, { rounds }: BenchOptions): Promise<Report
   const questions = join(folder, "questions");
   writeQuestions(questions, questionsW1());
   const sides = Object.fromEntries(BARE_LOOPS.map((loop) => [loop, () => runOf(loop, questions)]));
-  const runs = await inTurns(sides, rounds);
+  const runs = await interleave(sides, rounds);
   const rows = Object.entries(runs).map(([loop, list]) => rowOf(loop, list));
   const fixed = RATES.flatMap((rate) => [`µs/q ${rate}`, `p50 ${rate}`, `p99 ${rate}`]);
   const head = ["way", ...OUTSTANDING.map((count) => `q/s, ${count} waiting`), ...fixed];
@@ -59,7 +59,7 @@ async function measure(folder: string, { rounds }: BenchOptions): Promise<Report
 }
 
 async function runOf(loop: BareLoop, questions: string): Promise<Run> {
-  say(`loops: ${loop}`);
+  logLine(`loops: ${loop}`);
   const bare = await startBare({ cpu: SERVER_CPU, loop });
   // Misses are hits here: nothing is looked up.
   const common = {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Many small zones: Azimuth, Knot and NSD in turns. Processor time of a start, and of a reload after one
+ * Many small zones: Azimuth, Knot and NSD, interleaved. Processor time of a start, and of a reload after one
  * zone file has changed; resident memory after both.
  *
  *     node bench/many-zones.ts [zones] [rounds]
@@ -10,8 +10,8 @@ import { join } from "node:path";
 import { PEER_KINDS } from "../test/support/peer-configs.ts";
 import { findDaemon } from "../test/support/peers.ts";
 import { freePort } from "../test/support/ports.ts";
-import { spentMs, untilCalm } from "./calm.ts";
-import { inFolder, inTurns, median, round, say, storeResults, tableText } from "./kit.ts";
+import { spentMs, untilIdle } from "./idle.ts";
+import { inFolder, interleave, logLine, median, round, storeResults, tableText } from "./kit.ts";
 import { memoryOf } from "./peers/process.ts";
 import { compileProgram, openAsker, type Server, startAzimuth, startProcess } from "./server.ts";
 
@@ -60,7 +60,7 @@ const measured = (start: Start) => (): Promise<Spent> =>
     for (const apex of apexes) writeFileSync(join(folder, `${apex}zone`), zoneText(1));
     const server = await start(folder);
     try {
-      const { cpuMs: startMs } = await untilCalm(server.pid);
+      const { cpuMs: startMs } = await untilIdle(server.pid);
       const file = join(folder, `${apexes[0]!}zone`);
       writeFileSync(`${file}.new`, zoneText(2));
       renameSync(`${file}.new`, file);
@@ -68,10 +68,11 @@ const measured = (start: Start) => (): Promise<Spent> =>
       const asker = await openAsker(server.port);
       while ((await asker.ask(`www.${apexes[0]!}`, 20)) !== "192.0.2.2");
       asker.close();
-      await untilCalm(server.pid);
+      await untilIdle(server.pid);
       const reloadMs = spentMs(server.pid) - startMs;
-      const spent = { startMs, reloadMs, residentMiB: round(memoryOf(server.pid).pssKib / 1024) };
-      say(JSON.stringify(spent));
+      const { rssKib, pssKib } = memoryOf(server.pid);
+      const spent = { startMs, reloadMs, residentMiB: round(Math.max(rssKib, pssKib) / 1024) };
+      logLine(JSON.stringify(spent));
       return spent;
     } finally {
       await server.stop();
@@ -84,15 +85,15 @@ const got = await inFolder((folder) => {
   };
   for (const kind of PEER_KINDS.filter(({ name }) => name === "knot" || name === "nsd")) {
     if (findDaemon(kind.daemon) !== null) sides[kind.name] = measured(otherServer(kind));
-    else say(`${kind.daemon} is not installed`);
+    else logLine(`${kind.daemon} is not installed`);
   }
-  return inTurns(sides, ROUNDS);
+  return interleave(sides, ROUNDS);
 });
 const middle = (name: string, what: keyof Spent): number =>
   median(got[name]!.map((spent) => spent[what]));
 process.stdout.write(
   `${tableText({
-    title: `${ZONES} zones, medians of ${ROUNDS} rounds in turns`,
+    title: `${ZONES} zones, medians of ${ROUNDS} interleaved rounds`,
     head: ["server", "start, CPU ms", "reload, CPU ms", "resident MiB"],
     rows: Object.keys(got).map((name) => [
       name,

@@ -14,11 +14,11 @@ import {
   type Bench,
   type BenchOptions,
   inFolder,
-  inTurns,
+  interleave,
+  logLine,
   median,
   type Report,
   round,
-  say,
   type Table,
 } from "./kit.ts";
 import { peers, treeMiBOf } from "./million-peers.ts";
@@ -77,7 +77,7 @@ async function measure(folder: string, options: BenchOptions): Promise<Report> {
   const saved: Start[] = [];
   const script = join(import.meta.dirname, "million-steps.ts");
   for (let i = 0; i < Math.min(options.rounds, 5); i += 1) {
-    say(`million: round ${i + 1}`);
+    logLine(`million: round ${i + 1}`);
     const { stdout } = await execute(process.execPath, [script, file]);
     steps.push(JSON.parse(stdout) as Steps);
     rmSync(join(folder, "state"), { recursive: true, force: true });
@@ -93,7 +93,7 @@ async function measure(folder: string, options: BenchOptions): Promise<Report> {
 
 type Sides = Readonly<Record<string, readonly Beside[]>>;
 
-/** All servers in turns, each on a zone of a few records and on the large one. */
+/** All servers interleaved, each on a zone of a few records and on the large one. */
 function compare(folder: string, program: string, records: number, rounds: number): Promise<Sides> {
   const tiny = join(folder, "tiny.zone");
   writeZone(tiny, 10);
@@ -111,8 +111,8 @@ function compare(folder: string, program: string, records: number, rounds: numbe
     sides[peer.name] = () =>
       beside(records, (isLarge) => peer.start(folder, isLarge ? large : tiny, probe, WAIT_MS));
   }
-  say(`million: ${rounds} rounds of ${Object.keys(sides).join(", ")}`);
-  return inTurns(sides, Math.min(rounds, 5));
+  logLine(`million: ${rounds} rounds of ${Object.keys(sides).join(", ")}`);
+  return interleave(sides, Math.min(rounds, 5));
 }
 
 async function beside(

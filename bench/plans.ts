@@ -72,9 +72,9 @@ function run(): Record<string, number> {
   timed("all plans", () => planAll(near, false));
   timed("all plans again, one POP down", () => planAll(near, true));
   const wide = [policy({ id: "wide", scorer: "geo-latency-inverse", allocator: "wrr" })];
-  const calm = planAll(wide, false);
+  const idle = planAll(wide, false);
   const first = timed("shares of one policy with preset spread", () =>
-    balanceClients(calm, null, 0),
+    balanceClients(idle, null, 0),
   );
   const failed = planAll(wide, true);
   timed("the same, one POP down", () => balanceClients(failed, first, 5000));

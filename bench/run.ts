@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { compile } from "./compile.ts";
 import { edit } from "./edit.ts";
-import { type Bench, environment, ROOT, say, storeResults, tableText } from "./kit.ts";
+import { type Bench, environment, logLine, ROOT, storeResults, tableText } from "./kit.ts";
 import { loops } from "./loops.ts";
 import { micro } from "./micro/run.ts";
 import { million } from "./million.ts";
@@ -37,7 +37,7 @@ function usage(): string {
 }
 
 async function runOne(bench: Bench, results: Record<string, unknown>): Promise<void> {
-  say(`${bench.name}: ${bench.doc}`);
+  logLine(`${bench.name}: ${bench.doc}`);
   const { rounds, scale, records, peers } = values;
   const options = {
     rounds: Number(rounds),
@@ -48,7 +48,7 @@ async function runOne(bench: Bench, results: Record<string, unknown>): Promise<v
   const loadBefore = environment();
   const got = await bench.run(options);
   if ("skipped" in got) {
-    say(`${bench.name}: skipped, ${got.skipped}`);
+    logLine(`${bench.name}: skipped, ${got.skipped}`);
     return;
   }
   results[bench.name] = { loadAverage: loadBefore["loadAverage"], ...got.figures };

@@ -16,12 +16,12 @@ import {
   type BenchOptions,
   hasCommand,
   inFolder,
-  inTurns,
+  interleave,
+  logLine,
   median,
   type Report,
   round,
   type Skipped,
-  say,
 } from "./kit.ts";
 import { compileProgram, pinned, type Server, startAzimuth, startBare } from "./server.ts";
 import { APEX, hostName, staticQueries, steeredQueries, writeQueries, writeZone } from "./zones.ts";
@@ -90,13 +90,13 @@ async function measure(folder: string, options: BenchOptions): Promise<Report | 
   try {
     for (const [workload, file] of Object.entries(files)) {
       for (const [name, server] of Object.entries({ azimuth, bare })) {
-        say(`served: warming ${name}, ${workload}`);
+        logLine(`served: warming ${name}, ${workload}`);
         await runDnsperf(server, file, WARM_SECS, separate);
         sides[`${workload} ${name}`] = () => runDnsperf(server, file, RUN_SECS, separate);
       }
     }
-    say(`served: ${options.rounds} rounds of ${Object.keys(sides).length} runs`);
-    return reportOf(await inTurns(sides, options.rounds), options.rounds);
+    logLine(`served: ${options.rounds} rounds of ${Object.keys(sides).length} runs`);
+    return reportOf(await interleave(sides, options.rounds), options.rounds);
   } finally {
     await Promise.all([azimuth.stop(), bare.stop()]);
   }

@@ -71,18 +71,18 @@ export async function startBare(probe: string, cpu?: number): Promise<Server> {
 }
 
 /**
- * Compiles the program into `folder` and gives its launcher: what is installed is JavaScript, and
+ * Compiles the program of `tree` into `folder` and returns its launcher: what is installed is JavaScript, and
  * stripping types at each start takes longer than many a thing that is measured here.
  */
-export function compileProgram(folder: string): string {
-  const args = [join(ROOT, "scripts/compile.mjs"), join(folder, "dist")];
+export function compileProgram(folder: string, tree = ROOT): string {
+  const args = [join(tree, "scripts/compile.mjs"), join(folder, "dist")];
   execFileSync(process.execPath, args, { stdio: ["ignore", "inherit", "inherit"] });
-  cpSync(join(ROOT, "bin"), join(folder, "bin"), { recursive: true });
-  cpSync(join(ROOT, "package.json"), join(folder, "package.json"));
-  symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
+  cpSync(join(tree, "bin"), join(folder, "bin"), { recursive: true });
+  cpSync(join(tree, "package.json"), join(folder, "package.json"));
+  symlinkSync(join(tree, "node_modules"), join(folder, "node_modules"));
   // Whichever is built last, or none.
   mkdirSync(join(folder, "native/build"), { recursive: true });
-  symlinkSync(join(ROOT, "native/build/azimuth.node"), join(folder, "native/build/azimuth.node"));
+  symlinkSync(join(tree, "native/build/azimuth.node"), join(folder, "native/build/azimuth.node"));
   return join(folder, "bin/azimuth.mjs");
 }
 

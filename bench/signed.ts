@@ -12,7 +12,7 @@ import { createTraffic } from "../test/support/traffic.ts";
 import { type Chain, signUnsoundly } from "../test/support/unsound-sign.ts";
 import { createWorld, type World } from "../test/support/world.ts";
 import { kernelsOf, MS, measure } from "./both-kernels.ts";
-import { inTurns, median, round, say, storeResults, tableText } from "./kit.ts";
+import { interleave, logLine, median, round, storeResults, tableText } from "./kit.ts";
 
 const ROUNDS = Number(process.env["ROUNDS"] ?? 5);
 const NAMES = 20_000;
@@ -48,7 +48,7 @@ async function row(question: string, zone: string, world: World, dnssecOk: boole
   const make = questions[question]!;
   const traffic = createTraffic(NAMES, (i) => ({ ...make(i), edns: { payload: 1232, dnssecOk } }));
   const kernels = kernelsOf(world);
-  const got = await inTurns(
+  const got = await interleave(
     {
       native: async () => measure(traffic, kernels.native),
       script: async () => measure(traffic, kernels.script),
@@ -57,7 +57,7 @@ async function row(question: string, zone: string, world: World, dnssecOk: boole
   );
   const nativeNanos = round(median(got["native"]!), 1);
   const scriptNanos = round(median(got["script"]!), 1);
-  say(`${question}, ${zone}${dnssecOk ? ", DO" : ""}: ${nativeNanos} ns, ${scriptNanos} ns`);
+  logLine(`${question}, ${zone}${dnssecOk ? ", DO" : ""}: ${nativeNanos} ns, ${scriptNanos} ns`);
   return { question, zone, dnssecOk, nativeNanos, scriptNanos };
 }
 

@@ -3,13 +3,13 @@
  * First starts with 20,000 names, without a saved table: time and processor time until the first answer.
  *
  *   node bench/start.ts                       this program
- *   node bench/start.ts --against FOLDER      in turns with another version: a checkout with `npm run build`
+ *   node bench/start.ts --against FOLDER      interleaved with another version: a checkout with `npm run build`
  *   node bench/start.ts --rounds 3            not stored
  */
 import { mkdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { inFolder, median, round, say, storeResults, tableText } from "./kit.ts";
+import { inFolder, logLine, median, round, storeResults, tableText } from "./kit.ts";
 import { compileProgram, startAzimuth } from "./server.ts";
 import { APEX, hostName, writeZone } from "./zones.ts";
 
@@ -51,7 +51,7 @@ await inFolder(async (folder) => {
     for (const { name, program } of runs) {
       starts.get(name)!.push(await startOnce(join(folder, "server"), program));
     }
-    say(`  round ${i + 1} of ${rounds}`);
+    logLine(`  round ${i + 1} of ${rounds}`);
   }
   const rows = [...starts].map(([name, list]) => ({
     name,

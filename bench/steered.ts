@@ -12,7 +12,7 @@
 import { createTraffic } from "../test/support/traffic.ts";
 import { createWorld, type World } from "../test/support/world.ts";
 import { kernelsOf, MS, measure } from "./both-kernels.ts";
-import { inTurns, median, round, say, storeResults, tableText } from "./kit.ts";
+import { interleave, logLine, median, round, storeResults, tableText } from "./kit.ts";
 
 const ROUNDS = Number(process.env["ROUNDS"] ?? 7);
 const ZONE = "$TTL 300\n@ SOA ns1 h 1 7200 1800 259200 120\n@ NS ns1\nns1 A 192.0.2.53\n";
@@ -76,7 +76,7 @@ for (const size of sizes) {
     type: "A",
     ecs: `10.${i % 100}.${(i * 7) & 255}.0/24`,
   }));
-  const got = await inTurns(
+  const got = await interleave(
     {
       native: async () => measure(traffic, kernels.native),
       script: async () => measure(traffic, kernels.script),
@@ -89,7 +89,7 @@ for (const size of sizes) {
     scriptNanos: round(median(got["script"]!), 1),
   };
   rows.push(row);
-  say(JSON.stringify(row));
+  logLine(JSON.stringify(row));
 }
 const perSecond = (nanos: unknown): string => Math.round(1e9 / Number(nanos)).toLocaleString("en");
 process.stdout.write(
@@ -97,8 +97,12 @@ process.stdout.write(
     title: "Steered answers by the size of the pool, one thread, without sockets",
     head: ["endpoints", "order", "native /s", "ns", "TypeScript /s", "ns"],
     rows: rows.map((row) => [
-      ...[row["endpoints"]!, row["order"]!, perSecond(row["nativeNanos"]), row["nativeNanos"]!],
-      ...[perSecond(row["scriptNanos"]), row["scriptNanos"]!],
+      row["endpoints"]!,
+      row["order"]!,
+      perSecond(row["nativeNanos"]),
+      row["nativeNanos"]!,
+      perSecond(row["scriptNanos"]),
+      row["scriptNanos"]!,
     ]),
   })}\n`,
 );

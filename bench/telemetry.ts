@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * What samples of queries cost: processor time per answer without any, with dnstap and with spans.
- * All servers run side by side and are asked in turns.
+ * All servers run side by side and are asked interleaved.
  *
  *     node bench/telemetry.ts        ROUNDS=3 for fewer rounds
  */
@@ -10,7 +10,7 @@ import { mkdirSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { hasCommand, inFolder, inTurns, median, round, storeResults, tableText } from "./kit.ts";
+import { hasCommand, inFolder, interleave, median, round, storeResults, tableText } from "./kit.ts";
 import { RESOURCES, type Run, runDnsperf } from "./served.ts";
 import { compileProgram, type Server, startAzimuth } from "./server.ts";
 import { hostName, staticQueries, writeQueries, writeZone } from "./zones.ts";
@@ -59,10 +59,12 @@ await inFolder(async (folder) => {
       await runDnsperf(server, queries, RUN_SECS, true);
       sides[name] = () => runDnsperf(server, queries, RUN_SECS, true);
     }
-    const runs = await inTurns(sides, ROUNDS);
+    const runs = await interleave(sides, ROUNDS);
     const cpuUs = (name: string): number => median(runs[name]!.map((run) => run.cpuUs));
     const rows = Object.keys(variants).map((name) => [
-      ...[name, round(cpuUs(name), 2), round(cpuUs(name) / cpuUs(OFF), 2)],
+      name,
+      round(cpuUs(name), 2),
+      round(cpuUs(name) / cpuUs(OFF), 2),
     ]);
     const head = ["samples", "µs per answer", "to off"];
     const title = "Processor time of an answer with samples of queries";

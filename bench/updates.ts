@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * UPDATEs (RFC 2136) of one record each: Azimuth, Knot and BIND in turns, by the size of the zone. Timed
+ * UPDATEs (RFC 2136) of one record each: Azimuth, Knot and BIND, interleaved, by the size of the zone. Timed
  * are the reply and the first answer with the new record.
  *
  *     node bench/updates.ts [rounds] [names ...]
@@ -11,7 +11,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { dynamicZone, UPDATE_SECRET } from "../test/support/dynamic-zone.ts";
 import { findDaemon } from "../test/support/peers.ts";
 import { freePort } from "../test/support/ports.ts";
-import { inFolder, inTurns, median, round, say, storeResults, tableText } from "./kit.ts";
+import { inFolder, interleave, logLine, median, round, storeResults, tableText } from "./kit.ts";
 import { compileProgram, type Server, startAzimuth, startProcess } from "./server.ts";
 
 const [rounds = "15", ...sizes] = process.argv.slice(2);
@@ -104,7 +104,7 @@ zones: { ${APEX}: { file: zone, allowUpdate: [{ key: k1 }] } }
   for (const [name, configure] of Object.entries(OTHERS)) {
     const daemon = findDaemon(name);
     if (daemon === null) {
-      say(`${name} is not installed`);
+      logLine(`${name} is not installed`);
       continue;
     }
     const port = await freePort();
@@ -143,7 +143,7 @@ const rows = await inFolder(async (folder) => {
     const servers = await startAll(place, program, names);
     try {
       const sides = Object.entries(servers).map(([name, server]) => [name, updates(server)]);
-      const got = await inTurns<Timed>(Object.fromEntries(sides), ROUNDS + 1);
+      const got = await interleave<Timed>(Object.fromEntries(sides), ROUNDS + 1);
       for (const [server, [first, ...rest]] of Object.entries(got)) {
         found.push({ names, server, first: first!, rest });
       }
@@ -155,10 +155,11 @@ const rows = await inFolder(async (folder) => {
 });
 process.stdout.write(
   `${tableText({
-    title: `One UPDATE, milliseconds, medians of ${ROUNDS} in turns`,
+    title: `One UPDATE, milliseconds, medians of ${ROUNDS}, interleaved`,
     head: ["names", "server", "until the reply", "until served", "the first one until served"],
     rows: rows.map(({ names, server, first, rest }) => [
-      ...[names, server],
+      names,
+      server,
       round(median(rest.map(({ repliedMs }) => repliedMs)), 1),
       round(median(rest.map(({ servedMs }) => servedMs)), 1),
       round(first.servedMs, 1),

@@ -5,7 +5,7 @@
  * With `--kill` it is killed instead and started again at once, as a service manager does.
  *
  *   node bench/upgrade.ts [--kill]                      50 times at 20,000 queries per second
- *   node bench/upgrade.ts --times 5 --rate 5000         others, not stored
+ *   node bench/upgrade.ts --times 5 --rate 5000         others; stored with --store
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ import { parseArgs } from "node:util";
 import type { UpgradeStatus } from "../src/control/documents.ts";
 import { CONTROL_SOCKET_NAME } from "../src/http/socket.ts";
 import { askServer } from "../src/terminal/client.ts";
-import { inFolder, median, round, say, storeResults, tableText } from "./kit.ts";
+import { inFolder, logLine, median, round, storeResults, tableText } from "./kit.ts";
 import { buildLoad, type LoadReport, runLoad } from "./load/load.ts";
 import { writeQuestions } from "./load/questions.ts";
 import { compileProgram, startAzimuth, startProcess } from "./server.ts";
@@ -73,7 +73,9 @@ async function measure(
       const load = await loading;
       done.push({ load, tookMs });
       const { sent, lost, wrong, latencyMicros } = load;
-      say(`  ${i + 1}: ${sent} sent, ${lost} lost, ${wrong} wrong, max ${latencyMicros.max} µs`);
+      logLine(
+        `  ${i + 1}: ${sent} sent, ${lost} lost, ${wrong} wrong, max ${latencyMicros.max} µs`,
+      );
     }
     return done;
   } finally {
@@ -95,9 +97,9 @@ async function upgrade(socket: string, program: string): Promise<number> {
   const { id } = begun.document as UpgradeStatus;
   for (;;) {
     await pause(POLL_MS);
-    const said = await askServer(socket, "GET", path);
-    if (said.kind !== "document") continue;
-    const status = said.document as UpgradeStatus;
+    const reply = await askServer(socket, "GET", path);
+    if (reply.kind !== "document") continue;
+    const status = reply.document as UpgradeStatus;
     if (status.id !== id || status.state === "running") continue;
     if (status.state === "done") return performance.now() - startedAt;
     throw new Error(status.reason);
@@ -117,6 +119,7 @@ const { values } = parseArgs({
     times: { type: "string", default: String(TIMES) },
     rate: { type: "string", default: String(RATE) },
     kill: { type: "boolean", default: false },
+    store: { type: "boolean", default: false },
   },
 });
 const [times, rate, kill] = [Number(values.times), Number(values.rate), values.kill];
@@ -140,7 +143,7 @@ const results = {
 const head = Object.keys(results);
 const title = kill ? "killed and started again" : "upgrades";
 process.stdout.write(tableText({ title, head, rows: [Object.values(results)] }));
-if (times === TIMES && rate === RATE) {
-  const command = `node bench/upgrade.ts${kill ? " --kill" : ""}`;
+if (values.store || (times === TIMES && rate === RATE)) {
+  const command = ["node bench/upgrade.ts", ...process.argv.slice(2)].join(" ");
   storeResults(kill ? "kill" : "upgrade", command, { ...results, runs: done });
 }

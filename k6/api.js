@@ -46,13 +46,13 @@ export const options = {
 
 export function health() {
   const response = http.get(`${API}/healthz`);
-  check(response, { "healthz says 200": (r) => r.status === 200 });
+  check(response, { "healthz returns 200": (r) => r.status === 200 });
 }
 
 export function metrics() {
   const response = http.get(`${API}/metrics`);
   check(response, {
-    "metrics says 200": (r) => r.status === 200,
+    "metrics returns 200": (r) => r.status === 200,
     "metrics is Prometheus text": (r) =>
       (r.headers["Content-Type"] || "").startsWith("text/plain; version=0.0.4"),
     "metrics counts queries": (r) => r.body.includes('azimuth_queries_total{transport="udp"}'),

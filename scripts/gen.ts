@@ -7,6 +7,7 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { benchmarkFiles } from "../bench/manual/page.ts";
 import { layoutFiles } from "./gen/layout.ts";
 
 type Files = Record<string, string>;
@@ -33,6 +34,7 @@ for (const name of generators) {
   const module = (await import(`./gen/${name}.ts`)) as { files: () => Files | Promise<Files> };
   write(await module.files());
 }
+write(benchmarkFiles());
 if (check && stale > 0) process.exit(1);
 
 function write(files: Files): void {

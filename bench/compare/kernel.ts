@@ -3,7 +3,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
-import { say } from "../kit.ts";
+import { logLine } from "../kit.ts";
 import type { Rounds } from "./ratio.ts";
 
 /** One kind of question to one kernel, with digests of what is asked and answered. */
@@ -39,7 +39,7 @@ export interface KernelOptions {
 }
 
 /**
- * Measures what both trees have; says what only one has, and where they answer differently.
+ * Measures what both trees have; logs what only one has, and where they answer differently.
  *
  * Each round is made by two new processes. Where its memory comes to lie makes a process faster or
  * slower than the next one of the same program, by some percent and for all its life: rounds of one
@@ -53,7 +53,7 @@ export async function compareKernels(
   const found = new Map<string, { base: number[]; head: number[] }>();
   let names: readonly string[] | null = null;
   for (let round = 0; round < rounds; round += 1) {
-    say(`kernel: round ${round + 1} of ${rounds}`);
+    logLine(`kernel: round ${round + 1} of ${rounds}`);
     const started = await Promise.allSettled([startSide(base, only), startSide(head, only)]);
     const sides = started.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
     try {
@@ -85,14 +85,15 @@ export function commonRows(
   head: readonly KernelRow[],
 ): readonly string[] {
   for (const { name } of base) {
-    if (!head.some((one) => one.name === name)) say(`kernel: only the base has "${name}"`);
+    if (!head.some((one) => one.name === name)) logLine(`kernel: only the base has "${name}"`);
   }
   return head.flatMap(({ name, questions, answers }) => {
     const other = base.find((one) => one.name === name);
-    if (other === undefined) say(`kernel: only the working tree has "${name}"`);
-    else if (other.questions !== questions) say(`kernel: "${name}" asks other questions, left out`);
+    if (other === undefined) logLine(`kernel: only the working tree has "${name}"`);
+    else if (other.questions !== questions)
+      logLine(`kernel: "${name}" asks other questions, left out`);
     else {
-      if (other.answers !== answers) say(`kernel: "${name}" is answered otherwise`);
+      if (other.answers !== answers) logLine(`kernel: "${name}" is answered otherwise`);
       return [name];
     }
     return [];
@@ -101,7 +102,7 @@ export function commonRows(
 
 async function startSide(tree: string, only: readonly string[]): Promise<Side> {
   const child = fork(join(import.meta.dirname, "kernel-side.ts"), [tree, ...only]);
-  // However this process ends: a side that nobody asks would wait for ever.
+  // However this process ends: a side without its parent would wait for ever.
   const kill = (): void => {
     child.kill("SIGKILL");
   };

@@ -3,12 +3,12 @@
  * Whether one side is faster than the other, and how sure that is.
  *
  * The figure is the ratio of the two medians. Its interval comes from a bootstrap over rounds: round
- * i of both sides was measured within the same seconds, so the pair is drawn together, and the
- * weather that both had falls out. Nothing is assumed of the distribution, which has a long tail
+ * i of both sides was measured within the same seconds, so the pair is drawn together, and their
+ * common drift cancels out. Nothing is assumed of the distribution, which has a long tail
  * on a shared machine.
  *
  * Invariants
- *   B1  Above 1 the working tree is faster, whatever the unit: what is measured is always a time.
+ *   B1  Above 1 the working tree is faster, whether the figure is a cost or a rate.
  *   B2  Chance comes from a seed: the same rounds give the same interval.
  *   B3  A row fails only if its ratio is below the limit and the interval lies below 1 as a whole:
  *       what noise alone could have made is no reason to refuse a change.
@@ -16,11 +16,13 @@
 import { median } from "../kit.ts";
 import { createChance } from "../zones.ts";
 
-/** Times of one thing, by round. Both lists are of one length. */
+/** Figures of one measurement, by round. Both lists are of one length. */
 export interface Rounds {
   readonly name: string;
-  /** What the times are counted in, for the table. */
+  /** Shown in the table. */
   readonly unit: string;
+  /** Higher is better. Otherwise the figure is a cost, such as time or memory. */
+  readonly isRate?: boolean;
   readonly base: readonly number[];
   readonly head: readonly number[];
 }
@@ -30,7 +32,7 @@ export interface Ratio {
   readonly unit: string;
   readonly baseMedian: number;
   readonly headMedian: number;
-  /** Median time of the base over median time of the working tree (B1). */
+  /** Ratio of the medians (B1). */
   readonly ratio: number;
   /** The middle 95 of 100 ratios of the bootstrap. */
   readonly low: number;
@@ -42,15 +44,16 @@ const RESAMPLES = 2000;
 const TAIL = 0.025;
 
 /** Compares the rounds of two sides. Throws where there are none, or not as many of each. */
-export function compareRounds({ name, unit, base, head }: Rounds): Ratio {
+export function compareRounds({ name, unit, isRate, base, head }: Rounds): Ratio {
   if (base.length === 0 || base.length !== head.length) {
     throw new Error(`${name}: ${base.length} rounds of one side and ${head.length} of the other`);
   }
+  const [above, below] = isRate ? [head, base] : [base, head];
   const chance = createChance(base.length);
   const ratios = new Float64Array(RESAMPLES);
   for (let i = 0; i < RESAMPLES; i += 1) {
     const drawn = base.map(() => chance() % base.length);
-    ratios[i] = median(drawn.map((n) => base[n]!)) / median(drawn.map((n) => head[n]!));
+    ratios[i] = median(drawn.map((n) => above[n]!)) / median(drawn.map((n) => below[n]!));
   }
   ratios.sort();
   const low = ratios[Math.floor(TAIL * RESAMPLES)]!;
@@ -60,7 +63,7 @@ export function compareRounds({ name, unit, base, head }: Rounds): Ratio {
     unit,
     baseMedian: median(base),
     headMedian: median(head),
-    ratio: median(base) / median(head),
+    ratio: median(above) / median(below),
     low,
     high,
     verdict: low > 1 ? "faster" : high < 1 ? "slower" : "no difference",

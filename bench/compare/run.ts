@@ -2,31 +2,34 @@
 /**
  * `npm run bench:compare -- <ref>`: the working tree, as it is with all its edits, against a commit.
  *
- * Both are measured in turns within one run, since two runs on a shared machine differ more than two
+ * Both are interleaved within one run, since two runs on a shared machine differ more than two
  * commits do. Exit code 0; 1 with `--fail-below` if a row is surely slower than that; 2 if the
  * command line or the commit is wrong.
  */
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { environment, ROOT, round, say, type Table, tableText } from "../kit.ts";
+import { logLine, ROOT, round, storeResults, type Table, tableText } from "../kit.ts";
 import { compareKernels } from "./kernel.ts";
+import { comparePrograms } from "./program.ts";
 import { compareRounds, failuresOf, type Ratio, type Rounds } from "./ratio.ts";
 import { compareServed } from "./served.ts";
 import { commitOf, inWorktree } from "./worktree.ts";
 
-const BENCHES = ["kernel", "served"] as const;
+const DEFAULT_BENCHES = ["kernel", "served"] as const;
+const BENCHES = [...DEFAULT_BENCHES, "program"] as const;
 
-const USAGE = `npm run bench:compare -- <ref> [kernel] [served] [options]
+const USAGE = `npm run bench:compare -- <ref> [kernel] [served] [program] [options]
 
   <ref>             branch, tag or commit that the working tree is compared with
   kernel            both kernels without sockets
-  served            one UDP thread by dnsperf; without a name both are run
+  served            one UDP thread by dnsperf; without a name these two are run
+  program           the compiled program: answers per second, start, memory at rest
   --rounds n        rounds, each with new processes; 5
   --only word       only rows of kernel with this word; may be repeated
   --ms n            milliseconds of one round of a kernel; 150
-  --secs n          seconds of one round of dnsperf; 2
+  --secs n          seconds of one run of a load generator; 2
   --kernel k        auto, native or ts, for the servers of both sides
   --pump p          auto, native or dgram, likewise
   --fail-below x    exit code 1 if a row is slower than x, such as 0.95, beyond doubt
@@ -47,7 +50,7 @@ interface Options {
   readonly store: boolean;
 }
 
-/** The options of a command line; a text that says what is wrong with it. */
+/** The options of a command line, or an error message. */
 export function readOptions(args: readonly string[]): Options | string {
   const text = { type: "string" } as const;
   const flag = { type: "boolean" } as const;
@@ -82,7 +85,7 @@ export function readOptions(args: readonly string[]): Options | string {
   );
   return {
     ref,
-    benches: names.length === 0 ? BENCHES : names,
+    benches: names.length === 0 ? DEFAULT_BENCHES : names,
     ...numbers,
     nodeLines,
     failBelow,
@@ -102,26 +105,29 @@ async function compare(options: Options, commit: string): Promise<readonly Ratio
     if (options.benches.includes("served")) {
       rounds.push(...(await compareServed(base, ROOT, scratch, options)));
     }
+    if (options.benches.includes("program")) {
+      rounds.push(...(await comparePrograms(base, ROOT, scratch, options)));
+    }
     return rounds.map(compareRounds);
   });
 }
 
-/** By the tree's own script, which says why if it cannot; without it there is only one kernel. */
+/** By the tree's own script, which reports why it cannot; without it there is only one kernel. */
 function buildAddon(tree: string): void {
   const script = join(tree, "scripts/build-native.ts");
   if (!existsSync(script)) return;
-  say(`addon: building in ${tree}`);
+  logLine(`addon: building in ${tree}`);
   // What it prints is progress: stdout is kept for the table.
   const { status, stdout, stderr } = spawnSync(process.execPath, [script], { encoding: "utf8" });
   if (status !== 0) {
     const lines = `${stdout}${stderr}`.trim().split("\n");
-    say(`addon: not built, ${lines.find((line) => /error/i.test(line)) ?? lines.at(-1)}`);
-  } else if (/is not built/.test(stdout)) say(`addon: ${stdout.trim()}`);
+    logLine(`addon: not built, ${lines.find((line) => /error/i.test(line)) ?? lines.at(-1)}`);
+  } else if (/is not built/.test(stdout)) logLine(`addon: ${stdout.trim()}`);
 }
 
 function tableOf(ratios: readonly Ratio[], ref: string): Table {
   return {
-    title: `Working tree against ${ref}: above 1 the working tree is faster`,
+    title: `Working tree against ${ref}: above 1 the working tree is better`,
     head: ["what", ref, "working tree", "unit", "ratio", "95 % of", "verdict"],
     rows: ratios.map((row) => [
       row.name,
@@ -136,15 +142,9 @@ function tableOf(ratios: readonly Ratio[], ref: string): Table {
 }
 
 function store(ratios: readonly Ratio[], commit: string, options: Options): void {
-  const folder = join(ROOT, "bench/results");
-  mkdirSync(folder, { recursive: true });
-  const stamp = new Date().toISOString().slice(0, 19).replaceAll(":", "");
-  const file = join(folder, `${stamp}-compare.json`);
   const command = `npm run bench:compare -- ${process.argv.slice(2).join(" ")}`;
   const results = { compare: { base: commit, rounds: options.rounds, rows: ratios } };
-  const written = { command, environment: environment(), results };
-  writeFileSync(file, `${JSON.stringify(written, null, 2)}\n`);
-  say(`written to ${file}`);
+  storeResults("compare", command, results);
 }
 
 /** Runs the command line; gives the exit code. */

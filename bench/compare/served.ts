@@ -8,7 +8,7 @@
 import { mkdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { hasCommand, say } from "../kit.ts";
+import { hasCommand, logLine } from "../kit.ts";
 import { RESOURCES, runDnsperf, STEERED } from "../served.ts";
 import { type Server, startAzimuth } from "../server.ts";
 import { hostName, staticQueries, steeredQueries, writeQueries, writeZone } from "../zones.ts";
@@ -37,7 +37,7 @@ export async function compareServed(
   options: ServedOptions,
 ): Promise<readonly Rounds[]> {
   if (!hasCommand("dnsperf")) {
-    say("served: left out, dnsperf is missing (Debian package dnsperf)");
+    logLine("served: left out, dnsperf is missing (Debian package dnsperf)");
     return [];
   }
   const separate = availableParallelism() > 1;
@@ -51,7 +51,7 @@ export async function compareServed(
     head: [] as number[],
   }));
   for (let round = 0; round < options.rounds; round += 1) {
-    say(`served: round ${round + 1} of ${options.rounds}`);
+    logLine(`served: round ${round + 1} of ${options.rounds}`);
     const servers: Server[] = [];
     try {
       for (const tree of [base, head]) {

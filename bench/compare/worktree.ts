@@ -18,7 +18,7 @@ import { join } from "node:path";
 
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/** The commit that `ref` names in `repository`; throws with what git says. */
+/** The commit that `ref` names in `repository`; throws if there is none. */
 export function commitOf(repository: string, ref: string): string {
   // A ref that begins with a dash would be an option.
   const args = ["rev-parse", "--verify", "--quiet", "--end-of-options", `${ref}^{commit}`];

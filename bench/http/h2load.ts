@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * h2load of nghttp2: asks as fast as it is answered, for a small part of the processor time that k6 needs.
- * It looks at the status of an answer only.
+ * It checks the status of an answer only.
  */
 import { spawn } from "node:child_process";
 import { writeFileSync } from "node:fs";

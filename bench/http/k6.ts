@@ -3,7 +3,7 @@
 import { execFileSync, spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { hasCommand, ROOT, say } from "../kit.ts";
+import { hasCommand, logLine, ROOT } from "../kit.ts";
 import { pinned } from "../server.ts";
 
 const SCRIPT = join(ROOT, "k6/steps.js");
@@ -35,7 +35,7 @@ export function findK6(): string {
   const folder = execFileSync("go", ["env", "GOPATH"], { encoding: "utf8" }).trim();
   const built = join(folder, "bin/k6");
   if (!existsSync(built)) {
-    say("http: building k6, some minutes");
+    logLine("http: building k6, some minutes");
     execFileSync("go", ["install", "go.k6.io/k6@latest"], { stdio: "inherit" });
   }
   return built;

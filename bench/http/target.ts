@@ -8,15 +8,15 @@ import { freePort } from "../../test/support/ports.ts";
 import { RESOURCES, STEERED } from "../served.ts";
 import { compileProgram, pinned, startAzimuth } from "../server.ts";
 import { steeredQueries, writeZone } from "../zones.ts";
-import type { Way } from "./draw.ts";
+import type { Way } from "./result.ts";
 
 /** A protocol that can be asked for: a way, or REST over TLS. */
-export type Speech = Way | "tls";
+export type Transport = Way | "tls";
 
 export interface Target {
   readonly pid: number;
   /** Host and port. */
-  readonly at: (speech: Speech) => string;
+  readonly at: (transport: Transport) => string;
   readonly stop: () => Promise<void>;
 }
 
@@ -39,16 +39,16 @@ export async function startTarget(folder: string, cpu: number | undefined): Prom
     ],
   });
   const { pid, stop } = server;
-  return { pid, stop, at: (speech) => `127.0.0.1:${speech === "doh" ? doh : api}` };
+  return { pid, stop, at: (transport) => `127.0.0.1:${transport === "doh" ? doh : api}` };
 }
 
 /** The least that a server in Node needs; `folder` has the certificate of `startTarget`. */
 export async function startBare(
-  speech: Speech,
+  transport: Transport,
   folder: string,
   cpu: number | undefined,
 ): Promise<Target> {
-  const program = [process.execPath, join(import.meta.dirname, "bare.ts"), speech, folder];
+  const program = [process.execPath, join(import.meta.dirname, "bare.ts"), transport, folder];
   const command = pinned(program, cpu);
   const child = spawn(command[0]!, command.slice(1), { stdio: ["ignore", "pipe", "inherit"] });
   const kill = (): void => void child.kill("SIGKILL");
@@ -76,14 +76,14 @@ export function k6Target(target: Target, way: Way): string {
 }
 
 /** Requests for the steered name, each for another client network. */
-export function urlsOf(target: Target, speech: Speech, count: number): readonly string[] {
+export function urlsOf(target: Target, transport: Transport, count: number): readonly string[] {
   const queries = steeredQueries(STEERED, count);
-  if (speech === "doh") {
-    const base = `https://${target.at(speech)}/dns-query?dns=`;
+  if (transport === "doh") {
+    const base = `https://${target.at(transport)}/dns-query?dns=`;
     return queries.map((query) => base + Buffer.from(query).toString("base64url"));
   }
-  const scheme = speech === "tls" ? "https" : "http";
-  const base = `${scheme}://${target.at(speech)}/api/v1/select?name=${STEERED}&client=`;
+  const scheme = transport === "tls" ? "https" : "http";
+  const base = `${scheme}://${target.at(transport)}/api/v1/select?name=${STEERED}&client=`;
   // The network is at the end of the query.
   return queries.map((query) => `${base}${query.subarray(-3).join(".")}.1`);
 }

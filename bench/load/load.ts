@@ -74,9 +74,9 @@ export interface LoadReport {
   readonly lost: number;
   /** Answers to queries that had been given up. */
   readonly late: number;
-  /** Answers that nobody asked for, or that are not what the file says. */
+  /** Answers without a query, or that differ from the expected ones. */
   readonly wrong: number;
-  /** Times the system said that nobody listens there. */
+  /** Errors "port unreachable". */
   readonly refused: number;
   /** True length of the measured part. */
   readonly seconds: number;
@@ -164,7 +164,7 @@ export interface BareOptions {
   readonly cpu?: number;
   /** Answers have at least that many octets; one A record unless given. */
   readonly size?: number;
-  /** How it waits; `read` unless given. `bare-responder --help` tells what each is. */
+  /** How it waits; `read` unless given. `bare-responder --help` explains each. */
   readonly loop?: BareLoop;
 }
 

@@ -123,7 +123,7 @@ export function steeredName(i: number): string {
 export const W1_NAMES = 20_000;
 export const W2_NAMES = 20;
 export const W3_NAMES = 1_000_000;
-/** Questions of a file unless said otherwise: too many for a server to remember its answers. */
+/** Questions of a file by default: too many for a server to remember its answers. */
 export const QUESTIONS_DEFAULT = 200_000;
 /** Of W3: enough to touch a good part of its names. */
 export const W3_QUESTIONS_DEFAULT = 500_000;
@@ -131,7 +131,7 @@ export const W3_QUESTIONS_DEFAULT = 500_000;
 export interface WorkloadOptions {
   /** Questions of the file; QUESTIONS_DEFAULT unless given, W3_QUESTIONS_DEFAULT of W3. */
   readonly count?: number;
-  /** Names that the zone holds; as the workload says unless given. */
+  /** Names that the zone holds; by default those of the workload. */
   readonly names?: number;
   readonly seed?: number;
   /** EDNS payload for W1 and W3; they have no EDNS unless given. */
@@ -157,9 +157,9 @@ function shuffledMisses(count: number, chance: () => number): Uint8Array {
   const order = new Uint8Array(count).fill(1, 0, Math.floor(count / 20));
   for (let i = count - 1; i > 0; i -= 1) {
     const other = chance() % (i + 1);
-    const kept = order[i]!;
+    const swapped = order[i]!;
     order[i] = order[other]!;
-    order[other] = kept;
+    order[other] = swapped;
   }
   return order;
 }

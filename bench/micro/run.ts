@@ -8,10 +8,10 @@
  *
  * The parts stand in hot caches and with branches that were guessed a thousand times: their sum is
  * less than an answer takes. They are for comparing a part with itself, before and after a change;
- * what an answer takes is told by bench/kernel.ts and bench/served.ts.
+ * what an answer takes is measured by bench/kernel.ts and bench/served.ts.
  */
 import { createBenchWorld } from "../kernel.ts";
-import { type Bench, say, type Table, tableText } from "../kit.ts";
+import { type Bench, logLine, type Table, tableText } from "../kit.ts";
 import { hashParts, lookupParts, parseParts } from "./names.ts";
 import { measurePart, type Part, type PartRow } from "./part.ts";
 import { mapParts, pickParts } from "./steer.ts";
@@ -47,7 +47,7 @@ export function partsOf(words: readonly string[]): readonly Part[] {
 function runParts(words: readonly string[], secsEach: number): readonly PartRow[] {
   return partsOf(words).map((part) => {
     const row = measurePart(part, secsEach);
-    say(`${row.group}, ${row.name}: ${row.nanosEach} ns`);
+    logLine(`${row.group}, ${row.name}: ${row.nanosEach} ns`);
     return row;
   });
 }

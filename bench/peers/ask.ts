@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Asks a server single questions and looks at the address that comes back: until it is there, until
+ * Asks a server single questions and checks the address in the answer: until it is there, until
  * an edit has reached it, and whether a sample of its answers is right.
  *
  * Raw packets over one connected socket, asked again each millisecond: a tool such as dig takes
@@ -14,15 +14,15 @@ import type { Verified } from "./kinds.ts";
 const ASK_EVERY_MS = 1;
 const TYPE_A = 1;
 
-/** What an answer says: an address, that there is none, or its RCODE. */
-export type Said = string;
+/** The content of an answer: an address, that there is none, or its RCODE. */
+export type Content = string;
 
-/** As what is wanted: whatever is said will do. */
+/** As the wanted answer: any answer matches. */
 export const ANYTHING = "anything";
 
 export interface Asker {
   /** Null without an answer in time. */
-  ask(question: QuestionSpec, waitMs: number): Promise<Said | null>;
+  ask(question: QuestionSpec, waitMs: number): Promise<Content | null>;
   close(): void;
 }
 
@@ -51,14 +51,14 @@ export async function openAsker(port: number): Promise<Asker> {
         socket.send(query, () => {});
       });
       waiting = null;
-      return answer === null ? null : saidBy(answer);
+      return answer === null ? null : contentOf(answer);
     },
     close: () => socket.close(),
   };
 }
 
 /** The address of the first A record, else what the answer is. Any octets are borne. */
-export function saidBy(answer: Uint8Array): Said {
+export function contentOf(answer: Uint8Array): Content {
   const rcode = (answer[3] ?? 0) & 15;
   if (rcode === 3) return "NXDOMAIN";
   if (rcode !== 0) return `RCODE ${rcode}`;
@@ -85,32 +85,32 @@ function skipName(octets: Uint8Array, from: number): number {
 }
 
 /**
- * Asks until `wanted` is said; gives the milliseconds since `startedAt`. `broken` tells why it
+ * Asks until the answer is `wanted`; returns the milliseconds since `startedAt`. `broken` returns why it
  * never will. Throws after `waitMs`.
  */
 export async function until(
   asker: Asker,
   question: QuestionSpec,
-  wanted: Said,
+  wanted: Content,
   options: {
     readonly startedAt: number;
     readonly waitMs: number;
     readonly broken: () => string | null;
   },
 ): Promise<number> {
-  let last: Said | null = null;
+  let last: Content | null = null;
   for (;;) {
-    const said = await asker.ask(question, ASK_EVERY_MS);
+    const reply = await asker.ask(question, ASK_EVERY_MS);
     const took = performance.now() - options.startedAt;
-    if (said !== null && (said === wanted || wanted === ANYTHING)) return took;
-    last = said ?? last;
+    if (reply !== null && (reply === wanted || wanted === ANYTHING)) return took;
+    last = reply ?? last;
     const broken = options.broken();
     if (broken !== null) throw new Error(broken);
     if (took > options.waitMs) {
       throw new Error(`${question.name} is ${last ?? "not answered"} and not ${wanted}`);
     }
     // A refusal comes at once: without a pause the wait would be a busy loop.
-    if (said !== null) await pause(ASK_EVERY_MS);
+    if (reply !== null) await pause(ASK_EVERY_MS);
   }
 }
 
@@ -126,9 +126,9 @@ export async function verify(
   for (const question of questions) {
     asked += 1;
     const wanted = expected(question) ?? "NXDOMAIN";
-    const said = (await asker.ask(question, 500)) ?? (await asker.ask(question, 500));
-    if (said === wanted) right += 1;
-    else firstWrong ??= `${question.name}${clientText(question)}: ${said} and not ${wanted}`;
+    const reply = (await asker.ask(question, 500)) ?? (await asker.ask(question, 500));
+    if (reply === wanted) right += 1;
+    else firstWrong ??= `${question.name}${clientText(question)}: ${reply} and not ${wanted}`;
   }
   return { asked, right, firstWrong };
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Facts of the machine and of the servers that a comparison is worthless without. */
+/** Describes the machine and the versions of the servers. */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { environment } from "../kit.ts";
@@ -22,7 +22,7 @@ export function machine(): Readonly<Record<string, unknown>> {
   };
 }
 
-/** The first number with a dot in what the server says of itself; empty where it says nothing. */
+/** The first number with a dot in the version output of the server; empty if there is none. */
 export function versionOf({ version }: PeerServer): string {
   const [program = "", ...args] = version;
   if (program === "") return "";

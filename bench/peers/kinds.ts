@@ -4,7 +4,7 @@
  *
  * A server is a record of data and one function that writes its configuration. Everything that is
  * done to a server is the same code for all of them: what is special about one of them stands in
- * its file in servers/ and nowhere else, so that a reader can check what each was told.
+ * its file in servers/ and nowhere else, so that a reader can check the settings of each.
  */
 
 export const WORKLOADS = ["W1", "W2", "W3"] as const;
@@ -49,7 +49,7 @@ export interface Site extends Place {
   readonly steering: Steering | null;
 }
 
-/** How a server is told that its zone file is another one. */
+/** How a server is made to reload its zone file. */
 export type Reload =
   | { readonly by: "itself" }
   | { readonly by: "command"; readonly commands: readonly (readonly string[])[] };
@@ -61,7 +61,7 @@ export interface Prepared {
   readonly env?: Readonly<Record<string, string>>;
   readonly reload: Reload;
   /** What it must have written when it answers: that it runs in the form that was asked for. */
-  readonly says?: string;
+  readonly expectedLog?: string;
   /** The table that Azimuth keeps: once it is there, a start is quicker. */
   readonly savedTable?: string;
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The life of one server with one zone: configured, begun, checked, given an edit, ended. Without
- * any load, so that a test can lead the same life: what starts there starts in the benchmark.
+ * One server with one zone: configure, start, check, edit, stop. There is no load here, so a test can run
+ * the same steps as the benchmark.
  */
 import { execFile } from "node:child_process";
 import { copyFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
@@ -25,7 +25,7 @@ import {
 /** Answers that are checked before the load. */
 const SAMPLE = 200;
 const START_WAIT_MS = 60_000;
-const HEARD_WAIT_MS = 2000;
+const LOG_WAIT_MS = 2000;
 const EDIT_WAIT_MS = 60_000;
 /** Odd, so that the last one leaves EDITED_ADDRESS. */
 const EDITS = 3;
@@ -60,7 +60,7 @@ export function makeReady(folder: string, name: WorkloadName, sizes: Sizes): Rea
 }
 
 /** One server under one workload, configured. */
-export interface Life {
+export interface Instance {
   readonly server: PeerServer;
   readonly ready: Ready;
   readonly prepared: Prepared;
@@ -74,7 +74,7 @@ export async function configure(
   ready: Ready,
   folder: string,
   place?: Place,
-): Promise<Life> {
+): Promise<Instance> {
   const { apex, steering } = ready.workload;
   const zoneFile = join(folder, server.zonePath?.(apex) ?? `${apex}.zone`);
   mkdirSync(dirname(zoneFile), { recursive: true });
@@ -86,22 +86,22 @@ export async function configure(
 }
 
 /** The right answers of this server. */
-export function expectedOf({ server, ready }: Life): Workload["expected"] {
+export function expectedOf({ server, ready }: Instance): Workload["expected"] {
   const { steering, expected } = ready.workload;
   if (server.answers === "right" || steering === null) return expected;
   return () => steering.edges[steering.fallback]!;
 }
 
 /** The question that a start waits for. */
-function probeOf({ ready }: Life): QuestionSpec {
+function probeOf({ ready }: Instance): QuestionSpec {
   if (ready.workload.steering !== null) return ready.sample[0]!;
   return { name: hostName(PROBED), type: "A" };
 }
 
 /** The right answer to it, before an edit. */
-export function probedAddress(life: Life): string {
-  if (life.server.answers === "no") return ANYTHING;
-  return expectedOf(life)(probeOf(life))!;
+export function probedAddress(instance: Instance): string {
+  if (instance.server.answers === "no") return ANYTHING;
+  return expectedOf(instance)(probeOf(instance))!;
 }
 
 /** A server that answers. */
@@ -112,19 +112,19 @@ export interface Begun {
   readonly startMs: number;
 }
 
-/** Starts the server and waits until it says `wanted`. */
-export async function begin(life: Life, wanted: string): Promise<Begun> {
-  const asker = await openAsker(life.port);
+/** Starts the server and waits until it answers with `wanted`. */
+export async function begin(instance: Instance, wanted: string): Promise<Begun> {
+  const asker = await openAsker(instance.port);
   const startedAt = performance.now();
-  const running = startServer(life.prepared);
+  const running = startServer(instance.prepared);
   const broken = (): string | null => {
     const ended = running.ended();
-    return ended === null ? null : `it ${ended}: ${lastLines(running.said())}`;
+    return ended === null ? null : `it ${ended}: ${lastLines(running.output())}`;
   };
   try {
     const options = { startedAt, waitMs: START_WAIT_MS, broken };
-    const startMs = await until(asker, probeOf(life), wanted, options);
-    await heard(running, life.prepared.says);
+    const startMs = await until(asker, probeOf(instance), wanted, options);
+    await waitForLog(running, instance.prepared.expectedLog);
     return { running, asker, startMs };
   } catch (error) {
     asker.close();
@@ -133,13 +133,13 @@ export async function begin(life: Life, wanted: string): Promise<Begun> {
   }
 }
 
-/** What a process writes comes a little after it was written. */
-async function heard(running: Running, wanted: string | undefined): Promise<void> {
+/** The output of a process can arrive after its first answer. */
+async function waitForLog(running: Running, wanted: string | undefined): Promise<void> {
   if (wanted === undefined) return;
-  const deadline = performance.now() + HEARD_WAIT_MS;
-  while (!running.said().includes(wanted)) {
+  const deadline = performance.now() + LOG_WAIT_MS;
+  while (!running.output().includes(wanted)) {
     if (performance.now() > deadline) {
-      throw new Error(`it does not say "${wanted}": ${lastLines(running.said())}`);
+      throw new Error(`its log lacks "${wanted}": ${lastLines(running.output())}`);
     }
     await pause(20);
   }
@@ -153,12 +153,12 @@ function lastLines(text: string): string {
  * Changes one record and the serial on disk, as careful tools do, and waits for the answer to change;
  * EDITS times, there and back, so that the last address is EDITED_ADDRESS. Gives the times.
  */
-export async function editOften(life: Life, begun: Begun): Promise<readonly number[]> {
+export async function editOften(instance: Instance, begun: Begun): Promise<readonly number[]> {
   const times: number[] = [];
   for (let i = 0; i < EDITS; i += 1) {
     const addresses = [undefined, EDITED_ADDRESS] as const;
     const [from, to] = i % 2 === 0 ? addresses : addresses.toReversed();
-    times.push(await edit(life, begun, FIRST_SERIAL + i, [from, to]));
+    times.push(await edit(instance, begun, FIRST_SERIAL + i, [from, to]));
     // What a server still does about this edit is not the next one's doing.
     await pause(EDIT_PAUSE_MS);
   }
@@ -167,12 +167,12 @@ export async function editOften(life: Life, begun: Begun): Promise<readonly numb
 
 /** One edit; `addresses` are before and after, undefined for the one the zone began with. */
 async function edit(
-  life: Life,
+  instance: Instance,
   { running, asker }: Begun,
   serial: number,
   [from, to]: readonly [string | undefined, string | undefined],
 ): Promise<number> {
-  const file = life.zoneFile;
+  const file = instance.zoneFile;
   const text = readFileSync(file, "utf8");
   const edited = text
     .replace(soaLine(serial), soaLine(serial + 1))
@@ -181,14 +181,14 @@ async function edit(
   writeFileSync(`${file}.new`, edited);
   const startedAt = performance.now();
   renameSync(`${file}.new`, file);
-  const told = tell(life.prepared.reload);
+  const reloading = requestReload(instance.prepared.reload);
   const options = { startedAt, waitMs: EDIT_WAIT_MS, broken: running.ended };
-  const ms = await until(asker, probeOf(life), to ?? probedAddress(life), options);
-  await told;
+  const ms = await until(asker, probeOf(instance), to ?? probedAddress(instance), options);
+  await reloading;
   return ms;
 }
 
-async function tell(reload: Reload): Promise<void> {
+async function requestReload(reload: Reload): Promise<void> {
   if (reload.by !== "command") return;
   for (const [program = "", ...args] of reload.commands) {
     await execute(program, args, { env: { ...process.env, PATH: searchPath() } }).catch((error) => {
@@ -203,11 +203,11 @@ export async function checkServer(
   ready: Ready,
   options: { readonly folder: string; readonly edits: boolean },
 ): Promise<Verified> {
-  const life = await configure(server, ready, options.folder);
-  const begun = await begin(life, probedAddress(life));
+  const instance = await configure(server, ready, options.folder);
+  const begun = await begin(instance, probedAddress(instance));
   try {
-    const verified = await verify(begun.asker, ready.sample, expectedOf(life));
-    if (options.edits) await editOften(life, begun);
+    const verified = await verify(begun.asker, ready.sample, expectedOf(instance));
+    if (options.edits) await editOften(instance, begun);
     return verified;
   } finally {
     begun.asker.close();

@@ -2,9 +2,9 @@
 /**
  * One cell of the comparison: one server under one workload in one round.
  *
- * The order is that of a server's life: start, the first right answer, a sample of answers checked,
+ * The order is: start, the first right answer, a sample of answers checked,
  * load, memory, an edit, the end; Azimuth once more from its saved table. While it starts and while
- * it takes an edit a server may use the whole machine, as it would in life; under load all of its
+ * it takes an edit a server may use the whole machine, as it would in production; under load all of its
  * threads are bound to one processor and the generator to the other.
  */
 
@@ -12,7 +12,7 @@ import { existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { median, say } from "../kit.ts";
+import { logLine, median } from "../kit.ts";
 import { type LoadOptions, type LoadReport, runLoad } from "../load/load.ts";
 import { verify } from "./ask.ts";
 import type { Cell, LoadFigures, PeerServer, Prepared, RunName, Verified } from "./kinds.ts";
@@ -23,7 +23,7 @@ import {
   EDITED_ADDRESS,
   editOften,
   expectedOf,
-  type Life,
+  type Instance,
   probedAddress,
   type Ready,
 } from "./life.ts";
@@ -45,7 +45,7 @@ const SOCKETS = 16;
 const GENERATOR_CPU = 0;
 const SERVER_CPU = 1;
 
-/** Never throws for what a server does: that is what the cell then says. */
+/** A failure of the server is recorded in the cell and not thrown. */
 export async function measureCell(
   server: PeerServer,
   ready: Ready,
@@ -73,24 +73,24 @@ async function live(
   folder: string,
   options: MeasureOptions,
 ): Promise<Findings> {
-  const life = await configure(server, ready, folder);
-  const { prepared, port } = life;
-  const first = await begin(life, probedAddress(life));
+  const instance = await configure(server, ready, folder);
+  const { prepared, port } = instance;
+  const first = await begin(instance, probedAddress(instance));
   const found: Mutable<Findings> = { startMs: first.startMs };
   try {
     if (server.answers !== "no") {
-      found.verified = await verify(first.asker, ready.sample, expectedOf(life));
+      found.verified = await verify(first.asker, ready.sample, expectedOf(instance));
       if (found.verified.right < found.verified.asked) {
         return { ...found, failed: wrongText(found.verified) };
       }
     }
     await quiet(first.running.pid);
     found.receiveBufferOctets = receiveBufferOf(port);
-    found.runs = await loads(first.running, life, options.seconds);
+    found.runs = await loads(first.running, instance, options.seconds);
     Object.assign(found, memoryOf(first.running.pid));
     const wrong = Object.values(found.runs).reduce((sum, run) => sum + run.wrong, 0);
     if (wrong > 0) found.trouble = `${wrong} answers were wrong under load`;
-    await later(life, first, found);
+    await later(instance, first, found);
   } finally {
     first.asker.close();
     await first.running.stop();
@@ -98,18 +98,18 @@ async function live(
   const { savedTable } = prepared;
   const isStatic = ready.workload.steering === null;
   if (savedTable !== undefined && isStatic && existsSync(savedTable)) {
-    await again(life, found);
+    await again(instance, found);
   }
   return found;
 }
 
 /** The edit, and until its table is saved. */
-async function later(life: Life, first: Begun, found: Mutable<Findings>): Promise<void> {
-  const { server, ready, prepared } = life;
+async function later(instance: Instance, first: Begun, found: Mutable<Findings>): Promise<void> {
+  const { server, ready, prepared } = instance;
   const editedAt = Date.now();
   const edits = ready.workload.name === "W3" && server.answers !== "no";
   try {
-    if (edits) found.editMs = median(await editOften(life, first));
+    if (edits) found.editMs = median(await editOften(instance, first));
   } catch (error) {
     found.trouble = `edit: ${(error as Error).message}`;
   }
@@ -117,10 +117,10 @@ async function later(life: Life, first: Begun, found: Mutable<Findings>): Promis
 }
 
 /** Starts it once more on what it left. */
-async function again(life: Life, found: Mutable<Findings>): Promise<void> {
-  const wanted = found.editMs === undefined ? probedAddress(life) : EDITED_ADDRESS;
+async function again(instance: Instance, found: Mutable<Findings>): Promise<void> {
+  const wanted = found.editMs === undefined ? probedAddress(instance) : EDITED_ADDRESS;
   try {
-    const { running, asker, startMs } = await begin(life, wanted);
+    const { running, asker, startMs } = await begin(instance, wanted);
     asker.close();
     await running.stop();
     found.savedStartMs = startMs;
@@ -156,7 +156,7 @@ export async function quiet(pid: number): Promise<void> {
 /** The runs of the generator, all threads of the server bound to one processor. */
 async function loads(
   running: Running,
-  { server, ready, port }: Life,
+  { server, ready, port }: Instance,
   seconds: number,
 ): Promise<Readonly<Record<RunName, LoadFigures>>> {
   const cores = availableParallelism();
@@ -190,7 +190,7 @@ async function load(options: LoadOptions): Promise<LoadFigures> {
   try {
     return figuresOf(await runLoad(options));
   } catch (error) {
-    say(`once more: ${(error as Error).message}`);
+    logLine(`once more: ${(error as Error).message}`);
     return figuresOf(await runLoad(options));
   }
 }

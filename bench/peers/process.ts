@@ -15,17 +15,17 @@ export interface Running {
   /** Null while it runs. */
   readonly ended: () => string | null;
   /** The last of what it wrote. */
-  readonly said: () => string;
+  readonly output: () => string;
   /** Ends it, and resolves when its whole group is gone. */
   stop(): Promise<void>;
 }
 
-const SAID_MAX = 65_536;
+const OUTPUT_MAX = 65_536;
 /** From the request to end until it is made to. Some servers take three seconds over it. */
 const PATIENCE_MS = 6000;
 const live = new Set<ChildProcess>();
 
-/** Starts a configured server; nobody waits for it here. */
+/** Starts a configured server without waiting for it. */
 export function startServer({ command, env }: Prepared): Running {
   const child = spawn(command[0]!, command.slice(1), {
     stdio: ["ignore", "pipe", "pipe"],
@@ -34,13 +34,13 @@ export function startServer({ command, env }: Prepared): Running {
     env: { ...process.env, PATH: searchPath(), ...env },
   });
   live.add(child);
-  let said = "";
+  let output = "";
   let failure: string | null = null;
-  const hear = (text: string): void => {
-    said = (said + text).slice(-SAID_MAX);
+  const collect = (text: string): void => {
+    output = (output + text).slice(-OUTPUT_MAX);
   };
-  child.stdout.setEncoding("utf8").on("data", hear);
-  child.stderr.setEncoding("utf8").on("data", hear);
+  child.stdout.setEncoding("utf8").on("data", collect);
+  child.stderr.setEncoding("utf8").on("data", collect);
   const gone = new Promise<void>((resolve) => {
     child.once("error", (error) => {
       failure = error.message;
@@ -55,7 +55,7 @@ export function startServer({ command, env }: Prepared): Running {
   return {
     pid: child.pid ?? 0,
     ended: () => failure,
-    said: () => said,
+    output: () => output,
     stop: async () => {
       child.kill("SIGTERM");
       const timer = setTimeout(() => killGroup(child), PATIENCE_MS);

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The kept result of a comparison: its shape, medians over rounds, and the tables made of them. */
-import { readFileSync } from "node:fs";
+/** The saved result of a comparison: its shape, medians over rounds, and the tables made of them. */
 import { median, round, type Table } from "../kit.ts";
 import {
   type Cell,
@@ -59,15 +58,6 @@ export interface FixedRate {
   readonly p50Micros: number;
   readonly p99Micros: number;
   readonly lostPart: number;
-}
-
-/** Reads a file that `npm run bench:peers` kept. Throws if it is none. */
-export function readResult(file: string): PeersResult {
-  const result = JSON.parse(readFileSync(file, "utf8")) as Partial<PeersResult>;
-  if (!Array.isArray(result.results?.peers?.medians)) {
-    throw new Error(`${file} holds no result of a comparison of servers`);
-  }
-  return result as PeersResult;
 }
 
 export function summarize(cells: readonly Cell[]): readonly Medians[] {

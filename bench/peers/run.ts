@@ -8,20 +8,19 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { ROOT, say, tableText } from "../kit.ts";
+import { logLine, ROOT, storeResults, tableText } from "../kit.ts";
 import { buildLoad } from "../load/load.ts";
 import { compileProgram } from "../server.ts";
-import { drawPages } from "./draw.ts";
 import { machine, versionOf } from "./environment.ts";
 import { type Cell, type PeerServer, WORKLOADS, type WorkloadName } from "./kinds.ts";
 import { makeReady } from "./life.ts";
 import { measureCell } from "./measure.ts";
 import { endAll } from "./process.ts";
-import { bestRun, isOurs, type PeersResult, readResult, summarize, tablesOf } from "./result.ts";
+import { bestRun, isOurs, type PeersResult, summarize, tablesOf } from "./result.ts";
 import { allServers, SERVER_NAMES, whyNot } from "./servers/all.ts";
 import { FULL, QUICK, type Sizes } from "./workloads.ts";
 
@@ -31,9 +30,8 @@ const USAGE = `npm run bench:peers -- [options]
   --seconds S        length of a run of the generator, 3
   --servers a,b      ${SERVER_NAMES.join(",")}
   --workloads W1,W2  ${WORKLOADS.join(",")}
-  --quick            one round of short runs, smaller zones; not drawn, nor is a part of all
-  --label TEXT       stands in the result
-  --draw FILE        only draws docs/benchmarks.md from a kept result
+  --quick            one round of short runs, smaller zones
+  --label TEXT       is saved with the result
 `;
 
 interface Plan {
@@ -46,8 +44,8 @@ interface Plan {
   readonly label: string;
 }
 
-/** What the arguments ask for; a text says what is wrong with them. */
-function planOf(args: readonly string[]): Plan | { readonly draw: string } | string {
+/** The plan from the arguments, or an error message. */
+function planOf(args: readonly string[]): Plan | string {
   const { values } = parseArgs({
     args: [...args],
     options: {
@@ -56,13 +54,11 @@ function planOf(args: readonly string[]): Plan | { readonly draw: string } | str
       servers: { type: "string" },
       workloads: { type: "string" },
       label: { type: "string", default: "" },
-      draw: { type: "string" },
       quick: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
     },
   });
   if (values.help) return USAGE;
-  if (values.draw !== undefined) return { draw: values.draw };
   const rounds = Number(values.rounds ?? (values.quick ? 1 : 3));
   const seconds = Number(values.seconds ?? (values.quick ? 0.5 : 3));
   if (!(Number.isInteger(rounds) && rounds >= 1 && rounds <= 99)) return `--rounds\n${USAGE}`;
@@ -75,7 +71,7 @@ function planOf(args: readonly string[]): Plan | { readonly draw: string } | str
   return { rounds, seconds, servers, workloads, quick, label, sizes: quick ? QUICK : FULL };
 }
 
-/** An option that nobody knows is told like any other mistake. */
+/** An unknown option is reported like any other mistake. */
 function planOrWhyNot(args: readonly string[]): ReturnType<typeof planOf> {
   try {
     return planOf(args);
@@ -97,7 +93,7 @@ function compileAzimuth(folder: string): string {
   const build = spawnSync(process.execPath, [join(ROOT, "scripts/build-native.ts")], {
     encoding: "utf8",
   });
-  if (build.status !== 0) say(`the addon could not be built: ${build.stdout}${build.stderr}`);
+  if (build.status !== 0) logLine(`the addon could not be built: ${build.stdout}${build.stderr}`);
   return compileProgram(folder);
 }
 
@@ -107,7 +103,7 @@ interface Chosen {
   readonly leftOut: Readonly<Record<string, string>>;
 }
 
-/** Those that can run here; the others are said to be left out. */
+/** The servers that can run here; the others are logged as left out. */
 function chooseServers(plan: Plan, folder: string): Chosen {
   const leftOut: Record<string, string> = {};
   let launcher = "";
@@ -122,8 +118,8 @@ function chooseServers(plan: Plan, folder: string): Chosen {
     const reason = whyNot(server);
     if (reason !== null) leftOut[server.name] ??= reason;
   }
-  for (const [name, reason] of Object.entries(leftOut)) say(`left out: ${name}, ${reason}`);
-  if (Object.keys(leftOut).length > 0) say("scripts/install-peers.sh installs other servers");
+  for (const [name, reason] of Object.entries(leftOut)) logLine(`left out: ${name}, ${reason}`);
+  if (Object.keys(leftOut).length > 0) logLine("scripts/install-peers.sh installs other servers");
   return { servers: wanted.filter(({ name }) => !(name in leftOut)), leftOut };
 }
 
@@ -143,7 +139,7 @@ async function measureAll(plan: Plan, folder: string): Promise<PeersResult> {
         const cell = await measureCell(server, ready.get(name)!, { folder, seconds, round });
         cells.push(cell);
         const minutes = ((Date.now() - startedAt) / 60_000).toFixed(1);
-        say(`${minutes} min  round ${round}/${plan.rounds}  ${cellText(cell)}`);
+        logLine(`${minutes} min  round ${round}/${plan.rounds}  ${cellText(cell)}`);
       }
     }
   }
@@ -185,24 +181,11 @@ function cellText(cell: Cell): string {
   ].join("");
 }
 
-function keep(result: PeersResult, quick: boolean): string {
-  const results = join(ROOT, "bench/results");
-  mkdirSync(results, { recursive: true });
-  const stamp = new Date().toISOString().slice(0, 19).replaceAll(":", "");
-  const file = join(results, `${stamp}-peers${quick ? "-quick" : ""}.json`);
-  writeFileSync(file, `${JSON.stringify(result, null, 1)}\n`);
-  return file;
-}
-
 async function main(): Promise<number> {
   const plan = planOrWhyNot(process.argv.slice(2));
   if (typeof plan === "string") {
     process.stdout.write(plan);
     return plan === USAGE ? 0 : 2;
-  }
-  if ("draw" in plan) {
-    for (const file of drawPages(readResult(plan.draw), plan.draw)) say(`drawn: ${file}`);
-    return 0;
   }
   const folder = mkdtempSync(join(tmpdir(), "azimuth-peers-"));
   const cleanUp = (): void => {
@@ -214,13 +197,9 @@ async function main(): Promise<number> {
     process.on(signal, () => process.exit(130));
   }
   const result = await measureAll(plan, folder);
-  const file = keep(result, plan.quick);
+  const name = plan.quick ? "peers-quick" : "peers";
+  storeResults(name, result.command, result.results, result.environment);
   for (const table of tablesOf(result)) process.stdout.write(`${tableText(table)}\n`);
-  say(`written to ${file}`);
-  const whole =
-    plan.servers.length === SERVER_NAMES.length && plan.workloads.length === WORKLOADS.length;
-  if (plan.quick || !whole) say(`a part, so not drawn; --draw ${file} does it all the same`);
-  else for (const page of drawPages(result, file)) say(`drawn: ${page}`);
   return 0;
 }
 

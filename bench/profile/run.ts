@@ -21,7 +21,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { environment, inFolder, ROOT, round, say, type Table, tableText } from "../kit.ts";
+import { environment, inFolder, logLine, ROOT, round, type Table, tableText } from "../kit.ts";
 import { RESOURCES, type Run, runDnsperf, STEERED } from "../served.ts";
 import { type Server, startAzimuth } from "../server.ts";
 import { hostName, staticQueries, steeredQueries, writeQueries, writeZone } from "../zones.ts";
@@ -123,7 +123,7 @@ async function measure(
     run = await ask(seconds);
     toUs = nowUs();
     const complaint = (await recording?.stop()) ?? null;
-    if (complaint !== null) say(`perf: ${complaint}`);
+    if (complaint !== null) logLine(`perf: ${complaint}`);
     for (const [name, ms] of threadTimes(server, threads)) {
       cpuMs.set(name, ms - (before.get(name) ?? 0));
     }
@@ -226,10 +226,10 @@ async function main(): Promise<void> {
   }
   const stamp = new Date().toISOString().slice(0, 19).replaceAll(":", "");
   const folder = join(read.out, stamp);
-  say(`profile: ${read.describe}, ${read.options.seconds} s`);
+  logLine(`profile: ${read.describe}, ${read.options.seconds} s`);
   const tables = await profile(read.options, folder, read.describe);
   for (const table of tables) process.stdout.write(`${tableText(table)}\n`);
-  say(`written to ${folder}`);
+  logLine(`written to ${folder}`);
 }
 
 if (import.meta.main) await main();

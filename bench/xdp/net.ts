@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * A pair of virtual interfaces whose frames are received by threads of their own (threaded NAPI), so that
- * the system accounts for them: else a frame is received in the shadow of whoever runs at the moment,
- * and is charged to him.
+ * the system accounts for them: otherwise the time is charged to the process that runs at the
+ * moment.
  */
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
@@ -88,7 +88,7 @@ export function openNet(object: string, asFromCard: boolean): BenchNet {
  * copy each socket buffer for a program in native mode, to make room in front.
  *
  * Counted for the server: to take a frame from the queue, to make a socket buffer of it where there is no
- * program, and to put the answer into the queue of the next one. Counted for nobody: what the threads in
+ * program, and to put the answer into the queue of the next one. Not counted: what the threads in
  * between do, and so all that the driver of a network card would do, such as providing buffers and
  * clearing away what was sent. That is about the same for each side, so with a card ratios are
  * smaller. Sockets also sum up all datagrams here, which cards mostly do for them.

@@ -9,8 +9,8 @@
  *
  * The cost is the processor time of the server's process and of the thread that receives for its
  * interface (net.ts), divided by the answers. Generator, server and all receiving threads share one
- * processor: so who answers finds a whole burst and never waits for the next query, however quick he
- * is, and the other processor is left to the rest of the machine.
+ * processor: so even the fastest server finds a whole burst and never waits for the next query,
+ * and the other processor is left to the rest of the machine.
  *
  * All servers of a workload run, each with interfaces of its own; one at a time is asked.
  */
@@ -19,7 +19,7 @@ import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { inTurns, median, round, say, storeResults, tableText } from "../kit.ts";
+import { interleave, logLine, median, round, storeResults, tableText } from "../kit.ts";
 import { buildLoad, type LoadReport, runLoad } from "../load/load.ts";
 import { machine, versionOf } from "../peers/environment.ts";
 import type { WorkloadName } from "../peers/kinds.ts";
@@ -81,7 +81,7 @@ function load(open: Open, ready: Ready, seconds: number, quiet = false): Promise
   });
 }
 
-/** Starts a side, and waits until it answers as it shall; says why not, if it does not. */
+/** Starts a side, and waits until it answers correctly; returns the reason if it does not. */
 async function start(
   side: XdpSide,
   ready: Ready,
@@ -128,7 +128,7 @@ async function answers(open: Open, ready: Ready): Promise<void> {
   const deadline = performance.now() + START_WAIT_MS;
   for (;;) {
     const ended = running?.ended() ?? null;
-    if (ended !== null) throw new Error(`it ${ended}: ${reasonIn(running!.said())}`);
+    if (ended !== null) throw new Error(`it ${ended}: ${reasonIn(running!.output())}`);
     const isLate = performance.now() > deadline;
     if (bench.program() === side.mode) {
       try {
@@ -145,8 +145,8 @@ async function answers(open: Open, ready: Ready): Promise<void> {
 }
 
 /** The first line that speaks of an error, else the last one. */
-function reasonIn(said: string): string {
-  const lines = said.trim().split("\n");
+function reasonIn(output: string): string {
+  const lines = output.trim().split("\n");
   return lines.find((line) => /error|fail|cannot/i.test(line)) ?? lines.at(-1)!;
 }
 
@@ -217,13 +217,13 @@ async function measure(
       const open = missing ?? (await start(side, ready, join(folder, name, side.name), object));
       if (typeof open === "string") leftOut[side.name] = open;
       else opened.push(open);
-      say(`${name} ${side.name}: ${typeof open === "string" ? open : "answers"}`);
+      logLine(`${name} ${side.name}: ${typeof open === "string" ? open : "answers"}`);
     }
     for (const open of opened) await open.settle();
     const turns = Object.fromEntries(
       opened.map((open) => [open.side.name, () => load(open, ready, SECONDS)]),
     );
-    const got = await inTurns(turns, ROUNDS);
+    const got = await interleave(turns, ROUNDS);
     return { rows: opened.map(({ side }) => rowOf(side, got[side.name]!)), leftOut };
   } finally {
     for (const open of opened) await open.close();
@@ -235,9 +235,11 @@ function tableOf(name: WorkloadName, { rows }: Measured): string {
   const ours = rows.find((row) => row.name === "azimuth-xdp")?.microsPerAnswer ?? Number.NaN;
   return tableText({
     title: `Processor time of an answer, ${WORKLOADS[name as keyof typeof WORKLOADS]}`,
-    head: ["who answers", "µs", "least–most", "÷ Azimuth at XDP"],
+    head: ["server", "µs", "least–most", "÷ Azimuth at XDP"],
     rows: rows.map(({ doc, microsPerAnswer, least, most }) => [
-      ...[doc, microsPerAnswer.toFixed(2), `${least.toFixed(2)}–${most.toFixed(2)}`],
+      doc,
+      microsPerAnswer.toFixed(2),
+      `${least.toFixed(2)}–${most.toFixed(2)}`,
       (microsPerAnswer / ours).toFixed(2),
     ]),
   });
@@ -245,12 +247,13 @@ function tableOf(name: WorkloadName, { rows }: Measured): string {
 
 async function main(): Promise<void> {
   const reason = buildLoad() ?? whyNoNet();
-  if (reason !== null) return say(`skipped: ${reason}`);
+  if (reason !== null) return logLine(`skipped: ${reason}`);
   const folder = mkdtempSync(join(tmpdir(), "azimuth-xdp-bench-"));
   process.on("exit", () => {
     endAll();
     rmSync(folder, { recursive: true, force: true });
   });
+  process.once("SIGTERM", () => process.exit(143));
   const wanted = values.sides?.split(",");
   const sides = allSides(compileProgram(join(folder, "program"))).filter(
     ({ name }) => wanted?.includes(name) ?? true,
@@ -266,7 +269,7 @@ async function main(): Promise<void> {
     results[WORKLOADS[name]] = measured;
     process.stdout.write(`${tableOf(name, measured)}\n`);
   }
-  const command = `node bench/xdp/run.ts --rounds ${ROUNDS} --seconds ${SECONDS}${values.card ? " --card" : ""}`;
+  const command = ["node bench/xdp/run.ts", ...process.argv.slice(2)].join(" ");
   if (values.print) return;
   storeResults("xdp", command, { machine: machine(), versions, ...results });
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Who answers: our own server in three forms, others in theirs, and the least that any answer costs. */
+/** The measured sides: Azimuth in three modes, other servers, and baselines. */
 import type { PeerServer } from "../peers/kinds.ts";
 import { allServers } from "../peers/servers/all.ts";
 
@@ -24,12 +24,12 @@ export function allSides(launcher: string): readonly XdpSide[] {
     server: of === null ? null : servers.get(of)!,
   });
   return [
-    side("bare-xdp", "the least: addresses exchanged", null, "native"),
+    side("bare-xdp", "baseline: addresses exchanged", null, "native"),
     side("record-xdp", "the same, with one fixed record", null, "native"),
     side("azimuth-xdp", "Azimuth, mode native", "azimuth-native", "native"),
     side("knot-xdp", "Knot DNS with its XDP interface", "knot", "native"),
     side("nsd-xdp", "NSD with its XDP interface", "nsd", "native"),
-    side("bare-generic", "the least, mode generic", null, "generic"),
+    side("bare-generic", "baseline, mode generic", null, "generic"),
     side("azimuth-generic", "Azimuth, mode generic", "azimuth-native", "generic"),
     side("azimuth", "Azimuth over sockets", "azimuth-native", null),
     side("gdnsd", "gdnsd over sockets", "gdnsd", null),

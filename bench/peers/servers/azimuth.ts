@@ -30,7 +30,7 @@ export function azimuths(launcher: string): readonly PeerServer[] {
       pump: "native",
     }),
     make("azimuth-ts", "Azimuth, TypeScript alone, node:dgram", { kernel: "ts", pump: "dgram" }),
-    make("azimuth-spin", `azimuth-native that looks ${SPIN_MICROS} µs before it sleeps`, spin),
+    make("azimuth-spin", `azimuth-native that spins for ${SPIN_MICROS} µs before it sleeps`, spin),
   ];
 }
 
@@ -69,7 +69,7 @@ function configure(site: Site, launcher: string, choice: Choice): Prepared {
     // The environment would go before the configuration.
     env: { AZIMUTH_KERNEL: "", AZIMUTH_PUMP: "", AZIMUTH_NATIVE: "" },
     reload: { by: "itself" },
-    says: `kernel ${choice.kernel}, pump ${choice.pump}`,
+    expectedLog: `kernel ${choice.kernel}, pump ${choice.pump}`,
     savedTable: join(state, "table.azimuth"),
   };
 }

@@ -69,3 +69,10 @@ test("rounds that are missing are no comparison", () => {
   assert.throws(() => compareRounds({ name: "a", unit: "ns", base: [], head: [] }), /0 rounds/);
   assert.throws(() => compareRounds({ name: "a", unit: "ns", base: [1], head: [1, 2] }), /2 of/);
 });
+
+test("a higher rate is better, a higher cost is worse", () => {
+  const rounds = { name: "x", unit: "", base: [100, 100, 100], head: [200, 200, 200] };
+  const [rate, cost] = [compareRounds({ ...rounds, isRate: true }), compareRounds(rounds)];
+  assert.deepEqual([rate.ratio, rate.verdict], [2, "faster"]);
+  assert.deepEqual([cost.ratio, cost.verdict], [0.5, "slower"]);
+});

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readOptions } from "../../../../bench/compare/run.ts";
 
-test("a ref alone runs everything", () => {
+test("a ref alone runs the default benchmarks", () => {
   const got = readOptions(["main"]);
   assert.deepEqual(got, {
     ref: "main",
@@ -32,7 +32,7 @@ test("names, numbers and switches", () => {
 test("what cannot be understood is explained", () => {
   for (const [words, said] of [
     [[], /wanted/],
-    [["main", "speed"], /^speed is none of kernel, served$/],
+    [["main", "speed"], /^speed is none of kernel, served, program$/],
     [["main", "--rounds", "0"], /^--rounds is a whole number above 0$/],
     [["main", "--fail-below", "95"], /from 0 to 1/],
     [["main", "--fail-below", "x"], /from 0 to 1/],

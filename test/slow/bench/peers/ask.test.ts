@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { test } from "node:test";
 import fc from "fast-check";
 import { type QuestionSpec, queryOf } from "../../../../bench/load/questions.ts";
-import { openAsker, saidBy, until, verify } from "../../../../bench/peers/ask.ts";
+import { contentOf, openAsker, until, verify } from "../../../../bench/peers/ask.ts";
 
 const QUESTION: QuestionSpec = { name: "host-1.example.", type: "A" };
 const A_RECORD = [0xc0, 12, 0, 1, 0, 1, 0, 0, 1, 44, 0, 4, 192, 0, 2, 1];
@@ -19,18 +19,18 @@ function answer(records: readonly (readonly number[])[], rcode = 0): Uint8Array 
 }
 
 test("the first address of an answer is found, behind other records too", () => {
-  assert.equal(saidBy(answer([A_RECORD])), "192.0.2.1");
-  assert.equal(saidBy(answer([CNAME, A_RECORD])), "192.0.2.1");
-  assert.equal(saidBy(answer([])), "no address");
-  assert.equal(saidBy(answer([], 3)), "NXDOMAIN");
-  assert.equal(saidBy(answer([], 5)), "RCODE 5");
+  assert.equal(contentOf(answer([A_RECORD])), "192.0.2.1");
+  assert.equal(contentOf(answer([CNAME, A_RECORD])), "192.0.2.1");
+  assert.equal(contentOf(answer([])), "no address");
+  assert.equal(contentOf(answer([], 3)), "NXDOMAIN");
+  assert.equal(contentOf(answer([], 5)), "RCODE 5");
 });
 
 test("any octets are borne", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), (octets) => saidBy(octets) !== ""));
+  fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), (octets) => contentOf(octets) !== ""));
   const whole = answer([CNAME, A_RECORD]);
   for (let size = 0; size < whole.length; size += 1) {
-    assert.notEqual(saidBy(whole.subarray(0, size)), "192.0.2.1");
+    assert.notEqual(contentOf(whole.subarray(0, size)), "192.0.2.1");
   }
 });
 

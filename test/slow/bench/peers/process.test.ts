@@ -17,7 +17,7 @@ function isThere(pid: number): boolean {
 
 test("a server and what it forks are found, measured and ended", async () => {
   const running = startServer({ command: ["sh", "-c", FORK], reload: { by: "itself" } });
-  while (!running.said().includes("here")) await pause(5);
+  while (!running.output().includes("here")) await pause(5);
   const tree = treeOf(running.pid);
   assert.equal(tree.length, 2);
   assert.equal(tree[0], running.pid);
@@ -39,7 +39,7 @@ test("a program that is not there is a reason and no exception", async () => {
 test("the last words of a server that fails are kept", async () => {
   const command = ["sh", "-c", "echo first; echo wrong >&2; exit 3"];
   const running = startServer({ command, reload: { by: "itself" } });
-  while (running.ended() === null || !running.said().includes("wrong")) await pause(5);
+  while (running.ended() === null || !running.output().includes("wrong")) await pause(5);
   assert.equal(running.ended(), "ended with 3");
   await running.stop();
 });

@@ -1,17 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { test } from "node:test";
-import {
-  bestPeer,
-  isLimit,
-  isOurs,
-  readResult,
-  summarize,
-  tablesOf,
-} from "../../../../bench/peers/result.ts";
+import { bestPeer, isLimit, isOurs, summarize, tablesOf } from "../../../../bench/peers/result.ts";
 import { cellOf, loadOf, resultOf } from "./sample.ts";
 
 test("the highest rate is that of a run without loss, however fast another was", () => {
@@ -56,17 +46,4 @@ test("tables name ratios to the limit and to the best peer, best first", () => {
   );
   assert.deepEqual(rates!.rows[1]!.slice(1, 5), ["380,000", "0.950", "1.267", "0"]);
   assert.ok(latency!.rows.every((row) => row.length === latency!.head.length));
-});
-
-test("a file that is no result is refused", () => {
-  const folder = mkdtempSync(join(tmpdir(), "azimuth-result-"));
-  try {
-    const file = join(folder, "x.json");
-    writeFileSync(file, '{"results":{}}');
-    assert.throws(() => readResult(file), /no result/);
-    writeFileSync(file, JSON.stringify(resultOf()));
-    assert.deepEqual(readResult(file), resultOf());
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
 });

@@ -4,7 +4,7 @@
  *
  * No package, since a chart of bars is all that is drawn here. Colours come
  * from a style sheet inside the image that follows the reader's light or dark theme; every bar has
- * its figure beside it, so that nothing is told by colour alone.
+ * its figure beside it, so that no information depends on colour alone.
  */
 
 export interface Chart {

@@ -11,7 +11,7 @@ const STILL_STEPS = 12;
 /** The sampler of a profile never sleeps. */
 const PROFILED = process.argv.some((arg) => arg.includes("--cpu-prof"));
 
-export interface Calm {
+export interface Idle {
   /** Processor time since the start of the server, that of ended threads and children included. */
   readonly cpuMs: number;
   /** When it was last seen at work, by `performance.now`. */
@@ -19,14 +19,14 @@ export interface Calm {
 }
 
 /** Resolves when nothing has run for more than a second. */
-export async function untilCalm(pid: number): Promise<Calm> {
+export async function untilIdle(pid: number): Promise<Idle> {
   let still = 0;
   let last = spentMs(pid);
   let at = performance.now();
   while (still < STILL_STEPS) {
     await pause(STEP_MS);
     const cpu = spentMs(pid);
-    // Ticks and looks of an idle server take some milliseconds now and then.
+    // Timers and polls of an idle server take some milliseconds now and then.
     if (cpu - last > (PROFILED ? 60 : 20) || (!PROFILED && treeOf(pid).some(isRunning))) {
       still = 0;
       at = performance.now();

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { barChart, type Chart, niceStep } from "../../../../bench/peers/svg.ts";
+import { barChart, type Chart, niceStep } from "../../../bench/svg.ts";
 
 const CHART: Chart = {
   title: "a < b & c",

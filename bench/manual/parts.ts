@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The benchmarks behind docs/benchmarks.md, in the order in which they run. */
+
+export interface Part {
+  /** Script in bench/ and its arguments. */
+  readonly command: string;
+  /** Further arguments for the published figures. */
+  readonly full: string;
+  /** Further arguments for the shortest run that shows that the part works. */
+  readonly smoke: string;
+  /** Usual duration on two idle processors. A part is stopped after twice as long. */
+  readonly seconds: number;
+}
+
+export const PARTS = {
+  answers: {
+    command:
+      "peers/run.ts --workloads W1,W2 --servers bare,azimuth-native,azimuth-ts,nsd,knot,gdnsd",
+    full: "--rounds 5 --seconds 1",
+    smoke: "--quick",
+    seconds: 310,
+  },
+  large: {
+    command: "peers/run.ts --workloads W3 --servers azimuth-native,nsd,knot,gdnsd",
+    full: "--rounds 3 --seconds 1",
+    smoke: "--quick",
+    seconds: 220,
+  },
+  http: {
+    command: "http/run.ts --rates 500,1000",
+    full: "--seconds 4 --warmup 10",
+    smoke: "--seconds 1 --warmup 1",
+    seconds: 110,
+  },
+  failover: {
+    command: "failover-time.ts --store",
+    full: "POP",
+    smoke: "drained",
+    seconds: 115,
+  },
+  zones: { command: "many-zones.ts", full: "10000 3", smoke: "20 1", seconds: 75 },
+  updates: {
+    command: "updates.ts",
+    full: "15 10000 1000000",
+    smoke: "1 10 100",
+    seconds: 30,
+  },
+  "transfer-out": { command: "axfr.ts", full: "1000000 11", smoke: "100 1", seconds: 20 },
+  "transfer-in": { command: "axfr-in.ts", full: "1000000 3", smoke: "100 1", seconds: 60 },
+  xdp: {
+    command: "xdp/run.ts --sides azimuth-xdp,azimuth,nsd,knot,gdnsd",
+    full: "--rounds 3",
+    smoke: "--rounds 1 --seconds 0.2",
+    seconds: 65,
+  },
+  upgrade: { command: "upgrade.ts --store", full: "--times 5", smoke: "--times 1", seconds: 45 },
+  load: { command: "load-loop.ts --store", full: "", smoke: "--only preset", seconds: 30 },
+} as const satisfies Record<string, Part>;
+
+export type PartName = keyof typeof PARTS;
+export const PART_NAMES = Object.keys(PARTS) as readonly PartName[];

@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { inFolder } from "../../../bench/kit.ts";
+import {
+  type Comparison,
+  comparisonTable,
+  summaryTable,
+  verdictOf,
+} from "../../../bench/manual/comparison.ts";
+import { benchmarkFiles, fill } from "../../../bench/manual/page.ts";
+import { publish, readPublished } from "../../../bench/manual/results.ts";
+
+const cost = (values: Comparison["values"]): Comparison => ({ label: "ms", topic: "time", values });
+
+test("all servers that are better by a tenth are ahead", () => {
+  const row = cost({ Azimuth: 100, NSD: 50, Knot: 80, gdnsd: 95 });
+  assert.deepEqual(verdictOf(row), { ratio: 2, ahead: "NSD, Knot" });
+  assert.deepEqual(verdictOf({ ...row, isRate: true }), { ratio: 100 / 95, ahead: "level" });
+  assert.equal(verdictOf(cost({ Azimuth: 100, NSD: 120, Knot: 300 }))?.ahead, "Azimuth");
+});
+
+test("a row without a topic has no winner, and is not in the summary", () => {
+  const rows = [{ label: "saved", values: { Azimuth: 1, NSD: 9 } }, cost({ Azimuth: 9, NSD: 1 })];
+  assert.match(comparisonTable(rows), /^\| saved \| 1 \| 9 \| – \| – \|$/m);
+  assert.equal(summaryTable(rows), "| Ahead | In |\n|---|---|\n| NSD | time |");
+});
+
+test("only the marked blocks of a page are replaced", () => {
+  const page = (text: string) => `before\n<!-- figures: a -->\n${text}<!-- end -->\nafter\n`;
+  assert.equal(fill(page("old\n"), { a: "new" }), page("\nnew\n\n"));
+  assert.throws(() => fill(page(""), {}), /no figures named a/);
+  assert.throws(() => fill(page(""), { a: "| NaN |" }), /missing in a/);
+});
+
+test("a result without a figure of Azimuth is refused", () => {
+  const published = readPublished();
+  const axfr = {
+    records: 5,
+    rows: [
+      { name: "azimuth", ms: null },
+      { name: "nsd", ms: 1 },
+    ],
+  };
+  const broken = { ...published["transfer-out"], results: { axfr } };
+  assert.throws(
+    () => benchmarkFiles({ ...published, "transfer-out": broken }),
+    /no figure: outgoing/,
+  );
+});
+
+test("a former result is removed when no part uses it any more", () =>
+  inFolder((folder) =>
+    inFolder(async (source) => {
+      writeFileSync(join(folder, "manual.json"), '{ "answers": "old.json", "large": "old.json" }');
+      writeFileSync(join(folder, "old.json"), "{}");
+      for (const name of ["a.json", "b.json"]) writeFileSync(join(source, name), "{}");
+      publish("answers", join(source, "a.json"), folder);
+      assert.deepEqual(readdirSync(folder).sort(), ["a.json", "manual.json", "old.json"]);
+      publish("large", join(source, "b.json"), folder);
+      assert.deepEqual(readdirSync(folder).sort(), ["a.json", "b.json", "manual.json"]);
+      const index = JSON.parse(readFileSync(join(folder, "manual.json"), "utf8"));
+      assert.deepEqual(index, { answers: "a.json", large: "b.json" });
+    }),
+  ));
