@@ -8,11 +8,9 @@
  * changed, the result depends on the previous owner (§5.2, §5.4).
  *
  * Invariants
- *   M1  An unreadable file is ignored. Then only the table is used.
+ *   M1  Without a file that can be used, only the table is used.
  */
-import { join } from "node:path";
-import { writePieces } from "../state/write-file.ts";
-import { readRegular } from "../system/file.ts";
+import { logProblem, type Parsed, type StateLog, stateFile } from "../state/state-file.ts";
 import type { CatalogMember, Membership } from "../transfer/catalog.ts";
 
 /** The last good version of a catalog. */
@@ -28,6 +26,7 @@ export interface CatalogMemory {
   readonly memberships: readonly Membership[];
 }
 
+const FILE_NAME = "catalogs.json";
 /** Form of the file. */
 const FORMAT = 1;
 /** A million members have about a tenth of it. */
@@ -36,7 +35,7 @@ const SIZE_MAX = 1024 * 1024 * 1024;
 /** A member, and whether its catalog is the one that has it. */
 type Row = CatalogMember & { readonly owned: boolean };
 
-const fileIn = (stateFolder: string): string => join(stateFolder, "catalogs.json");
+const file = stateFile(FILE_NAME, { sizeMax: SIZE_MAX, parse });
 
 /** What the file has of a catalog. */
 interface Entry {
@@ -44,30 +43,23 @@ interface Entry {
   readonly members: readonly Row[];
 }
 
-/** Throws what the file system says. */
+/** Throws errors of the file system. */
 export function writeCatalogs(stateFolder: string, { lists, memberships }: CatalogMemory): void {
   const owners = new Map(memberships.map(({ zone, catalog }) => [zone, catalog]));
   const entries = [...lists].map(([catalog, { serial, members }]): [string, Entry] => {
     const rows = members.map((one): Row => ({ ...one, owned: owners.get(one.zone) === catalog }));
     return [catalog, { serial, members: rows }];
   });
-  const text = JSON.stringify({ format: FORMAT, catalogs: Object.fromEntries(entries) });
-  writePieces(fileIn(stateFolder), [`${asciiJson(text)}\n`]);
+  file.write(stateFolder, { format: FORMAT, catalogs: Object.fromEntries(entries) });
 }
 
-/** Files of zones are ASCII, and so is what writes them; groups may be any text. */
-function asciiJson(text: string): string {
-  const code = (unit: string): string => unit.charCodeAt(0).toString(16).padStart(4, "0");
-  return text.replaceAll(/[\u0080-\uffff]/g, (unit) => `\\u${code(unit)}`);
-}
-
-/** Empty if there is nothing that can be read (M1). */
-export function readCatalogs(stateFolder: string): CatalogMemory {
-  const octets = readRegular(fileIn(stateFolder), SIZE_MAX);
-  const catalogs = typeof octets === "string" ? {} : parse(octets);
+/** Empty if there is no file that can be used (M1). */
+export function readCatalogs(stateFolder: string, log: StateLog): CatalogMemory {
+  const { value, ...status } = file.read(stateFolder);
+  logProblem(log, FILE_NAME, status);
   const lists = new Map<string, CatalogList>();
   const memberships = new Map<string, Membership>();
-  for (const [catalog, { serial, members }] of Object.entries(catalogs)) {
+  for (const [catalog, { serial, members }] of Object.entries(value ?? {})) {
     lists.set(catalog, { serial, members: members.map(({ owned: _owned, ...one }) => one) });
     for (const { owned, ...one } of members) {
       if (owned) memberships.set(one.zone, { ...one, catalog });
@@ -77,18 +69,17 @@ export function readCatalogs(stateFolder: string): CatalogMemory {
   return { lists, memberships: sorted };
 }
 
-function parse(octets: Uint8Array): Readonly<Record<string, Entry>> {
-  try {
-    const { format, catalogs } = JSON.parse(new TextDecoder().decode(octets));
-    const entries: Partial<Entry>[] = Object.values(catalogs);
-    const sound = entries.every(
-      ({ serial, members }) =>
-        Number.isSafeInteger(serial) && Array.isArray(members) && members.every(isRow),
-    );
-    return format === FORMAT && sound ? catalogs : {};
-  } catch {
-    return {};
-  }
+function parse(document: unknown): Parsed<Readonly<Record<string, Entry>>> {
+  const { format, catalogs } = (document ?? {}) as Record<string, unknown>;
+  const isMap = typeof catalogs === "object" && catalogs !== null;
+  return format === FORMAT && isMap && Object.values(catalogs).every(isEntry)
+    ? { value: catalogs as Record<string, Entry>, problem: null }
+    : { value: null, problem: "it has another form" };
+}
+
+function isEntry(entry: Partial<Entry> | null): boolean {
+  const { serial, members } = entry ?? {};
+  return Number.isSafeInteger(serial) && Array.isArray(members) && members.every(isRow);
 }
 
 function isRow(row: Partial<Row> | null): boolean {

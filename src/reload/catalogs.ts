@@ -132,7 +132,7 @@ export function createCatalogs(
   folders: CatalogState["folders"],
   log: CatalogState["log"],
 ): Catalogs {
-  const { lists, memberships } = readCatalogs(folders.state);
+  const { lists, memberships } = readCatalogs(folders.state, log);
   const s: CatalogState = {
     folders,
     log,

@@ -28,7 +28,7 @@ import type { ProbeTarget } from "../health/types.ts";
 import { type PlaceOf, placeNowhere } from "../resource/place.ts";
 import { isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
-import { readSavedZone } from "../state/saved-zone.ts";
+import { peekSavedZone } from "../state/saved-zone.ts";
 import { updatesFinder } from "../state/updates-file.ts";
 import { sha256 } from "../system/digest.ts";
 import { buildSteering } from "../table/build-steering.ts";
@@ -201,7 +201,7 @@ function feed(s: LoopState, event: ControlEvent): void {
 /** Expired data on disk does not come back for the moment until the transfer thread reports it. */
 function holdExpired(s: LoopState, zones: readonly Zone[]): void {
   for (const { apex, file } of zones.filter(isSecondary)) {
-    const kept = s.core.zones.get(apex)?.inForce === false ? readSavedZone(file) : null;
+    const kept = s.core.zones.get(apex)?.inForce === false ? peekSavedZone(file) : null;
     if (kept === null || kept.expiresAt > Date.now()) continue;
     feed(s, { kind: "zone-expired", now: s.options.now(), apex, expired: true });
   }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** State folders that released versions left behind: everything in them is served on. */
 import assert from "node:assert/strict";
-import { cpSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, globSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { parse as parseYaml } from "yaml";
@@ -173,6 +173,7 @@ test("the state of a single server of release 0.2.0 opens whole", async (t) => {
   assert.equal(await zone.update("later 300 A 203.0.113.9"), 0);
   await zone.serves("later", ["203.0.113.9"]);
   assert.equal(await zone.serial(), 15);
+  assert.deepEqual(globSync("**/*.damaged", { cwd: site.path("state") }), []);
 });
 
 test("the state of a cluster of release 0.2.0 opens whole", async (t) => {

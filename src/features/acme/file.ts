@@ -5,14 +5,10 @@
  * The records themselves are in the journals of their zones. An unreadable row is skipped; its
  * record then stays until somebody removes it.
  */
-import { existsSync } from "node:fs";
-import { join } from "node:path";
 import * as z from "zod";
-import { reasonOf } from "../../base/reason.ts";
-import { writePieces } from "../../state/write-file.ts";
-import { readRegular } from "../../system/file.ts";
+import { parseRows, type ReadStatus, stateFile } from "../../state/state-file.ts";
 
-const FILE_NAME = "challenges.json";
+export const CHALLENGES_FILE_NAME = "challenges.json";
 /** CHALLENGES_MAX rows with the records of a large wildcard. */
 const SIZE_MAX = 16 * 1024 * 1024;
 
@@ -34,28 +30,21 @@ const challengeShape = z.object({
 export type KeptRecord = z.infer<typeof recordShape>;
 export type SavedChallenge = z.infer<typeof challengeShape>;
 
-/** Throws what the file system says. */
+const file = stateFile(CHALLENGES_FILE_NAME, {
+  sizeMax: SIZE_MAX,
+  indent: 2,
+  parse: (document) =>
+    parseRows(document, "challenges", (row) => challengeShape.safeParse(row).data ?? null),
+});
+
+/** Throws errors of the file system. */
 export function writeChallenges(stateFolder: string, challenges: readonly SavedChallenge[]): void {
-  const text = JSON.stringify({ version: 1, challenges }, null, 2);
-  writePieces(join(stateFolder, FILE_NAME), [`${text}\n`]);
+  file.write(stateFolder, { version: 1, challenges });
 }
 
-/** What was kept, and what is wrong with the file; null if nothing is. */
-export function readChallenges(stateFolder: string): {
-  readonly challenges: readonly SavedChallenge[];
-  readonly problem: string | null;
-} {
-  const file = join(stateFolder, FILE_NAME);
-  if (!existsSync(file)) return { challenges: [], problem: null };
-  const octets = readRegular(file, SIZE_MAX);
-  if (typeof octets === "string") return { challenges: [], problem: octets };
-  try {
-    const { challenges: rows } = JSON.parse(new TextDecoder().decode(octets));
-    const read = (rows as unknown[]).map((row) => challengeShape.safeParse(row));
-    const challenges = read.flatMap((one) => (one.success ? [one.data] : []));
-    const bad = read.length - challenges.length;
-    return { challenges, problem: bad === 0 ? null : `rows that are not valid: ${bad}` };
-  } catch (error) {
-    return { challenges: [], problem: reasonOf(error) };
-  }
+export function readChallenges(
+  stateFolder: string,
+): ReadStatus & { readonly challenges: readonly SavedChallenge[] } {
+  const { value, ...status } = file.read(stateFolder);
+  return { challenges: value ?? [], ...status };
 }

@@ -22,10 +22,17 @@ import type { ResourceRecord } from "../../dns/message.ts";
 import { isSubdomain, nameFromText, nameToText, parentName } from "../../dns/names.ts";
 import { createTurns } from "../../http/turns.ts";
 import type { ControlTransfer } from "../../reload/transfer.ts";
+import { logProblem } from "../../state/state-file.ts";
 import { currentRoot } from "../../table/publish.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { RRset } from "../../zone/records.ts";
-import { type KeptRecord, readChallenges, type SavedChallenge, writeChallenges } from "./file.ts";
+import {
+  CHALLENGES_FILE_NAME,
+  type KeptRecord,
+  readChallenges,
+  type SavedChallenge,
+  writeChallenges,
+} from "./file.ts";
 import { type ChallengePlace, type NoPlace, placeChallenge } from "./place.ts";
 
 /** At a time: far more than are under way when every name of a large server is renewed at once. */
@@ -65,7 +72,7 @@ interface Challenges extends Pick<ChallengeServiceOptions, "transfer" | "log"> {
 export function createChallengeService(options: ChallengeServiceOptions): ChallengeService {
   const { memory, transfer, stateFolder, log, unixNow = Date.now } = options;
   const read = readChallenges(stateFolder);
-  if (read.problem !== null) log.error({ reason: read.problem }, "challenges.json is damaged");
+  logProblem(log, CHALLENGES_FILE_NAME, read);
   const challenges = new Map(read.challenges.map((one) => [keyOf(one), one]));
   // Changes of one zone: each sees in the table what those before it have done.
   const inTurn = createTurns();

@@ -7,24 +7,21 @@
  *
  * Invariants
  *   P1  When `writeForced` returns, the complete file is on the disk.
- *   P2  No file prevents a server from starting. Unreadable content is reported, and the file is
- *       renamed to `forced.json.damaged`. Its readable rows are in force.
+ *   P2  The valid rows of a damaged file are in force (src/state/state-file.ts).
  */
-import { existsSync, renameSync } from "node:fs";
-import { join } from "node:path";
-import { reasonOf } from "../../base/reason.ts";
 import { SERVER, subjectText } from "../../control/forced.ts";
 import { FORCED_MAX, parseSubject, REASON_MAX } from "../../control/forced-order.ts";
 import type { ForcedState } from "../../health/verdict.ts";
-import { writePieces } from "../../state/write-file.ts";
-import { readRegular } from "../../system/file.ts";
+import { type Parsed, parseRows, type ReadStatus, stateFile } from "../../state/state-file.ts";
 
 export const FORCED_FILE_NAME = "forced.json";
 const VERSION = 1;
 /** FORCED_MAX rows of the longest texts have 5 MB. */
 const SIZE_MAX = 16 * 1024 * 1024;
 
-/** Throws what the file system says. */
+const file = stateFile(FORCED_FILE_NAME, { sizeMax: SIZE_MAX, indent: 2, parse: parseForced });
+
+/** Throws errors of the file system. */
 export function writeForced(stateFolder: string, states: readonly ForcedState[]): void {
   const rows = states.map((one) => ({
     subject: subjectText(one),
@@ -38,55 +35,33 @@ export function writeForced(stateFolder: string, states: readonly ForcedState[])
       : { leavingSince: timeText(one.leaving.from), leavingSecs: one.leaving.ms / 1000 }),
     ...(one.shared === true ? { shared: true } : {}),
   }));
-  const text = JSON.stringify({ version: VERSION, forced: rows }, null, 2);
-  writePieces(join(stateFolder, FORCED_FILE_NAME), [new TextEncoder().encode(`${text}\n`)]);
+  file.write(stateFolder, { version: VERSION, forced: rows });
 }
 
-/** The states that were kept, and what is wrong with the file; null if nothing is. */
-export function readForced(stateFolder: string): {
-  readonly states: readonly ForcedState[];
-  readonly problem: string | null;
-} {
-  const file = join(stateFolder, FORCED_FILE_NAME);
-  if (!existsSync(file)) return { states: [], problem: null };
-  const octets = readRegular(file, SIZE_MAX);
-  const { states, problem } =
-    typeof octets === "string" ? { states: [], problem: octets } : parseForced(octets);
-  if (problem === null) return { states, problem };
-  try {
-    renameSync(file, `${file}.damaged`);
-    return { states, problem: `${problem}; the file was renamed to ${FORCED_FILE_NAME}.damaged` };
-  } catch (error) {
-    return { states, problem: `${problem}; the file could not be renamed: ${reasonOf(error)}` };
-  }
+export function readForced(
+  stateFolder: string,
+): ReadStatus & { readonly states: readonly ForcedState[] } {
+  const { value, ...status } = file.read(stateFolder);
+  return { states: value ?? [], ...status };
 }
 
-/** For other threads than the one that keeps the file: a damaged one is left to that. */
+/** For threads that do not own the file. */
 export function peekForced(stateFolder: string): readonly ForcedState[] {
-  const octets = readRegular(join(stateFolder, FORCED_FILE_NAME), SIZE_MAX);
-  return typeof octets === "string" ? [] : parseForced(octets).states;
+  return file.peek(stateFolder) ?? [];
 }
 
-function parseForced(octets: Uint8Array): ReturnType<typeof readForced> {
-  let rows: unknown;
-  try {
-    const document = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(octets));
-    if (!Number.isInteger(document?.version))
-      return { states: [], problem: "the file has no version" };
-    rows = document.forced;
-  } catch {
-    return { states: [], problem: "the file is not complete JSON" };
+function parseForced(document: unknown): Parsed<readonly ForcedState[]> {
+  if (!Number.isInteger((document as { version?: unknown } | null)?.version)) {
+    return { value: null, problem: "the file has no version" };
   }
-  if (!Array.isArray(rows)) return { states: [], problem: "the file has no list of states" };
+  // Of several rows with one subject the last one counts.
   const states = new Map<string, ForcedState>();
-  let bad = 0;
-  for (const row of rows) {
-    const state = readRow(row);
-    if (state === null || states.size === FORCED_MAX) bad += 1;
-    else states.set(subjectText(state), state);
-  }
-  const problem = bad === 0 ? null : `${bad} of ${rows.length} states are not valid`;
-  return { states: [...states.values()], problem };
+  const addRow = (row: unknown): ForcedState | null => {
+    const state = states.size === FORCED_MAX ? null : readRow(row);
+    if (state !== null) states.set(subjectText(state), state);
+    return state;
+  };
+  return { ...parseRows(document, "forced", addRow, "states"), value: [...states.values()] };
 }
 
 /** A row as any version may have written it: only subject and state are needed. */

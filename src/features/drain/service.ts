@@ -42,6 +42,7 @@ import type { ForcedState } from "../../health/verdict.ts";
 import type { Loop } from "../../reload/loop.ts";
 import { periodsAt } from "../../resource/periods.ts";
 import type { DesiredState, Pool } from "../../resource/types.ts";
+import { logProblem } from "../../state/state-file.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 import { FORCED_FILE_NAME, readForced, writeForced } from "./file.ts";
@@ -114,10 +115,10 @@ export function createForcedService(options: ForcedServiceOptions): ForcedServic
     }
   };
 
-  const kept = readSavedZone(options, unixNow());
+  const kept = readSavedStates(options, unixNow());
   put(kept.states, null);
   const resumed = resumeForced(kept.states, unixNow());
-  unsaved = kept.problem !== null || resumed.length < kept.states.length;
+  unsaved = kept.isDamaged || resumed.length < kept.states.length;
   put(resumed, "it expired before the start");
 
   const replace = (states: readonly ForcedState[], why: string): void => {
@@ -302,12 +303,13 @@ function moveText({ policy, regions, ...move }: Preview["moves"][number]): strin
   return `policy ${policy}: clients of ${count} would move from ${place(from)} to ${place(to)}`;
 }
 
-function readSavedZone(
+function readSavedStates(
   options: ForcedServiceOptions,
   unixMs: number,
 ): ReturnType<typeof readForced> {
   const kept = readForced(options.stateFolder);
-  if (kept.problem !== null) reportDamage(options, kept.problem, unixMs);
+  if (kept.isDamaged) reportDamage(options, kept.problem!, unixMs);
+  else logProblem(options.log, FORCED_FILE_NAME, kept);
   return kept;
 }
 

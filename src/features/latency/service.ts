@@ -5,7 +5,6 @@
  * region is known.
  */
 import { addressText } from "../../base/address.ts";
-import { reasonOf } from "../../base/reason.ts";
 import { serverPlace } from "../../config/site.ts";
 import type { LatencyDocument } from "../../control/documents.ts";
 import {
@@ -23,6 +22,8 @@ import { parsePrefix } from "../../geo/prefix.ts";
 import type { LoadReading, PlacedLatencies } from "../../health/types.ts";
 import type { Loop } from "../../reload/loop.ts";
 import type { DesiredState } from "../../resource/types.ts";
+import { logProblem } from "../../state/state-file.ts";
+import { scheduleWrites } from "../../state/write-schedule.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "./file.ts";
 import { createUserLocator, type User } from "./users.ts";
@@ -72,13 +73,10 @@ export function createLatencyService({
 }: LatencyServiceOptions): LatencyService {
   const offsetMs = (): number => Date.now() - now();
   const kept = readLatencies(stateFolder, offsetMs(), now());
-  const failed = (reason: string): void =>
-    log.error({ reason }, `problem with ${LATENCIES_FILE_NAME}`);
-  if (kept.problem !== null) failed(kept.problem);
+  logProblem(log, LATENCIES_FILE_NAME, kept);
   const table = createLatencies(kept.latencies);
   const userAt = createUserLocator(loop.publisher);
   let settledAt = now();
-  let writtenAt = now();
   let unwritten = false;
   const probes = createOwnProbes(loop, now());
 
@@ -86,16 +84,18 @@ export function createLatencyService({
     const latencies = { ...latencyMatrices(table, loop.core), probes: probes.last() };
     loop.feed({ kind: "latencies-measured", now: now(), latencies });
   };
-  const write = (): void => {
-    if (!unwritten) return;
-    unwritten = false;
-    writtenAt = now();
-    try {
+  const writes = scheduleWrites({
+    name: LATENCIES_FILE_NAME,
+    log,
+    now,
+    intervalMs: () => WRITE_MS,
+    delaysFirst: true,
+    isNeeded: () => unwritten,
+    write() {
       writeLatencies(stateFolder, knownLatencies(table), offsetMs());
-    } catch (error) {
-      failed(reasonOf(error));
-    }
-  };
+      unwritten = false;
+    },
+  });
   const settle = (): void => {
     settledAt = now();
     const smoothing = new Map(
@@ -132,11 +132,11 @@ export function createLatencyService({
     latencies: () => [...measuredPairs(table, now()), ...probeDocuments(loop.core)],
     tick() {
       if (now() >= settledAt + SETTLE_MS) settle();
-      if (now() >= writtenAt + WRITE_MS) write();
+      writes.tick();
     },
     close() {
       settle();
-      write();
+      void writes.close();
     },
   };
 }

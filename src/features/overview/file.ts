@@ -4,15 +4,11 @@
  * with rates, response times and changes of state.
  *
  * The history is for people only, so writes are not forced to disk: a power failure may cost the
- * last minute. An unreadable file is renamed to `recent.json.damaged`, and the history begins anew.
+ * last minute.
  */
-import { existsSync, renameSync } from "node:fs";
-import { join } from "node:path";
 import * as z from "zod";
-import { reasonOf } from "../../base/reason.ts";
 import type { HistoryPoints, HistorySpan, TransitionDocument } from "../../control/documents.ts";
-import { replaceFile } from "../../state/write-file.ts";
-import { readRegular } from "../../system/file.ts";
+import { type ReadStatus, stateFile } from "../../state/state-file.ts";
 
 export const RECENT_FILE_NAME = "recent.json";
 const VERSION = 1;
@@ -58,37 +54,24 @@ export interface Recent {
   readonly transitions: readonly TransitionDocument[];
 }
 
-/** Rejects with what the file system says. Only one at a time. */
+const file = stateFile<Recent>(RECENT_FILE_NAME, {
+  sizeMax: SIZE_MAX,
+  parse(document) {
+    const { data = null } = fileShape.safeParse(document);
+    return { value: data, problem: data === null ? "it has another form" : null };
+  },
+});
+
+/** Rejects with errors of the file system. Only one at a time. */
 export async function writeRecent(stateFolder: string, recent: Recent): Promise<void> {
   const transitions = recent.transitions.map((one) => {
     return { ...one, reason: one.reason.slice(0, REASON_MAX) };
   });
-  const text = `${JSON.stringify({ version: VERSION, ...recent, transitions })}\n`;
-  await replaceFile(join(stateFolder, RECENT_FILE_NAME), 0o600, (handle) => handle.writeFile(text));
+  await file.writeInBackground(stateFolder, { version: VERSION, ...recent, transitions });
 }
 
-/** Null if there is none, or none that can be read. */
-export function readRecent(stateFolder: string): {
-  readonly recent: Recent | null;
-  readonly problem: string | null;
-} {
-  const file = join(stateFolder, RECENT_FILE_NAME);
-  if (!existsSync(file)) return { recent: null, problem: null };
-  try {
-    const octets = readRegular(file, SIZE_MAX);
-    if (typeof octets === "string") throw new Error(octets);
-    return { recent: fileShape.parse(JSON.parse(new TextDecoder().decode(octets))), problem: null };
-  } catch (error) {
-    const what = error instanceof z.ZodError ? "it has another form" : reasonOf(error);
-    return { recent: null, problem: `${what}; ${putAside(file)}` };
-  }
-}
-
-function putAside(file: string): string {
-  try {
-    renameSync(file, `${file}.damaged`);
-    return `the file was renamed to ${RECENT_FILE_NAME}.damaged`;
-  } catch (error) {
-    return `the file could not be renamed: ${reasonOf(error)}`;
-  }
+/** `recent` is null if there is no file that can be used. */
+export function readRecent(stateFolder: string): ReadStatus & { readonly recent: Recent | null } {
+  const { value, ...status } = file.read(stateFolder);
+  return { recent: value, ...status };
 }

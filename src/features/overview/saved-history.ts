@@ -4,13 +4,15 @@
  * minute and at the end (src/features/overview/file.ts). The stop and the new start of the server are
  * themselves entries in the history.
  */
-import { reasonOf } from "../../base/reason.ts";
+
 import type { HistoryPoints, HistorySpan, TransitionDocument } from "../../control/documents.ts";
+import { logProblem, type StateLog } from "../../state/state-file.ts";
+import { scheduleWrites } from "../../state/write-schedule.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { Transition, TransitionInput } from "../../telemetry/transitions.ts";
-import { RECENT_FILE_NAME, type Recent, readRecent, writeRecent } from "./file.ts";
+import { RECENT_FILE_NAME, readRecent, writeRecent } from "./file.ts";
 
-/** From one writing to the next. Milliseconds. */
+/** Between two writes. Milliseconds. */
 const WRITE_MS = 60_000;
 
 interface HistoryOwner {
@@ -30,8 +32,8 @@ export function readHistory(
   { node: { stateFolder, name }, startedAtMs }: HistoryOwner,
   log: Pick<Log, "warn">,
 ): EarlierHistory {
-  const { recent, problem } = readRecent(stateFolder);
-  if (problem !== null) log.warn({ reason: problem }, `${RECENT_FILE_NAME} is damaged`);
+  const { recent, ...status } = readRecent(stateFolder);
+  logProblem(asWarnings(log), RECENT_FILE_NAME, status);
   if (recent === null) return { points: null, transitions: [], start: null };
   const { points, savedAtMs } = recent;
   // The kinds of a later version are words like others.
@@ -71,30 +73,22 @@ export interface SavedHistoryOptions {
 
 export function createSavedHistory(options: SavedHistoryOptions): SavedHistory {
   const { stateFolder, points, transitions, log } = options;
-  let writtenAt = performance.now();
-  let writing: Promise<void> = Promise.resolve();
-  let failed = "";
-  const write = async (): Promise<void> => {
-    writtenAt = performance.now();
-    const recent: Recent = {
-      savedAtMs: Date.now(),
-      points: points(),
-      transitions: transitions(),
-    };
-    try {
-      await writeRecent(stateFolder, recent);
-      failed = "";
-    } catch (error) {
-      const reason = reasonOf(error);
-      // Once for a disk that is full, and not every minute.
-      if (reason !== failed) log.warn({ reason }, `${RECENT_FILE_NAME} could not be saved`);
-      failed = reason;
-    }
-  };
-  return {
-    tick() {
-      if (performance.now() >= writtenAt + WRITE_MS) writing = writing.then(write);
-    },
-    close: () => writing.then(write),
-  };
+  return scheduleWrites({
+    name: RECENT_FILE_NAME,
+    log: asWarnings(log),
+    now: () => performance.now(),
+    intervalMs: () => WRITE_MS,
+    delaysFirst: true,
+    write: () =>
+      writeRecent(stateFolder, {
+        savedAtMs: Date.now(),
+        points: points(),
+        transitions: transitions(),
+      }),
+  });
+}
+
+/** The history is for people only, so its loss is no error. */
+function asWarnings(log: Pick<Log, "warn">): StateLog {
+  return { error: (details, message) => log.warn(details, message) };
 }

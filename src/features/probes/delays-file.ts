@@ -6,21 +6,25 @@
  * Only endpoints that are out, waiting or failing have rows; the state of the others comes from the
  * first probes. An unreadable file does not prevent a start: its endpoints are then treated as new.
  */
-import { join } from "node:path";
 import { type Delay, delayPhases, delayWays, type EndpointDelays } from "../../health/delay.ts";
-import { readRows } from "../../state/rows-file.ts";
-import { writePieces } from "../../state/write-file.ts";
+import { parseRows, type ReadStatus, stateFile } from "../../state/state-file.ts";
 
 export const DELAYS_FILE_NAME = "delays.json";
 const VERSION = 1;
 /** All endpoints of the largest configuration, in both address families. */
 const SIZE_MAX = 64 * 1024 * 1024;
 
+const file = stateFile(DELAYS_FILE_NAME, {
+  sizeMax: SIZE_MAX,
+  indent: 1,
+  parse: (document) => parseRows(document, "endpoints", parseRow),
+});
+
 type Delays = ReadonlyMap<string, EndpointDelays>;
 
-/** The file for these; `offsetMs` leads from their clock to UNIX time. */
-export function delaysText(delays: Delays, offsetMs: number): string {
-  const rows = [...delays].flatMap(([endpoint, one]) =>
+/** The rows of the file. `offsetMs` leads from the clock of the delays to UNIX time. */
+export function delayRows(delays: Delays, offsetMs: number): readonly object[] {
+  return [...delays].flatMap(([endpoint, one]) =>
     delayWays.flatMap((way) => {
       const delay = one[way];
       if (delay === undefined || delay.phase === "serving") return [];
@@ -28,42 +32,38 @@ export function delaysText(delays: Delays, offsetMs: number): string {
       return [{ endpoint, way, phase: delay.phase, since }];
     }),
   );
-  return `${JSON.stringify({ version: VERSION, endpoints: rows }, null, 1)}\n`;
 }
 
-/** Throws what the file system says. */
-export function writeDelays(stateFolder: string, text: string): void {
-  writePieces(join(stateFolder, DELAYS_FILE_NAME), [new TextEncoder().encode(text)]);
+/** Throws errors of the file system. */
+export function writeDelays(stateFolder: string, delays: Delays, offsetMs: number): void {
+  file.write(stateFolder, { version: VERSION, endpoints: delayRows(delays, offsetMs) });
 }
 
-export interface DelaysRead {
+export interface DelaysRead extends ReadStatus {
   readonly delays: Delays;
-  readonly problem: string | null;
-  /** The file says something else, and is to be written again: else each start would meet the same. */
-  readonly isOther: boolean;
+  /** The file has times in the future. Unless it is rewritten, each start restarts these delays. */
+  readonly isAhead: boolean;
 }
 
 /** `now` on the clock of the result. If the system clock was set back, nothing begins in the future. */
 export function readDelays(stateFolder: string, offsetMs: number, now: number): DelaysRead {
-  const file = join(stateFolder, DELAYS_FILE_NAME);
+  const { value, ...status } = file.read(stateFolder);
   const delays = new Map<string, EndpointDelays>();
-  const rows = readRows(file, "endpoints", SIZE_MAX);
-  if (rows === null) return { delays, problem: null, isOther: false };
-  if (typeof rows === "string") return { delays, problem: rows, isOther: true };
-  let bad = 0;
   let isAhead = false;
-  for (const row of rows) {
-    const { endpoint, way, phase, since } = (row ?? {}) as Record<string, unknown>;
-    const at = typeof since === "string" ? Date.parse(since) - offsetMs : Number.NaN;
-    const isKnown = delayWays.includes(way as "v4") && delayPhases.includes(phase as "out");
-    if (typeof endpoint !== "string" || !isKnown || Number.isNaN(at)) {
-      bad += 1;
-      continue;
-    }
+  for (const { endpoint, way, phase, unixMs } of value ?? []) {
+    const at = unixMs - offsetMs;
     isAhead ||= at > now;
     const delay = { phase, since: Math.min(at, now), returnedAt: null } as Delay;
-    delays.set(endpoint, { ...delays.get(endpoint), [way as string]: delay });
+    delays.set(endpoint, { ...delays.get(endpoint), [way]: delay });
   }
-  const problem = bad === 0 ? null : `${bad} of ${rows.length} rows are not valid`;
-  return { delays, problem, isOther: bad > 0 || isAhead };
+  return { delays, isAhead, ...status };
+}
+
+function parseRow(row: Readonly<Record<string, unknown>>) {
+  const { endpoint, since } = row;
+  const way = delayWays.find((one) => one === row["way"]);
+  const phase = delayPhases.find((one) => one === row["phase"]);
+  const unixMs = typeof since === "string" ? Date.parse(since) : Number.NaN;
+  if (typeof endpoint !== "string" || !way || !phase || Number.isNaN(unixMs)) return null;
+  return { endpoint, way, phase, unixMs };
 }

@@ -5,18 +5,22 @@
  *
  * A file that cannot be read does not prevent a start: then clients return to endpoints at once.
  */
-import { join } from "node:path";
 import type { EarlierTarget } from "../../control/earlier.ts";
 import type { PlaceStatuses } from "../../health/speakers.ts";
-import { readRows } from "../../state/rows-file.ts";
-import { writePieces } from "../../state/write-file.ts";
+import { parseRows, type ReadStatus, stateFile } from "../../state/state-file.ts";
 
 export const HEALTH_FILE_NAME = "health.json";
 const VERSION = 1;
 /** All targets of the largest configuration. */
 const SIZE_MAX = 64 * 1024 * 1024;
 
-/** `offsetMs` leads from the clock of the rows to UNIX time. Throws what the file system says. */
+const file = stateFile(HEALTH_FILE_NAME, {
+  sizeMax: SIZE_MAX,
+  indent: 1,
+  parse: (document) => parseRows(document, "targets", parseRow),
+});
+
+/** `offsetMs` leads from the clock of the rows to UNIX time. Throws errors of the file system. */
 export function writeHealth(
   stateFolder: string,
   rows: readonly EarlierTarget[],
@@ -27,36 +31,36 @@ export function writeHealth(
     recoveredAt:
       recoveredAt === null ? null : new Date(Math.round(recoveredAt + offsetMs)).toISOString(),
   }));
-  const text = `${JSON.stringify({ version: VERSION, targets }, null, 1)}\n`;
-  writePieces(join(stateFolder, HEALTH_FILE_NAME), [new TextEncoder().encode(text)]);
+  file.write(stateFolder, { version: VERSION, targets });
 }
 
-export interface HealthRead {
+export interface HealthRead extends ReadStatus {
   readonly targets: readonly EarlierTarget[];
-  readonly problem: string | null;
-  /** The file says something else, and is to be written again: else each start would meet the same. */
-  readonly isOther: boolean;
+  /** The file has times in the future. Unless it is rewritten, each start restarts these recoveries. */
+  readonly isAhead: boolean;
 }
 
 /** `now` on the clock of the result. If the system clock was set back, nothing recovers in the future. */
 export function readHealth(stateFolder: string, offsetMs: number, now: number): HealthRead {
-  const file = join(stateFolder, HEALTH_FILE_NAME);
-  const rows = readRows(file, "targets", SIZE_MAX);
-  if (rows === null) return { targets: [], problem: null, isOther: false };
-  if (typeof rows === "string") return { targets: [], problem: rows, isOther: true };
+  const { value, ...status } = file.read(stateFolder);
   let isAhead = false;
-  const targets = rows.flatMap((row): readonly EarlierTarget[] => {
-    const { target, down, recoveredAt, places } = (row ?? {}) as Record<string, unknown>;
-    const at = typeof recoveredAt === "string" ? Date.parse(recoveredAt) - offsetMs : null;
-    const isKnown = typeof target === "string" && typeof down === "boolean" && !Number.isNaN(at);
-    if (!isKnown || !isPlaces(places)) return [];
-    isAhead ||= at !== null && at > now;
-    const found = { target, down, recoveredAt: at === null ? null : Math.min(at, now) };
-    return [{ ...found, ...(places && { places }) }];
+  const targets = (value ?? []).map((row) => {
+    if (row.recoveredAt === null) return row;
+    const at = row.recoveredAt - offsetMs;
+    isAhead ||= at > now;
+    return { ...row, recoveredAt: Math.min(at, now) };
   });
-  const bad = rows.length - targets.length;
-  const problem = bad === 0 ? null : `${bad} of ${rows.length} rows are not valid`;
-  return { targets, problem, isOther: bad > 0 || isAhead };
+  return { targets, isAhead, ...status };
+}
+
+/** `recoveredAt` is in UNIX time. */
+function parseRow(row: Readonly<Record<string, unknown>>): EarlierTarget | null {
+  const { target, down, places } = row;
+  const recoveredAt =
+    typeof row["recoveredAt"] === "string" ? Date.parse(row["recoveredAt"]) : null;
+  if (typeof target !== "string" || typeof down !== "boolean") return null;
+  if (Number.isNaN(recoveredAt) || !isPlaces(places)) return null;
+  return { target, down, recoveredAt, ...(places && { places }) };
 }
 
 function isPlaces(value: unknown): value is PlaceStatuses | undefined {

@@ -4,66 +4,45 @@
  * (src/control/learned.ts).
  *
  * It is written every few seconds, so it is not forced to disk, and the thread does not wait for it.
- * It ends in spaces, as room to grow: on a full disk it is overwritten in place.
  * A file that cannot be read does not prevent a start: then everything is learned anew.
  */
-import { existsSync } from "node:fs";
-import { rename, rm, stat, writeFile } from "node:fs/promises";
-import { join } from "node:path";
 import { z } from "zod";
 import type { Learned } from "../../control/learned.ts";
-import { readRegular } from "../../system/file.ts";
+import { type StateRead, stateFile } from "../../state/state-file.ts";
 
 export const LEARNED_FILE_NAME = "steering.json";
 const VERSION = 1;
 /** A million regions that are shared by load. */
 const SIZE_MAX = 256 * 1024 * 1024;
 
-/** Room to grow is at least a block of most file systems, and a quarter of the content. */
-const ROOM_MIN = 4096;
-
-/** Gives the size of the file. Rejects with what the file system says. */
-export async function writeLearned(
-  stateFolder: string,
-  learned: Learned,
-  unixMs: number,
-): Promise<number> {
-  const file = join(stateFolder, LEARNED_FILE_NAME);
-  const aside = `${file}.tmp`;
-  const content = Buffer.from(JSON.stringify({ version: VERSION, savedAt: unixMs, learned }));
-  const padded = (size: number): Buffer => Buffer.alloc(size, " ").fill(content, 0, content.length);
-  try {
-    const size = content.length + Math.max(ROOM_MIN, content.length >> 2);
-    await writeFile(aside, padded(size), { mode: 0o600 });
-    await rename(aside, file);
-    return size;
-  } catch (error) {
-    await rm(aside, { force: true, recursive: true });
-    const { size } = await stat(file).catch(() => ({ size: 0 }));
-    if (size < content.length) throw error;
-    await writeFile(file, padded(size), { flag: "r+" });
-    return size;
-  }
-}
-
-export interface LearnedRead {
+export interface SavedSteering {
   readonly learned: Learned;
   /** UNIX time in milliseconds. */
   readonly savedAt: number;
 }
 
-/** A text says why the file cannot be used, and null that there is none. */
-export function readLearned(stateFolder: string): LearnedRead | string | null {
-  const file = join(stateFolder, LEARNED_FILE_NAME);
-  if (!existsSync(file)) return null;
-  const octets = readRegular(file, SIZE_MAX);
-  if (typeof octets === "string") return octets;
-  try {
-    const { data, error } = fileSchema().safeParse(JSON.parse(new TextDecoder().decode(octets)));
-    return data ?? `${error.issues[0]!.path.join(".") || "the content"} is not valid`;
-  } catch {
-    return "the file is not complete JSON";
-  }
+const file = stateFile<SavedSteering>(LEARNED_FILE_NAME, {
+  sizeMax: SIZE_MAX,
+  isPadded: true,
+  parse(document) {
+    const { data, error } = fileSchema().safeParse(document);
+    if (data !== undefined) return { value: data, problem: null };
+    const place = error.issues[0]!.path.join(".") || "the content";
+    return { value: null, problem: `${place} is not valid` };
+  },
+});
+
+/** Resolves with the size of the file. Rejects with errors of the file system. */
+export function writeLearned(
+  stateFolder: string,
+  learned: Learned,
+  unixMs: number,
+): Promise<number> {
+  return file.writeInBackground(stateFolder, { version: VERSION, savedAt: unixMs, learned });
+}
+
+export function readLearned(stateFolder: string): StateRead<SavedSteering> {
+  return file.read(stateFolder);
 }
 
 function fileSchema() {

@@ -7,14 +7,17 @@
  * The file is written at most once a second, since in an outage many endpoints change one after the
  * other.
  */
-import { reasonOf } from "../../base/reason.ts";
+
+import { sameValue } from "../../base/same-value.ts";
 import type { Delays } from "../../control/delays.ts";
 import { served } from "../../control/state.ts";
 import type { Loop } from "../../reload/loop.ts";
+import { logProblem } from "../../state/state-file.ts";
+import { scheduleWrites } from "../../state/write-schedule.ts";
 import type { Log } from "../../telemetry/log.ts";
-import { DELAYS_FILE_NAME, delaysText, readDelays, writeDelays } from "./delays-file.ts";
+import { DELAYS_FILE_NAME, delayRows, readDelays, writeDelays } from "./delays-file.ts";
 
-/** From one writing to the next. Milliseconds. */
+/** Between two writes. Milliseconds. */
 const WRITE_MS = 1000;
 
 export interface SavedDelays {
@@ -37,41 +40,30 @@ export interface SavedDelaysOptions {
 export function createSavedDelays(options: SavedDelaysOptions): SavedDelays {
   const { loop, stateFolder, log, now, unixNow = Date.now } = options;
   const offsetMs = (): number => unixNow() - now();
-  const kept = readDelays(stateFolder, offsetMs(), now());
-  if (kept.problem !== null) {
-    log.error({ reason: kept.problem }, `${DELAYS_FILE_NAME} of the state folder is damaged`);
-  }
-  if (kept.delays.size > 0) loop.feed({ kind: "delays", now: now(), delays: kept.delays });
+  const read = readDelays(stateFolder, offsetMs(), now());
+  logProblem(log, DELAYS_FILE_NAME, read);
+  if (read.delays.size > 0) loop.feed({ kind: "delays", now: now(), delays: read.delays });
 
-  let seen: Delays | null = kept.isOther ? null : served(loop.core).delays;
-  /** What the file says, in times of the monotonic clock: a clock that is set is no change. */
-  let written = seen && delaysText(seen, 0);
-  let writtenAt = Number.NEGATIVE_INFINITY;
-  let failed = "";
-
-  const save = (): void => {
-    const { delays } = served(loop.core);
-    if (delays === seen && failed === "") return;
-    const text = delaysText(delays, 0);
-    if (text !== written) {
-      writtenAt = now();
-      try {
-        writeDelays(stateFolder, delaysText(delays, offsetMs()));
-      } catch (error) {
-        const reason = reasonOf(error);
-        if (reason !== failed) log.error({ reason }, `${DELAYS_FILE_NAME} could not be saved`);
-        failed = reason;
-        return;
-      }
-    }
-    failed = "";
-    seen = delays;
-    written = text;
-  };
-  return {
-    tick() {
-      if (now() >= writtenAt + WRITE_MS) save();
+  /** Equals the file; null if the file must be rewritten. */
+  let saved: Delays | null = read.isAhead ? null : served(loop.core).delays;
+  const writes = scheduleWrites({
+    name: DELAYS_FILE_NAME,
+    log,
+    now,
+    intervalMs: () => WRITE_MS,
+    isNeeded() {
+      const { delays } = served(loop.core);
+      if (delays === saved) return false;
+      // Compared on the monotonic clock: setting the system clock is no change.
+      if (saved === null || !sameValue(delayRows(delays, 0), delayRows(saved, 0))) return true;
+      saved = delays;
+      return false;
     },
-    close: save,
-  };
+    write() {
+      const { delays } = served(loop.core);
+      writeDelays(stateFolder, delays, offsetMs());
+      saved = delays;
+    },
+  });
+  return { tick: writes.tick, close: () => void writes.close() };
 }

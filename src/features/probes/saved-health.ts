@@ -4,14 +4,16 @@
  * (src/control/earlier.ts). It is read at the start, and written when it changes, at most once a second.
  * What changes all the time has a file of its own (saved-learned.ts).
  */
-import { reasonOf } from "../../base/reason.ts";
+
 import { sameValue } from "../../base/same-value.ts";
 import { type EarlierTarget, targetsToRemember } from "../../control/earlier.ts";
+import { logProblem } from "../../state/state-file.ts";
+import { scheduleWrites } from "../../state/write-schedule.ts";
 import { HEALTH_FILE_NAME, readHealth, writeHealth } from "./health-file.ts";
 import type { SavedDelaysOptions } from "./saved-delays.ts";
 import { createSavedLearned, type SavedLearned } from "./saved-learned.ts";
 
-/** From one look to the next. Milliseconds. */
+/** Between two checks for changes. Milliseconds. */
 const POLL_MS = 1000;
 
 export interface SavedHealth {
@@ -27,40 +29,32 @@ export interface SavedHealth {
 export function createSavedHealth(options: SavedDelaysOptions): SavedHealth {
   const { loop, stateFolder, log, now, unixNow = Date.now } = options;
   const offsetMs = (): number => unixNow() - now();
-  const { targets: earlier, problem, isOther } = readHealth(stateFolder, offsetMs(), now());
-  if (problem !== null) {
-    log.error({ reason: problem }, `${HEALTH_FILE_NAME} of the state folder is damaged`);
-  }
-  let written = isOther ? null : earlier;
-  let lookedAt = Number.NEGATIVE_INFINITY;
-  let failed = "";
+  const { targets: earlier, isAhead, ...status } = readHealth(stateFolder, offsetMs(), now());
+  logProblem(log, HEALTH_FILE_NAME, status);
+  let written = isAhead ? null : earlier;
   const learned = createSavedLearned(options);
-  const save = (): void => {
+  const writes = scheduleWrites({
+    name: HEALTH_FILE_NAME,
+    log,
+    now,
+    intervalMs: () => POLL_MS,
     // Before there is a configuration nothing is known, and the file stays.
-    if (loop.core.tracks.size === 0) return;
-    lookedAt = now();
-    const rows = targetsToRemember(loop.core, lookedAt);
-    if (sameValue(rows, written)) return;
-    try {
-      writeHealth(stateFolder, rows, offsetMs());
+    isNeeded: () => loop.core.tracks.size > 0,
+    write() {
+      const rows = targetsToRemember(loop.core, now());
+      if (!sameValue(rows, written)) writeHealth(stateFolder, rows, offsetMs());
       written = rows;
-      failed = "";
-    } catch (error) {
-      const reason = reasonOf(error);
-      if (reason !== failed) log.error({ reason }, `${HEALTH_FILE_NAME} could not be saved`);
-      failed = reason;
-    }
-  };
+    },
+  });
   return {
     earlier,
     recall: learned.take,
     tick() {
-      if (now() >= lookedAt + POLL_MS) save();
+      writes.tick();
       learned.tick();
     },
-    close() {
-      save();
-      return learned.close();
+    async close() {
+      await Promise.all([writes.close(), learned.close()]);
     },
   };
 }

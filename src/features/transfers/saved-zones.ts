@@ -76,7 +76,7 @@ export function createSavedZones(log: Log, onTextSaved: (apex: string) => void):
 
   return {
     read(file) {
-      const kept = existsSync(file) && !forgotten.has(file) ? readSavedZone(file) : null;
+      const kept = existsSync(file) && !forgotten.has(file) ? readSavedZone(file, log) : null;
       if (kept === null) return null;
       // Written by a clock that was ahead, it counts from now.
       const aheadMs = Math.max(0, kept.confirmedAt - Date.now());

@@ -24,12 +24,14 @@ const memory: CatalogMemory = {
 };
 const nothing: CatalogMemory = { lists: new Map(), memberships: [] };
 
-test("what is written is read; M1: what cannot be read says nothing", (t) => {
+test("catalogs are read as written; M1: a damaged file is reported and not used", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-unit-"));
   t.after(() => rmSync(folder, { recursive: true }));
-  assert.deepEqual(readCatalogs(folder), nothing);
+  const errors: string[] = [];
+  const log = { error: (_: unknown, text: string) => errors.push(text) };
+  assert.deepEqual(readCatalogs(folder, log), nothing);
   writeCatalogs(folder, memory);
-  assert.deepEqual(readCatalogs(folder), memory);
+  assert.deepEqual(readCatalogs(folder, log), memory);
   const file = join(folder, "catalogs.json");
   assert.equal(statSync(file).mode & 0o777, 0o600);
   const text = readFileSync(file, "utf8");
@@ -46,6 +48,7 @@ test("what is written is read; M1: what cannot be read says nothing", (t) => {
     const changed = text.replace(from, to);
     assert.notEqual(changed, text, from);
     writeFileSync(file, changed);
-    assert.deepEqual(readCatalogs(folder), nothing, to);
+    assert.deepEqual(readCatalogs(folder, log), nothing, to);
+    assert.deepEqual(errors.splice(0), ["catalogs.json of the state folder is damaged"]);
   }
 });

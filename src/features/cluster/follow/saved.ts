@@ -66,7 +66,7 @@ export function openSavedState(
   let marks = readMarks(marksFile);
   // Its files were lost: the same revision is to come again, and still no older one.
   if (index < marks.index) marks = { ...marks, index: marks.index - 1 };
-  let kept = readSavedZone(savedFile);
+  let kept = readSaved(savedFile);
   let isSaved = true;
   /** Only a file that was there can have been removed. */
   let hasMarks = existsSync(marksFile);
@@ -135,7 +135,7 @@ function readMarks(file: string): Marks {
 }
 
 /** A damaged file is worth nothing: the cluster sends everything again. */
-function readSavedZone(file: string): Kept {
+function readSaved(file: string): Kept {
   if (!existsSync(file)) return NOTHING_KEPT;
   try {
     const kept = { ...NOTHING_KEPT, ...(decode(readFileSync(file)) as Kept) };

@@ -32,11 +32,11 @@ const fileOf = (version: unknown, ...forced: object[]) => JSON.stringify({ versi
 
 test("what was written is read, and nothing else is left in the folder", (t) => {
   const { folder } = createFolder(t);
-  assert.deepEqual(readForced(folder), { states: [], problem: null });
+  assert.deepEqual(readForced(folder), { states: [], problem: null, isDamaged: false });
   const before = readdirSync(folder);
   writeForced(folder, states);
   writeForced(folder, states);
-  assert.deepEqual(readForced(folder), { states, problem: null });
+  assert.deepEqual(readForced(folder), { states, problem: null, isDamaged: false });
   assert.deepEqual(readdirSync(folder).toSorted(), [...before, FORCED_FILE_NAME].toSorted());
   writeForced(folder, []);
   assert.deepEqual(readForced(folder).states, []);
@@ -100,5 +100,5 @@ test("P2: what is no file at all is set aside as well", (t) => {
   const { folder } = createFolder(t);
   mkdirSync(join(folder, FORCED_FILE_NAME));
   assert.match(readForced(folder).problem!, /^a folder, not a file; the file was renamed/);
-  assert.deepEqual(readForced(folder), { states: [], problem: null });
+  assert.deepEqual(readForced(folder), { states: [], problem: null, isDamaged: false });
 });

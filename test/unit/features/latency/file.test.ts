@@ -8,9 +8,9 @@ import {
 } from "../../../../src/features/latency/file.ts";
 import { createFolder } from "../../../support/control.ts";
 
-test("what is written is read; what is damaged is left out and told", (t) => {
+test("latencies are read as written; invalid rows are left out and reported", (t) => {
   const { folder, write } = createFolder(t);
-  assert.deepEqual(readLatencies(folder, 0, 9), { latencies: [], problem: null });
+  assert.deepEqual(readLatencies(folder, 0, 9), { latencies: [], problem: null, isDamaged: false });
   const row = {
     map: "world",
     region: "EU/DE",
@@ -29,5 +29,5 @@ test("what is written is read; what is damaged is left out and told", (t) => {
   };
   assert.match(problemOf("{")!, /not complete JSON/);
   assert.match(problemOf("{}")!, /no list/);
-  assert.equal(problemOf('{"latencies":[null,{"map":"m"}]}'), "2 of 2 rows are not valid");
+  assert.match(problemOf('{"latencies":[null,{"map":"m"}]}')!, /^2 of 2 rows are not valid/);
 });

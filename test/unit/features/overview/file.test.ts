@@ -27,7 +27,7 @@ const recent: Recent = {
 
 test("what was written is read again", async (t) => {
   const folder = folderOf(t);
-  assert.deepEqual(readRecent(folder), { recent: null, problem: null });
+  assert.deepEqual(readRecent(folder), { recent: null, problem: null, isDamaged: false });
   const long = { ...recent.transitions[1]!, reason: "x".repeat(5000) };
   await writeRecent(folder, { ...recent, transitions: [recent.transitions[0]!, long] });
   const { recent: read, problem } = readRecent(folder);

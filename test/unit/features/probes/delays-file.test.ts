@@ -1,11 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  delaysText,
-  readDelays,
-  writeDelays,
-} from "../../../../src/features/probes/delays-file.ts";
+import { readDelays, writeDelays } from "../../../../src/features/probes/delays-file.ts";
 import type { EndpointDelays } from "../../../../src/health/delay.ts";
 import { createFolder } from "../../../support/control.ts";
 
@@ -24,7 +20,7 @@ test("endpoints that are out are read again, in the times of another clock", (t)
       },
     ],
   ]);
-  writeDelays(folder, delaysText(delays, NOON));
+  writeDelays(folder, delays, NOON);
   const { delays: read, problem } = readDelays(folder, NOON + 4000, 60_000);
   assert.equal(problem, null);
   assert.deepEqual(Object.fromEntries(read), {
@@ -38,9 +34,14 @@ test("endpoints that are out are read again, in the times of another clock", (t)
   assert.equal(readDelays(folder, NOON, 10).delays.get("web/fra1")!.v4!.since, 10);
 });
 
-test("a file that cannot be read gives what can be", (t) => {
+test("the valid rows of a damaged file are read", (t) => {
   const { folder, write } = createFolder(t);
-  assert.deepEqual(readDelays(folder, 0, 0), { delays: new Map(), problem: null, isOther: false });
+  assert.deepEqual(readDelays(folder, 0, 0), {
+    delays: new Map(),
+    isAhead: false,
+    problem: null,
+    isDamaged: false,
+  });
   write("delays.json", '{"endpoints": [');
   assert.match(readDelays(folder, 0, 0).problem!, /JSON/);
   write("delays.json", '{"version": 2}');
@@ -49,5 +50,6 @@ test("a file that cannot be read gives what can be", (t) => {
   const rows = [good, null, { ...good, way: "v5" }, { ...good, since: "soon" }];
   write("delays.json", JSON.stringify({ version: 1, endpoints: rows }));
   const { delays, problem } = readDelays(folder, 0, NOON);
-  assert.deepEqual([[...delays.keys()], problem], [["web/fra1"], "3 of 4 rows are not valid"]);
+  assert.deepEqual([...delays.keys()], ["web/fra1"]);
+  assert.match(problem!, /^3 of 4 rows are not valid/);
 });

@@ -22,9 +22,14 @@ test("targets are read again, in the times of another clock", (t) => {
   assert.equal(readHealth(folder, NOON, 10).targets[1]!.recoveredAt, 10);
 });
 
-test("a file that cannot be read gives what can be", (t) => {
+test("the valid rows of a damaged file are read", (t) => {
   const { folder, write } = createFolder(t);
-  assert.deepEqual(readHealth(folder, 0, 0), { targets: [], problem: null, isOther: false });
+  assert.deepEqual(readHealth(folder, 0, 0), {
+    targets: [],
+    isAhead: false,
+    problem: null,
+    isDamaged: false,
+  });
   write("health.json", '{"targets": [');
   assert.match(readHealth(folder, 0, 0).problem!, /JSON/);
   write("health.json", '{"version": 2}');
@@ -37,5 +42,6 @@ test("a file that cannot be read gives what can be", (t) => {
   }));
   write("health.json", JSON.stringify({ version: 1, targets: [good, ...wrong, ...places] }));
   const { targets, problem } = readHealth(folder, 0, NOON);
-  assert.deepEqual([targets, problem], [[good], "6 of 7 rows are not valid"]);
+  assert.deepEqual(targets, [good]);
+  assert.match(problem!, /^6 of 7 rows are not valid/);
 });

@@ -25,14 +25,14 @@ const learned: Learned = {
 
 test("it is read as it was written; a damaged file gives a reason and no numbers", async (t) => {
   const { folder, write } = createFolder(t);
-  assert.equal(readLearned(folder), null);
+  assert.equal(readLearned(folder).value, null);
   await writeLearned(folder, learned, 1234);
-  assert.deepEqual(readLearned(folder), { version: 1, savedAt: 1234, learned });
+  assert.deepEqual(readLearned(folder).value, { version: 1, savedAt: 1234, learned });
   const text = readFileSync(join(folder, "steering.json"), "utf8");
   write("steering.json", text.slice(0, 100));
-  assert.equal(readLearned(folder), "the file is not complete JSON");
+  assert.match(readLearned(folder).problem!, /^the file is not complete JSON/);
   write("steering.json", text.replace('"asked":3', '"asked":-3'));
-  assert.equal(readLearned(folder), "learned.balance.rows.0.asked is not valid");
+  assert.match(readLearned(folder).problem!, /^learned\.balance\.rows\.0\.asked is not valid/);
 });
 
 test("on a full disk it is overwritten in place, as long as it fits", async (t) => {
@@ -46,7 +46,7 @@ test("on a full disk it is overwritten in place, as long as it fits", async (t) 
   const draining = ["p/b", "p/c"];
   await onFullDisk(draining);
   await assert.rejects(onFullDisk(["p/".padEnd(9000, "x")]));
-  assert.deepEqual(readLearned(folder), {
+  assert.deepEqual(readLearned(folder).value, {
     version: 1,
     savedAt: 2,
     learned: { ...learned, draining },

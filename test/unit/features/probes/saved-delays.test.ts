@@ -65,15 +65,13 @@ test("a disk that refuses is asked again", (t) => {
   assert.deepEqual(saved(state), ["web/fra1"]);
 });
 
-test("a damaged file, or one from the future, is met by one start only", (t) => {
+test("a file from the future is rewritten", (t) => {
   const { folder, write } = createFolder(t);
   const since = new Date(5000).toISOString();
   const row = { endpoint: "web/fra1", way: "v4", phase: "out", since };
-  for (const text of ["{", JSON.stringify({ endpoints: [row] })]) {
-    write("delays.json", text);
-    assert.ok(readDelays(folder, 0, 0).isOther);
-    open(folder).kept.tick();
-    assert.ok(!readDelays(folder, 0, 0).isOther, text);
-  }
+  write("delays.json", JSON.stringify({ endpoints: [row] }));
+  assert.ok(readDelays(folder, 0, 0).isAhead);
+  open(folder).kept.tick();
+  assert.ok(!readDelays(folder, 0, 0).isAhead);
   assert.deepEqual(saved(folder), ["web/fra1"]);
 });

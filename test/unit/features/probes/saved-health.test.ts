@@ -69,6 +69,6 @@ test("a damaged file, or one from the future, is met by one start only", (t) => 
     drive(next, { kind: "configured", now: 0, state, tableInForce: false, earlier });
     kept.tick();
     const read = readHealth(folder, 0, 0);
-    assert.deepEqual([read.targets, read.isOther], [earlier, false]);
+    assert.deepEqual([read.targets, read.isAhead, read.problem], [earlier, false, null]);
   }
 });

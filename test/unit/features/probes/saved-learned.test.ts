@@ -24,6 +24,7 @@ test("it is saved without a stop; a failure to save is logged once and tried aga
   mkdirSync(join(stateFolder, "steering.json"), { recursive: true });
   const kept = open();
   assert.equal(kept.take(), null);
+  mkdirSync(join(stateFolder, "steering.json"));
   await kept.close();
   await kept.close();
   assert.deepEqual(errors, [
@@ -31,7 +32,7 @@ test("it is saved without a stop; a failure to save is logged once and tried aga
     "steering.json could not be saved",
   ]);
   rmdirSync(join(stateFolder, "steering.json"));
-  assert.deepEqual(readdirSync(stateFolder), []);
+  assert.deepEqual(readdirSync(stateFolder), ["steering.json.damaged"]);
 
   ms = 5000;
   kept.tick();

@@ -13,7 +13,7 @@ import { Opcode, Type } from "../../../../src/dns/iana.ts";
 import { nameToText } from "../../../../src/dns/names.ts";
 import { createSecondaries } from "../../../../src/features/transfers/secondaries.ts";
 import type { Remote } from "../../../../src/resource/types.ts";
-import { readSavedZone, writeSavedZone } from "../../../../src/state/saved-zone.ts";
+import { peekSavedZone, writeSavedZone } from "../../../../src/state/saved-zone.ts";
 import { createQuestions } from "../../../../src/threads/transfer/questions.ts";
 import { createFolder } from "../../../support/control.ts";
 import { until } from "../../../support/daemon.ts";
@@ -250,5 +250,5 @@ test("S1, S3: several primaries, a silent one among them, and a disk that takes 
 
   rmSync(join(thread.folder, "zones"));
   await thread.restart();
-  assert.equal(readSavedZone(join(thread.folder, "zones", "a.example.zone"))?.serial, 11);
+  assert.equal(peekSavedZone(join(thread.folder, "zones", "a.example.zone"))?.serial, 11);
 });
