@@ -110,7 +110,7 @@ test("a first server that is gone for good is replaced by another one", {
   await cluster.until("ns4", () => true);
   const added = await verb("ns3", "fleet", "add", "ns4", cluster.address("ns4"));
   assert.equal(added.code, 0, added.err);
-  assert.match(added.out, /has everything/);
+  assert.match(added.out, /is up to date/);
   await cluster.until("ns2", (fleet) => isWhole(fleet) && fleet.members.length === 3);
   await serves("ns4", 1);
   // It counts: any one of the three may go now.

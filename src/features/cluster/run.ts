@@ -142,7 +142,7 @@ export function runFleetServer(
 function serverText(name: string, removed: boolean, isDone: boolean): string {
   if (removed) return `${name} does not belong to the cluster any more.`;
   return isDone
-    ? `${name} belongs to the cluster, and has everything.`
+    ? `${name} has joined and is up to date.`
     : `${name} is taken in as soon as it can be reached.`;
 }
 

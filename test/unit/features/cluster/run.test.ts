@@ -71,10 +71,7 @@ test("fleet add and fleet remove say when it is done", async () => {
   const cluster = clusterOf(["a"]);
   const { actions } = cluster;
   const added = await run("fleet add ns4 192.0.2.4:5301 --socket s", actions);
-  assert.deepEqual(
-    [added.code, added.out],
-    [0, "ns4 belongs to the cluster, and has everything.\n"],
-  );
+  assert.deepEqual([added.code, added.out], [0, "ns4 has joined and is up to date.\n"]);
   const [wish] = cluster.asked;
   assert.deepEqual(wish, {
     kind: "server",
