@@ -12,8 +12,10 @@
  *
  * RFC 6750 §2.1, §3; RFC 9110 §11.
  */
+
 import type { TLSSocket } from "node:tls";
 import type { Role } from "../control/roles.ts";
+import { ANONYMOUS } from "../http/route.ts";
 
 export interface Caller {
   /** `token deploy`, `certificate ops.example.org`; "" for everybody on this machine. */
@@ -42,7 +44,7 @@ export interface Proof {
 }
 
 /** Somebody without credentials, where a route is open to all. */
-export const PASSER_BY: Caller = { name: "anybody", role: "read" };
+export const PASSER_BY: Caller = { name: ANONYMOUS, role: "read" };
 /** Whoever may open the control socket may send signals to the server, too. */
 export const SOCKET_OWNER: Caller = { name: "", role: "admin" };
 

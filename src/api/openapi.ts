@@ -8,11 +8,11 @@
  *
  * OpenAPI 3.1, whose schemas are those of JSON Schema 2020-12, which zod writes.
  */
+
 import * as z from "zod";
 import { PROBLEM_MEDIA } from "../http/problem.ts";
-import type { ReplyRow, RouteRow } from "../http/route.ts";
-import { type ShapeName, shapes } from "../http/schemas.ts";
-import { PLAIN_MEDIA, routes } from "./routes.ts";
+import { PLAIN_MEDIA, type ReplyRow, type RouteRow } from "../http/route.ts";
+import { documentShapes, routes } from "./routes.ts";
 
 /** Rises in its second part with every addition; the first part is that of the paths. */
 const API_VERSION = "1.5";
@@ -138,11 +138,11 @@ function response(row: ReplyRow): Json {
   return { description: doc, content };
 }
 
-const refer = (name: ShapeName): Json => ({ $ref: `#/components/schemas/${name}` });
+const refer = (name: string): Json => ({ $ref: `#/components/schemas/${name}` });
 
 function componentSchemas(): Json {
   return Object.fromEntries(
-    Object.entries(shapes).map(([name, shape]) => {
+    Object.entries(documentShapes).map(([name, shape]) => {
       const { $schema: _, ...schema } = z.toJSONSchema(shape, { io: "output" });
       return [name, schema];
     }),

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The type of a route, and the common check of queries and bodies. */
+
 import * as z from "zod";
 import type { Role } from "../control/roles.ts";
+import { isNameText } from "../dns/names.ts";
 import { requirementText } from "../resource/issues.ts";
 import { type Path, valueAt } from "../resource/place.ts";
 import { type FieldError, problemReply, type Reply } from "./problem.ts";
 import type { ShapeName } from "./schemas.ts";
-import type { ControlView } from "./view.ts";
+import type { ControlView, ServiceKey } from "./view.ts";
 
 /** What a route gets of a request. */
 export interface RouteRequest {
@@ -32,8 +34,10 @@ export interface RouteRequest {
 export interface ReplyRow {
   readonly status: number;
   readonly doc: string;
-  /** A document of `shapes`, a list of them, any JSON, or the media type of a text. */
-  readonly body: { readonly one: ShapeName } | { readonly list: ShapeName } | string;
+  /** The name of a document, that of the elements of a list, or the media type of a text. */
+  readonly body: { readonly one: string } | { readonly list: string } | string;
+  /** The document, if `shapes` does not have it. */
+  readonly defines?: NamedShape;
 }
 
 /** Routes that the operator may open to all. */
@@ -42,6 +46,8 @@ export type OpenKind = "health" | "metrics";
 export interface RouteRow {
   /** Name of the operation in OpenAPI. */
   readonly id: string;
+  /** Name of the service that handles it; null for a route of the whole server. */
+  readonly service: string | null;
   readonly method: "GET" | "POST" | "PUT" | "DELETE";
   /** A parameter is `:zone`. */
   readonly path: string;
@@ -62,7 +68,10 @@ export interface RouteRow {
    * The ETag of what the route shows or changes; null if that does not exist. `own`: it compares by itself,
    * where the change is made. Without it, If-Match holds for nothing.
    */
-  readonly tagOf?: ((view: ControlView, request: RouteRequest) => string | null) | "own";
+  readonly tagOf?:
+    | ((view: ControlView, request: RouteRequest) => string | null)
+    | "own"
+    | undefined;
   /** It makes its change with `If-None-Match: *` only if the thing does not exist yet. */
   readonly canCreateOnly?: true;
   /** Replies of its own; 400 and 500 come with every route. */
@@ -78,39 +87,74 @@ export const REPORTS: ReadonlySet<string> = new Set([
   "putFile",
 ]);
 
+/** Name of a caller without credentials, on a route that is open to all. */
+export const ANONYMOUS = "anybody";
+
+export const METRICS_MEDIA = "text/plain; version=0.0.4; charset=utf-8";
+
+export const PLAIN_MEDIA = "text/plain";
+
+/** An escape of a master file writes each of 255 octets with four characters. */
+const NAME_TEXT_MAX = 1020;
+
+/** A query parameter with the name that a client asks for. */
+export const questionName = z
+  .string()
+  .max(NAME_TEXT_MAX)
+  .refine(isNameText, "is not a domain name")
+  .describe("Domain name; the final dot may be left out.");
+
 export const noQuery = z.strictObject({});
 
 /** The body of a request that has none. */
 const NOTHING = {} as never;
 
-/** A route whose query and body are checked before `handle` sees them. */
-export function route<Q extends z.ZodObject, B extends z.ZodObject = z.ZodObject>(
-  row: Omit<RouteRow, "query" | "body" | "handle" | "params"> & {
-    readonly query: Q;
-    readonly body?: B;
-    readonly params?: Readonly<Record<string, string>>;
-    readonly handle: (
-      view: ControlView,
-      query: z.infer<Q>,
-      request: RouteRequest,
-      body: z.infer<B>,
-    ) => Reply | Promise<Reply>;
-  },
-): RouteRow {
-  const { params = {}, body = null } = row;
-  return {
-    ...row,
-    params,
-    body,
-    handle: (view, request) => {
-      const query = row.query.safeParse(request.query);
-      if (!query.success)
-        return refuse("A query parameter is not valid.", query.error, request.query);
-      if (body === null) return row.handle(view, query.data as z.infer<Q>, request, NOTHING);
-      const read = body.safeParse(request.body ?? {});
-      if (!read.success) return refuse("The body is not valid.", read.error, request.body);
-      return row.handle(view, query.data as z.infer<Q>, request, read.data as z.infer<B>);
-    },
+/** A route as it is written. `S` is the first argument of its functions. */
+type RouteInput<S, Q extends z.ZodObject, B extends z.ZodObject> = Omit<
+  RouteRow,
+  "query" | "body" | "handle" | "params" | "tagOf" | "service"
+> & {
+  readonly query: Q;
+  readonly body?: B;
+  readonly params?: Readonly<Record<string, string>>;
+  readonly tagOf?: ((service: S, request: RouteRequest) => string | null) | "own";
+  readonly handle: (
+    service: S,
+    query: z.infer<Q>,
+    request: RouteRequest,
+    body: z.infer<B>,
+  ) => Reply | Promise<Reply>;
+};
+
+/** Makes a route of the whole server. Its query and body are checked before `handle` gets them. */
+export const route = routeMaker((view) => view, null);
+
+/** The same for the routes of a feature, which get its service. */
+export function routeOf<S>(service: ServiceKey<S>) {
+  return routeMaker((view) => view.get(service), service.name);
+}
+
+function routeMaker<S>(find: (view: ControlView) => S, service: string | null) {
+  return <Q extends z.ZodObject, B extends z.ZodObject = z.ZodObject>(
+    input: RouteInput<S, Q, B>,
+  ): RouteRow => {
+    const { params = {}, body = null, tagOf, handle, ...row } = input;
+    return {
+      ...row,
+      service,
+      params,
+      body,
+      tagOf: typeof tagOf === "function" ? (view, request) => tagOf(find(view), request) : tagOf,
+      handle: (view, request) => {
+        const query = row.query.safeParse(request.query);
+        if (!query.success)
+          return refuse("A query parameter is not valid.", query.error, request.query);
+        if (body === null) return handle(find(view), query.data as z.infer<Q>, request, NOTHING);
+        const read = body.safeParse(request.body ?? {});
+        if (!read.success) return refuse("The body is not valid.", read.error, request.body);
+        return handle(find(view), query.data as z.infer<Q>, request, read.data as z.infer<B>);
+      },
+    };
   };
 }
 
@@ -142,14 +186,22 @@ function errorsOf(issue: z.core.$ZodIssue, sent: unknown): readonly FieldError[]
   });
 }
 
-export const one = (name: ShapeName, doc: string, status = 200): ReplyRow => ({
-  status,
-  doc,
-  body: { one: name },
-});
+/** A document that only one feature has, with its name in OpenAPI and gRPC. */
+export interface NamedShape {
+  readonly name: string;
+  readonly shape: z.ZodType;
+}
+
+/** A reply with one document: one of `shapes` by its name, or one of the feature. */
+export function one(document: ShapeName | NamedShape, doc: string, status = 200): ReplyRow {
+  if (typeof document === "string") return { status, doc, body: { one: document } };
+  return { status, doc, body: { one: document.name }, defines: document };
+}
+
+/** A reply with a list of documents. */
+export function list(document: ShapeName | NamedShape, doc: string): ReplyRow {
+  if (typeof document === "string") return { status: 200, doc, body: { list: document } };
+  return { status: 200, doc, body: { list: document.name }, defines: document };
+}
+
 export const CHANGED = one("Problem", "`If-Match` is not the ETag that it has now.", 412);
-export const list = (name: ShapeName, doc: string): ReplyRow => ({
-  status: 200,
-  doc,
-  body: { list: name },
-});

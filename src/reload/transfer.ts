@@ -38,11 +38,15 @@ export interface ControlTransfer {
   close(): void;
 }
 
+/** A report of the transfer thread that needs no reply. */
+export type TransferNotice = Exclude<
+  TransferReport,
+  { kind: "check" | "base" | "served" | "changed" }
+>;
+
 /** What control does upon the words of the transfer thread. */
 export interface TransferHandlers {
-  onReport(
-    report: Exclude<TransferReport, { kind: "check" | "base" | "served" | "changed" }>,
-  ): void;
+  onReport(report: TransferNotice): void;
   /** What is wrong with a text that is to become the file of a zone; null if there is no such zone. */
   check(apex: string, text: ReceivedText): Promise<readonly Fault[]> | null;
   /** What the first update of a zone stands on; null if that is not known. */

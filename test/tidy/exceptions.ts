@@ -57,7 +57,6 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "every test of a whole server; its order in test/e2e/restart.test.ts",
   "src/server/listener-watch.ts": "test/slow/addresses.test.ts adds and removes addresses",
   "src/zone/strict.ts": "test/unit/reload/offline-released.test.ts has a zone for each warning",
-  "src/features/drain/saved-states.ts": "test/e2e/threads.test.ts ends the thread after a drain",
   "src/terminal/checks.ts": "test/unit/cli/program.test.ts gives invalid arguments",
   "src/terminal/state-text.ts":
     "test/unit/cli/status-text.test.ts prints states, counts and faults",
@@ -161,7 +160,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/acme/place.ts": "test/e2e/acme.test.ts asks for every kind of place",
   "src/features/acme/service.ts": "test/e2e/acme.test.ts adds, removes and restarts",
   "src/features/acme/routes.ts": "test/unit/api/routes.test.ts calls each row",
-  "src/features/zones/routes.ts": "test/e2e/records.test.ts asks for each of them",
+  "src/features/zones/routes.ts": "test/unit/api/routes.test.ts calls each row",
   "src/features/zones/records.ts": "test/e2e/records.test.ts reads a zone in parts",
   "src/api/grpc/frames.ts": "test/fuzz/parsers.test.ts cuts and changes streams of frames",
   "src/api/grpc/methods.ts": "test/e2e/grpc.test.ts calls each kind of method",
@@ -175,6 +174,23 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "workers/stream/answer.ts": "test/rfc/rfc7766.test.ts asks it, of a whole stream thread",
   "workers/stream/dns.ts": "test/rfc/rfc7766.test.ts, of a whole stream thread",
   "src/reload/changed-files.ts": "test/e2e/reload.test.ts edits every kind of file",
+  "src/features/cluster/service.ts": "test/e2e/cluster.test.ts runs it in three servers",
+  "src/features/drain/routes.ts": "test/unit/api/routes.test.ts sends good and bad requests",
+  "src/features/explain/routes.ts": "test/unit/api/routes.test.ts sends good and bad queries",
+  "src/features/explain/service.ts": "test/e2e/steer.test.ts asks a server for explanations",
+  "src/features/overview/service.ts":
+    "test/e2e/api-page.test.ts reads POPs and history, in a browser",
+  "src/features/probes/routes.ts": "test/unit/api/routes.test.ts calls each row",
+  "src/features/probes/service.ts": "test/e2e/probes.test.ts and load-push.test.ts list endpoints",
+  "src/features/redirect/service.ts": "test/e2e/select.test.ts asks a running server",
+  "src/features/resolve/service.ts": "test/e2e/forward.test.ts reads the states of resolvers",
+  "src/features/status/routes.ts": "test/unit/api/routes.test.ts asks for JSON and text",
+  "src/features/zones/record-routes.ts": "test/e2e/records.test.ts asks for each of them",
+  "src/features/zones/service.ts":
+    "test/e2e/records.test.ts and zone-verbs.test.ts call each method",
+  "src/dataplane/reader-counts.ts":
+    "test/unit/features/status/metrics.test.ts reads them by thread",
+  "workers/control/host.ts": "test/unit/workers/control/index.test.ts starts the whole thread",
   "workers/control/run.ts": "test/unit/workers/control/index.test.ts starts the whole thread",
   "src/reload/settled.ts": "test/unit/reload/configuration.test.ts reloads and waits",
   "src/features/zones/actions.ts": "test/e2e/zone-verbs.test.ts asks for each of them",
@@ -204,6 +220,10 @@ export const corePackages: Readonly<Record<string, readonly string[]>> = {
 export const featureImports: Readonly<Record<string, readonly string[]>> = {
   // A drain applies to all servers, and a staged revision runs its own strategies.
   "features/cluster": ["features/drain", "features/strategies"],
+  // The prefixes are announced only while the server is ready.
+  "features/anycast": ["features/status"],
+  // The list of endpoints shows the forced state of each.
+  "features/probes": ["features/drain"],
   // A new database is refused if it moves too many clients.
   "features/databases": ["features/what-if"],
 };

@@ -12,9 +12,8 @@
  */
 import * as z from "zod";
 import type { RouteRow } from "../../http/route.ts";
-import { shapes } from "../../http/schemas.ts";
 import { protoFields } from "../gen/proto-fields.ts";
-import { routes } from "../routes.ts";
+import { documentShapes, routes } from "../routes.ts";
 
 export type ProtoScalar = "string" | "int64" | "double" | "bool" | "bytes" | "int32";
 
@@ -94,7 +93,7 @@ export function protoFile(
     messages.set(name, message);
     return message;
   };
-  for (const [name, shape] of Object.entries(shapes)) messageOf(name, schemaOf(shape));
+  for (const [name, shape] of Object.entries(documentShapes)) messageOf(name, schemaOf(shape));
   const listOf = (of: string): ProtoMessage => {
     const name = `${of}List`;
     const items = { name: "items", number: 1, type: messages.get(of)!, doc: "" };

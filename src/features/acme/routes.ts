@@ -11,8 +11,10 @@ import { DURATION_WORDS, parseDuration } from "../../control/forced-order.ts";
 import { nameFromText } from "../../dns/names.ts";
 import { digestTag } from "../../http/condition.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { CHANGED, list, noQuery, one, type RouteRow, route } from "../../http/route.ts";
-import type { ControlView } from "../../http/view.ts";
+import { CHANGED, list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { type ChallengeService, service } from "./service.ts";
+
+const route = routeOf(service);
 
 /** An hour: authorities look within minutes. */
 const FOR_DEFAULT = "1h";
@@ -46,9 +48,9 @@ const problems = [
   one("Problem", "The zone cannot be changed at the moment. Try again.", 503),
 ];
 
-const challengesTag = (view: ControlView): string => digestTag(view.challenges());
+const challengesTag = (acme: ChallengeService): string => digestTag(acme.list());
 
-export const acmeRoutes: readonly RouteRow[] = [
+export const routes: readonly RouteRow[] = [
   route({
     id: "listChallenges",
     tagOf: challengesTag,
@@ -58,7 +60,7 @@ export const acmeRoutes: readonly RouteRow[] = [
     doc: "The records of ACME challenges that are served now.",
     query: noQuery,
     replies: [list("Challenge", "The challenges.")],
-    handle: (view) => jsonReply(view.challenges()),
+    handle: (acme) => jsonReply(acme.list()),
   }),
   route({
     id: "presentChallenge",
@@ -70,9 +72,9 @@ export const acmeRoutes: readonly RouteRow[] = [
     query: noQuery,
     body: presentBody,
     replies: [one("Challenge", "The record is served."), ...problems],
-    handle: async (view, _, { caller }, { for: duration, ...rest }) => {
+    handle: async (acme, _, { caller }, { for: duration, ...rest }) => {
       const forMs = parseDuration(duration)!;
-      return replyOf(await view.addChallenge({ ...rest, forMs, by: caller }));
+      return replyOf(await acme.add({ ...rest, forMs, by: caller }));
     },
   }),
   route({
@@ -85,14 +87,14 @@ export const acmeRoutes: readonly RouteRow[] = [
     query: noQuery,
     body: cleanupBody,
     replies: [one("Challenge", "The record is gone."), ...problems],
-    handle: async (view, _, { caller }, body) =>
-      replyOf(await view.removeChallenge({ ...body, by: caller })),
+    handle: async (acme, _, { caller }, body) =>
+      replyOf(await acme.remove({ ...body, by: caller })),
   }),
 ];
 
-function replyOf(said: ChallengeReply): Reply {
-  if ("challenge" in said) return jsonReply(said.challenge);
-  const detail = `${said.refusal}.`;
-  if (said.outcome === "unknown") return fieldReply("fqdn", detail, 404);
-  return problemReply(said.outcome === "unavailable" ? 503 : 422, detail);
+function replyOf(result: ChallengeReply): Reply {
+  if ("challenge" in result) return jsonReply(result.challenge);
+  const detail = `${result.refusal}.`;
+  if (result.outcome === "unknown") return fieldReply("fqdn", detail, 404);
+  return problemReply(result.outcome === "unavailable" ? 503 : 422, detail);
 }

@@ -21,6 +21,7 @@ import { Class, Type } from "../../dns/iana.ts";
 import type { ResourceRecord } from "../../dns/message.ts";
 import { isSubdomain, nameFromText, nameToText, parentName } from "../../dns/names.ts";
 import { createTurns } from "../../http/turns.ts";
+import { defineService } from "../../reload/service.ts";
 import type { ControlTransfer } from "../../reload/transfer.ts";
 import { logProblem } from "../../state/state-file.ts";
 import { currentRoot } from "../../table/publish.ts";
@@ -69,6 +70,8 @@ interface Challenges extends Pick<ChallengeServiceOptions, "transfer" | "log"> {
   readonly placeOf: (fqdn: string) => ReturnType<typeof placeChallenge>;
 }
 
+export const service = defineService("acme", createChallengeService);
+
 export function createChallengeService(options: ChallengeServiceOptions): ChallengeService {
   const { memory, transfer, stateFolder, log, unixNow = Date.now } = options;
   const read = readChallenges(stateFolder);
@@ -80,12 +83,12 @@ export function createChallengeService(options: ChallengeServiceOptions): Challe
   const placeOf: Challenges["placeOf"] = (fqdn) =>
     placeChallenge(memory.table, currentRoot(memory.control), nameFromText(fqdn)!);
   const save = (): void => writeChallenges(stateFolder, [...challenges.values()]);
-  const service = { transfer, log, challenges, unixNow, save, placeOf };
+  const shared = { transfer, log, challenges, unixNow, save, placeOf };
   return {
     list: () => [...challenges.values()].map(statusOf),
     async add(wish) {
       const place = placeOf(wish.fqdn);
-      return "refusal" in place ? place : inTurn(place.zone, () => addChallenge(service, wish));
+      return "refusal" in place ? place : inTurn(place.zone, () => addChallenge(shared, wish));
     },
     async remove({ fqdn, value, by }) {
       const now = new Date(unixNow()).toISOString();
@@ -95,7 +98,7 @@ export function createChallengeService(options: ChallengeServiceOptions): Challe
         "value" in one && challenges.has(keyOf(one));
       const one = asked.find(isKept) ?? asked[0]!;
       if ("refusal" in one) return one;
-      const ended = await inTurn(one.zone, () => endChallenge(service, keyOf(one), by));
+      const ended = await inTurn(one.zone, () => endChallenge(shared, keyOf(one), by));
       return ended ?? { challenge: { ...statusOf(one), missing: true } };
     },
     tick() {
@@ -108,7 +111,7 @@ export function createChallengeService(options: ChallengeServiceOptions): Challe
         const ended = inTurn(zone, async () => {
           // It may have got a new end while others had their turn.
           const now = challenges.get(key);
-          if (now !== undefined && isOver(now)) await endChallenge(service, key, "its end");
+          if (now !== undefined && isOver(now)) await endChallenge(shared, key, "its end");
         });
         ended.catch((error: unknown) => {
           log.error({ reason: reasonOf(error) }, "a challenge cannot be ended");

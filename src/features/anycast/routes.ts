@@ -2,7 +2,10 @@
 /** The route that `azimuth announce` uses to exchange its state with the server. */
 import * as z from "zod";
 import { jsonReply, problemReply } from "../../http/problem.ts";
-import { noQuery, one, type RouteRow, route } from "../../http/route.ts";
+import { noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { service } from "./service.ts";
+
+const route = routeOf(service);
 
 const reportBody = z.strictObject({
   announced: z.boolean().describe("Whether the anycast prefixes are announced."),
@@ -10,7 +13,7 @@ const reportBody = z.strictObject({
   trouble: z.string().max(1000).describe("Why the BGP daemon takes no orders; empty if it does."),
 });
 
-export const anycastRoutes: readonly RouteRow[] = [
+export const routes: readonly RouteRow[] = [
   route({
     id: "reportAnycast",
     method: "POST",
@@ -23,8 +26,8 @@ export const anycastRoutes: readonly RouteRow[] = [
       one("AnycastOrder", "What the server thinks of itself."),
       one("Problem", "The server was started without `node.anycast`.", 404),
     ],
-    handle: (view, _, __, report) => {
-      const order = view.reportAnycast(report);
+    handle: (anycast, _, __, report) => {
+      const order = anycast.report(report);
       if (order !== null) return jsonReply(order);
       return problemReply(404, "The server was started without node.anycast: restart it.");
     },

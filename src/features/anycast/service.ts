@@ -4,6 +4,7 @@
  * once a second. The reply contains whether the server is ready, and whether an operator has
  * drained it.
  */
+
 import type {
   AnycastOrder,
   AnycastReport,
@@ -11,8 +12,10 @@ import type {
   ForcedStatus,
 } from "../../control/documents.ts";
 import type { ControlCore } from "../../control/state.ts";
+import { defineService } from "../../reload/service.ts";
 import { type Family, gauge } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
+import { service as statusService } from "../status/service.ts";
 
 export interface AnycastService {
   /** Takes in a report; null if the server has no anycast prefixes. */
@@ -20,7 +23,7 @@ export interface AnycastService {
   /** Notices that no reports come any more. */
   tick(): void;
   status(): AnycastStatus | null;
-  families(): readonly Family[];
+  metrics(): readonly Family[];
 }
 
 export interface AnycastServiceOptions {
@@ -34,6 +37,21 @@ export interface AnycastServiceOptions {
 
 /** Several rounds of `azimuth announce`, which systemd starts again within a second. */
 const SILENT_MS_MAX = 10_000;
+
+export const service = defineService("anycast", (host) => {
+  const anycast = createAnycastService({ ...host, hasAnycast: Boolean(host.data.node.anycast) });
+  const { ready } = host.services.get(statusService);
+  return {
+    tick: anycast.tick,
+    metrics: anycast.metrics,
+    statusPart: () => ({ anycast: anycast.status() }),
+    /** The reply to `azimuth announce`; null if the server has no anycast prefixes. */
+    report(report: AnycastReport): AnycastOrder | null {
+      const order = anycast.report(report);
+      return order === null ? null : { ...order, ready: ready() };
+    },
+  };
+});
 
 export function createAnycastService(options: AnycastServiceOptions): AnycastService {
   const { hasAnycast = false, loop, transitions, now } = options;
@@ -62,7 +80,7 @@ export function createAnycastService(options: AnycastServiceOptions): AnycastSer
       }
     },
     status: () => (hasAnycast ? last : null),
-    families: () =>
+    metrics: () =>
       hasAnycast
         ? [
             gauge(

@@ -9,8 +9,7 @@
 import * as z from "zod";
 import { AUTHOR_MAX, isPlainText, REASON_MAX } from "../../control/forced-order.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { list, noQuery, one, type RouteRow, route } from "../../http/route.ts";
-import type { ControlView } from "../../http/view.ts";
+import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
 import { idField } from "../../resource/fields.ts";
 import { CHANGE_SIZE_MAX } from "../../revision/changes.ts";
 import type {
@@ -25,6 +24,9 @@ import type {
   RevisionFiles,
 } from "../../revision/documents.ts";
 import { busyText, STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../../revision/rollout.ts";
+import { type ClusterAccess, service } from "./service.ts";
+
+const route = routeOf(service);
 
 const digest = z.string().regex(/^[0-9a-f]{64}$/, "is not a SHA-256 digest in hexadecimal");
 const author = z
@@ -118,7 +120,7 @@ const stagedRoutes: readonly RouteRow[] = [
     doc: "The revision that is rolled out in stages, or else the last one that was.",
     query: noQuery,
     replies: [one("Rollout", "The rollout; revision 0 if there was none."), noCluster],
-    handle: (view) => answer(view, { kind: "rollout" }, jsonReply),
+    handle: (cluster) => answer(cluster, { kind: "rollout" }, jsonReply),
   }),
   route({
     id: "promoteRollout",
@@ -129,8 +131,8 @@ const stagedRoutes: readonly RouteRow[] = [
     query: noQuery,
     body: moveBody,
     replies: [one("Rollout", "The servers have agreed."), noCluster, refused],
-    handle: (view, _, { caller }, { percent = null, ...given }) =>
-      moveRollout(view, caller, { percent, ...given }),
+    handle: (cluster, _, { caller }, { percent = null, ...given }) =>
+      moveRollout(cluster, caller, { percent, ...given }),
   }),
   route({
     id: "abortRollout",
@@ -140,11 +142,11 @@ const stagedRoutes: readonly RouteRow[] = [
     doc: "Withdraws the revision: all clients get the one in force.",
     query: z.strictObject({ author, reason }),
     replies: [one("Rollout", "The servers have agreed."), noCluster, refused],
-    handle: (view, given, { caller }) => moveRollout(view, caller, { percent: 0, ...given }),
+    handle: (cluster, given, { caller }) => moveRollout(cluster, caller, { percent: 0, ...given }),
   }),
 ];
 
-export const clusterRoutes: readonly RouteRow[] = [
+export const routes: readonly RouteRow[] = [
   route({
     id: "getFleet",
     method: "GET",
@@ -153,7 +155,7 @@ export const clusterRoutes: readonly RouteRow[] = [
     doc: "The servers of the cluster, as this one sees them.",
     query: noQuery,
     replies: [one("Fleet", "The servers."), noCluster, noMajority],
-    handle: (view) => answer(view, { kind: "fleet" }, jsonReply),
+    handle: (cluster) => answer(cluster, { kind: "fleet" }, jsonReply),
   }),
   route({
     id: "addServer",
@@ -165,8 +167,8 @@ export const clusterRoutes: readonly RouteRow[] = [
     query: noQuery,
     body: serverBody,
     replies: [one("Condition", "The servers have agreed."), noCluster, refused],
-    handle: (view, _, { params, caller }, { address, ...given }) =>
-      changeServer(view, params["server"]!, {
+    handle: (cluster, _, { params, caller }, { address, ...given }) =>
+      changeServer(cluster, params["server"]!, {
         address,
         removed: false,
         author: authorOf(given.author, caller),
@@ -181,8 +183,8 @@ export const clusterRoutes: readonly RouteRow[] = [
     params: serverParam,
     query: z.strictObject({ author }),
     replies: [one("Condition", "The servers have agreed."), noCluster, refused],
-    handle: (view, query, { params, caller }) =>
-      changeServer(view, params["server"]!, {
+    handle: (cluster, query, { params, caller }) =>
+      changeServer(cluster, params["server"]!, {
         address: "",
         removed: true,
         author: authorOf(query.author, caller),
@@ -196,8 +198,8 @@ export const clusterRoutes: readonly RouteRow[] = [
     doc: "Revisions of the shared configuration, the latest last.",
     query: noQuery,
     replies: [list("Revision", "The revisions."), noCluster],
-    handle: (view) =>
-      answer(view, { kind: "history" }, (revisions) => jsonReply(revisions.map(revisionOf))),
+    handle: (cluster) =>
+      answer(cluster, { kind: "history" }, (revisions) => jsonReply(revisions.map(revisionOf))),
   }),
   route({
     id: "createRevision",
@@ -233,13 +235,18 @@ export const clusterRoutes: readonly RouteRow[] = [
       noCluster,
       noMajority,
     ],
-    handle(view, _, { params }) {
+    handle(cluster, _, { params }) {
       const text = params["revision"]!;
       if (text !== "latest" && !/^[1-9]\d{0,8}$/.test(text)) {
         return fieldReply("revision", `${JSON.stringify(text)} is no number of a revision.`);
       }
       const revision = text === "latest" ? null : Number(text);
-      return answer(view, { kind: "files", revision }, filesReply, revision === null ? 503 : 404);
+      return answer(
+        cluster,
+        { kind: "files", revision },
+        filesReply,
+        revision === null ? 503 : 404,
+      );
     },
   }),
   route({
@@ -251,9 +258,9 @@ export const clusterRoutes: readonly RouteRow[] = [
     params: fileParam,
     query: offsetQuery,
     replies: [one("FilePart", "The part."), noCluster],
-    handle: (view, { offset }, { params }) =>
+    handle: (cluster, { offset }, { params }) =>
       digest.safeParse(params["digest"]).success
-        ? answer(view, { kind: "piece", digest: params["digest"]!, offset }, partReply, 404)
+        ? answer(cluster, { kind: "piece", digest: params["digest"]!, offset }, partReply, 404)
         : fieldReply("digest", "It is not a SHA-256 digest in hexadecimal."),
   }),
   route({
@@ -266,13 +273,13 @@ export const clusterRoutes: readonly RouteRow[] = [
     query: noQuery,
     body: partBody,
     replies: [one("Condition", "The server has the part."), noCluster, refused],
-    handle(view, _, { params }, { data, ...part }) {
+    handle(cluster, _, { params }, { data, ...part }) {
       if (!digest.safeParse(params["digest"]).success) {
         return fieldReply("digest", "It is not a SHA-256 digest in hexadecimal.");
       }
       const octets = Uint8Array.from(Buffer.from(data, "base64"));
       const question = { kind: "keep", digest: params["digest"]!, ...part, data: octets } as const;
-      return answer(view, question, doneReply, 422);
+      return answer(cluster, question, doneReply, 422);
     },
   }),
   ...stagedRoutes,
@@ -280,12 +287,12 @@ export const clusterRoutes: readonly RouteRow[] = [
 
 /** What the cluster says, as a reply; `status` of what it refuses. */
 async function answer<K extends ClusterQuestion["kind"]>(
-  view: ControlView,
+  cluster: ClusterAccess,
   question: Extract<ClusterQuestion, { readonly kind: K }>,
   reply: (value: ClusterAnswers[K]) => Reply,
   status = 503,
 ): Promise<Reply> {
-  const said: ClusterReply = await view.fleet(question);
+  const said: ClusterReply = await cluster.ask(question);
   if (said.kind === "answer") return reply(said.value as ClusterAnswers[K]);
   return problemReply(said.kind === "refused" ? status : 404, `${said.detail}.`);
 }
@@ -299,19 +306,19 @@ function authorOf(said: string, caller: string): string {
 }
 
 function changeServer(
-  view: ControlView,
+  cluster: ClusterAccess,
   name: string,
   wish: { readonly address: string; readonly removed: boolean; readonly author: string },
 ): Reply | Promise<Reply> {
   if (!idField.safeParse(name).success) {
     return fieldReply("server", `${JSON.stringify(name)} is no name of a server.`);
   }
-  return answer(view, { kind: "server", name, ...wish }, doneReply, 422);
+  return answer(cluster, { kind: "server", name, ...wish }, doneReply, 422);
 }
 
-function moveRollout(view: ControlView, caller: string, wish: MoveRequest): Promise<Reply> {
+function moveRollout(cluster: ClusterAccess, caller: string, wish: MoveRequest): Promise<Reply> {
   const author = authorOf(wish.author, caller);
-  return answer(view, { kind: "move", ...wish, author }, jsonReply, 422);
+  return answer(cluster, { kind: "move", ...wish, author }, jsonReply, 422);
 }
 
 function revisionOf({ number, atMs, author, reason, rollout }: HistoryRow): RevisionDocument {
@@ -332,7 +339,7 @@ function partReply({ size, offset, data }: FilePart): Reply {
 }
 
 async function createRevision(
-  view: ControlView,
+  cluster: ClusterAccess,
   _: object,
   { caller, ifMatch }: { readonly caller: string; readonly ifMatch?: string | undefined },
   body: z.infer<typeof revisionBody>,
@@ -346,11 +353,12 @@ async function createRevision(
     const who = { author: authorOf(body.author, caller), reason: body.reason };
     const { staged } = body;
     const wish = { kind: "change", base, ...who, files, contents: [], staged } as const;
-    return answer(view, wish, (result) => resultReply(base, result));
+    return answer(cluster, wish, (result) => resultReply(base, result));
   };
   if (given !== undefined) return make(Number(given));
-  const latest = await view.fleet({ kind: "files", revision: null });
-  if (latest.kind !== "answer") return answer(view, { kind: "files", revision: null }, filesReply);
+  const latest = await cluster.ask({ kind: "files", revision: null });
+  if (latest.kind !== "answer")
+    return answer(cluster, { kind: "files", revision: null }, filesReply);
   return make((latest.value as RevisionFiles).revision?.number ?? 0);
 }
 

@@ -6,8 +6,10 @@
 import * as z from "zod";
 import type { DatabaseChange, DatabaseReply, DatabaseRequest } from "../../control/databases.ts";
 import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
-import { list, noQuery, one, type RouteRow, route } from "../../http/route.ts";
-import type { ControlView } from "../../http/view.ts";
+import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { type Databases, service } from "./service.ts";
+
+const route = routeOf(service);
 
 const PATH = "/api/v1/databases";
 /** A comparison takes seconds. */
@@ -35,7 +37,7 @@ const refused = one(
 );
 const busy = one("Problem", "The server works on another version. Try again later.", 503);
 
-export const databaseRoutes: readonly RouteRow[] = [
+export const routes: readonly RouteRow[] = [
   route({
     id: "listDatabases",
     method: "GET",
@@ -44,7 +46,7 @@ export const databaseRoutes: readonly RouteRow[] = [
     doc: "The geographic databases that the server updates, with the result of the last update.",
     query: noQuery,
     replies: [list("Database", "The databases.")],
-    handle: (view) => jsonReply(view.databases()),
+    handle: (databases) => jsonReply(databases.list()),
   }),
   route({
     id: "putDatabase",
@@ -61,11 +63,11 @@ export const databaseRoutes: readonly RouteRow[] = [
       refused,
       busy,
     ],
-    async handle(view, { sha256, force, dryRun }, { params, upload = nothing() }) {
+    async handle(databases, { sha256, force, dryRun }, { params, upload = nothing() }) {
       const isDry = dryRun === "true";
       const offer = { sha256: sha256.toLowerCase(), force: force === "true", dryRun: isDry };
       const id = params["database"]!;
-      return outcomeReply(id, await view.putDatabase({ id, content: upload, ...offer }), isDry);
+      return outcomeReply(id, await databases.put({ id, content: upload, ...offer }), isDry);
     },
   }),
   route({
@@ -77,7 +79,7 @@ export const databaseRoutes: readonly RouteRow[] = [
     params,
     query: z.strictObject({ force, dryRun }),
     replies: [one("DatabaseChange", "What came of it."), unknown, refused, busy],
-    handle: (view, query, { params }) => change(view, "update", params, query),
+    handle: (databases, query, { params }) => change(databases, "update", params, query),
   }),
   route({
     id: "rollbackDatabase",
@@ -92,18 +94,18 @@ export const databaseRoutes: readonly RouteRow[] = [
       unknown,
       one("Problem", "There is no previous version.", 422),
     ],
-    handle: (view, _, { params }) => change(view, "rollback", params),
+    handle: (databases, _, { params }) => change(databases, "rollback", params),
   }),
 ];
 
 async function change(
-  view: ControlView,
+  databases: Databases,
   action: DatabaseRequest["action"],
   { database: id = "" }: Readonly<Record<string, string>>,
   query: Partial<Readonly<Record<"force" | "dryRun", string>>> = {},
 ): Promise<Reply> {
   const options = { force: query.force === "true", dryRun: query.dryRun === "true" };
-  return outcomeReply(id, await view.changeDatabase({ id, action, ...options }), options.dryRun);
+  return outcomeReply(id, await databases.change({ id, action, ...options }), options.dryRun);
 }
 
 async function* nothing(): AsyncGenerator<Uint8Array> {}

@@ -12,6 +12,7 @@
  *   D3  Servers look at different times: a bad version that passes all checks reaches a few of them
  *       first.
  */
+
 import { rm } from "node:fs/promises";
 import { hashLabel, mixHash, NAME_HASH_ROOT } from "../../base/hash.ts";
 import type { DatabaseConfig } from "../../config/node/databases.ts";
@@ -22,6 +23,7 @@ import type {
   DatabaseRequest,
   DatabaseStatus,
 } from "../../control/databases.ts";
+import { defineService } from "../../reload/service.ts";
 import type { GeoMap } from "../../resource/types.ts";
 import { receiveFile } from "../../system/receive-file.ts";
 import type { Log } from "../../telemetry/log.ts";
@@ -56,7 +58,7 @@ export interface Databases {
   put(offer: DatabaseOffer): Promise<DatabaseReply>;
   change(wish: DatabaseRequest): Promise<DatabaseReply>;
   warnings(): readonly string[];
-  families(): readonly Family[];
+  metrics(): readonly Family[];
   close(): Promise<void>;
 }
 
@@ -81,6 +83,17 @@ export function nextLookAt(
   const usual = everyMs * (1 - SPREAD * part);
   return lookedAt + (failures === 0 ? usual : Math.min(usual, RETRY_MS * 2 ** (failures - 1)));
 }
+
+export const service = defineService("databases", ({ data, entries, log, transitions }) =>
+  createDatabases({
+    configFile: data.configFile,
+    entry: entries.database,
+    name: data.node.name,
+    log,
+    transitions,
+    now: Date.now,
+  }),
+);
 
 export function createDatabases(options: DatabasesOptions): Databases {
   const { name, now } = options;
@@ -126,7 +139,7 @@ export function createDatabases(options: DatabasesOptions): Databases {
         action === "update" ? work.update(database, options) : work.rollback(database),
       ),
     warnings: () => [...notes].flatMap(([id, note]) => warningOf(id, note)),
-    families: () => [ages(files, now()), ...familiesOf(notes)],
+    metrics: () => [ages(files, now()), ...familiesOf(notes)],
     close: work.close,
   };
 }

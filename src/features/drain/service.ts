@@ -16,6 +16,7 @@
  */
 
 import { reasonOf } from "../../base/reason.ts";
+import { sameValue } from "../../base/same-value.ts";
 import { plainId } from "../../base/staged-id.ts";
 import { resumeEndpoints, waitingOf } from "../../control/delays.ts";
 import type { ForcedReply, ForcedRequest, ForcedStatus } from "../../control/documents.ts";
@@ -40,11 +41,13 @@ import { type Preview, previewForced } from "../../control/preview.ts";
 import { type ControlCore, served } from "../../control/state.ts";
 import type { ForcedState } from "../../health/verdict.ts";
 import type { Loop } from "../../reload/loop.ts";
+import { defineService, type Service } from "../../reload/service.ts";
 import { periodsAt } from "../../resource/periods.ts";
 import type { DesiredState, Pool } from "../../resource/types.ts";
 import { logProblem } from "../../state/state-file.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
+import type { ControlData, ControlReport } from "../../threads/messages.ts";
 import { FORCED_FILE_NAME, readForced, writeForced } from "./file.ts";
 
 export interface ForcedService {
@@ -92,6 +95,69 @@ const RETRY_MS = 10_000;
 const NOBODY_LEFT = "some clients would have no endpoint in service";
 const RULE_BROKEN = "too many POPs would be out of service";
 const WAY_OUT = "If this is intended, use --force, or force=true in the API";
+
+type Force = (request: ForcedRequest) => ForcedReply | Promise<ForcedReply>;
+
+export interface DrainService extends Service {
+  /** The states of this server alone. */
+  readonly local: ForcedService;
+  /** The states that commands and the configuration force. */
+  forced(): readonly ForcedStatus[];
+  /** Forces a state or ends it; a refused request changes nothing. */
+  readonly force: Force;
+  /** From now on `force` calls this function: a cluster applies a request to all its servers. */
+  delegate(force: Force): void;
+}
+
+export const service = defineService("drain", (host): DrainService => {
+  const { data, loop, post } = host;
+  const local = openForced({ ...host, hasAnycast: Boolean(data.node.anycast) }, data.forced, post);
+  let force: Force = local.order;
+  return {
+    tick: local.tick,
+    stopping: local.close,
+    statusPart: () => ({ forced: forcedStatuses(loop.core) }),
+    local,
+    forced: () => forcedStatuses(loop.core),
+    force: (request) => force(request),
+    delegate(other) {
+      force = other;
+    },
+  };
+});
+
+/**
+ * Keeps forced states over a restart of this thread, also if the disk refuses them: the main thread
+ * gets each new list, and gives the last one to the next control thread as `earlier`.
+ */
+function openForced(
+  options: ForcedServiceOptions,
+  earlier: ControlData["forced"],
+  post: (report: ControlReport) => void,
+): ForcedService & { close(): void } {
+  const { core, feed } = options.loop;
+  let isOpen = false;
+  let hasChanged = false;
+  const report: typeof feed = (event) => {
+    if (isOpen && event.kind === "forced") {
+      hasChanged = true;
+      post({ kind: "forced", states: event.states });
+    }
+    feed(event);
+  };
+  const forced = createForcedService({ ...options, loop: { core, feed: report } });
+  isOpen = true;
+  if (earlier !== undefined && !sameValue(earlier, core.forced)) {
+    forced.replace(earlier, "it had ended, but that could not be saved");
+  }
+  return {
+    ...forced,
+    // Tries once more to save, for the next process.
+    close() {
+      if (hasChanged) forced.replace(core.forced, "");
+    },
+  };
+}
 
 /** Reads the states that were kept, and puts them in force at once. */
 export function createForcedService(options: ForcedServiceOptions): ForcedService {

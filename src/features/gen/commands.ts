@@ -1,26 +1,26 @@
 // Generated from src/features/index.ts by `npm run gen`. Do not edit.
-import { commands as zones_commands } from "../zones/commands.ts";
 import { commands as drain_commands } from "../drain/commands.ts";
 import { commands as acme_commands } from "../acme/commands.ts";
 import { commands as anycast_commands } from "../anycast/commands.ts";
 import { commands as what_if_commands } from "../what-if/commands.ts";
 import { commands as databases_commands } from "../databases/commands.ts";
+import { commands as cluster_commands } from "../cluster/commands.ts";
+import { commands as zones_commands } from "../zones/commands.ts";
 import { commands as redirect_commands } from "../redirect/commands.ts";
 import { commands as overview_commands } from "../overview/commands.ts";
-import { commands as cluster_commands } from "../cluster/commands.ts";
 import { commands as upgrade_commands } from "../upgrade/commands.ts";
 import { commands as import_commands } from "../import/commands.ts";
 
 export const commands = [
-  zones_commands,
   drain_commands,
   acme_commands,
   anycast_commands,
   what_if_commands,
   databases_commands,
+  cluster_commands,
+  zones_commands,
   redirect_commands,
   overview_commands,
-  cluster_commands,
   upgrade_commands,
   import_commands,
 ] as const;

@@ -1,4 +1,30 @@
 // Generated from src/features/index.ts by `npm run gen`. Do not edit.
+import { routes as status_routes } from "../status/routes.ts";
+import { routes as drain_routes } from "../drain/routes.ts";
+import { routes as acme_routes } from "../acme/routes.ts";
+import { routes as anycast_routes } from "../anycast/routes.ts";
+import { routes as probes_routes } from "../probes/routes.ts";
+import { routes as databases_routes } from "../databases/routes.ts";
+import { routes as latency_routes } from "../latency/routes.ts";
+import { routes as cluster_routes } from "../cluster/routes.ts";
+import { routes as zones_routes } from "../zones/routes.ts";
+import { routes as explain_routes } from "../explain/routes.ts";
+import { routes as redirect_routes } from "../redirect/routes.ts";
+import { routes as overview_routes } from "../overview/routes.ts";
+import { routes as upgrade_routes } from "../upgrade/routes.ts";
 
 export const routes = [
+  status_routes,
+  drain_routes,
+  acme_routes,
+  anycast_routes,
+  probes_routes,
+  databases_routes,
+  latency_routes,
+  cluster_routes,
+  zones_routes,
+  explain_routes,
+  redirect_routes,
+  overview_routes,
+  upgrade_routes,
 ] as const;

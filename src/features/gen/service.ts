@@ -1,4 +1,40 @@
 // Generated from src/features/index.ts by `npm run gen`. Do not edit.
+import { service as webhooks_service } from "../webhooks/service.ts";
+import { service as opentelemetry_service } from "../opentelemetry/service.ts";
+import { service as status_service } from "../status/service.ts";
+import { service as drain_service } from "../drain/service.ts";
+import { service as acme_service } from "../acme/service.ts";
+import { service as anycast_service } from "../anycast/service.ts";
+import { service as probes_service } from "../probes/service.ts";
+import { service as databases_service } from "../databases/service.ts";
+import { service as strategies_service } from "../strategies/service.ts";
+import { service as latency_service } from "../latency/service.ts";
+import { service as cluster_service } from "../cluster/service.ts";
+import { service as zones_service } from "../zones/service.ts";
+import { service as resolve_service } from "../resolve/service.ts";
+import { service as shares_service } from "../shares/service.ts";
+import { service as explain_service } from "../explain/service.ts";
+import { service as redirect_service } from "../redirect/service.ts";
+import { service as overview_service } from "../overview/service.ts";
+import { service as upgrade_service } from "../upgrade/service.ts";
 
 export const services = [
+  webhooks_service,
+  opentelemetry_service,
+  status_service,
+  drain_service,
+  acme_service,
+  anycast_service,
+  probes_service,
+  databases_service,
+  strategies_service,
+  latency_service,
+  cluster_service,
+  zones_service,
+  resolve_service,
+  shares_service,
+  explain_service,
+  redirect_service,
+  overview_service,
+  upgrade_service,
 ] as const;

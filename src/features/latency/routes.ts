@@ -4,7 +4,10 @@ import * as z from "zod";
 import { parseAddress } from "../../geo/prefix.ts";
 import { pageQuery, pageReply } from "../../http/paging.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
-import { list, one, type RouteRow, route } from "../../http/route.ts";
+import { list, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { service } from "./service.ts";
+
+const route = routeOf(service);
 
 /** POPs in one report. */
 const POPS_MAX = 16;
@@ -41,7 +44,7 @@ const measuredBody = measuredFields.refine(
   "has neither latencies nor a name",
 );
 
-export const latencyRoutes: readonly RouteRow[] = [
+export const routes: readonly RouteRow[] = [
   route({
     id: "listLatencies",
     method: "GET",
@@ -50,9 +53,9 @@ export const latencyRoutes: readonly RouteRow[] = [
     doc: "Latencies between regions and POPs that browsers, agents and probes have measured.",
     query: pageQuery,
     replies: [list("Latency", "The latencies.")],
-    handle: (view, page) =>
+    handle: (latency, page) =>
       pageReply(
-        view.latencies(),
+        latency.latencies(),
         ({ map, region, pop, source }) => `${map} ${region} ${pop} ${source}`,
         page,
         PATH,
@@ -72,8 +75,8 @@ export const latencyRoutes: readonly RouteRow[] = [
       one("Problem", "There is none of the POPs.", 404),
       one("Problem", "A latency is less than light needs. The report is ignored.", 422),
     ],
-    handle(view, { client }, _, { latencies, name }) {
-      const outcome = view.measured(client, latencies, name);
+    handle(latency, { client }, _, { latencies, name }) {
+      const outcome = latency.measured(client, latencies, name);
       if (outcome === "taken") return jsonReply({ ok: true, reasons: [] });
       return outcome === "unknown"
         ? problemReply(404, "There is none of these POPs.")

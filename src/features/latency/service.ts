@@ -21,11 +21,13 @@ import { probeDocuments, probeLatencies } from "../../control/probe-latencies.ts
 import { parsePrefix } from "../../geo/prefix.ts";
 import type { LoadReading, PlacedLatencies } from "../../health/types.ts";
 import type { Loop } from "../../reload/loop.ts";
+import { defineService, type Service } from "../../reload/service.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import { logProblem } from "../../state/state-file.ts";
 import { scheduleWrites } from "../../state/write-schedule.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "./file.ts";
+import { createResolverService } from "./resolvers.ts";
 import { createUserLocator, type User } from "./users.ts";
 
 /** From one look at new measurements to the next. Milliseconds. */
@@ -64,6 +66,34 @@ export interface LatencyServiceOptions {
   /** Milliseconds of the monotonic clock. */
   readonly now: () => number;
 }
+
+export const service = defineService("latency", (host) => {
+  const latencies = createLatencyService(host);
+  const resolvers = createResolverService(host);
+  const hooks: Service = {
+    configured: ({ node }, state) => latencies.configured(node.location ?? null, state),
+    onProbes(report) {
+      if (report.kind === "loads") latencies.reported(report.readings);
+    },
+    onTransfer(report) {
+      if (report.kind === "name-asked") resolvers.asked(report.name, report.client);
+    },
+    tick() {
+      resolvers.tick();
+      latencies.tick();
+    },
+    stopping: latencies.close,
+  };
+  return {
+    ...hooks,
+    latencies: latencies.latencies,
+    /** The report of the browser with this address. `name`: the one that it asked its resolver for. */
+    measured(client: string, list: readonly Measurement[], name?: string): ReportOutcome {
+      if (name !== undefined) resolvers.reported(name, client);
+      return name !== undefined && list.length === 0 ? "taken" : latencies.measured(client, list);
+    },
+  };
+});
 
 export function createLatencyService({
   loop,

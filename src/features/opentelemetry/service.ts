@@ -3,9 +3,9 @@
  * Sends data of the control thread to an OpenTelemetry collector: all metrics, and spans of its own
  * work.
  */
-import type { NodeConfig } from "../../config/node.ts";
-import type { Configuration } from "../../reload/configuration.ts";
+
 import { otlpOf } from "../../reload/node-settings.ts";
+import { defineService, type Service } from "../../reload/service.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { counter, type Family } from "../../telemetry/metrics.ts";
 import type { OtlpSettings } from "../../telemetry/otlp.ts";
@@ -16,26 +16,22 @@ export interface OtlpService {
   readonly tracer: Tracer;
   /** Sends the metrics now and then. */
   start(metrics: () => readonly Family[]): void;
-  families(): readonly Family[];
+  metrics(): readonly Family[];
   close(): void;
 }
 
-/** Null without a collector. */
-export function openOtlp(node: NodeConfig, log: Pick<Log, "warn" | "info">): OtlpService | null {
-  const settings = otlpOf(node);
-  return settings && createOtlpService(settings, log);
-}
-
-/** The same configuration, whose reloads are traced. */
-export function tracedReloads(
-  configuration: Configuration,
-  service: OtlpService | null,
-): Configuration {
-  if (service === null) return configuration;
-  const reload: Configuration["reload"] = (...how) =>
-    service.tracer.reload(() => configuration.reload(...how));
-  return { ...configuration, reload };
-}
+export const service = defineService("opentelemetry", ({ data, log, services }): Service => {
+  const settings = otlpOf(data.node);
+  if (settings === null) return {};
+  const { tracer, start, metrics, close } = createOtlpService(settings, log);
+  return {
+    tracer,
+    metrics,
+    close,
+    onTransition: tracer.turned,
+    started: () => start(services.metrics),
+  };
+});
 
 export function createOtlpService(
   settings: OtlpSettings,
@@ -61,7 +57,7 @@ export function createOtlpService(
     start(metrics) {
       timer = setInterval(() => void send(metrics), settings.intervalMs);
     },
-    families: () =>
+    metrics: () =>
       Object.entries(results).map(([result, value]) =>
         counter(
           "azimuth_otlp_requests_total",

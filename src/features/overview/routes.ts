@@ -6,13 +6,16 @@
 import * as z from "zod";
 import { historySpans } from "../../control/documents.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
-import { list, noQuery, one, type RouteRow, route } from "../../http/route.ts";
+import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { service } from "./service.ts";
+
+const route = routeOf(service);
 
 const historyQuery = z.strictObject({
   span: z.enum(historySpans).default("hour").describe("How far back."),
 });
 
-export const overviewRoutes: readonly RouteRow[] = [
+export const routes: readonly RouteRow[] = [
   route({
     id: "listPops",
     method: "GET",
@@ -21,7 +24,7 @@ export const overviewRoutes: readonly RouteRow[] = [
     doc: "All POPs, with place, health, load and answers per second.",
     query: noQuery,
     replies: [list("Pop", "The POPs.")],
-    handle: (view) => jsonReply(view.pops()),
+    handle: (overview) => jsonReply(overview.pops()),
   }),
   route({
     id: "listPolicies",
@@ -31,7 +34,7 @@ export const overviewRoutes: readonly RouteRow[] = [
     doc: "The policies in force.",
     query: noQuery,
     replies: [list("Policy", "The policies.")],
-    handle: (view) => jsonReply(view.policies()),
+    handle: (overview) => jsonReply(overview.policies()),
   }),
   route({
     id: "listDestinations",
@@ -45,9 +48,9 @@ export const overviewRoutes: readonly RouteRow[] = [
       list("Destination", "The destinations, that of most regions first."),
       one("Problem", "No such policy is in force.", 404),
     ],
-    handle: (view, _, request) => {
+    handle: (overview, _, request) => {
       const policy = request.params["policy"] ?? "";
-      const found = view.destinations(policy);
+      const found = overview.destinations(policy);
       return found === null
         ? problemReply(404, `There is no policy ${policy} in force.`)
         : jsonReply(found);
@@ -61,7 +64,7 @@ export const overviewRoutes: readonly RouteRow[] = [
     doc: "Query rate and time to answer of the last hour, day or week. Oldest first.",
     query: historyQuery,
     replies: [list("HistoryPoint", "Up to 360 points.")],
-    handle: (view, { span }) => jsonReply(view.history(span)),
+    handle: (overview, { span }) => jsonReply(overview.history(span)),
   }),
   route({
     id: "getCaller",

@@ -7,12 +7,17 @@
  *
  * RFC 9110 §15.4.3.
  */
+
 import * as z from "zod";
 import type { SelectDocument } from "../../control/documents.ts";
+import { typeNumber } from "../../dns/iana.ts";
 import { isNameText } from "../../dns/names.ts";
 import { parseAddress } from "../../geo/prefix.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
-import { one, type RouteRow, route } from "../../http/route.ts";
+import { one, questionName, type RouteRow, routeOf } from "../../http/route.ts";
+import { service } from "./service.ts";
+
+const route = routeOf(service);
 
 /** For requests over the control socket, which have no address. */
 const CLIENT_DEFAULT = "127.0.0.1";
@@ -35,7 +40,39 @@ const redirectQuery = z.strictObject({
     .describe("Address of the client. Without it, the address that the request comes from."),
 });
 
-export const redirectRoutes: readonly RouteRow[] = [
+const selectQuery = z.strictObject({
+  name: questionName,
+  type: z
+    .string()
+    .refine((text) => text === "" || typeNumber(text) >= 0, "is not an RR type")
+    .default("")
+    .describe("Mnemonic of an RR type, or TYPEnnn. A or AAAA if not given."),
+  client: z
+    .string()
+    .refine((text) => parseAddress(text) !== null, "is not an IP address")
+    .describe("Address of the client."),
+});
+
+export const routes: readonly RouteRow[] = [
+  route({
+    id: "select",
+    method: "GET",
+    role: "read",
+    path: "/api/v1/select",
+    doc: "The endpoints that a client would get now, in the order of the answer. For applications that choose a server themselves.",
+    query: selectQuery,
+    replies: [
+      one("Selection", "The endpoints, with their addresses, and their records of the type."),
+      one("Problem", "The name is not steered, or has no endpoint for this client.", 404),
+    ],
+    handle: (selector, { name, client, type }) => {
+      const found = selector.select(name, client, type);
+      if (found !== null && found.endpoints.length > 0) return jsonReply(found);
+      const types = type === "" ? "A or AAAA" : type;
+      const why = found === null ? `is not steered for ${types}` : `has no endpoint for ${client}`;
+      return problemReply(404, `${name} ${why}.`);
+    },
+  }),
   route({
     id: "redirect",
     method: "GET",
@@ -47,9 +84,9 @@ export const redirectRoutes: readonly RouteRow[] = [
       one("Selection", "The header Location leads to the first of these endpoints.", 302),
       one("Problem", "The name is not steered, or has no endpoint for this client.", 404),
     ],
-    handle(view, { name, path, scheme, client }, { peer }) {
+    handle(selector, { name, path, scheme, client }, { peer }) {
       const address = client === "" ? (peer ?? CLIENT_DEFAULT) : client;
-      const found = view.select(name, address, "");
+      const found = selector.select(name, address, "");
       const host = found === null ? null : hostOf(found, address);
       if (host === null) return problemReply(404, `${name} has no endpoint for ${address}.`);
       const headers = { location: `${scheme}://${host}${path}` };

@@ -3,6 +3,7 @@
  * Runs the operator's own strategies: watches their folder, has each file compute its scores every few
  * seconds (strategy-file.ts), and shows which of them fail.
  */
+
 import { basename, parse } from "node:path";
 import {
   keepScores,
@@ -12,6 +13,7 @@ import {
   wantedStrategies,
 } from "../../control/strategies.ts";
 import type { Loop } from "../../reload/loop.ts";
+import { defineService } from "../../reload/service.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
@@ -35,7 +37,7 @@ export interface Strategies {
   warnings(): readonly string[];
   /** Names and digests of the files whose strategies policies use, to compare servers by. */
   versions(): string;
-  families(): readonly Family[];
+  metrics(): readonly Family[];
   close(): Promise<void>;
 }
 
@@ -61,6 +63,19 @@ interface State extends StrategiesOptions {
   /** By strategy: those of this round, once one was asked for. */
   questions: ReadonlyMap<string, readonly StrategyQuestion[]> | null;
 }
+
+export const service = defineService(
+  "strategies",
+  ({ data, entries, loop, log, transitions, now }) =>
+    createStrategies({
+      folder: data.node.strategiesFolder,
+      entry: entries.strategy,
+      loop,
+      log,
+      transitions,
+      now,
+    }),
+);
 
 export function createStrategies(options: StrategiesOptions): Strategies {
   const s: State = {
@@ -98,7 +113,7 @@ export function createStrategies(options: StrategiesOptions): Strategies {
         .sort()
         .join();
     },
-    families: () => familiesOf(s),
+    metrics: () => familiesOf(s),
     async close() {
       await Promise.all([...s.files.values()].map(closeFile));
     },

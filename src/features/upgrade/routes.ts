@@ -3,7 +3,10 @@
 import * as z from "zod";
 import { UPGRADE_WAIT_SECS } from "../../control/documents.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
-import { noQuery, one, type RouteRow, route } from "../../http/route.ts";
+import { noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { service } from "./service.ts";
+
+const route = routeOf(service);
 
 const WAIT_SECS_MAX = 3600;
 
@@ -29,7 +32,7 @@ const upgradeQuery = z.strictObject({
     .describe("Seconds that the new program has to become ready."),
 });
 
-export const upgradeRoutes: readonly RouteRow[] = [
+export const routes: readonly RouteRow[] = [
   route({
     id: "upgrade",
     method: "POST",
@@ -42,12 +45,12 @@ export const upgradeRoutes: readonly RouteRow[] = [
       one("Problem", "An upgrade is under way.", 409),
       one("Problem", "Only the control socket takes the path of a program.", 422),
     ],
-    handle: (view, { program = null, node = null, waitSecs }, { peer }) => {
+    handle: (upgrades, { program = null, node = null, waitSecs }, { peer }) => {
       // Whoever may open the socket may start programs as the same user anyway.
       if (peer !== null && (program ?? node) !== null) {
         return problemReply(422, "The path of a program is only taken over the control socket.");
       }
-      const begun = view.beginUpgrade({ program, node, waitMs: waitSecs * 1000 });
+      const begun = upgrades.begin({ program, node, waitMs: waitSecs * 1000 });
       return begun === null ? problemReply(409, "An upgrade is under way.") : jsonReply(begun);
     },
   }),
@@ -59,6 +62,6 @@ export const upgradeRoutes: readonly RouteRow[] = [
     doc: "The last upgrade: of this program, or to it.",
     query: noQuery,
     replies: [one("Upgrade", "How it fares.")],
-    handle: (view) => jsonReply(view.upgrade()),
+    handle: (upgrades) => jsonReply(upgrades.last()),
   }),
 ];

@@ -3,9 +3,11 @@
  * Sends transitions to webhooks. A reload adds and removes receivers, and those that stay keep
  * their queue. Nothing waits for a receiver, so a slow or missing one causes no delay.
  */
+
 import type { WebhookConfig } from "../../config/node/telemetry.ts";
 import { createAuthorities } from "../../net/authorities.ts";
 import { readWebhookSecret } from "../../reload/keyring.ts";
+import { defineService, type Service } from "../../reload/service.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 import type { Transition } from "../../telemetry/transitions.ts";
@@ -14,8 +16,8 @@ import { createWebhookQueue, isWanted, type WebhookQueue } from "../../telemetry
 
 export interface Webhooks {
   configured(wanted: readonly WebhookConfig[]): void;
-  tell(transition: Transition): void;
-  families(): readonly Family[];
+  onTransition(transition: Transition): void;
+  metrics(): readonly Family[];
   close(): void;
 }
 
@@ -24,12 +26,17 @@ interface Receiver {
   readonly queue: WebhookQueue;
 }
 
-/** `server` is the name of this node; `waitMs` as in WebhookQueueOptions. */
 /** The released fields, in their order; a transition may have more. */
 function sentForm({ sequence, at, kind, subject, from, to, reason }: Transition) {
   return { sequence, at, kind, subject, from, to, reason };
 }
 
+export const service = defineService("webhooks", ({ data, log }): Service => {
+  const webhooks = createWebhooks(data.node.name, log);
+  return { ...webhooks, configured: ({ node }) => webhooks.configured(node.webhooks ?? []) };
+});
+
+/** `server` is the name of this node; `waitMs` as in WebhookQueueOptions. */
 export function createWebhooks(
   server: string,
   log: Pick<Log, "warn" | "error">,
@@ -82,12 +89,12 @@ export function createWebhooks(
         else known.config = config;
       }
     },
-    tell(transition) {
+    onTransition(transition) {
       for (const { config, queue } of receivers.values()) {
         if (isWanted(config.kinds, transition)) queue.push(transition);
       }
     },
-    families: () => [...receivers.values()].flatMap(({ queue }) => queue.families()),
+    metrics: () => [...receivers.values()].flatMap(({ queue }) => queue.families()),
     close() {
       for (const { queue } of receivers.values()) queue.close();
     },

@@ -10,7 +10,7 @@ import { faultLine, STILL_COMPILING } from "../../reload/unserved-text.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
 
 export interface ZoneActions {
-  /** See ControlView.zoneAction. */
+  /** See ZoneService.zoneAction. */
   order(apex: string, action: ZoneAction): Promise<Condition | null>;
   /** The transfer thread has flushed a zone, or says why not. */
   flushed(apex: string, reason: string | null): void;

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { METRICS_MEDIA, routes } from "../../../src/api/routes.ts";
-import type { ForcedRequest } from "../../../src/control/documents.ts";
+import { documentShapes, routes } from "../../../src/api/routes.ts";
+import type { ExplainQuery, ForcedRequest } from "../../../src/control/documents.ts";
 import type { Reply } from "../../../src/http/problem.ts";
-import { shapes } from "../../../src/http/schemas.ts";
-import type { ControlView, ExplainQuery } from "../../../src/http/view.ts";
-import { challenge, records, story, view } from "./sample.ts";
+import { METRICS_MEDIA } from "../../../src/http/route.ts";
+import type { ControlView } from "../../../src/http/view.ts";
+import { challenge, records, servicesOf, story, view } from "./sample.ts";
 
 async function call(
   id: string,
@@ -60,7 +60,8 @@ test("what a route sends has the shape that it promises", async () => {
     reportAnycast: { announced: true, reason: "", trouble: "" },
   };
   const ofChallenge = { fqdn: challenge.name, value: challenge.value };
-  for (const row of routes) {
+  const sampled = servicesOf(view());
+  for (const row of routes.filter(({ service }) => service === null || service in sampled)) {
     const ofFleet = { server: "ns4", revision: "latest", digest, database: "city" };
     const params = { zone: "example.org", policy: "www", name, type, ...ofFleet };
     const forces = row.path.startsWith("/api/v1/forced/") ? { subject: "fra" } : {};
@@ -77,7 +78,7 @@ test("what a route sends has the shape that it promises", async () => {
     }
     const document: unknown = JSON.parse(reply.body);
     const rows = "list" in promised.body ? (document as unknown[]) : [document];
-    const shape = shapes["list" in promised.body ? promised.body.list : promised.body.one];
+    const shape = documentShapes["list" in promised.body ? promised.body.list : promised.body.one]!;
     for (const each of rows) shape.parse(each);
   }
 });

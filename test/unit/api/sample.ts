@@ -1,15 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A small view with one of everything, for the tests of the API and of the command line. */
+
 import { request } from "node:http";
 import type { ApiLog } from "../../../src/api/app.ts";
 import type { DatabaseReply, DatabaseStatus } from "../../../src/control/databases.ts";
-import { type ChallengeStatus, noUpgrade, type RecordSet } from "../../../src/control/documents.ts";
-import type {
-  ControlView,
-  ExplainDocument,
-  ForcedStatus,
-  ZoneStatus,
-} from "../../../src/http/view.ts";
+import {
+  type AnycastOrder,
+  type AnycastReport,
+  type ChallengeStatus,
+  type ExplainDocument,
+  type ForcedStatus,
+  noUpgrade,
+  type RecordSet,
+  type ZoneStatus,
+} from "../../../src/control/documents.ts";
+import type { ChallengeService } from "../../../src/features/acme/service.ts";
+import type { ClusterAccess } from "../../../src/features/cluster/service.ts";
+import type { Databases } from "../../../src/features/databases/service.ts";
+import type { DrainService } from "../../../src/features/drain/service.ts";
+import type { ExplainService } from "../../../src/features/explain/service.ts";
+import type { LatencyService } from "../../../src/features/latency/service.ts";
+import type { Overview } from "../../../src/features/overview/overview.ts";
+import type { ProbeService } from "../../../src/features/probes/service.ts";
+import type { SelectService } from "../../../src/features/redirect/service.ts";
+import type { StatusService } from "../../../src/features/status/service.ts";
+import type { UpgradeService } from "../../../src/features/upgrade/service.ts";
+import type { ZoneService } from "../../../src/features/zones/service.ts";
+import type { ControlView, ServiceKey } from "../../../src/http/view.ts";
+import type { Service } from "../../../src/reload/service.ts";
 import type { ClusterQuestion, RolloutDocument } from "../../../src/revision/documents.ts";
 
 export const zone: ZoneStatus = {
@@ -138,8 +156,51 @@ function fleetAnswer(question: ClusterQuestion): unknown {
   return answers[question.kind];
 }
 
-export function view(changes: Partial<ControlView> = {}): ControlView {
+/** The methods of the server and of all its services in one object, so that a test can replace any. */
+export type SampleView = ControlView &
+  Pick<StatusService, "live" | "status"> &
+  Omit<ZoneService, keyof Service> &
+  Omit<ProbeService, keyof Service> &
+  Pick<DrainService, "forced" | "force"> &
+  Pick<ExplainService, "explain"> &
+  Pick<SelectService, "select"> &
+  Omit<Overview, "sample"> &
+  Pick<LatencyService, "latencies" | "measured"> & {
+    readonly metrics: StatusService["metricsText"];
+    readonly challenges: ChallengeService["list"];
+    readonly addChallenge: ChallengeService["add"];
+    readonly removeChallenge: ChallengeService["remove"];
+    readonly databases: Databases["list"];
+    readonly putDatabase: Databases["put"];
+    readonly changeDatabase: Databases["change"];
+    readonly reportAnycast: (report: AnycastReport) => AnycastOrder | null;
+    readonly fleet: ClusterAccess["ask"];
+    readonly upgrade: UpgradeService["last"];
+    readonly beginUpgrade: UpgradeService["begin"];
+  };
+
+/** The services that the sample has, by name. Other features test their routes with samples of their own. */
+export function servicesOf(all: SampleView): Readonly<Record<string, object>> {
   return {
+    acme: { list: all.challenges, add: all.addChallenge, remove: all.removeChallenge },
+    anycast: { report: all.reportAnycast },
+    cluster: { ask: all.fleet },
+    databases: { list: all.databases, put: all.putDatabase, change: all.changeDatabase },
+    drain: all,
+    explain: all,
+    latency: all,
+    overview: all,
+    probes: all,
+    redirect: all,
+    status: { ...all, metricsText: all.metrics },
+    upgrade: { last: all.upgrade, begin: all.beginUpgrade },
+    zones: all,
+  };
+}
+
+export function view(changes: Partial<SampleView> = {}): SampleView {
+  const all: SampleView = {
+    get: <S>({ name }: ServiceKey<S>) => servicesOf(all)[name] as S,
     metrics: () => "# HELP up Up.\n# TYPE up gauge\nup 1\n",
     live: () => ({ ok: true, reasons: [] }),
     ready: () => ({ ok: true, reasons: [] }),
@@ -330,6 +391,7 @@ export function view(changes: Partial<ControlView> = {}): ControlView {
           },
     ...changes,
   };
+  return all;
 }
 
 /** A log that keeps its messages. */

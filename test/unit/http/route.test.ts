@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as z from "zod";
 import { routes } from "../../../src/api/routes.ts";
+import { handleIf } from "../../../src/http/condition.ts";
 import { jsonReply } from "../../../src/http/problem.ts";
-import { route } from "../../../src/http/route.ts";
+import { noQuery, one, route, routeOf } from "../../../src/http/route.ts";
 import { view } from "../api/sample.ts";
 
 test("a route sees only queries that are valid, and others are told which parameter is wrong", async () => {
@@ -65,4 +67,32 @@ test("no route answers in words of the schema library", async () => {
       assert.doesNotMatch(said.body, /Invalid|Too (?:small|big)|expected|received/, row.id);
     }
   }
+});
+
+test("the route of a feature gets its service, also for the ETag, and may define a document", async () => {
+  const service = { name: "sample", create: () => ({ count: 3 }) };
+  const document = { name: "Count", shape: z.looseObject({ count: z.int() }) };
+  const row = routeOf(service)({
+    id: "getCount",
+    method: "GET",
+    role: "read",
+    path: "/api/v1/count",
+    doc: "The count.",
+    query: noQuery,
+    tagOf: ({ count }) => `"${count}"`,
+    replies: [one(document, "The count.")],
+    handle: (counter) => jsonReply(counter),
+  });
+  const server = view({ get: (key) => key.create(null as never) });
+  const request = {
+    query: {},
+    params: {},
+    accept: "",
+    peer: null,
+    caller: "",
+    role: "read",
+  } as const;
+  const { body, headers } = await handleIf(row, server, request);
+  assert.deepEqual([JSON.parse(body), headers?.["etag"]], [{ count: 3 }, '"3"']);
+  assert.deepEqual([row.replies[0]!.body, row.replies[0]!.defines], [{ one: "Count" }, document]);
 });

@@ -17,12 +17,6 @@ import { reasonOf } from "../../../base/reason.ts";
 import { isStagedId } from "../../../base/staged-id.ts";
 import { loadConfig } from "../../../config/load.ts";
 import type { ControlCore } from "../../../control/state.ts";
-import type { Catalogs } from "../../../reload/catalogs.ts";
-import {
-  type Configuration,
-  type ConfigurationOptions,
-  openConfiguration,
-} from "../../../reload/configuration.ts";
 import { isSettled } from "../../../reload/settled.ts";
 import { faultLine } from "../../../reload/unserved-text.ts";
 import { type Staged, type WithStaged, withStaged } from "../../../resource/staged.ts";
@@ -31,7 +25,7 @@ import { STAGE_FILE } from "../../../revision/revision.ts";
 import { writePieces } from "../../../state/write-file.ts";
 import { defaultCountryFile } from "../../../system/default-country.ts";
 import type { Log } from "../../../telemetry/log.ts";
-import type { ClusterReport, ControlData, StagedRevision } from "../../../threads/messages.ts";
+import type { ClusterReport, StagedRevision } from "../../../threads/messages.ts";
 import { stagedLosses } from "./staged-losses.ts";
 
 interface StagedRevisionService {
@@ -59,25 +53,6 @@ const LOSSES_MS = 5000;
 interface Current {
   readonly order: StagedRevision;
   readonly staged: Staged;
-}
-
-/** The configuration, with the revision that a part of the clients gets. */
-export function openWithStaged(
-  data: ControlData,
-  catalogs: Pick<Catalogs, "extend">,
-  options: Omit<ConfigurationOptions, "data" | "catalogs"> & Pick<StagedRevisionOptions, "core">,
-  post: (loaded: Extract<ClusterReport, { readonly kind: "stage-loaded" }>) => void,
-): { readonly opened: Configuration; readonly onStaged: StagedRevisionService["order"] } {
-  const { core, ...others } = options;
-  const { configFile, node } = data;
-  const staged = createStagedRevision({
-    ...{ configFile, stateFolder: node.stateFolder, log: others.log, core },
-    apply: () => opened.apply(),
-    report: (loaded) => post({ kind: "stage-loaded", ...loaded }),
-  });
-  const extend = (state: DesiredState): DesiredState => staged.extend(catalogs.extend(state));
-  const opened = openConfiguration({ data, catalogs: { extend }, ...others });
-  return { opened, onStaged: staged.order };
 }
 
 export function createStagedRevision(options: StagedRevisionOptions): StagedRevisionService {

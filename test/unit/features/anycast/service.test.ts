@@ -19,7 +19,7 @@ function open(hasAnycast = true) {
     now: () => clock.now,
   });
   const turns = () => transitions.list().map(({ from, to, reason }) => [from, to, reason].join());
-  const values = () => service.families().map(({ samples }) => samples[0]!.value);
+  const values = () => service.metrics().map(({ samples }) => samples[0]!.value);
   return { core, service, clock, turns, values };
 }
 

@@ -51,7 +51,7 @@ test("status and metrics say what became of the last look", (t) => {
     "a new version of database country was refused: too much",
     "database other could not be updated: status 503",
   ]);
-  const samples = databases.families().map(({ name, samples }) => [name, ...samples]);
+  const samples = databases.metrics().map(({ name, samples }) => [name, ...samples]);
   assert.deepEqual(samples, [
     ["azimuth_database_age_seconds", { labels: { file }, value: 100 }],
     [

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { latencyRoutes } from "../../../../src/features/latency/routes.ts";
+import { routes } from "../../../../src/features/latency/routes.ts";
 import { view } from "../../api/sample.ts";
 
 async function report(client: string, latencies: unknown, name?: string): Promise<number> {
-  const row = latencyRoutes.find(({ id }) => id === "reportLatencies")!;
+  const row = routes.find(({ id }) => id === "reportLatencies")!;
   const who = { accept: "", peer: null, caller: "", role: "read" } as const;
   const request = { ...who, params: {}, query: { client }, body: { latencies, name } };
   return (await row.handle(view(), request)).status;

@@ -23,7 +23,7 @@ test("an outage of the collector is one line of the log, and counted", async (t)
   await until("it takes metrics again", () => lines.length === 2);
   assert.deepEqual(lines, ["the collector takes no metrics", "the collector takes metrics again"]);
   assert.match(
-    exposition(service.families()),
+    exposition(service.metrics()),
     /^azimuth_otlp_requests_total\{result="failed"\} 3$/m,
   );
 });

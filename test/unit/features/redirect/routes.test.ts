@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { redirectRoutes } from "../../../../src/features/redirect/routes.ts";
+import { routes } from "../../../../src/features/redirect/routes.ts";
 import { view } from "../../api/sample.ts";
 
-const [row] = redirectRoutes;
+const row = routes.find(({ id }) => id === "redirect");
 
 /** Status and Location for a request from `peer`, with these addresses of the endpoint. */
 async function redirect(query: object, peer: string | null, addresses: object = {}) {

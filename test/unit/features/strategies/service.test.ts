@@ -59,7 +59,7 @@ function start(t: TestContext) {
         .join(),
     failed: () =>
       strategies
-        .families()[0]!
+        .metrics()[0]!
         .samples.flatMap(({ labels, value }) => (value === 1 ? labels["strategy"] : [])),
     report(load: number) {
       core.loads = new Map(["web/fra1", "web/iad1"].map((id) => [id, { load, capacity: 0 }]));

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { noUpgrade, type UpgradeRequest } from "../../../../src/control/documents.ts";
-import { upgradeRoutes } from "../../../../src/features/upgrade/routes.ts";
+import { routes } from "../../../../src/features/upgrade/routes.ts";
 import { view } from "../../api/sample.ts";
 
-const [begin, status] = upgradeRoutes;
+const [begin, status] = routes;
 const request = { params: {}, accept: "", caller: "", role: "admin" } as const;
 
 test("a program is named over the control socket alone, and there is one upgrade at a time", async () => {

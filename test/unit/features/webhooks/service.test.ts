@@ -24,7 +24,7 @@ test("one that fails holds nobody up, and gets the same request until its file h
     { id: "sound", url: sound.url, secretFile: "", ...rest },
     { id: "shy", url: shy.url, secretFile, ...rest },
   ]);
-  const ring = createTransitionRing({ onRecord: webhooks.tell });
+  const ring = createTransitionRing({ onRecord: webhooks.onTransition });
   const about = { atMs: 0, subject: "web/fra1", reason: "status 503" };
   ring.record({ ...about, kind: "endpoint", from: "up", to: "down" });
   ring.record({ ...about, kind: "zone", from: "loaded 1", to: "stale 1" });
@@ -44,5 +44,5 @@ test("one that fails holds nobody up, and gets the same request until its file h
     ],
   });
   webhooks.configured([]);
-  assert.deepEqual(webhooks.families(), []);
+  assert.deepEqual(webhooks.metrics(), []);
 });

@@ -5,8 +5,8 @@
  * Only successful loads of zones can occur in tens of thousands, and a line for each would take a
  * fifth of the processor time of such a start. So after the first ones only their number is logged.
  */
-import type { Log } from "../../src/telemetry/log.ts";
-import type { Transition } from "../../src/telemetry/transitions.ts";
+import type { Log } from "./log.ts";
+import type { Transition } from "./transitions.ts";
 
 /** Zones loaded within GROUP_MS that get a line each. */
 export const LINES_MAX = 100;

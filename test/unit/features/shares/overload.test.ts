@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createOverloadWatch } from "../../../../workers/control/overload.ts";
+import { createOverloadWatch } from "../../../../src/features/shares/overload.ts";
 
 test("dropped queries are an overload, until none was dropped for ten minutes", () => {
   const look = createOverloadWatch();

@@ -1,22 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the control thread does with the reports and questions of the transfer thread. */
-import { setTimeout as pause } from "node:timers/promises";
-import type { UpstreamStatus } from "../../src/control/upstreams.ts";
-import type { SecondaryStatus } from "../../src/dataplane/transfer-link.ts";
-import type { ResolverService } from "../../src/features/latency/resolvers.ts";
-import type { ZoneActions } from "../../src/features/zones/actions.ts";
-import type { Loop } from "../../src/reload/loop.ts";
-import type { TransferHandlers } from "../../src/reload/transfer.ts";
 
-export interface ReportTargets {
-  readonly loop: Loop;
-  readonly actions: Pick<ZoneActions, "flushed">;
-  readonly resolvers: Pick<ResolverService, "asked">;
-  readonly reported: {
-    readonly secondaries: Map<string, SecondaryStatus>;
-    upstreams: readonly UpstreamStatus[];
-  };
-}
+import { setTimeout as pause } from "node:timers/promises";
+import type { Loop } from "./loop.ts";
+import type { Host } from "./service.ts";
+import type { TransferHandlers, TransferNotice } from "./transfer.ts";
 
 /** A zone that takes longer to be compiled and published is transferred as a whole. */
 const SERVED_MS_MAX = 10_000;
@@ -24,12 +12,16 @@ const SERVED_POLL_MS = 10;
 
 /** `targets` is called for each report, as they are made after the channel. */
 export function createTransferHandlers(
-  targets: () => ReportTargets,
+  targets: () => Pick<Host, "loop" | "services">,
   now: () => number,
   onNeeded: () => void,
 ): TransferHandlers {
   return {
-    onReport: (report) => onReport(targets(), report, now()),
+    onReport(report) {
+      const { loop, services } = targets();
+      services.onTransfer(report);
+      feedReport(loop, report, now());
+    },
     check(apex, text) {
       const { loop } = targets();
       const zone = loop.core.zones.get(apex)?.zone;
@@ -50,36 +42,18 @@ export function createTransferHandlers(
   };
 }
 
-function onReport(
-  { actions, loop, reported, resolvers }: ReportTargets,
-  report: Parameters<TransferHandlers["onReport"]>[0],
-  now: number,
-): void {
+function feedReport(loop: Loop, report: TransferNotice, now: number): void {
   switch (report.kind) {
     case "secondaries":
-      for (const apex of report.removed) {
-        reported.secondaries.delete(apex);
-        loop.setUnsaved(apex, null);
-      }
-      for (const one of report.list) {
-        const { apex, expired, confirmedAt } = one;
-        reported.secondaries.set(apex, one);
+      for (const apex of report.removed) loop.setUnsaved(apex, null);
+      for (const { apex, expired, confirmedAt } of report.list) {
         // The report of the change itself may have been lost in a restart of either thread.
         const isKnown = expired || confirmedAt !== null;
         if (isKnown) loop.feed({ kind: "zone-expired", now, apex, expired });
       }
       break;
-    case "upstreams":
-      reported.upstreams = report.list;
-      break;
     case "zone-updated":
       loop.update(report);
-      break;
-    case "name-asked":
-      resolvers.asked(report.name, report.client);
-      break;
-    case "flushed":
-      actions.flushed(report.apex, report.reason);
       break;
     case "zone-written":
       loop.setUnsaved(report.apex, report.unsaved ?? null);

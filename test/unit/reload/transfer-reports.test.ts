@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { SecondaryStatus } from "../../../../src/dataplane/transfer-link.ts";
-import { createTransferHandlers } from "../../../../workers/control/transfer-reports.ts";
+import type { SecondaryStatus } from "../../../src/dataplane/transfer-link.ts";
+import { createTransferHandlers } from "../../../src/reload/transfer-reports.ts";
 
 function create() {
   const zones = new Map<string, object>();
   const fed: object[] = [];
   const loop = { core: { zones }, feed: (event: object) => fed.push(event) };
-  const targets = { loop, reported: { secondaries: new Map() } };
+  const targets = { loop, services: { onTransfer: () => {} } };
   return {
     zones,
     fed,

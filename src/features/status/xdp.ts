@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The status of the XDP program: its interfaces and its counters. */
-import type { XdpDocument } from "../../src/control/documents.ts";
-import { counterBlock, type Memory } from "../../src/dataplane/memory.ts";
-import type { XdpStatus } from "../../src/dataplane/threads.ts";
-import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../src/dataplane/xdp.ts";
-import { counters } from "../../src/layout/counters.ts";
-import { COUNTER_XDP_ANSWERS } from "../../src/layout/gen/counters.ts";
-import type { Family } from "../../src/telemetry/metrics.ts";
+import type { XdpDocument } from "../../control/documents.ts";
+import { counterBlock, type Memory } from "../../dataplane/memory.ts";
+import type { XdpStatus } from "../../dataplane/threads.ts";
+import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../dataplane/xdp.ts";
+import { counters } from "../../layout/counters.ts";
+import { COUNTER_XDP_ANSWERS } from "../../layout/gen/counters.ts";
+import type { Family } from "../../telemetry/metrics.ts";
 
 const NONE = new Float64Array(XDP_OUTCOME_WORDS);
 

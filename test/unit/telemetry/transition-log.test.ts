@@ -2,9 +2,9 @@
 /** After the first zones that are loaded together their number is logged, and all else line by line. */
 import assert from "node:assert/strict";
 import { mock, test } from "node:test";
-import { createLog } from "../../../../src/telemetry/log.ts";
-import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
-import { createTransitionLog, LINES_MAX } from "../../../../workers/control/transition-log.ts";
+import { createLog } from "../../../src/telemetry/log.ts";
+import { createTransitionLog, LINES_MAX } from "../../../src/telemetry/transition-log.ts";
+import { createTransitionRing } from "../../../src/telemetry/transitions.ts";
 
 test("ten thousand zones that load are some lines and a number", () => {
   mock.timers.enable({ apis: ["setTimeout"] });

@@ -4,28 +4,39 @@
  * load reports, to compare the actual shares of POPs with the planned ones, and to notice an
  * overload.
  */
+
 import {
   type PopShare,
   popShares,
   SHARE_STEP_MS,
   type ShareWatch,
   watchShares,
-} from "../../src/control/shares.ts";
-import { counterBlock } from "../../src/dataplane/memory.ts";
-import { answersByCell, answersByPart } from "../../src/dataplane/tallies.ts";
-import { COUNTER_DROPPED_LATE } from "../../src/layout/gen/counters.ts";
-import type { Loop } from "../../src/reload/loop.ts";
-import type { Family } from "../../src/telemetry/metrics.ts";
-import type { ControlData } from "../../src/threads/messages.ts";
+} from "../../control/shares.ts";
+import { counterBlock } from "../../dataplane/memory.ts";
+import { answersByCell, answersByPart } from "../../dataplane/tallies.ts";
+import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
+import type { Loop } from "../../reload/loop.ts";
+import { defineService, type Service } from "../../reload/service.ts";
+import type { Family } from "../../telemetry/metrics.ts";
+import type { ControlData } from "../../threads/messages.ts";
 import { createOverloadWatch } from "./overload.ts";
 
 export interface AnswerCounter {
   /** To be called often. */
-  look(now: number): void;
+  poll(now: number): void;
   /** Shares that are not as wanted. */
   differences(): readonly PopShare[];
-  families(): readonly Family[];
+  metrics(): readonly Family[];
 }
+
+export const service = defineService("shares", ({ data, loop, now }): Service => {
+  const { poll, differences, metrics } = createAnswerCounter(data, loop);
+  return {
+    tick: () => poll(now()),
+    metrics,
+    statusPart: () => ({ shares: differences().map(({ differs: _differs, ...share }) => share) }),
+  };
+});
 
 export function createAnswerCounter(
   { readers, xdpReader }: Pick<ControlData, "readers" | "xdpReader">,
@@ -41,7 +52,7 @@ export function createAnswerCounter(
       return sum + counterBlock(publisher.memory.shared, reader)[COUNTER_DROPPED_LATE]!;
     }, 0);
   return {
-    look(now) {
+    poll(now) {
       if (now < countedAt + SHARE_STEP_MS) return;
       countedAt = now;
       const since = overloadedSince(droppedLate(), now);
@@ -51,7 +62,7 @@ export function createAnswerCounter(
       feed({ kind: "answers-counted", now, answers: answersByPart(tallies, end) });
     },
     differences: () => popShares(core, watch).filter(({ differs }) => differs),
-    families: () => familiesOf(popShares(core, watch)),
+    metrics: () => familiesOf(popShares(core, watch)),
   };
 }
 

@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import type { Configuration } from "../../../../src/reload/configuration.ts";
-import { createLog } from "../../../../src/telemetry/log.ts";
-import { createApiService } from "../../../../workers/control/api.ts";
-import { ask, view } from "../../api/sample.ts";
+import { createApiService } from "../../../src/api/service.ts";
+import type { Configuration } from "../../../src/reload/configuration.ts";
+import { createLog } from "../../../src/telemetry/log.ts";
+import { ask, view } from "./sample.ts";
 
 function serviceIn(t: TestContext, api: { address: string; port: number } | null) {
   const stateFolder = mkdtempSync(join(tmpdir(), "azimuth-api-"));
@@ -23,13 +23,13 @@ function serviceIn(t: TestContext, api: { address: string; port: number } | null
 
 test("it tells where it listens and counts what it refuses", async (t) => {
   const service = serviceIn(t, { address: "127.0.0.1", port: 0 });
-  assert.equal(service.status(), null);
+  assert.equal(service.statusPart().api, null);
   service.configured();
-  const api = await service.open(view(), null);
+  const api = await service.open(view(), false);
   t.after(() => api.close());
-  assert.equal(service.status()?.url, api.addresses[0]);
+  assert.equal(service.statusPart().api?.url, api.addresses[0]);
   const refused = () =>
-    service.families()[0]?.samples.find(({ labels }) => labels["reason"] === "origin")?.value;
+    service.metrics()[0]?.samples.find(({ labels }) => labels["reason"] === "origin")?.value;
   assert.equal(refused(), 0);
   await ask(api.addresses[0]!, "/metrics", { headers: { host: "evil.example" } });
   assert.equal(refused(), 1);
@@ -37,9 +37,9 @@ test("it tells where it listens and counts what it refuses", async (t) => {
 
 test("without an address only the control socket is open", async (t) => {
   const service = serviceIn(t, null);
-  const api = await service.open(view(), null);
+  const api = await service.open(view(), false);
   t.after(() => api.close());
   assert.equal(api.addresses.length, 1);
   assert.match(api.addresses[0]!, /^unix:/);
-  assert.equal(service.status(), null);
+  assert.equal(service.statusPart().api, null);
 });

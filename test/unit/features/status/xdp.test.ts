@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { counterBlock, createMemory } from "../../../../src/dataplane/memory.ts";
 import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../../../src/dataplane/xdp.ts";
+import { byInterface, xdpDocument, xdpWarnings } from "../../../../src/features/status/xdp.ts";
 import {
   COUNTER_XDP_ANSWERS,
   COUNTER_XDP_PASSED_NAME,
   COUNTER_XDP_PASSED_OPTION,
 } from "../../../../src/layout/gen/counters.ts";
 import { counterFamilies } from "../../../../src/telemetry/metrics.ts";
-import { byInterface, xdpDocument, xdpWarnings } from "../../../../workers/control/xdp-status.ts";
 
 test("what was asked for and is not there is a warning", () => {
   const mode = "native" as const;

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createMemory } from "../../../../src/dataplane/memory.ts";
 import { faultLine } from "../../../../src/reload/unserved-text.ts";
-import { createView, type ViewInput } from "../../../../workers/control/view.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../../support/daemon.ts";
 import { ask } from "../../../support/daemon-client.ts";
 
@@ -60,56 +58,4 @@ test("a zone without data is a warning, and its error stands before its warnings
   assert.deepEqual(warnings, ["zones without data, which get SERVFAIL: 1"]);
   const { faults } = (await server.api("/api/v1/zones/example.net")).body;
   assert.match(faults[0], /error ZONE_RDATA/);
-});
-
-test("after a start zones of the saved table are warnings until their files are read", () => {
-  const zone = (phase: string, inForce: boolean) => ({ phase, inForce, waiting: null });
-  const zones = new Map([
-    ["a.", zone("loading", true)],
-    ["b.", zone("loading", false)],
-    ["c.", zone("loaded", true)],
-  ]);
-  const memory = createMemory(1);
-  const input = {
-    ...{
-      memory,
-      readers: [],
-      threads: () => [],
-      loop: { core: { zones, refusal: [], vantages: null } },
-    },
-    ...{ unsaved: () => null, configRefused: () => false, refusedFiles: () => [] },
-    isConfigured: () => true,
-    probeWatch: { warnings: () => [] },
-    strategies: { warnings: () => [] },
-    certificates: { warnings: () => [] },
-    catalogs: { warnings: () => [] },
-    ...{ databases: { warnings: () => [] }, missing: [], xdp: () => null, acme: {} },
-  };
-  const { warnings } = createView(input as unknown as ViewInput).ready();
-  assert.deepEqual(warnings, ["zones of the saved table that are still being compiled: 1"]);
-});
-
-test("a version that the table refuses is not called loaded", () => {
-  const transfer = { primaries: [], allowUpdate: [] };
-  const record = { phase: "loaded", faults: [], loadedAt: null, serial: 2, owners: 1 };
-  const zone = (apex: string) => ({ apex, file: "z", steered: [], transfer });
-  const zones = new Map([
-    ["a.", { ...record, zone: zone("a."), waiting: {}, inForce: true }],
-    ["b.", { ...record, zone: zone("b."), waiting: {}, inForce: false }],
-    ["c.", { ...record, zone: zone("c."), waiting: null, inForce: true }],
-  ]);
-  const zoneTallies = { zones: new Map(), shared: createMemory(1).shared };
-  const statesWith = (refusal: readonly unknown[]) => {
-    const input = {
-      loop: { core: { zones, refusal }, publisher: { zoneTallies } },
-      ...{ secondaries: new Map(), acme: {} },
-      ...{ readers: [], transferReader: 0, xdpReader: null },
-      catalogs: { memberOf: () => null, statusOf: () => null },
-      acme: {},
-    };
-    const view = createView(input as unknown as ViewInput);
-    return view.zones().map(({ state }) => state);
-  };
-  assert.deepEqual(statesWith([]), ["loaded", "loaded", "loaded"]);
-  assert.deepEqual(statesWith([{}]), ["stale", "failed", "loaded"]);
 });

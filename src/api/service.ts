@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The API of the server: its listeners, access rights and counters.
+ *
+ * It is opened only after the start, because a certificate and the HTTP libraries take time that
+ * the first table needs.
+ */
+
+import { join } from "node:path";
+import { reasonOf } from "../base/reason.ts";
+import type { NodeConfig } from "../config/node.ts";
+import type { AuditDocument, Status } from "../control/documents.ts";
+import { service as statusService } from "../features/status/service.ts";
+import { CONTROL_SOCKET_NAME } from "../http/socket.ts";
+import type { ControlView } from "../http/view.ts";
+import type { ConfigurationState } from "../reload/configuration.ts";
+import { defineService, type Host, type Service } from "../reload/service.ts";
+import type { Log } from "../telemetry/log.ts";
+import type { Family } from "../telemetry/metrics.ts";
+import { openAuditFile } from "./audit-file.ts";
+import type { ApiCredentials } from "./credentials.ts";
+import type { Refusal } from "./gate.ts";
+import type { Api, MissingListener } from "./server.ts";
+
+/** Between the reply to a stop and the end of the API. Milliseconds. */
+const STOP_AFTER_MS = 50;
+
+export interface ApiService extends Service {
+  /** Opens the listeners. With `mayMiss`, one that cannot be opened is a warning and no error. */
+  open(view: Omit<ControlView, "audit">, mayMiss: boolean): Promise<Api>;
+  configured(): void;
+  statusPart(): Pick<Status, "api">;
+  metrics(): readonly Family[];
+}
+
+export interface ApiServiceOptions {
+  /** As the process was started with it. */
+  readonly node: Pick<NodeConfig, "api" | "name" | "stateFolder">;
+  readonly configuration: { readonly state: Pick<ConfigurationState, "loaded"> };
+  readonly log: Log;
+}
+
+export const service = defineService("api", ({ data, configuration, log }) =>
+  createApiService({ node: data.node, configuration, log }),
+);
+
+export function viewOf({ services, transitions, reload }: Host): Omit<ControlView, "audit"> {
+  return {
+    get: services.get,
+    ready: services.get(statusService).ready,
+    transitions: (limit, after = 0) => transitions.list({ limit, after }),
+    onTransition: transitions.listen,
+    reload,
+    // The main thread handles it as any other SIGTERM.
+    stop: () => void setTimeout(() => process.kill(process.pid, "SIGTERM"), STOP_AFTER_MS),
+  };
+}
+
+export function createApiService({ node, configuration, log }: ApiServiceOptions): ApiService {
+  const access = (): NodeConfig["apiAccess"] => configuration.state.loaded.node.apiAccess;
+  const { stateFolder } = node;
+  const refused = new Map<Refusal, number>();
+  let credentials: ApiCredentials | null = null;
+  let addresses: readonly string[] = [];
+  const audit = openAuditFile(stateFolder);
+  const onChange = (entry: AuditDocument): void => {
+    try {
+      audit.append(entry);
+    } catch (error) {
+      // Here at least it is complete.
+      log.error({ ...entry, reason: reasonOf(error) }, "the audit log cannot be written");
+    }
+  };
+  const missing: string[] = [];
+  const onMissing: MissingListener = (reason) => {
+    missing.push(reason);
+    log.error(reason);
+    return () => void missing.splice(missing.indexOf(reason), 1);
+  };
+  return {
+    async open(view, mayMiss) {
+      const [{ startApi }, { createApiCredentials }, { refusals }] = await Promise.all([
+        import("./server.ts"),
+        import("./credentials.ts"),
+        import("./gate.ts"),
+      ]);
+      for (const why of refusals) refused.set(why, 0);
+      if (node.api !== null) {
+        credentials = createApiCredentials({ ...node, log });
+        credentials.read(access());
+      }
+      const api = await startApi({
+        view: { ...view, audit: audit.last },
+        listen: node.api === null ? null : { host: node.api.address, port: node.api.port },
+        socketPath: join(stateFolder, CONTROL_SOCKET_NAME),
+        log,
+        onChange,
+        access: credentials,
+        onRefused: (why) => refused.set(why, (refused.get(why) ?? 0) + 1),
+        ...(mayMiss ? { onMissing } : {}),
+      });
+      addresses = api.addresses;
+      return api;
+    },
+    configured: () => credentials?.read(access()),
+    warnings: () => missing,
+    statusPart() {
+      const url = addresses.find((one) => one.startsWith("http"));
+      if (url === undefined || credentials === null) return { api: null };
+      return { api: { url, certificate: credentials.certificate() } };
+    },
+    metrics: () => [
+      {
+        name: "azimuth_api_refused_total",
+        help: "Requests to the HTTP API that were refused before their route, by reason.",
+        type: "counter",
+        samples: [...refused].map(([reason, value]) => ({ labels: { reason }, value })),
+      },
+    ],
+  };
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Connects the parts of the cluster that run in the control thread (control/). */
+
+import { defineService, type Service } from "../../reload/service.ts";
+import type { ClusterQuestion, ClusterReply } from "../../revision/documents.ts";
+import { service as drainService } from "../drain/service.ts";
+import { service as strategyService } from "../strategies/service.ts";
+import { watchClusterCertificates } from "./control/certificates.ts";
+import { createClusterService } from "./control/cluster.ts";
+import { createRevisions } from "./control/revisions.ts";
+import { createStagedRevision } from "./control/staged-revision.ts";
+
+export interface ClusterAccess extends Service {
+  /** Asks the thread of the cluster; "unreachable" without a cluster. */
+  ask(question: ClusterQuestion): Promise<ClusterReply>;
+}
+
+export const service = defineService("cluster", (host): ClusterAccess => {
+  const { data, configuration, log, loop, post, services, stateFolder } = host;
+  const staged = createStagedRevision({
+    configFile: data.configFile,
+    stateFolder,
+    log,
+    core: () => loop.core,
+    apply: configuration.apply,
+    report: (loaded) => post({ kind: "stage-loaded", ...loaded }),
+  });
+  const drains = services.get(drainService);
+  const cluster = createClusterService({
+    ...data,
+    ...host,
+    forced: drains.local,
+    onStaged: staged.order,
+  });
+  drains.delegate(cluster.force);
+  const certificates = watchClusterCertificates(data.node, configuration.state, log);
+  const strategies = services.get(strategyService);
+  const revisions = createRevisions(
+    { ...host, cluster, certificates, strategies },
+    host.reloadFiles,
+  );
+  return {
+    extend: staged.extend,
+    onCommand(command) {
+      if (command.kind === "revision") void revisions.load(command.revision);
+      else cluster.take(command);
+    },
+    onProbes(report) {
+      if (report.kind === "outcomes") cluster.probed(report.outcomes);
+    },
+    tick() {
+      cluster.tick();
+      revisions.tick();
+    },
+    metrics: () => [...cluster.families(), ...certificates.families()],
+    warnings: certificates.warnings,
+    ask: cluster.ask,
+  };
+});

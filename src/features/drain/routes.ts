@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Routes that drain POPs, pools and endpoints, or force them up or down. */
+
+import * as z from "zod";
+import {
+  AUTHOR_MAX,
+  DURATION_WORDS,
+  type ForcedAction,
+  forcedActions,
+  isPlainText,
+  parseDuration,
+  parseRate,
+  parseSubject,
+  RATE_WORDS,
+  REASON_MAX,
+} from "../../control/forced-order.ts";
+import { digestTag } from "../../http/condition.ts";
+import { fieldReply, jsonReply, problemReply } from "../../http/problem.ts";
+import { CHANGED, list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { type DrainService, service } from "./service.ts";
+
+const route = routeOf(service);
+
+const flagQuery = z.enum(["true", "false"]).default("false");
+
+const endForcedQuery = z.strictObject({
+  subject: z
+    .string()
+    .refine((text) => parseSubject(text) !== null, "is not a POP, pool or endpoint")
+    .describe(
+      "Such as `fra` or `edge/fra1`. If a POP and a pool have the same id, write `pop:fra` or `pool:fra`.",
+    ),
+  author: z
+    .string()
+    .max(AUTHOR_MAX)
+    .refine(isPlainText, "has control characters")
+    .default("")
+    .describe(
+      "Name of the person or program that makes the change. Over TCP the address of the client is added.",
+    ),
+  force: flagQuery.describe(
+    "Make the change even if it leaves some clients without an endpoint in service.",
+  ),
+  dryRun: flagQuery.describe("Change nothing, only return what would change."),
+});
+
+/** `force auto` alone can end everything at once. */
+const autoQuery = endForcedQuery.extend({
+  subject: endForcedQuery.shape.subject.optional(),
+  all: flagQuery.describe(
+    "End every state that a command has forced. Not together with `subject`.",
+  ),
+});
+
+const forcedQuery = endForcedQuery.extend({
+  for: z
+    .string()
+    .refine((text) => parseDuration(text) !== null, `is not a duration ${DURATION_WORDS}`)
+    .optional()
+    .describe("Duration, such as 90s, 15m, 2h, 1d or 1h30m. Without it, a new state has no end."),
+  reason: z
+    .string()
+    .max(REASON_MAX)
+    .refine(isPlainText, "has control characters")
+    .default("")
+    .describe("Reason, which is shown together with the state."),
+});
+
+const drainQuery = forcedQuery.extend({
+  rate: z
+    .string()
+    .refine((text) => parseRate(text) !== null, `is not a rate ${RATE_WORDS}`)
+    .optional()
+    .describe("Clients leave bit by bit, such as 5%/min or 20%/h. Without it, they leave at once."),
+});
+
+export const routes: readonly RouteRow[] = [
+  route({
+    id: "listForced",
+    tagOf: forcedTag,
+    method: "GET",
+    role: "read",
+    path: "/api/v1/forced",
+    doc: "POPs, pools and endpoints that a command or the configuration has drained or forced up or down.",
+    query: noQuery,
+    replies: [list("ForcedState", "The forced states.")],
+    handle: (drains) => jsonReply(drains.forced()),
+  }),
+  ...forcedActions.map(forcedRoute),
+];
+
+/** One route for each way to force something, or to end that. */
+function forcedRoute(action: ForcedAction): RouteRow {
+  const rows = {
+    drain: ["drain", "Takes a POP, a pool or an endpoint out of service. It gets no new clients."],
+    undrain: ["undrain", "Ends a drain."],
+    down: ["forceDown", "Forces a POP, a pool or an endpoint down, whatever its probes say."],
+    up: ["forceUp", "Forces a POP, a pool or an endpoint up, whatever its probes say."],
+    auto: ["forceAuto", "Ends any forced state. The probes decide again."],
+    resume: [
+      "resume",
+      "Lets endpoints have clients again that wait for it after a failure (`manualResume`, `failbackDelaySecs`).",
+    ],
+  } as const;
+  const [id, doc] = rows[action];
+  const queries = { drain: drainQuery, down: forcedQuery, up: forcedQuery, auto: autoQuery };
+  return route({
+    id,
+    tagOf: forcedTag,
+    method: "POST",
+    role: "operate",
+    path: `/api/v1/forced/${action}`,
+    doc,
+    query: action in queries ? queries[action as keyof typeof queries] : endForcedQuery,
+    replies: [
+      one("ForcedResult", "The state is in force. With `dryRun`, this is what would change."),
+      one("Problem", "There is no POP, pool or endpoint with this name.", 404),
+      CHANGED,
+      one("Problem", "The request was refused, see `reasons`. Nothing has changed.", 422),
+    ],
+    handle: async (drains, query, { peer, caller }) => {
+      const { for: duration, reason = "", rate } = query as Partial<z.infer<typeof drainQuery>>;
+      const { subject = null, all = "false" } = query as Partial<z.infer<typeof autoQuery>>;
+      if ((subject === null) !== (all === "true")) {
+        return fieldReply("subject", "Give either subject or all=true, not both.");
+      }
+      // The name that the client gives is shown beside its verified identity.
+      const from = [caller, peer ?? ""].filter((one) => one !== "").join(", ");
+      const name = query.author === "" ? "an unnamed user" : query.author;
+      const outcome = await drains.force({
+        action,
+        subject,
+        forMs: duration === undefined ? null : parseDuration(duration),
+        ...(rate === undefined ? {} : { leaveMs: parseRate(rate)! }),
+        reason,
+        author: from === "" ? name : query.author === "" ? from : `${name} (${from})`,
+        force: query.force === "true",
+        dryRun: query.dryRun === "true",
+      });
+      if ("result" in outcome) return jsonReply(outcome.result);
+      const detail = outcome.refusal.endsWith("?") ? outcome.refusal : `${outcome.refusal}.`;
+      if (!outcome.unknown) return problemReply(422, detail, outcome.reasons);
+      return problemReply(404, detail, outcome.reasons, [{ field: "subject", detail }]);
+    },
+  });
+}
+
+function forcedTag(drains: DrainService): string {
+  return digestTag(drains.forced());
+}

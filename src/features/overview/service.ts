@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Samples the counters for the overview, and saves its history. */
+
+import {
+  allAnswerTimes,
+  countingReaders,
+  queriesOf,
+  readersEnd,
+} from "../../dataplane/reader-counts.ts";
+import { answersByPop } from "../../dataplane/tallies.ts";
+import { defineService, type Service } from "../../reload/service.ts";
+import { createOverview, type Overview } from "./overview.ts";
+import { createSavedHistory, pointsOf } from "./saved-history.ts";
+
+export const service = defineService("overview", (host): Overview & Service => {
+  const { data, loop, memory, stateFolder, log, transitions } = host;
+  const counting = countingReaders(data).map(({ reader }) => reader);
+  const overview = createOverview({
+    core: loop.core,
+    queries: () => counting.reduce((sum, reader) => sum + queriesOf(memory, reader), 0),
+    durations: () => allAnswerTimes(memory, data.readers),
+    answers: () => answersByPop(loop.publisher.tallies, readersEnd(data)),
+    points: host.earlierPoints,
+  });
+  const points = () => pointsOf(overview.history);
+  const saved = createSavedHistory({ stateFolder, log, transitions: transitions.list, points });
+  return {
+    ...overview,
+    tick() {
+      overview.sample(Date.now());
+      saved.tick();
+    },
+    close: saved.close,
+  };
+});

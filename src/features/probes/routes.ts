@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Routes for the health and load of endpoints. */
+
+import * as z from "zod";
+import { pageQuery, pageReply } from "../../http/paging.ts";
+import { jsonReply, problemReply } from "../../http/problem.ts";
+import { list, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { service } from "./service.ts";
+
+const route = routeOf(service);
+
+const figureQuery = z.coerce.number().nonnegative().max(1e15);
+
+const loadQuery = z.strictObject({
+  endpoint: z
+    .string()
+    .max(255)
+    .describe(
+      "Endpoint that reports, such as `www/fra1`; its pool has a source with `format: push`.",
+    ),
+  load: figureQuery.describe("How busy it is, in the unit of `capacity`."),
+  capacity: figureQuery.optional().describe("How much it can take; not needed if configured."),
+  draining: z.enum(["true", "false"]).default("false").describe("Whether it wants no new clients."),
+});
+
+const loadBody = z.strictObject({
+  latencies: z
+    .strictObject({
+      at: z.number().describe("When they were measured: UNIX time, milliseconds."),
+      ms: z
+        .record(z.string().max(64), z.number().positive().max(10_000))
+        .describe("Round trip by client network, such as `192.0.2.0/24`."),
+    })
+    .optional()
+    .describe("Latencies between the endpoint and its clients."),
+});
+
+export const routes: readonly RouteRow[] = [
+  route({
+    id: "listEndpoints",
+    method: "GET",
+    role: "read",
+    path: "/api/v1/endpoints",
+    doc: "All endpoints, with the probe result of each address.",
+    query: pageQuery,
+    replies: [list("Endpoint", "The endpoints.")],
+    handle: (probes, page) =>
+      pageReply(probes.endpoints(), ({ endpoint }) => endpoint, page, "/api/v1/endpoints"),
+  }),
+  route({
+    id: "reportLoad",
+    role: "operate",
+    method: "POST",
+    path: "/api/v1/load",
+    doc: "Reports the load of an endpoint that cannot be asked for it, for example behind NAT.",
+    query: loadQuery,
+    body: loadBody,
+    replies: [
+      one("Condition", "The report has arrived. `azimuth endpoints` shows whether it is accepted."),
+      one("Problem", "No endpoint with this name sends its load.", 404),
+    ],
+    handle: (probes, { endpoint, load, capacity = null, draining }, _, { latencies }) => {
+      const figures = {
+        load,
+        capacity,
+        ageMs: null,
+        draining: draining === "true",
+        ...(latencies === undefined
+          ? {}
+          : { latencies: { at: latencies.at, networks: Object.entries(latencies.ms) } }),
+      };
+      if (probes.reportLoad(endpoint, figures)) return jsonReply({ ok: true, reasons: [] });
+      const detail = `There is no endpoint ${endpoint} whose pool has a source of load with format: push.`;
+      return problemReply(404, detail);
+    },
+  }),
+];

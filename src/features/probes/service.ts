@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The health and load of endpoints in the control thread: their list, metrics and saved state. */
+
+import type { EndpointStatus } from "../../control/documents.ts";
+import { subjectText } from "../../control/forced.ts";
+import { loadOf } from "../../control/loads.ts";
+import { downForOf } from "../../control/places.ts";
+import { type ControlCore, served } from "../../control/state.ts";
+import { delayOf } from "../../health/delay.ts";
+import { addressWithPort } from "../../health/targets.ts";
+import type { LoadFigures } from "../../health/types.ts";
+import { defineService, type Host, type Service } from "../../reload/service.ts";
+import { forcedStatuses } from "../drain/service.ts";
+import { endpointFamilies } from "./metrics.ts";
+import { createSavedDelays } from "./saved-delays.ts";
+import { createSavedHealth } from "./saved-health.ts";
+import { createProbeWatch } from "./watch.ts";
+
+export interface ProbeService extends Service {
+  endpoints(): readonly EndpointStatus[];
+  /** Takes the load that an endpoint pushes; false if it is not configured to push any. */
+  reportLoad(endpoint: string, figures: LoadFigures): boolean;
+}
+
+export const service = defineService("probes", (host): ProbeService => {
+  const { loop, transitions, now } = host;
+  const { core } = loop;
+  const delays = createSavedDelays(host);
+  const health = createSavedHealth(host);
+  const watch = createProbeWatch({ core, transitions, wallTime: Date.now });
+  return {
+    restored: () => ({ earlier: health.earlier, recalled: health.recall() }),
+    onProbes(report) {
+      if (report.kind === "stats") watch.report(report);
+    },
+    tick() {
+      delays.tick();
+      health.tick();
+    },
+    metrics: () => [...endpointFamilies(core), ...watch.families()],
+    warnings: watch.warnings,
+    stopping: delays.close,
+    close: health.close,
+    endpoints: () => endpoints(host),
+    reportLoad(endpoint, figures) {
+      const { plan } = core.loadTable;
+      const key = plan.endpoints.get(endpoint)?.key ?? "";
+      if (plan.targets.get(key)?.load?.format !== "push") return false;
+      host.reportProbes({ kind: "loads", readings: [{ key, at: now(), figures, reason: "" }] });
+      return true;
+    },
+  };
+});
+
+function endpoints(host: Host): readonly EndpointStatus[] {
+  const { core } = host.loop;
+  const { endpoints, targets, verdicts, byProbes } = served(core);
+  const forced = new Map(forcedStatuses(core).map((one) => [one.subject, one]));
+  return endpoints.endpoints.map(({ id, pool, pop }, i) => {
+    const by = verdicts[i]?.forced ?? null;
+    const wanted = targets.endpoints.get(id);
+    const keys = [...(wanted?.v4 ?? []), ...(wanted?.v6 ?? []), ...(wanted?.whole ?? [])];
+    return {
+      endpoint: id,
+      pool,
+      pop: pop.id,
+      status: verdicts[i]?.status ?? "unknown",
+      probed: byProbes[i]?.status ?? "unknown",
+      forced: by === null ? null : (forced.get(subjectText(by)) ?? null),
+      downFor: downForOf(verdicts[i] ?? {}),
+      delay: by === null ? delayStatus(host, id, pool) : null,
+      load: loadStatus(core, id),
+      addresses: keys.map((key) => {
+        const target = core.probed.get(key);
+        const track = core.tracks.get(key);
+        return {
+          address: target === undefined ? "" : addressWithPort(target),
+          status: track?.status ?? "unknown",
+          since: track === undefined ? null : host.timeText(track.since),
+          rttMs: track?.rttMs ?? null,
+          reason: track?.reason ?? "",
+          certificateExpiresAt: timeOf(track?.certificate?.toSecs),
+        };
+      }),
+    };
+  });
+}
+
+function delayStatus(host: Host, id: string, pool: string): EndpointStatus["delay"] {
+  const { endpoints, delays } = served(host.loop.core);
+  const rule = endpoints.pools.get(pool)!.delay;
+  const found = rule === null ? null : delayOf(delays.get(id) ?? {}, rule);
+  if (found === null) return null;
+  const { phase, endsAt } = found;
+  return { phase, until: endsAt === null ? null : host.timeText(endsAt) };
+}
+
+function loadStatus({ loadTable }: ControlCore, id: string): EndpointStatus["load"] {
+  const found = loadOf(loadTable, id);
+  if (found === null) return null;
+  const { load = null, capacity = 0 } = found.fact ?? {};
+  const reason = found.refusal?.reason ?? "";
+  return { value: load, capacity: capacity === 0 ? null : capacity, reason };
+}
+
+function timeOf(secs: number | undefined): string | null {
+  return secs === undefined ? null : new Date(secs * 1000).toISOString();
+}

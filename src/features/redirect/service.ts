@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Chooses the endpoints of a client for programs that do not use DNS, with a cache. */
+import type { SelectDocument } from "../../control/documents.ts";
+import { defineService, type Service } from "../../reload/service.ts";
+import { currentEpoch, currentRoot } from "../../table/publish.ts";
+import { rememberSelections } from "./selections.ts";
+
+export interface SelectService extends Service {
+  /** Where a client goes now; null if no plan decides it. */
+  select(name: string, client: string, type: string): SelectDocument | null;
+}
+
+export const service = defineService(
+  "redirect",
+  ({ memory, loop, explainer }): SelectService => ({
+    select: rememberSelections({
+      select: (name, client, type): SelectDocument | null =>
+        currentRoot(memory.control) === 0 ? null : explainer().select(name, client, type),
+      // Both only grow, so the sum is another one whenever either is.
+      version: () => currentEpoch(memory.control) + loop.last.wordsWritten,
+      now: () => performance.now(),
+    }),
+  }),
+);

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Whether the server works (`/healthz`) and may take traffic (`/readyz`), and its own warnings. */
+
+import type { Condition } from "../../control/documents.ts";
+import { placeWarnings } from "../../control/places.ts";
+import type { Memory } from "../../dataplane/memory.ts";
+import type { ThreadReport } from "../../dataplane/threads.ts";
+import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../layout/gen/control.ts";
+import { READER_STATE_SERVING } from "../../layout/gen/enums.ts";
+import { EPOCH_MAX } from "../../layout/limits.ts";
+import { refusedFiles, refusedFileWarnings } from "../../reload/refused-files.ts";
+import type { Host } from "../../reload/service.ts";
+import { ONLY_SAVED, refusedText } from "../../reload/unserved-text.ts";
+import { zoneCounts } from "../../reload/zone-counts.ts";
+import { currentEpoch, observedBy } from "../../table/publish.ts";
+
+function condition(reasons: readonly string[]): Condition {
+  return { ok: reasons.length === 0, reasons };
+}
+
+function readerState(memory: Memory, reader: number): number {
+  return Atomics.load(
+    memory.control,
+    (CONTROL_BLOCK_SIZE + reader * READER_SIZE + READER_STATE) >> 2,
+  );
+}
+
+/** One reader with sockets is enough: the restart of a thread is no reason to restart the process. */
+export function live({ memory, data }: Pick<Host, "memory" | "data">): Condition {
+  const serving = data.readers.filter(
+    ({ reader }) => readerState(memory, reader) === READER_STATE_SERVING,
+  );
+  return condition(serving.length > 0 ? [] : ["no thread has opened its sockets"]);
+}
+
+/** How many epochs an awake reader may be behind before the node takes no more traffic. */
+const EPOCH_LAG_MAX = 8;
+
+/** `unserved`: why zones are not ready, or null. */
+export function readiness(
+  host: Pick<Host, "memory" | "data" | "services">,
+  threads: readonly ThreadReport[],
+  unserved: string | null,
+): Condition {
+  const { memory, data, services } = host;
+  const reasons = unserved === null ? [] : [unserved];
+  const epoch = currentEpoch(memory.control);
+  for (const { name, reader } of data.readers) {
+    if (readerState(memory, reader) !== READER_STATE_SERVING)
+      reasons.push(`${name} is not serving`);
+    const observed = observedBy(memory.control, reader);
+    if (observed !== EPOCH_MAX && epoch - observed > EPOCH_LAG_MAX) {
+      reasons.push(`${name} is ${epoch - observed} epochs behind`);
+    }
+  }
+  const lesser = [...services.warnings()];
+  for (const { name, state } of threads) {
+    if (state !== "restarting") continue;
+    // Answers do not need the cluster, and its failure may be the same on all servers.
+    if (name === "raft") lesser.push("raft is being restarted: see azimuth fleet");
+    else reasons.push(`${name} is being restarted`);
+  }
+  return { ...condition(reasons), warnings: lesser };
+}
+
+/** Less or older data is served than was wanted, or it would be lost in a restart. */
+export function dataWarnings(
+  host: Pick<Host, "loop" | "configuration" | "unsaved">,
+): readonly string[] {
+  const { core } = host.loop;
+  const { state } = host.configuration;
+  const unsaved = host.unsaved();
+  const { failed, stale, saved } = zoneCounts(host.loop);
+  return [
+    ...(state.isRefused ? [refusedText(state.isConfigured)] : []),
+    ...(failed > 0 ? [`zones without data, which get SERVFAIL: ${failed}`] : []),
+    ...(stale > 0 ? [`zones that are served in an older version: ${stale}`] : []),
+    ...(saved > 0 ? [`zones of the saved table that are still being compiled: ${saved}`] : []),
+    ...(core.refusal.length > 0 ? ["the last table could not be published"] : []),
+    ...(unsaved === null ? [] : [`the table could not be saved: ${unsaved}`]),
+    ...refusedFileWarnings(refusedFiles(state, core)),
+    ...(state.isConfigured || state.isRefused ? [] : [ONLY_SAVED]),
+    ...placeWarnings(core),
+  ];
+}

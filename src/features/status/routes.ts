@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Routes for monitoring: metrics, health, readiness and status. */
+
+import type { Condition } from "../../control/documents.ts";
+import { jsonReply, type Reply, textReply } from "../../http/problem.ts";
+import {
+  ANONYMOUS,
+  METRICS_MEDIA,
+  noQuery,
+  one,
+  type RouteRequest,
+  type RouteRow,
+  routeOf,
+} from "../../http/route.ts";
+import { service } from "./service.ts";
+
+const route = routeOf(service);
+
+export const routes: readonly RouteRow[] = [
+  route({
+    id: "getMetrics",
+    method: "GET",
+    role: "read",
+    openAs: "metrics",
+    path: "/metrics",
+    doc: "Metrics in the text format of Prometheus, version 0.0.4.",
+    query: noQuery,
+    replies: [{ status: 200, doc: "The metrics.", body: METRICS_MEDIA }],
+    handle: (server) => textReply(server.metricsText(), 200, METRICS_MEDIA),
+  }),
+  route({
+    id: "getHealth",
+    method: "GET",
+    role: "read",
+    openAs: "health",
+    path: "/healthz",
+    doc: "Whether the process works. If it does not, restart it.",
+    query: noQuery,
+    replies: [one("Condition", "It works."), one("Condition", "It does not work.", 503)],
+    handle: (server, _, request) => conditionReply(server.live(), request),
+  }),
+  route({
+    id: "getReadiness",
+    method: "GET",
+    role: "read",
+    openAs: "health",
+    path: "/readyz",
+    doc: "Whether the server is ready for traffic. If it is not, withdraw its address.",
+    query: noQuery,
+    replies: [one("Condition", "It is ready."), one("Condition", "It is not ready.", 503)],
+    handle: (server, _, request) => conditionReply(server.ready(), request),
+  }),
+  route({
+    id: "getStatus",
+    method: "GET",
+    role: "read",
+    path: "/api/v1/status",
+    doc: "Version, table in force, threads, and errors of the last reload.",
+    query: noQuery,
+    replies: [one("Status", "The status.")],
+    handle: (server) =>
+      jsonReply({ ...server.status(), live: server.live(), ready: server.ready() }),
+  }),
+];
+
+/**
+ * JSON, unless the client asks for plain text and not for JSON, as a load balancer does for its log.
+ * Reasons name files and zones, so a client without credentials gets only the result.
+ */
+function conditionReply(found: Condition, { accept, caller }: RouteRequest): Reply {
+  const isAnonymous = caller === ANONYMOUS;
+  const condition = isAnonymous ? { ok: found.ok, reasons: [] } : found;
+  const status = condition.ok ? 200 : 503;
+  if (!/\btext\/plain\b/.test(accept) || /\bapplication\/json\b/.test(accept)) {
+    return jsonReply(condition, status);
+  }
+  const lines = condition.ok ? ["ok", ...(condition.warnings ?? [])] : condition.reasons;
+  return textReply(lines.map((line) => `${line}\n`).join(""), status);
+}

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The state of the whole server: health, readiness, status and metrics, with the parts of all services. */
+
+import { type Fault, severityOf } from "../../base/faults.ts";
+import type { Condition, EndpointCounts, Status, ThreadStatus } from "../../control/documents.ts";
+import { served } from "../../control/state.ts";
+import { counterBlock } from "../../dataplane/memory.ts";
+import { tableUse } from "../../dataplane/publisher.ts";
+import { countingReaders, queriesOf } from "../../dataplane/reader-counts.ts";
+import type { ThreadReport } from "../../dataplane/threads.ts";
+import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
+import { EPOCH_MAX } from "../../layout/limits.ts";
+import type { Loop } from "../../reload/loop.ts";
+import { defineService, type Host, type Service } from "../../reload/service.ts";
+import { faultLine } from "../../reload/unserved-text.ts";
+import { phaseOf } from "../../reload/zone-counts.ts";
+import { createZoneReadiness } from "../../reload/zone-readiness.ts";
+import { socketDrops } from "../../system/socket-drops.ts";
+import { version } from "../../system/version.ts";
+import { digestText } from "../../table/digest.ts";
+import { currentEpoch, observedBy } from "../../table/publish.ts";
+import { exposition } from "../../telemetry/metrics.ts";
+import { type Reported, servedZones, serverMetrics, staleSince } from "./metrics.ts";
+import { dataWarnings, live, readiness } from "./readiness.ts";
+import { xdpDocument, xdpWarnings } from "./xdp.ts";
+
+export interface StatusService extends Service {
+  /** The metrics of all services in the text format of Prometheus, version 0.0.4. */
+  metricsText(): string;
+  /** The process works: threads run, sockets are bound. */
+  live(): Condition;
+  /** It may take traffic: a table is in force, its data is recent, readers keep up. */
+  ready(): Condition;
+  status(): Status;
+}
+
+export const service = defineService("status", (host): StatusService => {
+  const { data, memory, loop, services } = host;
+  const { state } = host.configuration;
+  let reported: Reported = { listen: data.listen, missing: data.missing, threads: [], xdp: null };
+  const seen: Seen = { epochs: new Map(), queries: new Map(), epochAtPoll: 0 };
+  const whyUnserved = createZoneReadiness({
+    memory,
+    loop,
+    isConfigured: () => state.isConfigured,
+    awaitsRevision: () => state.loaded.awaitsRevision === true,
+  });
+  return {
+    onCommand(command) {
+      if (command.kind === "threads") reported = { ...reported, threads: command.threads };
+      else if (command.kind === "xdp") reported = { ...reported, xdp: command.status };
+      else if (command.kind === "listening") {
+        reported = { ...reported, listen: command.listen, missing: command.missing };
+      }
+    },
+    tick() {
+      pollReaders(host, seen);
+      // The start also ends without a request for /readyz.
+      whyUnserved();
+    },
+    metrics: () => serverMetrics(host, reported),
+    warnings: () => [...dataWarnings(host), ...reported.missing, ...xdpWarnings(reported.xdp)],
+    metricsText: () => exposition(services.metrics()),
+    live: () => live(host),
+    ready: () => readiness(host, reported.threads, whyUnserved()),
+    status() {
+      pollReaders(host, seen);
+      return statusOf(host, reported, seen);
+    },
+  };
+});
+
+/** The last known epoch and number of queries of each reader, by its number. */
+interface Seen {
+  readonly epochs: Map<number, number>;
+  readonly queries: Map<number, number>;
+  epochAtPoll: number;
+}
+
+/**
+ * A reader shows its epoch only while it is awake, which a poll rarely meets. But a reader that has
+ * answered since the last poll has been in the epoch of that poll, or in a later one.
+ */
+function pollReaders({ memory, data }: Host, seen: Seen): void {
+  for (const { reader } of data.readers) {
+    const observed = observedBy(memory.control, reader);
+    const queries = queriesOf(memory, reader);
+    const before = seen.queries.get(reader);
+    seen.queries.set(reader, queries);
+    if (observed !== EPOCH_MAX) seen.epochs.set(reader, observed);
+    else if (before !== undefined && queries > before && seen.epochAtPoll > 0) {
+      seen.epochs.set(reader, Math.max(seen.epochs.get(reader) ?? 0, seen.epochAtPoll));
+    }
+  }
+  seen.epochAtPoll = currentEpoch(memory.control);
+}
+
+function threadStatuses(
+  { memory, data }: Host,
+  threads: readonly ThreadReport[],
+  seen: Seen,
+): readonly ThreadStatus[] {
+  const byName = new Map(countingReaders(data).map((one) => [one.name, one.reader]));
+  return threads.map(({ name, state, restarts }) => {
+    const reader = byName.get(name);
+    if (reader === undefined) return { name, state, restarts, observedEpoch: null, queries: 0 };
+    const observedEpoch = seen.epochs.get(reader) ?? null;
+    const dropped = counterBlock(memory.shared, reader)[COUNTER_DROPPED_LATE]!;
+    return { name, state, restarts, observedEpoch, queries: queriesOf(memory, reader), dropped };
+  });
+}
+
+function statusOf(host: Host, { listen, threads, xdp }: Reported, seen: Seen): Status {
+  const { memory, loop, data } = host;
+  const { state } = host.configuration;
+  const use = tableUse(loop.publisher);
+  const stale = staleSince(memory);
+  const digest = loop.publisher.image.directory?.digest;
+  return {
+    name: data.node.name,
+    version,
+    pid: process.pid,
+    startedAt: new Date(data.startedAtMs).toISOString(),
+    revision: loop.publisher.image.revision,
+    epoch: currentEpoch(memory.control),
+    digest: digest === undefined ? "" : digestText(digest),
+    source: stale === 0 ? "live" : `saved table of ${new Date(stale * 1000).toISOString()}`,
+    ...data.dataPlane,
+    listen,
+    zones: servedZones(host),
+    staleZones: [...loop.core.zones].flatMap(([apex, zone]) =>
+      phaseOf(loop, zone) === "stale" ? [apex] : [],
+    ),
+    endpoints: endpointCounts(loop),
+    tableOctetsUsed: use.total - use.free,
+    tableOctetsMax: use.total,
+    threads: threadStatuses(host, threads, seen),
+    socketDrops: [...socketDrops(listen).values()].reduce((sum, one) => sum + one, 0),
+    xdp: xdpDocument(memory, data.xdpReader, xdp),
+    faults: [
+      ...state.faults,
+      ...state.credentialFaults,
+      ...[...loop.core.maps.values()].flatMap((map) => map.faults),
+      ...failedZoneFaults(loop),
+      ...loop.core.refusal,
+    ].map(faultLine),
+    forced: [],
+    ...host.services.statusPart(),
+  };
+}
+
+function endpointCounts({ core }: Loop): EndpointCounts {
+  const { verdicts, endpoints } = served(core);
+  const counts = { up: 0, degraded: 0, down: 0, unknown: 0, draining: 0 };
+  let forced = 0;
+  let waiting = 0;
+  endpoints.endpoints.forEach((_, i) => {
+    const status = verdicts[i]?.status ?? "unknown";
+    counts[status] += 1;
+    if ((verdicts[i]?.forced ?? null) !== null) forced += 1;
+    else if (status === "draining") waiting += 1;
+  });
+  return { total: endpoints.endpoints.length, ...counts, forced, waiting };
+}
+
+/** Failed zones whose fault the status names; all are in the list of zones. */
+const FAILED_ZONES_MAX = 20;
+
+/** The first fault of zones that are answered with SERVFAIL, or from an older version. */
+function failedZoneFaults(loop: Loop): readonly Fault[] {
+  const faults: Fault[] = [];
+  for (const zone of loop.core.zones.values()) {
+    if (zone.phase !== "failed" && zone.phase !== "stale") continue;
+    faults.push(...zone.faults.filter((one) => severityOf(one) === "error").slice(0, 1));
+    if (faults.length === FAILED_ZONES_MAX) break;
+  }
+  return faults;
+}

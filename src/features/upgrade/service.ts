@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Asks the main thread to start a new program (src/server/upgrade), and keeps the result. */
+
+import { randomUUID } from "node:crypto";
+import { noUpgrade, type UpgradeRequest, type UpgradeStatus } from "../../control/documents.ts";
+import { defineService, type Service } from "../../reload/service.ts";
+import { version } from "../../system/version.ts";
+
+/** The reply must be sent first, since an upgrade ends this thread. Milliseconds. */
+const ORDER_AFTER_MS = 50;
+
+export interface UpgradeService extends Service {
+  /** The state of the last upgrade. */
+  last(): UpgradeStatus;
+  /** Starts another program that is to take over; null if an upgrade is under way. */
+  begin(request: UpgradeRequest): UpgradeStatus | null;
+}
+
+export const service = defineService("upgrade", ({ post }): UpgradeService => {
+  let last = noUpgrade;
+  return {
+    onCommand(command) {
+      if (command.kind === "upgrade") last = command.status;
+    },
+    last: () => last,
+    begin(request) {
+      if (last.state === "running") return null;
+      const id = randomUUID();
+      last = { state: "running", id, from: version, to: "", reason: "" };
+      setTimeout(() => post({ kind: "upgrade", order: { id, ...request } }), ORDER_AFTER_MS);
+      return last;
+    },
+  };
+});

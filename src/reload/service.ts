@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The interface between the control thread and its services. The thread creates the services of the
+ * registry (src/features/index.ts) in order, and calls each hook on all of them in that order.
+ *
+ * A service is created before the first table, so its file imports no large library.
+ */
+
+import type { HistoryPoints, ReloadResult, Status } from "../control/documents.ts";
+import type { Configured } from "../control/event.ts";
+import type { Memory } from "../dataplane/memory.ts";
+import type { ProberReport } from "../health/types.ts";
+import type { ServiceKey } from "../http/view.ts";
+import type { DesiredState } from "../resource/types.ts";
+import type { Log } from "../telemetry/log.ts";
+import type { Family } from "../telemetry/metrics.ts";
+import type { Tracer } from "../telemetry/tracer.ts";
+import type { Transition, TransitionRing } from "../telemetry/transitions.ts";
+import type { ControlCommand, ControlData, ControlReport, LastGood } from "../threads/messages.ts";
+import type { Catalogs } from "./catalogs.ts";
+import type { Configuration } from "./configuration.ts";
+import type { Explainer } from "./explainer.ts";
+import type { Loop } from "./loop.ts";
+import type { ControlTransfer, TransferNotice } from "./transfer.ts";
+
+/** The hooks of a service; all are optional. Its routes call its other methods. */
+export interface Service {
+  /** A configuration has come into force. `state` has the zones of catalogs too. */
+  configured?(loaded: LastGood, state: DesiredState): void;
+  /** The API listens, and ticks begin. */
+  started?(): void;
+  /** Called four times a second, after the plans are made. */
+  tick?(): void;
+  /** A message of the main thread. */
+  onCommand?(command: ControlCommand): void;
+  /** A report of the prober, or a load that was pushed; the core gets it afterwards. */
+  onProbes?(report: ProberReport): void;
+  /** A report of the transfer thread; the core gets it afterwards. */
+  onTransfer?(report: TransferNotice): void;
+  onTransition?(transition: Transition): void;
+  metrics?(): readonly Family[];
+  /** For `/readyz` and the status: problems that are no reason to take the server out of service. */
+  warnings?(): readonly string[];
+  /** Its fields of the status document. */
+  statusPart?(): Partial<Status>;
+  /** Adds to the desired state. Returns the same object as long as nothing changes. */
+  extend?(state: DesiredState): DesiredState;
+  /** Saved health for the core, which takes it with the first configuration. */
+  restored?(): Pick<Configured, "earlier" | "recalled">;
+  /** Gets the spans of reloads, compilations and publications. Only the first one is used. */
+  readonly tracer?: Tracer;
+  /** The thread begins to stop. The core still takes events, and the API requests. */
+  stopping?(): void;
+  /** The API is closed: ends threads and timers, and saves. */
+  close?(): void | Promise<void>;
+}
+
+/** Threads that the control thread starts. */
+export interface ThreadEntries {
+  readonly compiler: URL;
+  readonly strategy: URL;
+  readonly database: URL;
+}
+
+/** The parts of the control thread that a service may use. */
+export interface Host {
+  /** As at the start of the thread; `configuration` has later changes. */
+  readonly data: ControlData;
+  readonly entries: ThreadEntries;
+  readonly stateFolder: string;
+  readonly log: Log;
+  readonly memory: Memory;
+  readonly loop: Loop;
+  readonly configuration: Configuration;
+  readonly catalogs: Catalogs;
+  readonly transfer: ControlTransfer;
+  readonly transitions: TransitionRing;
+  /** Query rates and answer times of the last run; saved in one file with its transitions. */
+  readonly earlierPoints: HistoryPoints | null;
+  readonly services: Services;
+  /** Sends a message to the main thread. */
+  readonly post: (report: ControlReport) => void;
+  /** Milliseconds of the monotonic clock, which the loop uses. */
+  readonly now: () => number;
+  /** A time of that clock in ISO 8601. */
+  readonly timeText: (instant: number) => string;
+  /** Created at its first use, since it has a kernel of its own. */
+  readonly explainer: () => Explainer;
+  /** Why the state folder cannot be written; null if it can. */
+  readonly unsaved: () => string | null;
+  /** Reads all files again; resolves when they are in force or refused. */
+  readonly reloadFiles: () => Promise<ReloadResult>;
+  /** The same for an operator, who thereby confirms that catalogs remove most zones. */
+  readonly reload: () => Promise<ReloadResult>;
+  /** Passes a report to the services and to the core. */
+  readonly reportProbes: (report: ProberReport) => void;
+}
+
+export interface ServiceDefinition<S extends Service = Service> extends ServiceKey<S> {
+  readonly create: (host: Host) => S;
+}
+
+/** For `export const service` in the `service.ts` of a feature. `name` is that of its folder. */
+export function defineService<S extends Service>(
+  name: string,
+  create: (host: Host) => S,
+): ServiceDefinition<S> {
+  return { name, create };
+}
+
+/** All services as one: each hook calls that of every service. */
+export interface Services extends Required<Omit<Service, "tracer">> {
+  /** Creates the services. Hooks reach none of them until all exist. */
+  open(definitions: readonly ServiceDefinition[], host: Host): void;
+  /** During its creation a service can get only those before it in the list. */
+  get<S>(service: ServiceKey<S>): S;
+  tracer(): Tracer | null;
+  close(): Promise<void>;
+}
+
+export function createServices(): Services {
+  const byKey = new Map<ServiceKey<unknown>, Service>();
+  let all: readonly Service[] = [];
+  const each = (call: (service: Service) => void): void => all.forEach(call);
+  return {
+    open(definitions, host) {
+      for (const definition of definitions) byKey.set(definition, definition.create(host));
+      all = [...byKey.values()];
+    },
+    get<S>(key: ServiceKey<S>): S {
+      const found = byKey.get(key);
+      if (found === undefined) throw new Error(`the service ${key.name} does not exist yet`);
+      return found as S;
+    },
+    tracer: () => all.find(({ tracer }) => tracer !== undefined)?.tracer ?? null,
+    configured: (loaded, state) => each((one) => one.configured?.(loaded, state)),
+    started: () => each((one) => one.started?.()),
+    tick: () => each((one) => one.tick?.()),
+    onCommand: (command) => each((one) => one.onCommand?.(command)),
+    onProbes: (report) => each((one) => one.onProbes?.(report)),
+    onTransfer: (report) => each((one) => one.onTransfer?.(report)),
+    onTransition: (transition) => each((one) => one.onTransition?.(transition)),
+    metrics: () => all.flatMap((one) => one.metrics?.() ?? []),
+    warnings: () => all.flatMap((one) => one.warnings?.() ?? []),
+    statusPart: () => Object.assign({}, ...all.map((one) => one.statusPart?.())),
+    extend: (state) => all.reduce((wanted, one) => one.extend?.(wanted) ?? wanted, state),
+    restored: () => Object.assign({}, ...all.map((one) => one.restored?.())),
+    stopping: () => each((one) => one.stopping?.()),
+    async close() {
+      await Promise.all(all.map((one) => one.close?.()));
+    },
+  };
+}

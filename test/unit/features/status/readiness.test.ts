@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { createCore, NOTHING_DESIRED } from "../../../../src/control/core.ts";
+import { dataWarnings } from "../../../../src/features/status/readiness.ts";
+
+test("after a start, zones of the saved table are warnings until their files are read", () => {
+  const zone = (phase: string, inForce: boolean) => ({ phase, inForce, waiting: null });
+  const zones = new Map([
+    ["a.", zone("loading", true)],
+    ["b.", zone("loading", false)],
+    ["c.", zone("loaded", true)],
+  ]);
+  const state = {
+    isConfigured: true,
+    isRefused: false,
+    credentialFaults: [],
+    loaded: { state: NOTHING_DESIRED, node: { tls: {}, edns: { cookies: { secretFile: "" } } } },
+  };
+  const host = {
+    loop: { core: { ...createCore(), zones } },
+    configuration: { state },
+    unsaved: () => null,
+  };
+  assert.deepEqual(dataWarnings(host as never), [
+    "zones of the saved table that are still being compiled: 1",
+  ]);
+});

@@ -1,0 +1,298 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Creates and connects the parts of the control thread that all services use: configuration, loop,
+ * watcher, saver, and the channel to the transfer thread.
+ */
+
+import { join } from "node:path";
+import { SAVED_ZONES_FOLDER } from "../../src/config/load.ts";
+import type { ReloadResult } from "../../src/control/documents.ts";
+import { mapMemory } from "../../src/dataplane/memory.ts";
+import { createPublisher } from "../../src/dataplane/publisher.ts";
+import { nameFromText } from "../../src/dns/names.ts";
+import { readHistory } from "../../src/features/overview/saved-history.ts";
+import type { ProberReport } from "../../src/health/types.ts";
+import { createCatalogs } from "../../src/reload/catalogs.ts";
+import { type ChangedFiles, createChangedFiles } from "../../src/reload/changed-files.ts";
+import {
+  type Configuration,
+  type ConfigurationOptions,
+  openConfiguration,
+} from "../../src/reload/configuration.ts";
+import { createExplainer, type Explainer } from "../../src/reload/explainer.ts";
+import { removeFormerCopies } from "../../src/reload/former-copies.ts";
+import { createKeyring } from "../../src/reload/keyring.ts";
+import { createKnownZones } from "../../src/reload/known-zones.ts";
+import { createLoop, type Loop } from "../../src/reload/loop.ts";
+import { createNodeSettings, createZoneKinds } from "../../src/reload/node-settings.ts";
+import { createReloads } from "../../src/reload/reloads.ts";
+import { steeringOf } from "../../src/reload/saved-steering.ts";
+import { createSaver } from "../../src/reload/saver.ts";
+import {
+  createServices,
+  type Host,
+  type ServiceDefinition,
+  type Services,
+} from "../../src/reload/service.ts";
+import { reloadAll } from "../../src/reload/settled.ts";
+import { createControlTransfer } from "../../src/reload/transfer.ts";
+import { createTransferHandlers } from "../../src/reload/transfer-reports.ts";
+import { createWants } from "../../src/reload/wanted-transfers.ts";
+import { plannedEnds } from "../../src/resource/periods.ts";
+import type { DesiredState } from "../../src/resource/types.ts";
+import { makeFolder } from "../../src/system/folder.ts";
+import { giveWay, NICE_CONTROL } from "../../src/system/priority.ts";
+import { currentRoot } from "../../src/table/publish.ts";
+import { findZone, readZoneHeader, type TableImage } from "../../src/table/table-image.ts";
+import { createLog, type Log } from "../../src/telemetry/log.ts";
+import { createTransitionLog } from "../../src/telemetry/transition-log.ts";
+import { createTransitionRing } from "../../src/telemetry/transitions.ts";
+import type { ControlData } from "../../src/threads/messages.ts";
+
+/** The host, and the parts of it that only the thread itself uses. */
+export interface ControlHost extends Host {
+  readonly files: ChangedFiles;
+  readonly saver: ReturnType<typeof createSaver>;
+  /** A table was in force when the thread started. */
+  readonly servesSaved: boolean;
+  readonly firstTable: Promise<void>;
+  /** Applies the configuration again if its catalogs list other zones. */
+  readonly checkCatalogs: () => void;
+}
+
+const now = (): number => Number(process.hrtime.bigint()) / 1e6;
+
+/** Also creates the services; nothing is compiled or watched yet. */
+export function openHost(
+  { data, entries, post }: Pick<Host, "data" | "entries" | "post">,
+  definitions: readonly ServiceDefinition[],
+): ControlHost {
+  const { stateFolder, logLevel, watch, udpPayloadSizeMax } = data.node;
+  const log = createLog({ thread: "control", level: logLevel });
+  const memory = mapMemory(data.memory);
+  const services = createServices();
+  const { transitions, earlierPoints, sinceStart } = openTransitions(data, log, services);
+  const servesSaved = currentRoot(memory.control) !== 0;
+  const catalogs = createCatalogs(
+    { state: stateFolder, zones: join(stateFolder, SAVED_ZONES_FOLDER) },
+    log,
+  );
+  const basics = {
+    data,
+    entries,
+    post,
+    stateFolder,
+    log,
+    memory,
+    services,
+    transitions,
+    catalogs,
+    servesSaved,
+    now,
+  };
+  const configuration = openTraced(basics, (loaded, keep) => apply(loaded, keep));
+  const checkCatalogs = (): void => {
+    const { isConfigured, loaded } = configuration.state;
+    const root = currentRoot(memory.control);
+    if (isConfigured && catalogs.look(loaded.state, memory.table, root)) configuration.apply();
+  };
+  const files = createChangedFiles({
+    configFile: data.configFile,
+    active: watch,
+    now,
+    configuration: () => configuration,
+    loop: () => loop,
+  });
+  const handlers = createTransferHandlers(
+    () => host,
+    now,
+    () => post({ kind: "transfers" }),
+  );
+  const transfer = createControlTransfer(wantedBy(configuration, log), handlers);
+  const parts = { ...basics, configuration, checkCatalogs, files, transfer };
+  const { loop, saver, firstTable } = openLoop(parts);
+  const reloadFiles = createReloads(() => reloadAll(host));
+  let explainer: Explainer | undefined;
+  const host: ControlHost = {
+    ...parts,
+    loop,
+    saver,
+    firstTable,
+    earlierPoints,
+    timeText: (instant) => new Date(Date.now() - now() + instant).toISOString(),
+    explainer: () => (explainer ??= createExplainer(memory, loop.core, udpPayloadSizeMax)),
+    unsaved: saver.problem,
+    reloadFiles,
+    reload: () => reloadConfirming(host),
+    reportProbes: (report) => reportProbes(host, report),
+  };
+  services.open(definitions, host);
+  for (const transition of sinceStart()) services.onTransition(transition);
+  const apply = createApply(host);
+  return host;
+}
+
+/** The ring of transitions, with those of the last run. The log and the services get each new one. */
+function openTransitions(data: ControlData, log: Log, services: Services) {
+  const { transitions: earlier, start, points } = readHistory(data, log);
+  const write = createTransitionLog(log);
+  const transitions = createTransitionRing({
+    earlier,
+    onRecord(transition) {
+      write(transition);
+      services.onTransition(transition);
+    },
+  });
+  const after = transitions.list({ limit: 1 })[0]?.sequence ?? 0;
+  if (start !== null) transitions.record(start);
+  return { transitions, earlierPoints: points, sinceStart: () => transitions.list({ after }) };
+}
+
+/** The configuration as catalogs and services extend it. Its reloads are traced. */
+function openTraced(
+  host: Pick<ControlHost, "data" | "log" | "transitions" | "servesSaved" | "catalogs" | "services">,
+  onApply: ConfigurationOptions["onApply"],
+): Configuration {
+  const { catalogs, services } = host;
+  const extend = (state: DesiredState): DesiredState => services.extend(catalogs.extend(state));
+  const opened = openConfiguration({ ...host, catalogs: { extend }, onApply });
+  return {
+    ...opened,
+    reload(asked, members) {
+      const tracer = services.tracer();
+      const work = (): boolean => opened.reload(asked, members);
+      return tracer === null ? work() : tracer.reload(work);
+    },
+  };
+}
+
+/** The configuration for the transfer thread; null before the first one. */
+function wantedBy({ state, desired }: Configuration, log: Log) {
+  const keyring = createKeyring((text) => log.warn(text));
+  const wants = createWants();
+  return () =>
+    state.isConfigured ? wants(desired(), keyring.read(state.loaded.state.keys)) : null;
+}
+
+/** The loop that compiles and publishes, and the saver of its tables. */
+function openLoop(
+  host: Pick<
+    ControlHost,
+    | "data"
+    | "entries"
+    | "post"
+    | "log"
+    | "memory"
+    | "services"
+    | "transitions"
+    | "servesSaved"
+    | "configuration"
+    | "checkCatalogs"
+    | "files"
+    | "transfer"
+  >,
+) {
+  const { data, entries, post, log, services, transitions, configuration, transfer } = host;
+  const { stateFolder, historyMiB } = data.node;
+  const publisher = createPublisher(host.memory);
+  // Only for this user: the control socket is in it.
+  makeFolder(stateFolder, 0o700);
+  const known = createKnownZones(stateFolder, entries.compiler, () => publisher.image, log);
+  const onSaved = (): Promise<void> => known.save(loop);
+  const saver = createSaver(publisher, stateFolder, log, { historyMiB, onSaved });
+  const { promise: firstTable, resolve: onFirstTable } = Promise.withResolvers<void>();
+  if (host.servesSaved) onFirstTable();
+  // With a table in force, this thread gives way to those that answer from it.
+  void firstTable.then(() => giveWay(NICE_CONTROL));
+  const loop: Loop = createLoop({
+    log,
+    transitions,
+    now,
+    publisher,
+    compilerEntry: entries.compiler,
+    stateFolder,
+    places: () => configuration.placeOf,
+    known,
+    // A getter, since the services are created after the loop.
+    get tracer() {
+      return services.tracer();
+    },
+    onTableChanged: () => {
+      onFirstTable();
+      saver.soon();
+      transfer.published();
+      // Not at once: a publication is under way.
+      setImmediate(host.checkCatalogs);
+    },
+    onRefused: (apex) => transfer.refused(apex),
+    onProbes: () => post({ kind: "probes" }),
+    onFiles: host.files.read,
+  });
+  return { loop, saver, firstTable };
+}
+
+/** Returns the function that brings a configuration into force. */
+function createApply(host: ControlHost): ConfigurationOptions["onApply"] {
+  const { catalogs, configuration, data, files, log, loop, memory, post, services, transfer } =
+    host;
+  const { publisher } = loop;
+  const saved = host.servesSaved ? steeringOf(publisher, configuration, data) : null;
+  const settings = createNodeSettings(memory.settings, data.cookieSecret);
+  const kindsOf = createZoneKinds();
+  return (loaded, keep) => {
+    const root = currentRoot(memory.control);
+    // Members of a saved table's catalogs are wanted from the first moment.
+    catalogs.look(loaded.state, memory.table, root);
+    const state = configuration.desired();
+    const refusal = settings.apply(loaded.node, kindsOf(state.zones));
+    if (refusal !== null) log.error(refusal);
+    const { image } = publisher;
+    const { desired, zones } = loop.core;
+    removeFormerCopies(desired, state, (apex) => zones.get(apex)?.phase === "loaded");
+    loop.feed({
+      kind: "configured",
+      now: now(),
+      state,
+      ends: plannedEnds(state, Date.now(), now()),
+      tableInForce: root !== 0,
+      zonesInForce: { get: (apex: string) => servedSerial(image, apex) },
+      policiesInForce: image.steering?.policyIndex.keys() ?? [],
+      revisionInForce: image.revision,
+      saved,
+      ...services.restored(),
+    });
+    // After a small zone, which is compiled at once.
+    setImmediate(() => post({ kind: "configured", lastGood: keep() }));
+    transfer.configured();
+    services.configured(loaded, state);
+    const forgotten = catalogs.handedOn();
+    if (forgotten.length > 0) transfer.forget(forgotten);
+    files.configured();
+  };
+}
+
+/** The serial of a zone that has data in the table. */
+function servedSerial(image: TableImage, apex: string): number | undefined {
+  const name = nameFromText(apex);
+  const zone = name === null ? null : findZone(image, name);
+  if (zone === null) return undefined;
+  const { serial, negativeSoa } = readZoneHeader(image.views, zone.header.ref);
+  return negativeSoa.length > 0 ? serial : undefined;
+}
+
+/** An operator's reload confirms that catalogs remove most zones, also catalogs that it has just read. */
+async function reloadConfirming(host: ControlHost): Promise<ReloadResult> {
+  const result = await host.reloadFiles();
+  host.checkCatalogs();
+  host.catalogs.confirm();
+  host.checkCatalogs();
+  return result;
+}
+
+function reportProbes({ services, loop }: Host, report: ProberReport): void {
+  services.onProbes(report);
+  if (report.kind === "loads")
+    loop.feed({ kind: "load-reported", now: now(), readings: report.readings });
+  else if (report.kind === "outcomes")
+    loop.feed({ kind: "probe-reported", now: now(), outcomes: report.outcomes });
+}
