@@ -12,6 +12,7 @@
 import type { IncomingMessage } from "node:http";
 import type { SecureContext } from "node:tls";
 import { reasonOf } from "../base/reason.ts";
+import { readBody, sendRequest } from "./http-client.ts";
 
 const REDIRECTS_MAX = 5;
 /** Between two pieces, and before the first. Milliseconds. */
@@ -24,13 +25,13 @@ export interface DownloadRequest {
   /** Octets. */
   readonly sizeMax: number;
   readonly timeoutMs: number;
-  /** Whom https URLs are trusted to; asked for the first of them. */
+  /** The trusted authorities for https URLs; called only for those. */
   readonly secureContext: () => SecureContext | string;
-  /** What the last answer had: an equal document is not sent again. */
+  /** The version of the last download: an equal document is not sent again. */
   readonly known?: Version | undefined;
 }
 
-/** What a server says of the version of a document. */
+/** The validators of a document (RFC 9110 §8.8). */
 export interface Version {
   readonly etag: string;
   readonly lastModified: string;
@@ -42,18 +43,19 @@ export type Downloaded =
   | { readonly kind: "failed"; readonly reason: string };
 
 /** Never rejects. */
-export async function download(wish: DownloadRequest): Promise<Downloaded> {
-  const signal = AbortSignal.timeout(wish.timeoutMs);
-  const first = new URL(wish.url);
+export async function download(request: DownloadRequest): Promise<Downloaded> {
+  const signal = AbortSignal.timeout(request.timeoutMs);
+  const first = new URL(request.url);
   let url = first;
   try {
     for (let i = 0; i <= REDIRECTS_MAX; i += 1) {
-      const response = await get(wish, url, url.origin === first.origin, signal);
+      const response = await get(request, url, url.origin === first.origin, signal);
       const { statusCode = 0, headers } = response;
       if (statusCode === 304) return { kind: "unchanged" };
       if (statusCode === 200) {
         const { etag = "", "last-modified": lastModified = "" } = headers;
-        const octets = await bodyOf(response, wish.sizeMax);
+        const tooLarge = `the document has more than ${request.sizeMax} bytes`;
+        const octets = await readBody(response, request.sizeMax, tooLarge);
         return { kind: "document", octets, version: { etag, lastModified } };
       }
       response.destroy();
@@ -69,7 +71,7 @@ export async function download(wish: DownloadRequest): Promise<Downloaded> {
     }
     return failed(`the server redirects more than ${REDIRECTS_MAX} times`);
   } catch (error) {
-    if (signal.aborted) return failed(`it took longer than ${wish.timeoutMs / 1000} seconds`);
+    if (signal.aborted) return failed(`it took longer than ${request.timeoutMs / 1000} seconds`);
     return failed((error as NodeJS.ErrnoException).code ?? reasonOf(error));
   }
 }
@@ -84,8 +86,7 @@ function get(
   isFirst: boolean,
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
-  const isSecure = url.protocol === "https:";
-  const context = isSecure ? secureContext() : null;
+  const context = url.protocol === "https:" ? secureContext() : undefined;
   if (typeof context === "string") return Promise.reject(new Error(context));
   const headers: Record<string, string> = { "user-agent": "azimuth", accept: "*/*" };
   if (isFirst && credentials !== "") {
@@ -93,31 +94,6 @@ function get(
   }
   if (known?.etag) headers["if-none-match"] = known.etag;
   else if (known?.lastModified) headers["if-modified-since"] = known.lastModified;
-  return new Promise((resolve, reject) => {
-    const { request: begin } = process.getBuiltinModule(isSecure ? "node:https" : "node:http");
-    const secure = context === null ? {} : { secureContext: context };
-    const request = begin(url, { headers, agent: false, signal, timeout: IDLE_MS, ...secure });
-    request.on("timeout", () => {
-      request.destroy(new Error(`the server sent nothing for ${IDLE_MS / 1000} seconds`));
-    });
-    request.on("error", reject);
-    request.on("response", resolve);
-    request.end();
-  });
-}
-
-async function bodyOf(response: IncomingMessage, sizeMax: number): Promise<Uint8Array> {
-  const tooLarge = new Error(`the document has more than ${sizeMax} bytes`);
-  if (Number(response.headers["content-length"] ?? 0) > sizeMax) {
-    response.destroy();
-    throw tooLarge;
-  }
-  const pieces: Buffer[] = [];
-  let size = 0;
-  for await (const piece of response as AsyncIterable<Buffer>) {
-    size += piece.length;
-    if (size > sizeMax) throw tooLarge;
-    pieces.push(piece);
-  }
-  return Buffer.concat(pieces);
+  const idle = { ms: IDLE_MS, message: `the server sent nothing for ${IDLE_MS / 1000} seconds` };
+  return sendRequest({ url, headers, signal, idle, secureContext: context });
 }

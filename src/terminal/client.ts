@@ -2,11 +2,12 @@
 /**
  * Sends requests to a running server: HTTP over its control socket, or HTTPS to another machine.
  *
- * It uses node:http, because `fetch` does not support Unix sockets. The result is one of three
- * values and not an exception, because each leads to a different exit code.
+ * The result is one of three values and not an exception, because each leads to a different exit
+ * code.
  */
 import type { RequestOptions } from "node:https";
 import { SOCKET_HEADER, USER_HEADER } from "../control/documents.ts";
+import { readBody, sendRequest } from "../net/http-client.ts";
 
 export type ServerReply =
   /** 2xx: the document. */
@@ -114,51 +115,31 @@ async function send(
   path: string,
   body: object | Uint8Array | undefined,
 ): Promise<ServerReply & { readonly isMissing?: boolean; readonly status?: number }> {
-  // Not at the top: a server that starts has no use for it, and its import takes 20 ms.
-  const library: Pick<typeof import("node:https"), "request"> =
-    to.protocol === "https:" ? await import("node:https") : await import("node:http");
   const isFile = body instanceof Uint8Array;
   const media = isFile ? "application/octet-stream" : "application/json";
-  return new Promise((resolve) => {
-    const unreachable = (reason: string, isMissing = false) =>
-      resolve({ kind: "unreachable", reason, isMissing });
-    const timeoutMs = method === "GET" ? READ_TIMEOUT_MS : CHANGE_TIMEOUT_MS;
-    const options = {
+  const timeoutMs = method === "GET" ? READ_TIMEOUT_MS : CHANGE_TIMEOUT_MS;
+  try {
+    const response = await sendRequest({
       ...to,
       method,
       path,
-      agent: false,
       headers: {
         ...to.headers,
         accept: "application/json",
         ...(body === undefined ? {} : { "content-type": media }),
       },
-      timeout: timeoutMs,
-    };
-    const outgoing = library.request(options, (incoming) => {
-      const parts: Uint8Array[] = [];
-      let size = 0;
-      incoming.on("data", (part: Uint8Array) => {
-        size += part.length;
-        if (size > REPLY_MAX) incoming.destroy(new Error("the reply is too large"));
-        else parts.push(part);
-      });
-      incoming.on("error", (error: NodeJS.ErrnoException) => unreachable(reasonOf(error)));
-      incoming.on("end", () => {
-        const text = new TextDecoder().decode(Buffer.concat(parts));
-        const isText = incoming.headers["content-type"]?.startsWith("text/plain") === true;
-        const status = incoming.statusCode ?? 0;
-        resolve({ ...readReply(status, text, isText), status });
-      });
+      body: body === undefined || isFile ? body : JSON.stringify(body),
+      idle: { ms: timeoutMs, message: `no answer within ${timeoutMs / 1000} s` },
     });
-    outgoing.on("timeout", () => {
-      outgoing.destroy(new Error(`no answer within ${timeoutMs / 1000} s`));
-    });
-    outgoing.on("error", (error: NodeJS.ErrnoException) => {
-      unreachable(reasonOf(error), error.code === "ENOENT" || error.code === "ECONNREFUSED");
-    });
-    outgoing.end(body === undefined || isFile ? body : JSON.stringify(body));
-  });
+    const text = new TextDecoder().decode(await readBody(response, REPLY_MAX));
+    const isText = response.headers["content-type"]?.startsWith("text/plain") === true;
+    const status = response.statusCode ?? 0;
+    return { ...readReply(status, text, isText), status };
+  } catch (thrown) {
+    const error = thrown as NodeJS.ErrnoException;
+    const isMissing = error.code === "ENOENT" || error.code === "ECONNREFUSED";
+    return { kind: "unreachable", reason: reasonOf(error), isMissing };
+  }
 }
 
 function readReply(status: number, text: string, isText: boolean): ServerReply {

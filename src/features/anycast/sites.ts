@@ -7,9 +7,10 @@
  * network problem the sites stay announced.
  */
 import { once } from "node:events";
-import { createServer, get } from "node:http";
+import { createServer } from "node:http";
 import { reasonOf } from "../../base/reason.ts";
 import type { AnycastConfig } from "../../config/node/anycast.ts";
+import { readBody, sendRequest } from "../../net/http-client.ts";
 
 /** Milliseconds. It is part of a turn (N3 of decide.ts). */
 const WAIT_MS = 800;
@@ -66,18 +67,11 @@ export function openSites(
   };
 }
 
-function ask(host: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const signal = AbortSignal.timeout(WAIT_MS);
-    const request = get({ host, port, signal, agent: false }, (reply) => {
-      let text = "";
-      reply.on("data", (part) => {
-        text += part;
-        if (text.length > REPLY_MAX) reply.destroy();
-      });
-      reply.on("error", () => resolve(false));
-      reply.on("close", () => resolve(text.trim() === '{"announced":true}'));
-    });
-    request.on("error", () => resolve(false));
-  });
+async function ask(host: string, port: number): Promise<boolean> {
+  try {
+    const response = await sendRequest({ host, port, signal: AbortSignal.timeout(WAIT_MS) });
+    return String(await readBody(response, REPLY_MAX)).trim() === '{"announced":true}';
+  } catch {
+    return false;
+  }
 }

@@ -19,6 +19,7 @@
 import type { IncomingMessage } from "node:http";
 import { reasonOf } from "../../../base/reason.ts";
 import { createAuthorities } from "../../../net/authorities.ts";
+import { createConnectionPool, readBody, sendRequest } from "../../../net/http-client.ts";
 import { readRegular } from "../../../system/file.ts";
 
 /** As in `node.cluster.etcd`. */
@@ -218,9 +219,7 @@ function createCaller(settings: EtcdSettings) {
     const response = await post(endpoint, path, body, token, AbortSignal.timeout(REQUEST_MS));
     const offsetMs = Date.parse(response.headers.date ?? "") - sentAt;
     if (performance.now() - sentAt < PROMPT_MS && !Number.isNaN(offsetMs)) timeOffsetMs = offsetMs;
-    let text = "";
-    for await (const piece of response.setEncoding("utf8")) text += piece;
-    return answerOf(text, response.statusCode);
+    return answerOf(String(await readBody(response)), response.statusCode);
   };
   const login = createLogin(settings, ask);
   /** E2. */
@@ -305,12 +304,7 @@ function isAboutToken(error: unknown): boolean {
 /** One POST request; resolves with the beginning of the response. */
 function createPoster({ ca, certificate, key }: EtcdSettings) {
   const authorities = createAuthorities();
-  const http = process.getBuiltinModule("node:http");
-  const https = process.getBuiltinModule("node:https");
-  const agents = {
-    "http:": new http.Agent({ keepAlive: true }),
-    "https:": new https.Agent({ keepAlive: true }),
-  };
+  const pool = createConnectionPool();
   const post = (
     endpoint: string,
     path: string,
@@ -323,19 +317,10 @@ function createPoster({ ca, certificate, key }: EtcdSettings) {
     const secureContext = isSecure ? authorities(ca, certificate, key) : undefined;
     if (typeof secureContext === "string") return Promise.reject(new Error(secureContext));
     const headers = { "content-type": "application/json", ...(token && { authorization: token }) };
-    const agent = agents[isSecure ? "https:" : "http:"];
-    const options = { method: "POST", headers, signal, agent, ...(isSecure && { secureContext }) };
-    return new Promise((resolve, reject) => {
-      const request = (isSecure ? https : http).request(url, options, resolve);
-      request.on("error", reject);
-      request.end(JSON.stringify(body));
-    });
+    const text = JSON.stringify(body);
+    return sendRequest({ url, method: "POST", headers, body: text, signal, pool, secureContext });
   };
-  return Object.assign(post, {
-    close(): void {
-      for (const agent of Object.values(agents)) agent.destroy();
-    },
-  });
+  return Object.assign(post, { close: pool.close });
 }
 
 function passwordOf(file: string): string {
