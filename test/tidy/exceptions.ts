@@ -94,6 +94,8 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "test/unit/features/cluster/raft/run.test.ts runs whole clusters",
   "src/features/cluster/etcd/session.ts":
     "test/unit/features/cluster/thread/agreement.test.ts runs whole clusters",
+  "src/features/cluster/thread/run.ts":
+    "test/unit/features/cluster/thread/agreement.test.ts runs whole clusters",
   "src/features/cluster/thread/forced.ts":
     "test/unit/features/cluster/thread/agreement.test.ts runs whole clusters",
   "src/features/cluster/etcd/state.ts":

@@ -1,27 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * The cluster thread with `node.cluster.etcd`: the same work as run.ts, with an etcd in place of the
- * servers' own log.
- */
-import { join } from "node:path";
+/** The backend of the cluster thread (../thread/run.ts) with `node.cluster.etcd`. */
 import type { EtcdCluster } from "../../../config/node/cluster.ts";
 import { currentNumber } from "../../../revision/changes.ts";
-import type {
-  ClusterDocument,
-  ClusterQuestion,
-  ServerOptions,
-} from "../../../revision/documents.ts";
-import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
-import { createLog } from "../../../telemetry/log.ts";
-import type { RaftCommand, RaftData, RaftReport } from "../../../threads/messages.ts";
-import { followersForEtcd, publishByEtcd, type Subscribers } from "../publish/publishing.ts";
-import { type ChangeService, createChangeService } from "../thread/changes.ts";
+import type { ClusterDocument, ServerOptions } from "../../../revision/documents.ts";
+import type { RaftData } from "../../../threads/messages.ts";
+import type { FollowerLists } from "../publish/followers.ts";
+import { followersForEtcd, publishByEtcd } from "../publish/publishing.ts";
+import type { ChangeService } from "../thread/changes.ts";
 import { createClusterClock } from "../thread/clock.ts";
-import { createFigureBoard, type Figures } from "../thread/figures.ts";
-import { createForcedAgreement, isAboutForced } from "../thread/forced.ts";
+import type { Figures } from "../thread/figures.ts";
 import { createNotifier, createTurns } from "../thread/notifier.ts";
-import { listenToOperators } from "../thread/operators.ts";
-import { createRolloutService } from "../thread/rollout.ts";
+import {
+  type Backend,
+  createServices,
+  type OnCommand,
+  type Post,
+  runBackend,
+  type ThreadContext,
+} from "../thread/run.ts";
 import {
   ableToSave,
   diskText,
@@ -31,9 +27,8 @@ import {
   type ServedReport,
   servedAfter,
   staysText,
-  withDifferences,
 } from "../thread/status.ts";
-import { openStore, type Store } from "../thread/store.ts";
+import type { Store } from "../thread/store.ts";
 import { createVantageBoard } from "../thread/vantages.ts";
 import { createEtcdClient } from "./client.ts";
 import { type EtcdSession, openEtcdSession } from "./session.ts";
@@ -42,74 +37,54 @@ import { createEtcdState, type EtcdState, isRemoved, removedText } from "./state
 /** How often the status of this server is compared with what the others have. Milliseconds. */
 const POLL_MS = 500;
 
-/** Runs until told to stop. */
-export async function runEtcd(
-  data: RaftData & { readonly cluster: EtcdCluster },
-  post: (report: RaftReport) => void,
-  onCommand: (handle: (command: RaftCommand) => void) => void,
-): Promise<void> {
-  const { stateFolder } = data;
-  const store = await openStore(stateFolder);
-  const board = createFigureBoard();
-  const parts = await assemble(data, store, post);
-  const { session, state, vantages, publishing, changes, rollout } = parts;
-  const startedAtMs = Date.now();
-  const known = (): Known => {
-    return { name: data.name, store, state, session, served: parts.served(), startedAtMs };
-  };
-  const closeOperators = await listenToOperators(
-    join(stateFolder, CLUSTER_SOCKET_NAME),
-    async (question) => {
-      const asked = question as ClusterQuestion;
-      if (asked.kind === "fleet") {
-        const fleet = () => clusterOf(known());
-        return withDifferences((await publishing?.withFollowers(fleet)) ?? fleet());
-      }
-      if (asked.kind === "rollout") return rollout.document(session.trouble());
-      if (isAboutForced(asked)) return parts.forced.answer(asked);
-      if (asked.kind === "move") return rollout.move(asked);
-      return asked.kind === "server"
-        ? changeServer(asked, changes, known())
-        : changes.answer(asked);
-    },
-  );
-  const timer = setInterval(() => {
-    state.retry();
-    session.publish();
-    const figures = figuresOf(known(), rollout.withdrawn());
-    board.write({ ...figures, subscribers: publishing?.count() ?? 0 });
-    vantages.look();
-    parts.forced.look(session.trouble() === "");
-    rollout.look();
-  }, POLL_MS);
-  post({ kind: "ready", figures: board.shared });
-  await new Promise<void>((resolve) => {
-    onCommand((command) => {
-      if (command.kind === "stop") resolve();
-      else if (command.kind === "vantage") vantages.change(command.report);
-      else if (command.kind === "beliefs") publishing?.change(command.beliefs);
-      else if (command.kind === "loaded" || command.kind === "serving") parts.onServed(command);
-      else rollout.take(command);
-    });
-  });
-  clearInterval(timer);
-  publishing?.close();
-  await closeOperators();
-  await session.close();
+type Data = RaftData & { readonly cluster: EtcdCluster };
+
+/** Runs until the command `stop`. */
+export function runEtcd(data: Data, post: Post, onCommand: OnCommand): Promise<void> {
+  return runBackend(data, post, onCommand, (context) => openBackend(data, context));
 }
 
-async function assemble(
-  { name, cluster, logLevel, stateFolder }: Parameters<typeof runEtcd>[0],
-  store: Store,
-  post: (report: RaftReport) => void,
-) {
-  const log = createLog({ thread: "raft", level: logLevel });
+async function openBackend(data: Data, context: ThreadContext): Promise<Backend> {
+  const { services, session, state, vantages, publishing, served, onServed } = await assemble(
+    data,
+    context,
+  );
+  const { store } = context;
+  const startedAtMs = Date.now();
+  const known = (): Known => {
+    return { name: data.name, store, state, session, served: served(), startedAtMs };
+  };
+  return {
+    ...services,
+    vantages,
+    publishing: publishing ?? null,
+    onServed,
+    document: () => clusterOf(known()),
+    trouble: () => session.trouble(),
+    isConnected: () => session.trouble() === "",
+    changeServer: (options) => changeServer(options, services.changes, known()),
+    startTimer(poll) {
+      const timer = setInterval(poll, POLL_MS);
+      return () => clearInterval(timer);
+    },
+    poll() {
+      state.retry();
+      session.publish();
+      return figuresOf(known());
+    },
+    close: () => session.close(),
+  };
+}
+
+async function assemble(data: Data, context: ThreadContext) {
+  const { name, cluster } = data;
+  const { store, log, post } = context;
   const { prefix } = cluster.etcd;
   const client = createEtcdClient(cluster.etcd);
   const isConnected = (): boolean => session.trouble() === "" && state.diskTrouble() === "";
   const clock = createClusterClock(client.time, post, log);
   const { publish } = cluster;
-  const others = async (): Promise<readonly Subscribers[]> =>
+  const others = async (): Promise<readonly FollowerLists[]> =>
     [...session.statuses.values()].flatMap(({ subscribers }) => subscribers ?? []);
   const publishing =
     publish && (await publishByEtcd({ name, log, store, clock, others }, publish, isConnected));
@@ -128,20 +103,16 @@ async function assemble(
     sendAll: () => {},
     tell: (all) => post({ kind: "vantages", vantages: all }),
   });
-  const changes = createChangeService(store, state, cluster.rollout);
-  const known = () => ({ own: served, statuses: session.statuses });
-  const forced = createForcedAgreement({ stateFolder }, state, { store, clock, news, log, known });
-  const rollout = createRolloutService({
-    ...{ name, state: store.state, log, tell: post, submit: changes.moveRollout },
-    now: () => performance.now(),
-    confirmed: state.confirmed,
-    statuses: () => ableToSave(session.statuses),
+  const services = createServices(data, context, state, {
+    clock,
+    news,
+    known: () => ({ own: served, statuses: session.statuses }),
     decides: () => decidesRollouts(name, session, state),
   });
   const session: EtcdSession = openEtcdSession({
     ...{ name, client, prefix, state },
     status: () => {
-      const measured = { vantage: vantages.own(), stage: rollout.own() };
+      const measured = { vantage: vantages.own(), stage: services.rollout.own() };
       const subscribers = publishing ? followersForEtcd(publishing) : null;
       return { ...own(), id: name, isMember: true, ...measured, subscribers };
     },
@@ -155,8 +126,7 @@ async function assemble(
     served = servedAfter(served, one);
     if (one.kind === "loaded") void inTurn(() => news.loaded(one));
   };
-  const made = { state, session, vantages, publishing, changes, rollout, forced };
-  return { ...made, onServed, served: own };
+  return { services, state, session, vantages, publishing, onServed, served: own };
 }
 
 /** No server leads, so the first by name of those that are there does it. */
@@ -222,7 +192,7 @@ async function changeServer(
   return { kind: "done" };
 }
 
-function figuresOf({ store, state, session, served }: Known, withdrawn: number): Partial<Figures> {
+function figuresOf({ store, state, session, served }: Known): Partial<Figures> {
   return {
     ...{ isLeader: 0, term: 0, leaderChanges: 0 },
     hasLeader: session.trouble() === "" ? 1 : 0,
@@ -232,7 +202,5 @@ function figuresOf({ store, state, session, served }: Known, withdrawn: number):
     reachable: 1 + session.statuses.size,
     revision: latestOf(store, state),
     inForce: served.revision,
-    rolloutShare: (rolloutOf(store.state)?.percent ?? 0) / 100,
-    withdrawn,
   };
 }

@@ -14,7 +14,11 @@ import { sameValue } from "../../../base/same-value.ts";
 import { LOCAL_FORCED_MAX } from "../../../control/forced.ts";
 import { encodeFrame, sendFrame } from "../../../net/frames.ts";
 import type { LocalForced } from "../../../revision/changes.ts";
-import type { FollowerDocument, FollowerStatus } from "../../../revision/followers.ts";
+import type {
+  AbsentFollower,
+  FollowerDocument,
+  FollowerStatus,
+} from "../../../revision/followers.ts";
 import type { ServerReport } from "../../../revision/served.ts";
 import type { FollowerFrame, FollowHello, PublisherFrame, Signed } from "../follow/frames.ts";
 import { PIECE_SIZE } from "../raft/install.ts";
@@ -36,6 +40,12 @@ export interface RevisionNotifier {
   readonly signed: Signed;
   /** Those that are new with it and short; others are asked for. */
   readonly files: readonly Uint8Array[];
+}
+
+/** The followers of one server. */
+export interface FollowerLists {
+  readonly present: readonly FollowerStatus[];
+  readonly absent: readonly AbsentFollower[];
 }
 
 export interface FollowerBoard {

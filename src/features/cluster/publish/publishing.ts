@@ -17,7 +17,12 @@ import type { ClusterClock } from "../thread/clock.ts";
 import type { Store } from "../thread/store.ts";
 import { createAbsences } from "./absences.ts";
 import { createIdentity, listenToFollowers, type ServerFiles } from "./follower-port.ts";
-import { createFollowerBoard, type FollowerBoard, followerDocument } from "./followers.ts";
+import {
+  createFollowerBoard,
+  type FollowerBoard,
+  type FollowerLists,
+  followerDocument,
+} from "./followers.ts";
 import {
   createStatePublisher,
   type StatePublisher,
@@ -35,18 +40,12 @@ const IN_ETCD_SIZE_MAX = 512 * 1024;
 /** Of a list with more bytes only so many keep their texts. */
 const IN_FULL_MAX = 10;
 
-/** Those of one server. */
-export interface Subscribers {
-  readonly present: readonly FollowerStatus[];
-  readonly absent: readonly AbsentFollower[];
-}
-
 export interface Publishing extends StatePublisher {
   readonly add: FollowerBoard["add"];
   /** What tells the main thread, and has subscribers get the same. */
   announce(post: (report: RaftReport) => void): (report: RaftReport) => void;
   /** Those of this server. */
-  subscribers(): readonly FollowerStatus[];
+  followers(): readonly FollowerStatus[];
   absent(): readonly AbsentFollower[];
   readonly count: FollowerBoard["count"];
   /** Adds those of all servers that can be reached. */
@@ -61,7 +60,7 @@ export interface PublishingOptions
   readonly log: Log;
   readonly clock: Pick<ClusterClock, "now">;
   /** Subscribers of the other servers that can be reached. */
-  readonly others: () => Promise<readonly Subscribers[]>;
+  readonly others: () => Promise<readonly FollowerLists[]>;
 }
 
 export function createPublishing(options: PublishingOptions): Publishing {
@@ -87,7 +86,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
       passOn();
       return board.add(socket, hello);
     },
-    subscribers: board.statuses,
+    followers: board.statuses,
     absent: () => absences.absent(board.statuses()),
     count: board.count,
     announce: (post) => (report) => {
@@ -136,14 +135,14 @@ export function publishAsLed({
 
 /** A server that is slow to answer delays nobody for long: its last answer is used. */
 function createAskOthers(peers: () => Peers | null): PublishingOptions["others"] {
-  const last = new Map<string, Subscribers>();
+  const last = new Map<string, FollowerLists>();
   const askOne = async (all: Peers, name: string): Promise<void> => {
     const [present, absent] = await Promise.all([
       all.ask(name, { kind: "subscribers" } satisfies PeerQuestion),
       all.ask(name, { kind: "absent-subscribers" } satisfies PeerQuestion),
     ]);
     // Earlier versions do not know the second question.
-    last.set(name, { present: present ?? [], absent: absent ?? [] } as Subscribers);
+    last.set(name, { present: present ?? [], absent: absent ?? [] } as FollowerLists);
   };
   return async () => {
     const all = peers();
@@ -158,8 +157,8 @@ function createAskOthers(peers: () => Peers | null): PublishingOptions["others"]
  * The subscribers of this server for its status in etcd, where the others read them. Each write stays in
  * the history of etcd, so nothing in it changes by itself. Of too many, those that lag are kept.
  */
-export function followersForEtcd(publishing: Publishing): Subscribers {
-  const all = publishing.subscribers().toSorted((a, b) => a.revision - b.revision);
+export function followersForEtcd(publishing: Publishing): FollowerLists {
+  const all = publishing.followers().toSorted((a, b) => a.revision - b.revision);
   const present = all.slice(0, IN_ETCD_MAX).map((one) => ({ ...one, generation: "" }));
   const isLarge = JSON.stringify(present).length > IN_ETCD_SIZE_MAX;
   const brief = (one: FollowerStatus) => ({

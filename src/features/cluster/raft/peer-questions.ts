@@ -5,8 +5,8 @@ import { decode } from "@msgpack/msgpack";
 import { serverOf } from "../../../raft/members.ts";
 import type { Entry } from "../../../raft/types.ts";
 import { type Command, type SavedCluster, savedOf } from "../../../revision/changes.ts";
+import type { AbsentFollower, FollowerStatus } from "../../../revision/followers.ts";
 import type { StateTable } from "../follow/frames.ts";
-import type { Publishing } from "../publish/publishing.ts";
 import { type DatedVantage, isOutsider, type Known, troubleOf } from "../thread/status.ts";
 import type { Store } from "../thread/store.ts";
 import type { VantageBoard } from "../thread/vantages.ts";
@@ -46,7 +46,11 @@ export interface Answering {
   readonly vantages: VantageBoard;
   readonly known: () => Known;
   readonly own: () => Known["own"];
-  readonly publishing: Pick<Publishing, "take" | "subscribers" | "absent">;
+  readonly publishing: {
+    take(table: StateTable): void;
+    followers(): readonly FollowerStatus[];
+    absent(): readonly AbsentFollower[];
+  };
 }
 
 /** How changes reach the leader, which may be this server. */
@@ -105,7 +109,7 @@ export async function answerPeer(
       if (!known().foreign.includes(from)) publishing.take(question.table);
       return null;
     case "subscribers":
-      return publishing.subscribers();
+      return publishing.followers();
     case "absent-subscribers":
       return publishing.absent();
     case "vantage":

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Connects the parts of the cluster thread: log, Raft core, connections, revisions, operators.
+ * The backend of the cluster thread (../thread/run.ts) with Raft: log, core and connections.
  *
  * The cluster has its own thread, because a leader that is late by a third of a second is replaced.
- * DNS answers never wait for it: this thread writes files, and the server loads them as usual.
  *
  * Founding a cluster: the first server by name founds it, when all others are reachable and none of
  * them has a log. Before they answer, the others have dropped all messages that the first server
@@ -18,33 +17,32 @@ import { createRaft, leads } from "../../../raft/raft.ts";
 import type { Raft } from "../../../raft/state.ts";
 import type { Entry, Message, Timing } from "../../../raft/types.ts";
 import { type Command, finishedIndex } from "../../../revision/changes.ts";
-import type { ClusterQuestion } from "../../../revision/documents.ts";
-import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
-import { createLog, type Log } from "../../../telemetry/log.ts";
-import type { RaftCommand, RaftData, RaftReport } from "../../../threads/messages.ts";
+import type { Log } from "../../../telemetry/log.ts";
+import type { RaftData } from "../../../threads/messages.ts";
 import { type Publishing, publishAsLed } from "../publish/publishing.ts";
 import { type CatchUp, createCatchUp, createDrainFetcher, isBehind } from "../thread/catch-up.ts";
-import { createChangeService } from "../thread/changes.ts";
 import { createClusterClock, createPeerTime } from "../thread/clock.ts";
 import { createDisk, type Disk } from "../thread/disk.ts";
-import { createFigureBoard, type Figures } from "../thread/figures.ts";
-import { createForcedAgreement, isAboutForced } from "../thread/forced.ts";
+import type { Figures } from "../thread/figures.ts";
 import { createKnowledge } from "../thread/knowledge.ts";
 import { createNotifier, createTurns, type News } from "../thread/notifier.ts";
-import { listenToOperators } from "../thread/operators.ts";
 import { everySecond } from "../thread/pulse.ts";
-import { createRolloutService } from "../thread/rollout.ts";
 import {
-  ableToSave,
+  type Backend,
+  createServices,
+  type OnCommand,
+  type Post,
+  runBackend,
+  type ThreadContext,
+} from "../thread/run.ts";
+import {
   clusterDocument,
   isOutsider,
   type Known,
   latestNumber,
-  rolloutOf,
   type ServedReport,
-  withDifferences,
 } from "../thread/status.ts";
-import { openStore, type Store } from "../thread/store.ts";
+import type { Store } from "../thread/store.ts";
 import { createVantageBoard } from "../thread/vantages.ts";
 import { createDriver, type Driver } from "./driver.ts";
 import { resumePoint } from "./history.ts";
@@ -73,81 +71,58 @@ const TIMINGS: Readonly<Record<RaftCluster["profile"], Timing>> = {
 
 const now = (): number => performance.now();
 
-/** Runs until told to stop. */
-export async function runRaft(
-  data: RaftData & { readonly cluster: RaftCluster },
-  post: (report: RaftReport) => void,
-  onCommand: (handle: (command: RaftCommand) => void) => void,
-): Promise<void> {
-  const { stateFolder } = data;
-  const log = createLog({ thread: "raft", level: data.logLevel });
-  const store = await openStore(stateFolder);
-  const savedAtStart = store.state.index;
-  const parts = await assemble(data, store, post, log);
-  const { board, driver, peers, changes, known, publishing, rollout } = parts;
-  const closeOperators = await listenToOperators(
-    join(stateFolder, CLUSTER_SOCKET_NAME),
-    async (question) => {
-      const asked = question as ClusterQuestion;
-      if (asked.kind === "fleet") {
-        return withDifferences(await publishing.withFollowers(() => clusterDocument(known())));
-      }
-      if (asked.kind === "rollout") return rollout.document(clusterDocument(known()).trouble);
-      if (isAboutForced(asked)) return parts.forced.answer(asked);
-      if (asked.kind === "move") return rollout.move(asked);
-      return asked.kind === "server"
-        ? changeServer(asked, changes, known())
-        : changes.answer(asked);
-    },
-  );
-  const look = (): void => {
-    const present = known();
-    peers.follow(parts.connected(present));
-    parts.checkHistory(present);
-    resumeIfLost(driver, present, savedAtStart, log);
-    checkMembers(driver, present, now());
-    const figures = figuresOf(driver, present, rollout.withdrawn());
-    board.write({ ...figures, subscribers: publishing.count() });
-    parts.vantages.look();
-    parts.forced.look(driver.raft.leader !== "");
-    rollout.look();
-    if (present.diskTrouble) parts.fetchDrains(present).catch(() => {});
-  };
-  const stopLooking = everySecond(look);
-  post({ kind: "ready", figures: board.shared });
-  await new Promise<void>((resolve) => {
-    onCommand((command) => {
-      if (command.kind === "stop") resolve();
-      else if (command.kind === "vantage") parts.vantages.change(command.report);
-      else if (command.kind === "beliefs") publishing.change(command.beliefs);
-      else if (command.kind === "loaded" || command.kind === "serving") parts.onServed(command);
-      else rollout.take(command);
-    });
-  });
-  stopLooking();
-  publishing.close();
-  await closeOperators();
-  const others = [...known().statuses.values()].map(({ id }) => id);
-  const next = membersOf(driver.raft.log).voters.find((id) => others.includes(id)) ?? null;
-  await driver.stop(next, parts.disk.close);
-  await peers.close();
+type Data = RaftData & { readonly cluster: RaftCluster };
+
+/** Runs until the command `stop`. */
+export function runRaft(data: Data, post: Post, onCommand: OnCommand): Promise<void> {
+  return runBackend(data, post, onCommand, (context) => openBackend(data, context));
 }
 
-/** Makes all parts of the thread; from then on it takes part. */
-async function assemble(
-  data: Parameters<typeof runRaft>[0],
-  store: Store,
-  post: (report: RaftReport) => void,
-  log: Log,
-) {
+async function openBackend(data: Data, context: ThreadContext): Promise<Backend> {
+  const { store, log, post } = context;
+  const savedAtStart = store.state.index;
+  const parts = await assemble(data, context);
+  const { services, knowledge, driver, peers, disk } = parts;
+  const { known } = knowledge;
+  const fetchDrains = createDrainFetcher(peers.ask, post, services.rollout.unload);
+  return {
+    ...services,
+    vantages: parts.vantages,
+    publishing: parts.publishing,
+    onServed: parts.onServed,
+    document: () => clusterDocument(known()),
+    trouble: () => clusterDocument(known()).trouble,
+    isConnected: () => driver.raft.leader !== "",
+    changeServer: (options) => changeServer(options, services.changes, known()),
+    startTimer: everySecond,
+    poll() {
+      const present = known();
+      peers.follow(knowledge.connected(present));
+      knowledge.checkHistory(present);
+      resumeIfLost(driver, present, savedAtStart, log);
+      checkMembers(driver, present, now());
+      if (present.diskTrouble) fetchDrains(present).catch(() => {});
+      return figuresOf(driver, present);
+    },
+    async close() {
+      const others = [...known().statuses.values()].map(({ id }) => id);
+      const next = membersOf(driver.raft.log).voters.find((id) => others.includes(id)) ?? null;
+      await driver.stop(next, disk.close);
+      await peers.close();
+    },
+  };
+}
+
+/** Creates all parts; from then on the server takes part in the cluster. */
+async function assemble(data: Data, context: ThreadContext) {
   const { name, cluster } = data;
+  const { store, log, board, post } = context;
   const { state } = store;
-  const board = createFigureBoard();
   const disk = createDisk(log);
   const { file, origin, raft } = await openRaft(data, state.index, board.synced, disk);
   const catchUp = createCatchUp(raft);
   let peers: Peers | null = null;
-  const present = () => ({ peers, vantage: vantages.own(), stage: rollout.own() });
+  const present = () => ({ peers, vantage: vantages.own(), stage: services.rollout.own() });
   const knowledge = createKnowledge({ name, cluster, state, raft, origin, log, disk, present });
   const { known, own, passes } = knowledge;
   const { files } = cluster;
@@ -159,7 +134,10 @@ async function assemble(
   await news.begin(true);
   const later = Promise.withResolvers<Peers>();
   const driver = createDriver({
-    ...{ raft, log: file, now, fail },
+    raft,
+    log: file,
+    now,
+    fail,
     onLate: board.late,
     isPaused: () => disk.trouble() !== "",
     send: (message) => passes(message) && peers?.send(serverOf(message.to), message),
@@ -171,13 +149,8 @@ async function assemble(
   const askAll = (question: PeerQuestion): void => peers?.askAll(question);
   const vantages = openVantages(known, askAll, post);
   const submitter = createSubmitter(leadershipOf(name, driver, ask, known));
-  const changes = createChangeService(store, submitter, cluster.rollout);
-  const forced = createForcedAgreement(data, submitter, { store, clock, news, log, known, raft });
-  const rollout = createRolloutService({
-    ...{ name, state, log, now, tell: post, submit: changes.moveRollout },
-    ...{ confirmed: submitter.confirmed, statuses: () => ableToSave(known().statuses) },
-    decides: () => leads(raft),
-  });
+  const decides = (): boolean => leads(raft);
+  const services = createServices(data, context, submitter, { clock, news, known, raft, decides });
   const install = async (message: Message): Promise<void> => {
     const from = (question: unknown) => ask(serverOf(message.from), question as PeerQuestion);
     await inTurn(() => disk.persist(() => installFrom(from, store).then(news.all)));
@@ -194,9 +167,7 @@ async function assemble(
     knowledge.take(served);
     if (served.kind === "loaded") void inTurn(() => news.loaded(served));
   };
-  const fetchDrains = createDrainFetcher(ask, post, rollout.unload);
-  const made = { driver, peers, changes, vantages, publishing, rollout, forced };
-  return { ...knowledge, board, disk, fetchDrains, ...made, onServed };
+  return { services, knowledge, driver, peers, disk, vantages, publishing, onServed };
 }
 
 interface Connecting {
@@ -212,7 +183,7 @@ interface Connecting {
 
 /** Listens to the other servers and to subscribers. */
 function connect(
-  { name, cluster }: Parameters<typeof runRaft>[0],
+  { name, cluster }: Data,
   answering: Answering,
   { knowledge, publishing, install, log, catchUp, disk, news }: Connecting,
 ): Promise<Peers> {
@@ -239,7 +210,7 @@ function connect(
 
 /** The core, as the log on disk has left it. */
 async function openRaft(
-  { name, cluster, stateFolder }: Parameters<typeof runRaft>[0],
+  { name, cluster, stateFolder }: Data,
   applied: number,
   onSync: (ms: number) => void,
   disk: Disk,
@@ -265,11 +236,7 @@ function resumeIfLost(driver: Driver, known: Known, savedAtStart: number, log: L
 }
 
 /** What the servers find out about endpoints. */
-function openVantages(
-  known: () => Known,
-  askAll: (question: PeerQuestion) => void,
-  post: (report: RaftReport) => void,
-) {
+function openVantages(known: () => Known, askAll: (question: PeerQuestion) => void, post: Post) {
   return createVantageBoard({
     count: () => known().servers.length,
     statuses: () => known().statuses,
@@ -303,7 +270,6 @@ interface Applying {
 function figuresOf(
   driver: Driver,
   { servers, raft, state, own, statuses }: Known,
-  withdrawn: number,
 ): Partial<Figures> {
   return {
     isLeader: raft.role === "leader" ? 1 : 0,
@@ -316,8 +282,6 @@ function figuresOf(
     reachable: 1 + statuses.size,
     revision: latestNumber(state, statuses),
     inForce: own.revision,
-    rolloutShare: (rolloutOf(state)?.percent ?? 0) / 100,
-    withdrawn,
   };
 }
 

@@ -12,7 +12,7 @@ import type { ClusterDocument, ClusterMember } from "../../../revision/documents
 import type { StageStatus } from "../../../revision/rollout-progress.ts";
 import { compareServers, type ServerReport, type Standing } from "../../../revision/served.ts";
 import type { ClusterReport } from "../../../threads/messages.ts";
-import type { Subscribers } from "../publish/publishing.ts";
+import type { FollowerLists } from "../publish/followers.ts";
 import type { History } from "../raft/history.ts";
 import type { ClusterServer } from "../raft/servers.ts";
 
@@ -92,7 +92,7 @@ export interface ServerStatus extends Served {
   /** The servers that operators have added and removed; not given by earlier versions. */
   readonly servers?: ClusterState["servers"];
   /** Only with an etcd, where servers cannot ask each other. */
-  readonly subscribers?: Subscribers | null;
+  readonly subscribers?: FollowerLists | null;
 }
 
 export interface Known {

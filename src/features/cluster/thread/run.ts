@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The cluster thread of a server that votes: its socket for operators, its commands from the main
+ * thread, and its timer. They are the same over Raft (../raft/run.ts) and etcd (../etcd/run.ts).
+ *
+ * DNS answers never wait for this thread: it writes files, and the server loads them as usual.
+ */
+import { join } from "node:path";
+import type { EtcdCluster, RaftCluster } from "../../../config/node/cluster.ts";
+import type {
+  ClusterDocument,
+  ClusterQuestion,
+  ServerOptions,
+} from "../../../revision/documents.ts";
+import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
+import { createLog, type Log } from "../../../telemetry/log.ts";
+import type { RaftCommand, RaftData, RaftReport } from "../../../threads/messages.ts";
+import type { Publishing } from "../publish/publishing.ts";
+import type { Agreement } from "./agreement.ts";
+import { type ChangeService, createChangeService } from "./changes.ts";
+import { createFigureBoard, type Figures } from "./figures.ts";
+import {
+  createForcedAgreement,
+  type ForcedAgreement,
+  type ForcedAgreementOptions,
+  isAboutForced,
+} from "./forced.ts";
+import { listenToOperators } from "./operators.ts";
+import { createRolloutService, type RolloutService } from "./rollout.ts";
+import {
+  ableToSave,
+  rolloutOf,
+  type Served,
+  type ServedReport,
+  type ServerStatus,
+  withDifferences,
+} from "./status.ts";
+import { openStore, type Store } from "./store.ts";
+import type { VantageBoard } from "./vantages.ts";
+
+export type Post = (report: RaftReport) => void;
+export type OnCommand = (handle: (command: RaftCommand) => void) => void;
+
+/** The parts that exist before the backend. */
+export interface ThreadContext {
+  readonly store: Store;
+  readonly log: Log;
+  readonly board: ReturnType<typeof createFigureBoard>;
+  readonly post: Post;
+}
+
+/** The services that need nothing of a backend but its `Agreement`. */
+export interface Services {
+  readonly changes: ChangeService;
+  readonly forced: ForcedAgreement;
+  readonly rollout: RolloutService;
+}
+
+/** Raft or etcd, connected to the other servers. */
+export interface Backend extends Services {
+  readonly vantages: VantageBoard;
+  /** Null if this server has no port for followers. */
+  readonly publishing: Publishing | null;
+  /** The cluster for operators, without followers. */
+  document(): ClusterDocument;
+  /** Why nothing can be changed now; "" if changes are accepted. */
+  trouble(): string;
+  /** There is a leader, or etcd answers. */
+  isConnected(): boolean;
+  changeServer(options: ServerOptions): Promise<unknown>;
+  onServed(report: ServedReport): void;
+  /** Calls `poll` at the pace of this backend. Returns the function that stops it. */
+  startTimer(poll: () => void): () => void;
+  /** Does its periodic work, and returns its metrics. */
+  poll(): Partial<Figures>;
+  close(): Promise<void>;
+}
+
+/** Runs until the command `stop`. */
+export async function runBackend(
+  { stateFolder, logLevel }: RaftData,
+  post: Post,
+  onCommand: OnCommand,
+  open: (context: ThreadContext) => Promise<Backend>,
+): Promise<void> {
+  const log = createLog({ thread: "raft", level: logLevel });
+  const store = await openStore(stateFolder);
+  const board = createFigureBoard();
+  const backend = await open({ store, log, board, post });
+  const { vantages, publishing, forced, rollout } = backend;
+  const closeOperators = await listenToOperators(join(stateFolder, CLUSTER_SOCKET_NAME), (asked) =>
+    answerOperator(backend, asked as ClusterQuestion),
+  );
+  const stopTimer = backend.startTimer(() => {
+    board.write({
+      ...backend.poll(),
+      rolloutShare: (rolloutOf(store.state)?.percent ?? 0) / 100,
+      withdrawn: rollout.withdrawn(),
+      subscribers: publishing?.count() ?? 0,
+    });
+    vantages.look();
+    forced.look(backend.isConnected());
+    rollout.look();
+  });
+  post({ kind: "ready", figures: board.shared });
+  await new Promise<void>((resolve) => {
+    onCommand((command) => {
+      if (command.kind === "stop") resolve();
+      else if (command.kind === "vantage") vantages.change(command.report);
+      else if (command.kind === "beliefs") publishing?.change(command.beliefs);
+      else if (command.kind === "loaded" || command.kind === "serving") backend.onServed(command);
+      else rollout.take(command);
+    });
+  });
+  stopTimer();
+  publishing?.close();
+  await closeOperators();
+  await backend.close();
+}
+
+async function answerOperator(backend: Backend, question: ClusterQuestion): Promise<unknown> {
+  const { publishing, document, rollout } = backend;
+  if (isAboutForced(question)) return backend.forced.answer(question);
+  switch (question.kind) {
+    case "fleet":
+      return withDifferences((await publishing?.withFollowers(document)) ?? document());
+    case "rollout":
+      return rollout.document(backend.trouble());
+    case "move":
+      return rollout.move(question);
+    case "server":
+      return backend.changeServer(question);
+    default:
+      return backend.changes.answer(question);
+  }
+}
+
+export interface ServicesOptions extends Pick<ForcedAgreementOptions, "clock" | "news" | "raft"> {
+  readonly known: () => {
+    readonly own: Served;
+    readonly statuses: ReadonlyMap<string, ServerStatus>;
+  };
+  /** Whether this server moves rollouts now. */
+  readonly decides: () => boolean;
+}
+
+export function createServices(
+  data: RaftData & { readonly cluster: RaftCluster | EtcdCluster },
+  { store, log, post }: ThreadContext,
+  agreement: Agreement,
+  { decides, ...options }: ServicesOptions,
+): Services {
+  const changes = createChangeService(store, agreement, data.cluster.rollout);
+  const forced = createForcedAgreement(data, agreement, { ...options, store, log });
+  const rollout = createRolloutService({
+    name: data.name,
+    state: store.state,
+    log,
+    now: () => performance.now(),
+    statuses: () => ableToSave(options.known().statuses),
+    decides,
+    confirmed: agreement.confirmed,
+    submit: changes.moveRollout,
+    tell: post,
+  });
+  return { changes, forced, rollout };
+}
