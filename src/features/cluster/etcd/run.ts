@@ -110,7 +110,10 @@ async function assemble(data: Data, context: ThreadContext) {
     decides: () => decidesRollouts(name, session, state),
   });
   const session: EtcdSession = openEtcdSession({
-    ...{ name, client, prefix, state },
+    name,
+    client,
+    prefix,
+    state,
     status: () => {
       const measured = { vantage: vantages.own(), stage: services.rollout.own() };
       const subscribers = publishing ? followersForEtcd(publishing) : null;
@@ -194,7 +197,9 @@ async function changeServer(
 
 function figuresOf({ store, state, session, served }: Known): Partial<Figures> {
   return {
-    ...{ isLeader: 0, term: 0, leaderChanges: 0 },
+    isLeader: 0,
+    term: 0,
+    leaderChanges: 0,
     hasLeader: session.trouble() === "" ? 1 : 0,
     commit: state.latest()?.index ?? 0,
     applied: store.state.index,

@@ -198,7 +198,11 @@ function createBoard(name: string, shared: string) {
     for (const of of [...statuses.keys()]) see(of, null);
   };
   return {
-    ...{ servers, statuses, since, take, clear },
+    servers,
+    statuses,
+    since,
+    take,
+    clear,
     replace(keys: readonly EtcdKey[]): void {
       const alive = new Set(keys.map(({ key }) => key));
       for (const of of [...statuses.keys()]) if (!alive.has(`${shared}alive/${of}`)) see(of, null);

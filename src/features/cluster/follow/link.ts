@@ -48,8 +48,11 @@ export function openFollowLink(
   let reason = "";
   let hasAnswered = false;
   const socket = connect({
-    ...{ host: address.address, port: address.port, servername: server },
-    ...{ secureContext: context, minVersion: "TLSv1.3" },
+    host: address.address,
+    port: address.port,
+    servername: server,
+    secureContext: context,
+    minVersion: "TLSv1.3",
   });
   const send = (frame: FollowerFrame): void => {
     // What is written before would arrive ahead of the greeting.

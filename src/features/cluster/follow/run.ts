@@ -142,7 +142,10 @@ async function assemble(
       offer.revision({ index: published.saved.index, signed, files: given });
     });
   const receiver = createReceiver({
-    ...{ kept, install, announce: post, forward: offer.table },
+    kept,
+    install,
+    announce: post,
+    forward: offer.table,
     verify: createVerifier({ authors: follow.map((one) => one.name), ca: files.ca }),
     alive: () => sources.alive(),
     revision: () => currentNumber(store.state),
@@ -156,7 +159,11 @@ async function assemble(
   offer.begin();
   const closeRelay = await listenToFollowers(name, cluster.listen, context, board.add);
   const sources = openSources({
-    ...{ name, relays, follow, context, onFrame: receiver.take },
+    name,
+    relays,
+    follow,
+    context,
+    onFrame: receiver.take,
     newerThanNow: receiver.newerThanNow,
     index: () => kept.marks().index,
     ownTrouble: () => identityTrouble(name, files),
@@ -172,8 +179,13 @@ async function assemble(
     sources.link()?.report([own, ...board.statuses()]);
   };
   return {
-    ...{ receiver, sources, board, report },
-    ...{ trouble: () => trouble, served: () => served, doubted: () => doubted },
+    receiver,
+    sources,
+    board,
+    report,
+    trouble: () => trouble,
+    served: () => served,
+    doubted: () => doubted,
     onBeliefs(own) {
       ({ doubted } = own);
       keepBeliefs(kept, own);
@@ -306,14 +318,19 @@ function clusterOf(
   const { reasons, report = NO_REPORT } = standingOf(served(), currentNumber(store.state));
   const reason = (sources.link() !== null && refuses) || trouble() || refuses;
   return {
-    ...{ name, leader: "", term: generation.term, members: [] },
+    name,
+    leader: "",
+    term: generation.term,
+    members: [],
     revision,
     trouble: reason === "" ? "" : `${reason}${staysText(store.state)}`,
     following: {
       server: sources.link()?.server ?? null,
       generation: table === null ? "" : generationText(generation),
       ageSecs: table === null ? null : Math.max(0, Math.round((Date.now() - tableMs) / 1000)),
-      ...{ doubted: doubted(), refused, refusal },
+      doubted: doubted(),
+      refused,
+      refusal,
       inForce: served().revision,
       reasons,
       report,

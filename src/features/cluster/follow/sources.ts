@@ -81,7 +81,8 @@ export function openSources(options: SourcesOptions): Sources {
   };
   const relayCheck = createRelayCheck({
     relays: order.slice(0, options.relays.length),
-    ...{ open: call, newerThanNow: options.newerThanNow },
+    open: call,
+    newerThanNow: options.newerThanNow,
     onFound: (relay) => turnTo(relay, 0),
   });
   const look = setInterval(() => {

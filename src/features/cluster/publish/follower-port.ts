@@ -36,8 +36,11 @@ export async function listenToFollowers(
   // From here on the last good certificate is used if there is no other.
   context();
   const options = {
-    ...{ name, cluster: { listen: address }, onFollower },
-    ...{ onMessage: () => {}, onLeft: () => {} },
+    name,
+    cluster: { listen: address },
+    onFollower,
+    onMessage: () => {},
+    onLeft: () => {},
     onQuestion: () => Promise.reject(new Error(`${name} takes no part in a cluster here`)),
   };
   return (await listen(context, options, () => false)).close;

@@ -166,7 +166,9 @@ function readStatuses(sent: unknown): readonly FollowerStatus[] {
     const { name, follows, revision, sinceMs, generation, reasons, refused, report } =
       fieldsOf(value);
     const status = {
-      ...{ name: text(name), follows: text(follows), revision: number(revision) },
+      name: text(name),
+      follows: text(follows),
+      revision: number(revision),
       sinceMs: Math.min(Math.max(0, number(sinceMs)), Date.now()),
       generation: text(generation),
       reasons: texts(reasons),

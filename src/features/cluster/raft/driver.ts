@@ -173,7 +173,9 @@ export function createDriver(options: DriverOptions): Driver {
   drain();
 
   return {
-    ...{ raft, applied: applier.applied, leaderChanges: countLeaders },
+    raft,
+    applied: applier.applied,
+    leaderChanges: countLeaders,
     step(message) {
       if (isStopped || isPaused()) return;
       step(raft, message, now());

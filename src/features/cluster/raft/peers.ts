@@ -130,7 +130,11 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
   };
   follow(cluster.servers);
   return {
-    ...{ statuses, since, refusedBy, troubles, follow },
+    statuses,
+    since,
+    refusedBy,
+    troubles,
+    follow,
     send: (to, message) => links.get(to)?.send(message),
     ask: (to, question) =>
       links.get(to)?.ask(question) ?? Promise.reject(new Error(`${to} is unknown`)),

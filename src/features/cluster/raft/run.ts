@@ -189,7 +189,10 @@ function connect(
 ): Promise<Peers> {
   const { driver } = answering;
   return openPeers({
-    ...{ name, cluster, onCall: driver.called, onLeft: driver.left },
+    name,
+    cluster,
+    onCall: driver.called,
+    onLeft: driver.left,
     look: { kind: "status" } satisfies PeerQuestion,
     onMessage: (message) => {
       // Others are for an earlier life of this server.

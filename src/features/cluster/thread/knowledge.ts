@@ -63,7 +63,12 @@ export function createKnowledge(options: KnowledgeOptions) {
       else statuses.set(of, other);
     }
     return {
-      ...{ name, raft, state, startedAtMs, statuses, foreign },
+      name,
+      raft,
+      state,
+      startedAtMs,
+      statuses,
+      foreign,
       own: status,
       diskTrouble: status.diskTrouble,
       isSuspect: origin.isSuspect(),

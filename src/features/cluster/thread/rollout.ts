@@ -270,7 +270,9 @@ function documentOf(
   const next = isOn ? nextStage(rollout) : null;
   const serving = servers.find(({ stage }) => stage?.revision === number && !stage.isRefused);
   return {
-    ...{ revision: number, author: found.author, reason: found.reason },
+    revision: number,
+    author: found.author,
+    reason: found.reason,
     at: iso(found.atMs),
     percent: rollout.percent,
     since: iso(rollout.movedAtMs),
@@ -300,8 +302,19 @@ function documentOf(
 }
 
 const NO_ROLLOUT: RolloutDocument = {
-  ...{ revision: 0, author: "", reason: "", at: null, percent: 0, since: null },
-  ...{ movedBy: "", why: "", stages: [], stageSecs: 0, next: null, obstacles: [], servers: [] },
+  revision: 0,
+  author: "",
+  reason: "",
+  at: null,
+  percent: 0,
+  since: null,
+  movedBy: "",
+  why: "",
+  stages: [],
+  stageSecs: 0,
+  next: null,
+  obstacles: [],
+  servers: [],
 };
 
 const iso = (ms: number): string => new Date(ms).toISOString();
