@@ -20,15 +20,25 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const ENTRIES = [
   "src/server/main.ts",
   "src/dataplane/native.ts",
-  ...["cluster", "control", "databases", "prober", "strategy", "stream", "transfer", "udp", "xdp"].map(
-    (one) => `workers/${one}/index.ts`,
-  ),
+  ...[
+    "cluster",
+    "control",
+    "databases",
+    "prober",
+    "strategy",
+    "stream",
+    "transfer",
+    "udp",
+    "xdp",
+  ].map((one) => `workers/${one}/index.ts`),
   "workers/compiler.ts",
   "workers/verifier.ts",
 ];
 
 /** Packages that find files of their own by their place, and what is used only where it is installed. */
 const OUTSIDE = ["piscina", "@ip-location-db/*", "pino-pretty"];
+/** @grpc/grpc-js loads it only for channelz and load reports, which are off. */
+const UNUSED = ["@grpc/proto-loader"];
 /** Packages in the older format call it, and a module has none. */
 const REQUIRE =
   'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url);';
@@ -70,7 +80,7 @@ export async function compile(folder = join(root, "dist")) {
     chunkNames: "src/shared/[name]-[hash]",
     bundle: true,
     splitting: true,
-    external: OUTSIDE,
+    external: [...OUTSIDE, ...UNUSED],
     banner: { js: REQUIRE },
     metafile: true,
     // Each thread reads its text and keeps it, at two bytes a character if one comment is not ASCII.

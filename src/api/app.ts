@@ -14,7 +14,6 @@
  *   H3  A broken invariant is answered with 500 and then thrown uncaught, so that the supervisor
  *       restarts the thread. Any other failure of a route is logged and answered.
  */
-import type { ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { Readable } from "node:stream";
 import type { TLSSocket, TlsOptions } from "node:tls";
@@ -181,7 +180,7 @@ function admitCallers(
     const close = acceptTls(app.server, {
       tls: access.tls,
       plain: isLoopbackAddress(address),
-      http2: grpc.server,
+      http2: grpc.accept,
       waitingMax: CONNECTIONS_MAX,
       waitMs: REQUEST_TIMEOUT_MS,
     });
@@ -250,16 +249,9 @@ function createAdmission(
 }
 
 function openGrpc({ onBreach = throwLater, ...recorder }: AppOptions, admit: Admit): GrpcServer {
-  const peerOf = ({ session }: ServerHttp2Stream): string =>
-    plainAddress(session?.socket.remoteAddress ?? "");
   return createGrpcServer({
     ...recorder,
-    peerOf,
-    admit(headers, stream, row) {
-      const tls = stream.session?.encrypted === true ? (stream.session.socket as TLSSocket) : null;
-      const own = { ...headers, host: headers[":authority"] };
-      return admit({ headers: own, method: "POST", peer: peerOf(stream), tls }, row);
-    },
+    admit,
     sizeMax: JSON_MAX,
     connectionsMax: CONNECTIONS_MAX,
     timeoutMs: REQUEST_TIMEOUT_MS,

@@ -15,7 +15,6 @@
  * RFC 8446 §5.1; RFC 9112 §3.
  */
 import type { Server } from "node:http";
-import type { Http2Server } from "node:http2";
 import type { Socket } from "node:net";
 import { createServer, type TlsOptions, type Server as TlsServer } from "node:tls";
 import { rawReply } from "../http/problem.ts";
@@ -26,7 +25,7 @@ export interface SecureOptions {
   /** Whether plain HTTP is served as well, or only told what to do. */
   readonly plain: boolean;
   /** Gets connections that speak HTTP/2. */
-  readonly http2: Http2Server;
+  readonly http2: (socket: Socket) => void;
   readonly waitingMax: number;
   readonly waitMs: number;
 }
@@ -54,7 +53,7 @@ export function acceptTls(server: Server, options: SecureOptions): () => void {
       const made = createServer({ ...wanted, ALPNProtocols, handshakeTimeout: options.waitMs });
       made.on("secureConnection", (socket) => {
         waiting.delete(idOf(socket));
-        if (socket.alpnProtocol === "h2") options.http2.emit("connection", socket);
+        if (socket.alpnProtocol === "h2") options.http2(socket);
         else hand(socket);
       });
       // A client that refuses the certificate, or speaks no version that is allowed.
@@ -87,7 +86,7 @@ export function acceptTls(server: Server, options: SecureOptions): () => void {
       if (options.plain) {
         socket.unshift(octets);
         const isHttp2 = octets.toString("latin1", 0, PREFACE.length) === PREFACE;
-        if (isHttp2) options.http2.emit("connection", socket);
+        if (isHttp2) options.http2(socket);
         else hand(socket);
       } else {
         socket.end(

@@ -18,6 +18,7 @@ import {
 import { loadFileDescriptorSetFromBuffer, loadSync } from "@grpc/proto-loader";
 import { service as health } from "grpc-health-check";
 import protobuf from "protobufjs";
+import { newAuthority, skipTls } from "../support/certificates.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 
 const PROTO = join(import.meta.dirname, "../../docs/reference/gen/azimuth.proto");
@@ -37,18 +38,18 @@ interface Answer {
 type Ask = (method: string, request?: object, token?: string) => Promise<Answer>;
 
 // biome-ignore lint/suspicious/noExplicitAny: made of the file at run time.
-function openClient(t: TestContext, address: string, ca: string | null): any {
+function openClient(t: TestContext, address: string, how = credentials.createInsecure()): any {
   const options = { longs: Number, defaults: true };
   // biome-ignore lint/suspicious/noExplicitAny: as above.
   const { azimuth } = loadPackageDefinition(loadSync(PROTO, options)) as any;
-  const how = ca === null ? credentials.createInsecure() : credentials.createSsl(readFileSync(ca));
   const client = new azimuth.v1.Azimuth(address, how);
   t.after(() => client.close());
   return client;
 }
 
 function clientOf(t: TestContext, address: string, ca: string | null): Ask {
-  const client = openClient(t, address, ca);
+  const how = ca === null ? credentials.createInsecure() : credentials.createSsl(readFileSync(ca));
+  const client = openClient(t, address, how);
   return (method, request = {}, token = "") =>
     new Promise((resolve) => {
       const metadata = new Metadata();
@@ -111,7 +112,7 @@ test("on a loopback address without a password, on the port of REST", async (t) 
   await t.test("reflection describes each service that it lists", async () => {
     const same = (octets: Buffer): Buffer => octets;
     const path = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo";
-    const stream = openClient(t, address, null).makeBidiStreamRequest(path, same, same);
+    const stream = openClient(t, address).makeBidiStreamRequest(path, same, same);
     const question = async (field: number, text: string): Promise<Buffer> => {
       stream.write(Buffer.from([field * 8 + 2, text.length, ...Buffer.from(text)]));
       return (await once(stream, "data"))[0];
@@ -132,7 +133,7 @@ test("on a loopback address without a password, on the port of REST", async (t) 
   // Changes of state as a stream: from now on, and those that were missed.
   const watch = (request: object): readonly { readonly to: string }[] => {
     const seen: { readonly to: string }[] = [];
-    const stream = openClient(t, address, null).watch(request);
+    const stream = openClient(t, address).watch(request);
     stream.on("data", (one: { readonly to: string }) => void seen.push(one));
     stream.on("error", () => {});
     return seen;
@@ -157,7 +158,8 @@ test("elsewhere over TLS, with a token", async (t) => {
   assert.equal((await ask("getStatus")).code, 16);
   assert.equal((await ask("getStatus", {}, "wrong")).code, 16);
   assert.deepEqual((await ask("getCaller", {}, "secret")).message, {
-    ...{ name: "token grafana", role: "read" },
+    name: "token grafana",
+    role: "read",
   });
   const refused = await ask("reload", {}, "secret");
   assert.equal(refused.code, 7);
@@ -181,7 +183,48 @@ test("elsewhere over TLS, with a token", async (t) => {
   }
 });
 
-test("grpcurl learns from the server what it speaks", { skip: skipGrpcurl }, async (t) => {
+test("a client certificate gives its role to its own connection", { skip: skipTls }, async (t) => {
+  const { ca, servers } = newAuthority(["ops.example.org", "guest.example.org"]);
+  const apiAccess = { clientCa: "clients.pem", clients: { "ops.example.org": "operate" } };
+  const site = createSite(t, { node: { api: "*:0", apiAccess }, zones: {} });
+  site.write("clients.pem", ca);
+  const { daemon } = await startTestDaemon(site);
+  const { port } = new URL(daemon.api.find((one) => one.startsWith("http"))!);
+  const trusted = readFileSync(site.path("state/api.crt"));
+  const callerOf = (name: string) => {
+    const pem = servers.get(name);
+    const own = pem ? [Buffer.from(pem.key), Buffer.from(pem.certificate)] : [];
+    const client = openClient(t, `127.0.0.1:${port}`, credentials.createSsl(trusted, ...own));
+    return promisify(client.getCaller.bind(client))({}).then(
+      ({ role }: { role: string }) => role,
+      ({ details }: ServiceError) => details,
+    );
+  };
+  const names = ["ops.example.org", "guest.example.org", "none"];
+  assert.deepEqual(await Promise.all(names.map(callerOf)), [
+    "operate",
+    "The client certificate of guest.example.org has no role in this server.",
+    "This needs a token or a client certificate.",
+  ]);
+});
+
+test("ETag and If-Match are metadata", async (t) => {
+  const client = openClient(t, (await start(t)).address);
+  const [head] = await once(
+    client.getZone({ zone: "example.org" }, () => {}),
+    "metadata",
+  );
+  const change = (tag: string) => {
+    const metadata = new Metadata();
+    metadata.set("if-match", tag);
+    const changes = [{ name: "a.example.org", type: "A" }];
+    return promisify(client.changeRecords.bind(client))({ zone: "example.org", changes }, metadata);
+  };
+  await change(head.get("etag")[0]);
+  await assert.rejects(change(head.get("etag")[0]), { code: 10 });
+});
+
+test("grpcurl finds services and messages by reflection", { skip: skipGrpcurl }, async (t) => {
   const { address } = await start(t);
   const run = (...args: readonly string[]) =>
     new Promise<string>((resolve, reject) => {

@@ -2,7 +2,6 @@
 /** The binary formats that we parse ourselves, for parsers.test.ts. */
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
-import { createFrameReader, framed } from "../../src/api/grpc/frames.ts";
 import { protoFile } from "../../src/api/grpc/proto.ts";
 import { decodeMessage, encodeMessage } from "../../src/api/grpc/protobuf.ts";
 import { Type } from "../../src/dns/iana.ts";
@@ -52,19 +51,6 @@ function* partsOf(octets: Buffer, size: number): Generator<Buffer> {
   for (let at = 0; at < octets.length; at += size) yield octets.subarray(at, at + size);
 }
 
-function grpcMessages(octets: Buffer, partSize: number): string {
-  const frames = createFrameReader(1 << 20);
-  let seen = "";
-  for (const part of partsOf(octets, partSize)) {
-    frames.push(part);
-    for (let one = frames.next(); one !== null; one = frames.next()) {
-      if (typeof one === "string") return seen + one;
-      seen += `${one.toString("hex")} `;
-    }
-  }
-  return seen;
-}
-
 const changeRequest = protoFile().methods.find(({ name }) => name === "ChangeRecords")!.input;
 const changes = [{ name: "a.example", type: "A", ttl: 60, data: ["192.0.2.1"] }];
 
@@ -102,13 +88,10 @@ export const binaryFormats: Readonly<Record<string, FuzzCase>> = {
     // It waits for more only while little has come, so nothing piles up.
     read: (octets) => assert.ok(controlOf(octets) !== null || octets.length < 520),
   },
-  "frames of gRPC": {
-    samples: [Buffer.concat([framed(hex("0801")), framed(Buffer.alloc(0))]), hex("00 00040000")],
+  "replies to a gRPC probe": {
+    samples: [hex("00 00000002 0801"), hex("00 00040000")],
     pieces: [hex("ff"), hex("01"), hex("00 00000010")],
-    read(octets) {
-      assert.equal(grpcMessages(octets, 7), grpcMessages(octets, octets.length));
-      decodeResponse(octets);
-    },
+    read: (octets) => void decodeResponse(octets),
   },
   "Protocol Buffers, as the library gives them to a route": {
     samples: [encodeMessage(changeRequest, { zone: "example", changes }), ""],

@@ -164,7 +164,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/acme/routes.ts": "test/unit/api/routes.test.ts calls each row",
   "src/features/zones/routes.ts": "test/unit/api/routes.test.ts calls each row",
   "src/features/zones/records.ts": "test/e2e/records.test.ts reads a zone in parts",
-  "src/api/grpc/frames.ts": "test/fuzz/parsers.test.ts cuts and changes streams of frames",
+  "src/api/grpc/service.ts": "test/unit/api/grpc/server.test.ts calls it over connections",
   "src/api/grpc/methods.ts": "test/e2e/grpc.test.ts calls each kind of method",
   "src/api/grpc/standard.ts": "test/e2e/grpc.test.ts: grpcurl asks for both services",
   "src/api/grpc/proto-descriptor.ts": "test/e2e/grpc.test.ts: grpcurl reads it",

@@ -1,12 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The methods of gRPC: one for each route, Watch, health and reflection. */
-import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { PROBLEM_MEDIA, problemReply, type Reply } from "../../http/problem.ts";
 import type { RouteRow } from "../../http/route.ts";
-import { BUSY, queueWork } from "../../http/work-queue.ts";
-import type { Caller } from "../access.ts";
 import { carryOut } from "../carry-out.ts";
-import { framed } from "./frames.ts";
+import type { Call, GrpcMethod, GrpcOptions } from "./call.ts";
 import {
   PROTO_PACKAGE,
   PROTO_SERVICE,
@@ -15,96 +12,51 @@ import {
   protoFile,
 } from "./proto.ts";
 import { decodeMessage, encodeMessage } from "./protobuf.ts";
-import type { GrpcOptions } from "./server.ts";
 import { checkHealth, createReflection, HEALTH, REFLECTIONS, watchHealth } from "./standard.ts";
-import { begin, endWith, readMessages, sendOne } from "./stream.ts";
 import { createWatches } from "./watch.ts";
-
-export interface Call {
-  readonly stream: ServerHttp2Stream;
-  readonly headers: IncomingHttpHeaders;
-  readonly caller: Caller;
-  /** Gets what the method throws. */
-  readonly failed: (error: unknown) => void;
-}
-
-export interface GrpcMethod {
-  /** What the gate needs to know. */
-  readonly row: Partial<RouteRow>;
-  serve(call: Call): void;
-}
-
-/** A method that takes one message. */
-type Unary = (call: Call, octets: Buffer) => void;
 
 /** All methods, by path. */
 export function createMethods(options: GrpcOptions): ReadonlyMap<string, GrpcMethod> {
   const proto = protoFile();
   const methods = new Map<string, GrpcMethod>();
-  const add = (path: string, row: GrpcMethod["row"], answer: Unary): void => {
-    const serve = (call: Call): void =>
-      readMessages(call.stream, options, (octets) => {
-        inTurn(row.id ?? path, call, () => answer(call, octets));
-      });
-    methods.set(path, { row, serve });
-  };
   const own = `/${PROTO_PACKAGE}.${PROTO_SERVICE}`;
   for (const method of proto.methods) {
-    add(`${own}/${method.name}`, method.row, (call, octets) => run(options, method, call, octets));
+    const handle = (call: Call, octets: Buffer): void => run(options, method, call, octets);
+    methods.set(`${own}/${method.name}`, { row: method.row, handle });
   }
-  add(`${own}/Watch`, proto.watch.row, watchMethod(options, proto.watch));
+  methods.set(`${own}/Watch`, { row: proto.watch.row, handle: watchMethod(options, proto.watch) });
 
   const isReady = (): boolean => options.view.ready().ok;
-  const health = { role: "read", openAs: "health" } as const;
-  add(`/${HEALTH}/Check`, health, ({ stream }, octets) => checkHealth(stream, octets, isReady));
-  const watchReady = watchHealth(isReady);
-  add(`/${HEALTH}/Watch`, health, ({ stream }, octets) => watchReady(stream, octets));
+  const row = { role: "read", openAs: "health" } as const;
+  methods.set(`/${HEALTH}/Check`, { row, handle: checkHealth(isReady) });
+  methods.set(`/${HEALTH}/Watch`, { row, handle: watchHealth(isReady) });
 
-  const serve = reflectionMethod(options, createReflection(proto));
-  for (const name of REFLECTIONS) {
-    methods.set(`/${name}/ServerReflectionInfo`, { row: { role: "read" }, serve });
-  }
+  const reflection = reflectionMethod(createReflection(proto));
+  for (const name of REFLECTIONS) methods.set(`/${name}/ServerReflectionInfo`, reflection);
   return methods;
 }
 
-function inTurn(kind: string, { stream, failed }: Call, work: () => void): void {
-  const isTaken = queueWork(kind, () => {
-    try {
-      if (!stream.destroyed) work();
-    } catch (error) {
-      failed(error);
-    }
-  });
-  if (isTaken) return;
-  endWith(stream, BUSY);
-  stream.close();
-}
-
-function watchMethod({ view }: GrpcOptions, { input, output }: ProtoMethod): Unary {
-  const watches = createWatches(view, (one) => framed(encodeMessage(output, { ...one })));
-  return ({ stream }, octets) => {
+function watchMethod({ view }: GrpcOptions, { input, output }: ProtoMethod): GrpcMethod["handle"] {
+  const watches = createWatches(view, (one) => encodeMessage(output, { ...one }));
+  return (call, octets) => {
     const request = decodeMessage(input, octets);
-    if (request === null) return endWith(stream, notA(input));
-    if (watches.isFull()) return endWith(stream, problemReply(429, "Too many clients watch."));
-    if (begin(stream)) watches.start(stream, (request["after"] as number | undefined) ?? null);
+    if (request === null) return call.refuse(notA(input));
+    if (watches.isFull()) return call.refuse(problemReply(429, "Too many clients watch."));
+    call.begin();
+    watches.start(call.replies, (request["after"] as number | undefined) ?? null);
   };
 }
 
-/** A question is read only when the previous answer is sent, because answers are much larger. */
-function reflectionMethod(
-  options: GrpcOptions,
-  reflect: (octets: Buffer) => Buffer | null,
-): GrpcMethod["serve"] {
-  return (call) => {
-    const { stream } = call;
-    if (!begin(stream)) return;
-    const answer = (octets: Buffer, more: () => void): void =>
-      inTurn("reflection", call, () => {
-        const reply = reflect(octets);
-        if (reply === null) stream.end();
-        else stream.write(framed(reply), more);
-      });
-    readMessages(stream, options, answer, () => stream.end());
+/** A request is read only when the previous reply is sent, because replies are much larger. */
+function reflectionMethod(reflect: (octets: Buffer) => Buffer | null): GrpcMethod {
+  return {
+    row: { role: "read" },
+    takesStream: true,
+    handle({ replies }, octets, next) {
+      const reply = reflect(octets);
+      if (reply === null) replies.end();
+      else replies.write(reply, next);
+    },
   };
 }
 
@@ -112,28 +64,28 @@ const notA = ({ name }: ProtoMessage): Reply => problemReply(400, `The message i
 
 function run(options: GrpcOptions, method: ProtoMethod, call: Call, octets: Buffer): void {
   const { row, input } = method;
-  const { stream, headers, caller, failed } = call;
+  const { metadata, caller, peer } = call;
   const request = decodeMessage(input, octets);
   if (request === null) {
-    endWith(stream, notA(input));
+    call.refuse(notA(input));
     return;
   }
   const missing = Object.keys(row.params).filter((name) => request[name] === undefined);
   if (missing.length > 0) {
     const reasons = missing.map((name) => `${name}: is missing`);
-    endWith(stream, problemReply(400, "The message is not valid.", reasons));
+    call.refuse(problemReply(400, "The message is not valid.", reasons));
     return;
   }
   const ask = {
     ...partsOf(row, request),
     accept: "",
-    peer: options.peerOf(stream),
+    peer,
     caller,
     user: undefined,
-    ifMatch: headers["if-match"],
-    ifNoneMatch: headers["if-none-match"],
+    ifMatch: metadata.get("if-match")[0]?.toString(),
+    ifNoneMatch: metadata.get("if-none-match")[0]?.toString(),
   };
-  carryOut(row, options, ask, (reply) => answer(stream, method, reply), failed);
+  carryOut(row, options, ask, (reply) => answer(call, method, reply), call.fail);
 }
 
 /** Which fields of a request REST has in its path, its query and its body. */
@@ -150,13 +102,15 @@ function partsOf(row: RouteRow, request: Record<string, unknown>) {
   };
 }
 
-function answer(stream: ServerHttp2Stream, { output }: ProtoMethod, reply: Reply): void {
+function answer(call: Call, { output }: ProtoMethod, reply: Reply): void {
   if (reply.media === PROBLEM_MEDIA) {
-    endWith(stream, reply);
+    call.refuse(reply);
     return;
   }
   const { document = { text: reply.body } } = reply;
   const whole = Array.isArray(document) ? { items: document, next: reply.next } : document;
   const message = encodeMessage(output, whole as Readonly<Record<string, unknown>>);
-  sendOne(stream, message, reply.headers?.["etag"]);
+  call.begin(reply.headers?.["etag"]);
+  call.replies.write(message);
+  call.replies.end();
 }

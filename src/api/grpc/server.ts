@@ -1,102 +1,55 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * gRPC over HTTP/2: the same routes, gate and audit log as those of REST.
+ * The HTTP/2 connections of the API's port: limits their number, and hands them to the gRPC service.
  *
- * A method receives one message and returns one, or a stream of them with Watch, so only the
- * framing of the protocol is needed. Other requests over HTTP/2 get an error that refers to
- * HTTP/1.1, which is negotiated with clients that support both.
- *
- * Invariants
- *   R1  The body of a request is read only after the checks of gate.ts, and only up to `sizeMax`.
- *   R2  Every request ends with a gRPC status; a refusal has the text of its problem document.
- *
- * https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md
+ * The service and its library are imported for the first connection, because most servers never
+ * get one.
  */
-import {
-  createServer,
-  type Http2Server,
-  type Http2Session,
-  type IncomingHttpHeaders,
-  type ServerHttp2Stream,
-} from "node:http2";
-import { problemReply } from "../../http/problem.ts";
-import type { Caller } from "../access.ts";
-import type { Recorder } from "../carry-out.ts";
-import type { Refused } from "../gate.ts";
-import type { GrpcMethod } from "./methods.ts";
-import { endCode, endWith, GRPC_MEDIA, type StreamLimits, UNIMPLEMENTED } from "./stream.ts";
-
-export interface GrpcOptions extends Recorder, StreamLimits {
-  /** Lets in or refuses. */
-  admit(
-    headers: IncomingHttpHeaders,
-    stream: ServerHttp2Stream,
-    row: GrpcMethod["row"],
-  ): Caller | Refused;
-  peerOf(stream: ServerHttp2Stream): string;
-  readonly connectionsMax: number;
-  onFailure(error: unknown, path: string): void;
-}
+import type { Socket } from "node:net";
+import type { GrpcOptions } from "./call.ts";
+import type { GrpcService, SocketEnds } from "./service.ts";
 
 export interface GrpcServer {
-  /** Gets connections by its event `connection`; listens nowhere itself. */
-  readonly server: Http2Server;
+  /** Takes a connection that speaks HTTP/2, after its TLS handshake if it has one. */
+  accept(socket: Socket): void;
   /** Cuts all connections. */
   close(): void;
 }
 
-/** Calls at a time on one connection; a client queues further ones itself. */
-const STREAMS_MAX = 256;
-
 export function createGrpcServer(options: GrpcOptions): GrpcServer {
-  let methods: ReadonlyMap<string, GrpcMethod> | null = null;
-  // Loaded for the first request: it takes longer than the rest of the server, and most have none.
-  const load = async (): Promise<ReadonlyMap<string, GrpcMethod>> => {
-    const { createMethods } = await import("./methods.ts");
-    methods ??= createMethods(options);
-    return methods;
+  /** The oldest first. */
+  const sockets = new Map<string, Socket>();
+  let service: Promise<GrpcService> | null = null;
+  const load = async (): Promise<GrpcService> => {
+    const { createGrpcService } = await import("./service.ts");
+    return createGrpcService(options, (ends) => sockets.get(idOf(ends)));
   };
-  const server = createServer({ settings: { maxConcurrentStreams: STREAMS_MAX } });
-  const close = boundSessions(server, options.connectionsMax);
-  server.on("stream", (stream, headers) => {
-    // A client that is gone wants no reply.
-    stream.on("error", () => stream.destroy());
-    const path = headers[":path"] ?? "";
-    if (headers["content-type"]?.startsWith(GRPC_MEDIA) !== true) return refuseOthers(stream);
-    const failed = (error: unknown): void => {
-      options.onFailure(error, path);
-      endWith(stream, problemReply(500, "An internal error occurred."));
-    };
-    const serve = (all: ReadonlyMap<string, GrpcMethod>): void => {
-      if (stream.destroyed) return;
-      const method = all.get(path);
-      const caller = options.admit(headers, stream, method?.row ?? { role: "read" });
-      if (!("role" in caller)) endWith(stream, caller.reply);
-      else if (method === undefined) endCode(stream, UNIMPLEMENTED, `There is no method ${path}.`);
-      else method.serve({ stream, headers, caller, failed });
-    };
-    if (methods === null) load().then(serve).catch(failed);
-    else serve(methods);
-  });
-  return { server, close };
-}
-
-function refuseOthers(stream: ServerHttp2Stream): void {
-  const { media, body } = problemReply(415, "HTTP/2 is for gRPC here. Use HTTP/1.1 for this path.");
-  stream.respond({ ":status": 415, "content-type": media });
-  stream.end(body);
-}
-
-/** Of too many connections the oldest gives way; what it returns cuts all. */
-function boundSessions(server: Http2Server, connectionsMax: number): () => void {
-  const sessions = new Set<Http2Session>();
-  server.on("session", (session) => {
-    sessions.add(session);
-    session.once("close", () => sessions.delete(session));
-    if (sessions.size <= connectionsMax) return;
-    for (const oldest of sessions) return oldest.destroy();
-  });
-  return () => {
-    for (const session of sessions) session.destroy();
+  const drop = (id: string): void => {
+    sockets.get(id)?.destroy();
+    sockets.delete(id);
+  };
+  return {
+    accept(socket) {
+      const id = idOf(socket);
+      // A connection that was reset must not be taken for its successor.
+      drop(id);
+      sockets.set(id, socket);
+      socket.on("error", () => socket.destroy());
+      socket.once("close", () => sockets.get(id) === socket && sockets.delete(id));
+      if (sockets.size > options.connectionsMax) drop(sockets.keys().next().value!);
+      service ??= load();
+      service
+        .then(({ serve }) => socket.destroyed || serve(socket))
+        .catch((error) => {
+          socket.destroy();
+          options.onFailure(error, "");
+        });
+    },
+    close() {
+      for (const id of sockets.keys()) drop(id);
+    },
   };
 }
+
+const idOf = ({ localAddress, remoteAddress, remotePort }: SocketEnds): string =>
+  `${localAddress} ${remoteAddress} ${remotePort}`;

@@ -5,13 +5,11 @@
  *
  * https://github.com/grpc/grpc-proto: grpc/health/v1/health.proto, grpc/reflection/v1/reflection.proto
  */
-import type { ServerHttp2Stream } from "node:http2";
 import { problemReply } from "../../http/problem.ts";
-import { framed } from "./frames.ts";
+import type { GrpcMethod } from "./call.ts";
 import { PROTO_PACKAGE, PROTO_SERVICE, type ProtoFile } from "./proto.ts";
 import { healthDescriptor, protoDescriptor, protoMessage } from "./proto-descriptor.ts";
 import { decodeMessage, encodeMessage } from "./protobuf.ts";
-import { begin, endWith, sendOne } from "./stream.ts";
 
 export const HEALTH = "grpc.health.v1.Health";
 /** Equal but for their names; older clients know the second one only. */
@@ -43,21 +41,19 @@ function statusOf(octets: Buffer, isReady: () => boolean): (() => number) | null
   return () => (isReady() ? SERVING : NOT_SERVING);
 }
 
-export function checkHealth(
-  stream: ServerHttp2Stream,
-  octets: Buffer,
-  isReady: () => boolean,
-): void {
-  const status = statusOf(octets, isReady)?.();
-  if (status === undefined) endWith(stream, NO_REQUEST);
-  else if (status !== SERVICE_UNKNOWN) sendOne(stream, encodeMessage(healthResponse, { status }));
-  else endWith(stream, problemReply(404, "There is no such service."));
+/** The method Check. */
+export function checkHealth(isReady: () => boolean): GrpcMethod["handle"] {
+  return ({ replies, refuse }, octets) => {
+    const status = statusOf(octets, isReady)?.();
+    if (status === undefined) return refuse(NO_REQUEST);
+    if (status === SERVICE_UNKNOWN) return refuse(problemReply(404, "There is no such service."));
+    replies.write(encodeMessage(healthResponse, { status }));
+    replies.end();
+  };
 }
 
 /** The method Watch: it sends the status at once, and again when it changes. */
-export function watchHealth(
-  isReady: () => boolean,
-): (stream: ServerHttp2Stream, octets: Buffer) => void {
+export function watchHealth(isReady: () => boolean): GrpcMethod["handle"] {
   let watches = 0;
   let last = { at: Number.NEGATIVE_INFINITY, isReady: false };
   // All watches share one check, which takes long with many zones.
@@ -66,21 +62,20 @@ export function watchHealth(
     if (at - last.at >= WATCH_STEP_MS / 2) last = { at, isReady: isReady() };
     return last.isReady;
   };
-  return (stream, octets) => {
+  return ({ replies, refuse }, octets) => {
     const current = statusOf(octets, wasReady);
-    if (current === null) return endWith(stream, NO_REQUEST);
-    if (watches >= WATCHES_MAX) return endWith(stream, problemReply(429, "Too many watches."));
-    if (!begin(stream)) return;
+    if (current === null) return refuse(NO_REQUEST);
+    if (watches >= WATCHES_MAX) return refuse(problemReply(429, "Too many watches."));
     let sent: number | null = null;
     const send = (): void => {
       const status = current();
-      if (status === sent || !stream.writable) return;
+      if (status === sent || !replies.writable) return;
       sent = status;
-      stream.write(framed(encodeMessage(healthResponse, { status })));
+      replies.write(encodeMessage(healthResponse, { status }));
     };
     watches += 1;
     const timer = setInterval(send, WATCH_STEP_MS).unref();
-    stream.once("close", () => {
+    replies.once("close", () => {
       watches -= 1;
       clearInterval(timer);
     });
@@ -127,11 +122,11 @@ export function createReflection(proto: ProtoFile): (octets: Buffer) => Buffer |
   return (octets) => {
     const request = decodeMessage(reflectionRequest, octets);
     if (request === null) return null;
-    const said = { validHost: request["host"], originalRequest: request };
+    const echo = { validHost: request["host"], originalRequest: request };
     if ("listServices" in request) {
       // Clients ask for the descriptor of each listed service, and reflection has none here.
       const service = [SERVICE, HEALTH].map((name) => ({ name }));
-      return encodeMessage(reflectionResponse, { ...said, services: { service } });
+      return encodeMessage(reflectionResponse, { ...echo, services: { service } });
     }
     const { fileByFilename: file, fileContainingSymbol: symbol } = request;
     const found = files.find(({ name, prefix }) => {
@@ -140,6 +135,6 @@ export function createReflection(proto: ProtoFile): (octets: Buffer) => Buffer |
     const error = { errorCode: NOT_FOUND, errorMessage: "there is no such file or symbol" };
     const reply =
       found === undefined ? { error } : { files: { fileDescriptorProto: [found.octets] } };
-    return encodeMessage(reflectionResponse, { ...said, ...reply });
+    return encodeMessage(reflectionResponse, { ...echo, ...reply });
   };
 }

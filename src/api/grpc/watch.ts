@@ -10,7 +10,7 @@
  *   W2  A watch ends after WATCH_MS_MAX, so that a client that has lost its permission does not
  *       keep its stream.
  */
-import type { ServerHttp2Stream } from "node:http2";
+import type { Writable } from "node:stream";
 import type { ControlView } from "../../http/view.ts";
 
 /** At a time, of all clients. */
@@ -25,7 +25,7 @@ type Transition = ReturnType<ControlView["transitions"]>[number];
 export interface Watches {
   isFull(): boolean;
   /** `after`: the last change that the client has; null for only what comes from now on. */
-  start(stream: ServerHttp2Stream, after: number | null): void;
+  start(stream: Writable, after: number | null): void;
 }
 
 export function createWatches(
@@ -36,27 +36,27 @@ export function createWatches(
   const start: Watches["start"] = (stream, after) => {
     watches += 1;
     const newest = view.transitions(1).at(-1)?.sequence ?? 0;
-    // Who has seen more than there is knows an earlier history.
+    // A sequence number beyond the newest is from before a restart.
     let sent = after === null ? newest : after > newest ? 0 : after;
-    let isTaking = true;
+    let hasRoom = true;
     const send = (): void => {
-      if (!isTaking || !stream.writable) return;
+      if (!hasRoom || !stream.writable) return;
       for (const transition of view.transitions(TRANSITIONS_MAX, sent)) {
         sent = transition.sequence;
-        isTaking = stream.write(encode(transition));
-        if (!isTaking) return;
+        hasRoom = stream.write(encode(transition));
+        if (!hasRoom) return;
       }
     };
     stream.on("drain", () => {
-      isTaking = true;
+      hasRoom = true;
       send();
     });
-    const forget = view.onTransition(send);
+    const unsubscribe = view.onTransition(send);
     const timer = setTimeout(() => stream.end(), WATCH_MS_MAX).unref();
     stream.once("close", () => {
       watches -= 1;
       clearTimeout(timer);
-      forget();
+      unsubscribe();
     });
     send();
   };

@@ -37,7 +37,8 @@ async function listen(
     const kind = "encrypted" in incoming.socket ? "tls" : "plain";
     incoming.on("end", () => reply.end(`${kind} ${incoming.url} ${size}\n`));
   });
-  const http2 = createHttp2((_, reply) => void reply.end("second"));
+  const second = createHttp2((_, reply) => void reply.end("second"));
+  const http2 = (socket: unknown): void => void second.emit("connection", socket);
   const options = { tls: () => tls, plain, http2, waitingMax, waitMs };
   const close = acceptTls(server, options);
   server.listen(0, "127.0.0.1");

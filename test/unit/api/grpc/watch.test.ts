@@ -2,7 +2,7 @@
 /** The stream over a connection is in test/e2e/grpc.test.ts. */
 import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
-import type { ServerHttp2Stream } from "node:http2";
+import type { Writable } from "node:stream";
 import { test } from "node:test";
 import { createWatches } from "../../../../src/api/grpc/watch.ts";
 import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
@@ -13,11 +13,11 @@ test("W1: a slow client gets the rest when it has taken what was sent", () => {
   const about = { atMs: 0, kind: "endpoint", subject: "web/fra1", reason: "" } as const;
   const record = () => ring.record({ ...about, from: "up", to: "down" });
   for (let i = 0; i < 5; i += 1) record();
-  let tell = (): void => {};
+  let notify = (): void => {};
   const its = view({
     transitions: (limit, after = 0) => ring.list({ limit, after }),
     onTransition: (listener) => {
-      tell = listener;
+      notify = listener;
       return () => {};
     },
   });
@@ -28,10 +28,10 @@ test("W1: a slow client gets the rest when it has taken what was sent", () => {
     write: (octets: Buffer) => sent.push(octets[0]!) % 2 !== 0,
   });
   const watches = createWatches(its, ({ sequence }) => Buffer.from([sequence]));
-  watches.start(stream as unknown as ServerHttp2Stream, 1);
+  watches.start(stream as unknown as Writable, 1);
   assert.deepEqual(sent, [2, 3]);
   record();
-  tell();
+  notify();
   assert.deepEqual(sent, [2, 3]);
   stream.emit("drain");
   assert.deepEqual(sent, [2, 3, 4, 5]);
