@@ -16,7 +16,6 @@ import type {
 import { conditionOf, progressOf } from "../../revision/progress.ts";
 import type { FileDigest } from "../../revision/revision.ts";
 import { busyText } from "../../revision/rollout.ts";
-import { diffTexts } from "../../revision/text-diff.ts";
 import { jsonText, printDocument, tellFaults } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
 import { isColoured } from "../../terminal/terminal.ts";
@@ -344,6 +343,7 @@ async function showChanges(
   };
   if (context.json) return paths.length > 0;
   const colour = isColoured(context.terminal, "out", context.color);
+  const { diffTexts } = await import("./text-diff.ts");
   for (const path of paths) {
     const lines = diffTexts(await textOf(old.get(path)), await textOf(next.get(path)));
     context.terminal.out(diffText(path, lines, colour));

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Documents of a cluster as text for people. */
 import type { ClusterDocument, ClusterMember, HistoryRow } from "../../revision/documents.ts";
-import type { DiffLine } from "../../revision/text-diff.ts";
 import { type Cell, cell, paint, type Style, tableText } from "../../terminal/table.ts";
 import { followersText, followingText } from "./follow-text.ts";
 import { differenceLines, localForcedLines, warningLines } from "./served-text.ts";
+import type { DiffLine } from "./text-diff.ts";
 
 const ROLES: Readonly<Record<ClusterMember["role"], Style>> = {
   leader: "good",

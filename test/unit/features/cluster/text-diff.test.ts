@@ -2,16 +2,24 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { diffTexts } from "../../../src/revision/text-diff.ts";
+import { diffTexts } from "../../../../src/features/cluster/text-diff.ts";
 
 const signs = (before: string, after: string): readonly string[] =>
   diffTexts(before, after).map(({ sign, text }) => `${sign}${text}`);
 
-test("a changed line is shown with what stands around it", () => {
+test("a changed line is shown with its context", () => {
   const text = "a\nb\nc\nd\ne\nf\ng\nh\ni\n";
   assert.deepEqual(signs(text, text), []);
   assert.deepEqual(signs(text, text.replace("f", "x")), [
-    ...["@line 3", " c", " d", " e", "-f", "+x", " g", " h", " i"],
+    "@line 3",
+    " c",
+    " d",
+    " e",
+    "-f",
+    "+x",
+    " g",
+    " h",
+    " i",
   ]);
   assert.deepEqual(signs("", "a\n"), ["+a"]);
 });
@@ -26,10 +34,22 @@ test("a difference makes one text of the other, with the fewest lines", () => {
       const side = (other: string) =>
         lines.filter(({ sign }) => sign !== other).map((line) => line.text);
       assert.deepEqual([side("+"), side("-")], [a, b]);
-      const kept = lines.filter(({ sign }) => sign === " ").length;
-      assert.equal(kept, longestCommon(a, b));
+      const common = lines.filter(({ sign }) => sign === " ").length;
+      assert.equal(common, longestCommon(a, b));
     }),
   );
+});
+
+test("with too many differences, all between the equal ends is shown as replaced", () => {
+  const count = 50_000;
+  const text = (mark: string) =>
+    `first\n${Array.from({ length: count }, (_, i) => `${mark}${i}\n`).join("same\n")}last\n`;
+  const lines = signs(text("a"), text("b"));
+  assert.deepEqual(
+    lines.filter((line) => line.startsWith(" ")),
+    [" first", " last"],
+  );
+  assert.equal(lines.length, 2 * (2 * count - 1) + 2);
 });
 
 function longestCommon([a, ...as]: readonly string[], b: readonly string[]): number {
