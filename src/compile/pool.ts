@@ -8,6 +8,10 @@
  *   T1  One thread does all that is small. Each other one takes 20 MiB and a second of processor time
  *       until it is quick, and small zones take the control thread, which publishes them, as long.
  *   T2  A thread without work ends, the last one, too: edits are rare, and the next one starts another.
+ *
+ * piscina has no interface to resize a pool. For T1 and T2 this file changes `options` of a running
+ * pool, and sends an empty job to apply them. So its version is pinned: the tests of T1 and T2 fail
+ * when a new one ignores these changes.
  */
 import { createRequire } from "node:module";
 import { availableParallelism } from "node:os";

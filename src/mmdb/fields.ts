@@ -87,6 +87,26 @@ export function createFieldReader(
   return (at) => read(at, wanted);
 }
 
+/** The keys of the record at an offset of the file; none if it is no map. */
+export function fieldNames(octets: Buffer, at: number, base: number): readonly string[] {
+  const head = { type: 0, size: 0, next: 0 };
+  const resolve = (from: number): void => {
+    readHead(octets, from, base, head);
+    while (head.type === types.POINTER) readHead(octets, head.size, base, head);
+  };
+  resolve(at);
+  if (head.type !== types.MAP) return [];
+  const names: string[] = [];
+  for (let left = head.size, key = head.next; left > 0; left -= 1) {
+    resolve(key);
+    if (head.type === types.STRING) {
+      names.push(octets.toString("utf8", head.next, head.next + head.size));
+    }
+    key = skipValue(octets, skipValue(octets, key, base, head), base, head);
+  }
+  return names;
+}
+
 function wantedOf(paths: Iterable<FieldPath>): Wanted {
   type Tree = Map<string, Tree>;
   const root: Tree = new Map();
@@ -147,7 +167,7 @@ function skipValue(
   return end;
 }
 
-/** Texts and numbers; of other kinds nobody wants anything. */
+/** Texts and numbers; other types are not used. */
 function scalarAt(octets: Buffer, type: number, at: number, size: number): unknown {
   if (type === types.STRING) return octets.toString("utf8", at, at + size);
   if (type === types.DOUBLE) return octets.readDoubleBE(at);

@@ -4,8 +4,8 @@
  *
  * The library `maxmind` finds and decodes the metadata. The walk of the tree is our own, because
  * the library looks up one address at a time and we need all networks. So is the reading of records
- * (fields.ts). The library trusts its file, but a record of a few octets may expand to
- * gigabytes. So guard.ts checks all data and counts its cost before the library gets it.
+ * (fields.ts). Both trust the file, but a record of a few octets may expand to
+ * gigabytes. So guard.ts checks all data and counts its cost before it is decoded.
  *
  * Invariants
  *   M1  Any input gives a complete database or a fault, never an exception or a hang. The work is
@@ -21,7 +21,7 @@ import { bad, good, type Result } from "../base/result.ts";
 import { cleanPart } from "../geo/location.ts";
 import type { GeoRecord, WalkedDatabase } from "../geo/types.ts";
 import { readRegular } from "../system/file.ts";
-import { createFieldReader, type FieldReader } from "./fields.ts";
+import { createFieldReader, fieldNames } from "./fields.ts";
 import { createGuard, type Guard, isSound, MARKER_SIZE, metadataStart } from "./guard.ts";
 import { readRecord, recordPaths } from "./record.ts";
 import { Corruption, type Tree, type WalkedTree, walkTree } from "./tree.ts";
@@ -29,9 +29,9 @@ import { Corruption, type Tree, type WalkedTree, walkTree } from "./tree.ts";
 /** Zeros between the tree and the data section. */
 const SEPARATOR_SIZE = 16;
 
-/** Records that are asked for the names of their fields; most have the same. */
+/** The names of fields are read from this many records; most have the same. */
 const FIELD_RECORDS = 1000;
-/** As many names as a finding can say, and characters of each. */
+/** Names that a fault lists at most, and characters of each. */
 const FIELDS_MAX = 24;
 const FIELD_NAME_MAX = 40;
 
@@ -76,16 +76,7 @@ function walkOrThrow(octets: Buffer, file: string): Result<WalkedDatabase> {
   const walked = walkTree(tree);
   const dataAt = metadata.searchTreeSize + SEPARATOR_SIZE;
   const dataGuard = createGuard(octets, marker);
-  const readFields = createFieldReader(octets, dataAt, recordPaths);
-  // Private in the library's types, but the only way to decode what no address was asked for.
-  const decode = (offset: number): unknown =>
-    reader["resolveDataPointer"](offset + tree.nodeCount + SEPARATOR_SIZE);
-  const { records, indexes, fields } = decodeRecords(
-    { readFields, decode },
-    dataGuard,
-    dataAt,
-    walked,
-  );
+  const { records, indexes, fields } = decodeRecords(octets, dataGuard, dataAt, walked);
   const buildEpochMs = metadata.buildEpoch.getTime();
   const lost = tree.nodeCount - walked.visits;
   const place = { file, line: 0, column: 0 };
@@ -135,7 +126,7 @@ function checkMetadata(tree: Tree, majorVersion: unknown): void {
 
 /** Decodes each distinct data offset once, in the order of the networks that point there. */
 function decodeRecords(
-  { readFields, decode }: { readonly readFields: FieldReader; readonly decode: FieldReader },
+  octets: Buffer,
   guard: Guard,
   dataAt: number,
   walked: WalkedTree,
@@ -144,6 +135,7 @@ function decodeRecords(
   indexes: ReadonlyMap<number, number>;
   fields: readonly string[];
 } {
+  const readFields = createFieldReader(octets, dataAt, recordPaths);
   const records: GeoRecord[] = [];
   const fields = new Set<string>();
   const indexes = new Map<number, number>();
@@ -155,15 +147,15 @@ function decodeRecords(
       }
       indexes.set(offset, records.length);
       records.push(readRecord(readFields(dataAt + offset)));
-      if (records.length <= FIELD_RECORDS) addFields(fields, decode(offset));
+      if (records.length <= FIELD_RECORDS)
+        addFields(fields, fieldNames(octets, dataAt + offset, dataAt));
     }
   }
   return { records, indexes, fields: [...fields].sort() };
 }
 
-function addFields(fields: Set<string>, value: unknown): void {
-  if (typeof value !== "object" || value === null) return;
-  for (const key of Object.keys(value)) {
+function addFields(fields: Set<string>, names: readonly string[]): void {
+  for (const key of names) {
     if (fields.size < FIELDS_MAX) fields.add(cleanPart(key).slice(0, FIELD_NAME_MAX));
   }
 }

@@ -24,3 +24,9 @@ test("every optional package of the lock has an entry", () => {
   );
   assert.deepEqual(missing, []);
 });
+
+test("a package whose private parts are used is pinned", () => {
+  const { dependencies } = JSON.parse(read("package.json"));
+  // By src/compile/pool.ts and src/api/grpc/service.ts; their tests fail when these parts change.
+  for (const name of ["piscina", "@grpc/grpc-js"]) assert.match(dependencies[name], /^[\d.]+$/);
+});

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createFieldReader } from "../../../src/mmdb/fields.ts";
+import { createFieldReader, fieldNames } from "../../../src/mmdb/fields.ts";
 import { double, encode, type MmdbValue, uint16 } from "../../support/mmdb-writer.ts";
 
 const PATHS = [["city", "names", "en"], ["city"], ["parts", 1, "code"], ["size"], ["point", "lat"]];
@@ -36,4 +36,16 @@ test("a value of another kind is given as it is; its parts are not", () => {
   assert.deepEqual(read({ city: "Cologne", size: { a: 1 } }, null), { city: "Cologne", size: {} });
   assert.equal(read("text", null), "text");
   assert.deepEqual(read({ size: { type: "int32", number: -5 } }, null), { size: -5 });
+});
+
+test("the names of fields are the keys at the top of a record, with pointers or without", () => {
+  const record = { city: { names: { en: "city" } }, größe: uint16(1), names: ["x"], last: "" };
+  for (const strings of [null, new Map<string, number>()]) {
+    const octets: number[] = [];
+    encode("größe", octets, strings);
+    const at = octets.length;
+    encode(record, octets, strings);
+    assert.deepEqual(fieldNames(Buffer.from(octets), at, 0), Object.keys(record));
+    assert.deepEqual(fieldNames(Buffer.from(octets), 0, 0), []);
+  }
 });
