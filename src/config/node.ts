@@ -5,6 +5,7 @@
  *
  * The properties of the machine are an argument, so tests and containers do not depend on the host.
  */
+
 import { type Fault, fault } from "../base/faults.ts";
 import { type Prefix, parseNetwork } from "../geo/prefix.ts";
 import type { ControlTarget } from "../health/types.ts";
@@ -17,6 +18,7 @@ import { type ApiAccess, decodeApi, decodeApiAccess } from "./node/api.ts";
 import { type ClusterConfig, decodeCluster } from "./node/cluster.ts";
 import { type DatabaseConfig, decodeDatabases } from "./node/databases.ts";
 import { OFF } from "./node/schema-edns.ts";
+import { XDP_TABLE_MIB } from "./node/section.ts";
 import {
   type DnstapConfig,
   decodeDnstap,
@@ -177,9 +179,6 @@ export function decodeNode(
   }
   return { node, faults };
 }
-
-/** What the program at XDP sees takes all its memory at the start, so its table is smaller. */
-const XDP_TABLE_MIB = { max: 512, default: 256 } as const;
 
 function limitsOf(
   { limits, xdp }: NodeFields,

@@ -31,6 +31,7 @@ import { cookieFields, extendedErrorsField, identityFields } from "./node/schema
 import { rateLimitFields } from "./node/schema-limits.ts";
 import { listenField, reachableField } from "./node/schema-listen.ts";
 import { dnstapFields, otlpFields, webhooksField } from "./node/schema-telemetry.ts";
+import { STATE_DEFAULT, TABLE_MIB } from "./node/section.ts";
 
 const apiField = z
   .string()
@@ -57,13 +58,12 @@ const logFields = z
 
 const limitFields = z
   .strictObject({
-    // The upper bound is TABLE_SIZE_MAX in whole MiB: a Ref stays a small integer.
     tableMiB: integer({
-      min: 16,
-      max: 2047,
+      min: TABLE_MIB.min,
+      max: TABLE_MIB.max,
       unit: "MiB",
       doc: "Size limit of the table with all zones, maps and policies. Memory is used only as the table grows; with `xdp` all of it is allocated at the start, and the limit is 256 by default and 512 at most. A zone that cannot fit is refused.",
-    }).default(1024),
+    }).default(TABLE_MIB.default),
     tcpConnections: integer({
       min: 1,
       max: 1_000_000,
@@ -242,7 +242,7 @@ export const nodeFields = z
     }).default(1),
     state: pathField(
       "State folder: the saved table, accepted updates, the control socket and others.",
-    ).default("./state"),
+    ).default(STATE_DEFAULT),
     api: apiField.default("127.0.0.1:8443"),
     apiAccess: apiAccessFields.prefault({}),
     udpPayloadSizeMax: integer({

@@ -7,14 +7,13 @@
  */
 import { getSystemErrorName } from "node:util";
 import { assert } from "../base/assert.ts";
+import { XDP_TABLE_MIB } from "../config/node/section.ts";
 import { POLICY_TALLIES_AT } from "../layout/gen/counters.ts";
 import { UDP_PLAIN_SIZE_MAX } from "../layout/limits.ts";
 import { writeAddress } from "../system/address.ts";
 import type { MemoryMaps } from "./mapped.ts";
 import type { NativeAddon } from "./native.ts";
 
-/** Of a table that a program reaches into: the system proves no farther offset. */
-const TABLE_MIB_MAX = 512;
 /** Outcomes are counted by interface: for each so many words, in the order of its counters. */
 export const XDP_OUTCOMES = 16;
 /** Of all interfaces that there can be. */
@@ -92,7 +91,7 @@ export function loadXdp(
 ): XdpProgram | string {
   // As the map is (native/src/xdp_program.cc): an offset is bounded by one `and`.
   const reach = 2 ** Math.ceil(Math.log2(tableOctets));
-  assert(reach <= TABLE_MIB_MAX * 1024 * 1024, "the system lets a program reach so far");
+  assert(reach <= XDP_TABLE_MIB.max * 1024 * 1024, "the system lets a program reach so far");
   assert(answerSizeMax >= UDP_PLAIN_SIZE_MAX, "512 octets may always be sent");
   const handle = new addon.Xdp();
   const { table, plans, control, settings, limits } = maps;

@@ -1,20 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a configuration seems to say of its node, for threads that are started before it is read.
- *
- * Little is imported here: a start waits for this file before it does anything else.
+ * Guesses a few options of the node, for threads that start before the configuration is parsed
+ * (src/server/early.ts, which has the gain). A start waits for this file, so it imports little.
  */
 import { statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { textOf } from "../base/text.ts";
-import { nodeSection } from "../config/node/section.ts";
+import { nodeSection, STATE_DEFAULT, TABLE_MIB } from "../config/node/section.ts";
 import { readConfig } from "../config/read-text.ts";
 import { hasSavedTable } from "../dataplane/saved/saved-name.ts";
 import { CONFIG_PLACES } from "../terminal/verb-rows.ts";
-
-/** As in config/schema.ts, which is not imported here, since it takes long: a test compares. */
-const DEFAULTS = { state: "./state", tableMiB: 1024 } as const;
-const TABLE_MIB_MAX = 4096;
 
 export interface NodeGuess {
   /** Absolute paths of the configuration and of its state folder. */
@@ -26,22 +21,23 @@ export interface NodeGuess {
 }
 
 /**
- * What the configuration seems to say, found without a parser, which would take longer than all that
- * is begun here; null if there is nothing to see.
+ * Reads the options without a parser, whose import takes longer than the early work. Null if the
+ * file cannot be read.
  */
 export function guessNode(args: readonly string[]): NodeGuess | null {
   const named = args.find((arg, i) => !arg.startsWith("-") || args[i - 1] === "--config");
   try {
     const file = named === undefined ? firstPlace() : resolve(named);
     const text = nodeSection(textOf(readConfig(file))).replace(/(^|\s)#.*/g, "$1");
-    const folder = resolve(dirname(file), valueIn(text, "state") ?? DEFAULTS.state);
+    const folder = resolve(dirname(file), valueIn(text, "state") ?? STATE_DEFAULT);
     const written = Number(valueIn(text, "tableMiB"));
-    const isPossible = Number.isInteger(written) && written >= 1 && written <= TABLE_MIB_MAX;
-    const tableMiB = isPossible ? written : DEFAULTS.tableMiB;
+    const isPossible =
+      Number.isInteger(written) && written >= TABLE_MIB.min && written <= TABLE_MIB.max;
+    const tableMiB = isPossible ? written : TABLE_MIB.default;
     const hasXdp = valueIn(text, "xdp") !== null;
     return { file, folder, tableMiB, hasTable: hasSavedTable(folder), hasXdp };
   } catch {
-    // Whoever reads it in earnest says what is wrong.
+    // The full loader reports the error.
     return null;
   }
 }

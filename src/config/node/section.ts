@@ -1,8 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The section `node` of a block mapping, found without a parser: the rest of a configuration may be
- * long, or have errors. This file imports nothing, because it runs first at a start.
+ * The parts of the section `node` that a start needs before it has imported the parser and the
+ * schema. This file imports nothing, because it runs first.
  */
+
+export const STATE_DEFAULT = "./state";
+/** `limits.tableMiB`. The maximum is TABLE_SIZE_MAX in whole MiB: a Ref stays a small integer. */
+export const TABLE_MIB = { min: 16, max: 2047, default: 1024 } as const;
+/** With `xdp` all of it is allocated at the start, and Linux verifies no larger offset. */
+export const XDP_TABLE_MIB = { max: 512, default: 256 } as const;
+
+/** The section in a block mapping. The rest of a configuration may be long, or have errors. */
 export function nodeSection(text: string): string {
   return /^node:.*(?:\r?\n(?:[ \t#].*)?)*/m.exec(text)?.[0] ?? "";
 }

@@ -16,7 +16,7 @@ const TEXTS: readonly string[] = [
   '{ "node": { "workers": 1 }, "zones": {} }\n',
 ];
 
-test("the guess is what the configuration says", (t) => {
+test("the guess agrees with the full loader", (t) => {
   const { write } = createFolder(t);
   for (const text of TEXTS) {
     const file = write("azimuth.yaml", text);
@@ -37,7 +37,7 @@ test("the state folder is found in a configuration with errors", (t) => {
   assert.equal(guessFolder(`${folder}/none`), null);
 });
 
-test("a configuration in UTF-16 is looked at, too", (t) => {
+test("a configuration in UTF-16 is read, too", (t) => {
   const { folder } = createFolder(t);
   const file = `${folder}/azimuth.yaml`;
   writeFileSync(file, Buffer.from("\ufeffnode:\r\n  state: /var/lib/x\r\n", "utf16le"));
@@ -49,11 +49,13 @@ test("a configuration in UTF-16 is looked at, too", (t) => {
   assert.equal(guessFolder(file), "/var/lib/x");
 });
 
-test("without a configuration to see there is no guess; the usual places are looked at", (t) => {
+test("without a readable configuration there is no guess; the usual places are searched", (t) => {
   const { folder, write } = createFolder(t);
   assert.equal(guessNode([`${folder}/none`]), null);
   const many = write("many", "node: { limits: { tableMiB: many } }\n");
   assert.equal(guessNode([many])?.tableMiB, 1024);
+  const large = write("large", "node: { limits: { tableMiB: 2048 } }\n");
+  assert.equal(guessNode([large])?.tableMiB, 1024);
   // The memories of the program at XDP are made once.
   const xdp = write("xdp", "node: { xdp: { interfaces: [eth0] } }\n");
   assert.equal(guessNode([xdp])?.hasXdp, true);
