@@ -99,9 +99,7 @@ export function fieldNames(octets: Buffer, at: number, base: number): readonly s
   const names: string[] = [];
   for (let left = head.size, key = head.next; left > 0; left -= 1) {
     resolve(key);
-    if (head.type === types.STRING) {
-      names.push(octets.toString("utf8", head.next, head.next + head.size));
-    }
+    names.push(octets.toString("utf8", head.next, head.next + head.size));
     key = skipValue(octets, skipValue(octets, key, base, head), base, head);
   }
   return names;

@@ -108,6 +108,6 @@ test("stacks, times, places and threads come back as they were", () => {
   ]);
   assert.equal(numberOf(profile, 10), 5e9);
   assert.equal(numberOf(profile, 12), 1e6);
-  assert.equal(strings[numberOf(profile, 13)], "static, native");
+  assert.equal(strings[numbers(profile.get(13)![0] as Uint8Array)[0]!], "static, native");
   assert.equal(strings[numberOf(profile, 14)], "cpu");
 });
