@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * `azimuth serve` with at most a configuration, without the parser of the command line: to build that
- * with all its verbs would delay the first answer of every start.
+ * with all its verbs would delay the first answer of every start. It saves 11 % of the processor time
+ * of a start from a saved table (docs/internals/decisions/0019-shortcuts-of-the-start.md).
  */
 import type { Actions } from "../terminal/actions.ts";
 import { chooseConfig } from "../terminal/config-path.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Guesses a few options of the node, for threads that start before the configuration is parsed
- * (src/server/early.ts, which has the gain). A start waits for this file, so it imports little.
+ * (src/server/early.ts). A start waits for this file, so it imports little.
  */
 import { statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
