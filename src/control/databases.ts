@@ -3,6 +3,9 @@
  * Documents on geographic databases, and on what a change moves: the command line makes and prints them,
  * and the server sends them.
  */
+import type * as z from "zod";
+import type { Plain } from "../base/plain.ts";
+import type * as schemas from "./schema-databases.ts";
 
 export interface WhatIfMove {
   readonly from: string;
@@ -48,19 +51,7 @@ export interface WhatIfReport {
 }
 
 /** A geographic database that is kept fresh. Times are in ISO 8601. */
-export interface DatabaseStatus {
-  readonly id: string;
-  readonly file: string;
-  /** When its vendor built the version in use; null if there is none, or if it does not say so. */
-  readonly builtAt: string | null;
-  /** What became of the last version that was offered. */
-  readonly state: "none" | "updated" | "refused" | "restored";
-  readonly detail: string;
-  readonly lookedAt: string | null;
-  /** Why the last look for a new version failed; "" if it did not. */
-  readonly error: string;
-  readonly hasPrevious: boolean;
-}
+export type DatabaseStatus = Plain<z.infer<typeof schemas.databaseShape>>;
 
 /** What came of a new version; `new` is one that a dry run would have put in use. */
 export interface DatabaseOutcome {
@@ -89,25 +80,4 @@ export interface DatabaseOffer extends Omit<DatabaseRequest, "action"> {
 export type DatabaseReply = DatabaseOutcome | { readonly result: "unknown" | "busy" };
 
 /** An outcome as the API sends it. Parts are of all clients, 0..1. */
-export interface DatabaseChange {
-  readonly result: DatabaseOutcome["result"];
-  readonly detail: string;
-  /** Empty if nothing was compared. */
-  readonly cases: readonly {
-    readonly names: readonly string[];
-    readonly policy: string;
-    readonly moved: number;
-    readonly pops: readonly {
-      readonly pop: string;
-      readonly before: number;
-      readonly after: number;
-    }[];
-    readonly moves: readonly {
-      readonly from: string;
-      readonly to: string;
-      readonly part: number;
-      readonly regions: readonly string[];
-    }[];
-    readonly moreMoves: number;
-  }[];
-}
+export type DatabaseChange = Plain<z.infer<typeof schemas.databaseChangeShape>>;

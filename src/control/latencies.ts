@@ -24,9 +24,10 @@
  *       false, or its user is not where the map says.
  */
 import { distanceKm } from "../geo/distance.ts";
+import type { clientSources } from "../geo/latency.ts";
 import type { Region } from "../geo/types.ts";
 import { leastMs } from "../steer/score.ts";
-import type { clientSources, LatencyDocument } from "./documents.ts";
+import type { LatencyDocument } from "./documents.ts";
 import type { ControlCore, MeasuredLatencies } from "./state.ts";
 
 /** Below it a median is the luck of a few. */

@@ -1,19 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** How the resolvers of forwarded zones fare, as documents and metrics show it. */
-import type { BreakerState } from "../forward/breaker.ts";
+import type * as z from "zod";
+import type { Plain } from "../base/plain.ts";
 import { printServer } from "../resource/server-address.ts";
 import type { Zone } from "../resource/types.ts";
+import type * as schemas from "./schemas.ts";
 
-export interface UpstreamStatus {
-  /** `192.0.2.1:53` */
-  readonly upstream: string;
-  readonly state: BreakerState;
-  /** Queries since the transfer thread began. */
-  readonly answered: number;
-  readonly failed: number;
-  /** Of the last failure; null if there was none. */
-  readonly error: string | null;
-}
+export type UpstreamStatus = Plain<z.infer<typeof schemas.upstreamShape>>;
 
 /** All that zones name, each once. Of those that were not asked yet nothing is reported. */
 export function upstreamStatuses(

@@ -112,3 +112,9 @@ function regionAt(
   }
   return leaves[from]! & 0xffff;
 }
+
+/** The sources of latencies that clients have measured. */
+export const clientSources = ["browsers", "agents"] as const;
+/** All sources of latencies; the first one that has a figure decides. */
+export const latencySources = [...clientSources, "probes"] as const;
+export type LatencySource = (typeof latencySources)[number];

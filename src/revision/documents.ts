@@ -3,47 +3,16 @@
  * The documents about the cluster that a server sends to operators, and the requests that it
  * accepts.
  */
+import type * as z from "zod";
+import type { Plain } from "../base/plain.ts";
 import type { LocalForced, SharedForced } from "./changes.ts";
-import type { AbsentFollower, FollowerDocument, FollowingDocument } from "./followers.ts";
 import type { FileDigest, Revision } from "./revision.ts";
-import type { GuardResult } from "./rollout-guard.ts";
-import type { Standing } from "./served.ts";
+import type * as schemas from "./schemas.ts";
 
 /** One server, as the one that was asked knows it. */
-export interface ClusterMember extends Standing {
-  readonly name: string;
-  /** Where the others reach it; "" with an etcd. */
-  readonly address: string;
-  /** `member`: with an etcd no server leads. */
-  readonly role: "leader" | "follower" | "learner" | "member" | "unreachable";
-  /** Since when it can be reached, or cannot; ISO 8601. */
-  readonly since: string | null;
-  /** The last revision that it has served whole; 0 for none since its start. */
-  readonly revision: number;
-  readonly revisionSince: string | null;
-  /** Why it does not serve the latest one that it has. */
-  readonly reasons: readonly string[];
-}
+export type ClusterMember = ClusterDocument["members"][number];
 
-export interface ClusterDocument {
-  readonly name: string;
-  /** "" while there is none, and with an etcd. */
-  readonly leader: string;
-  readonly term: number;
-  /** The latest revision that this server knows. */
-  readonly revision: number;
-  /** Why changes are refused at the moment; "" if they are taken. */
-  readonly trouble: string;
-  readonly members: readonly ClusterMember[];
-  /** A revision that only a part of the clients gets; null without one. */
-  readonly rollout?: { readonly revision: number; readonly percent: number } | null | undefined;
-  /** Servers that follow the cluster, as far as one of its servers can be asked; not given by others. */
-  readonly subscribers?: readonly FollowerDocument[];
-  /** Those that have followed it lately, and are connected to none of its servers now. */
-  readonly absentSubscribers?: readonly AbsentFollower[] | undefined;
-  /** Whom this server follows; not given by a server of a cluster. */
-  readonly following?: FollowingDocument;
-}
+export type ClusterDocument = Plain<z.infer<typeof schemas.clusterShape>>;
 
 export interface RevisionFiles {
   readonly revision: Revision | null;
@@ -51,47 +20,14 @@ export interface RevisionFiles {
   readonly files: readonly (readonly [path: string, digest: FileDigest])[];
 }
 
-export interface RevisionRollout {
-  /** Of the clients; 100: it is or was in force, 0: it was withdrawn. */
-  readonly percent: number;
-  /** Why its share is what it is; "" if the stage before it was over. */
-  readonly why: string;
-}
+export type RevisionRollout = NonNullable<RevisionDocument["rollout"]>;
 
 export type HistoryRow = Omit<Revision, "rollout"> & {
   readonly rollout?: RevisionRollout | undefined;
 };
 
 /** The rollout that is under way, or else the last one; revision 0 if there was none. */
-export interface RolloutDocument {
-  readonly revision: number;
-  /** Of the revision. */
-  readonly author: string;
-  readonly reason: string;
-  /** ISO 8601. */
-  readonly at: string | null;
-  /** Of the clients; 100: all of them, 0: the revision was withdrawn. */
-  readonly percent: number;
-  readonly since: string | null;
-  /** Who decided on that share; "" for a server. */
-  readonly movedBy: string;
-  readonly why: string;
-  readonly stages: readonly number[];
-  readonly stageSecs: number;
-  /** Null if it has ended, or waits for an operator. */
-  readonly next: { readonly percent: number; readonly inSecs: number } | null;
-  /** That it changes: all else in it waits for the last stage. Not given as long as no server has said. */
-  readonly policies?: readonly string[] | undefined;
-  /** What the next stage waits for, in addition to the time; or the servers that lack a withdrawal. */
-  readonly obstacles: readonly string[];
-  /** Those that can be reached, while it is under way. */
-  readonly servers: readonly {
-    readonly name: string;
-    /** What it gives to its clients. */
-    readonly percent: number;
-    readonly guards: readonly GuardResult[];
-  }[];
-}
+export type RolloutDocument = Plain<z.infer<typeof schemas.rolloutShape>>;
 
 /** Another share for the revision that is rolled out. */
 export interface MoveRequest {
@@ -112,17 +48,7 @@ export interface StagesRequest {
 }
 
 /** A revision as the API shows it; number 0 if there is none yet. */
-export interface RevisionDocument {
-  readonly number: number;
-  /** ISO 8601. */
-  readonly at: string | null;
-  readonly author: string;
-  readonly reason: string;
-  /** Only of one that is or was rolled out in stages. */
-  readonly rollout?: RevisionRollout | undefined;
-  /** Only if one revision was asked for. */
-  readonly files?: readonly { readonly path: string; readonly digest: FileDigest }[] | undefined;
-}
+export type RevisionDocument = Plain<z.infer<typeof schemas.revisionShape>>;
 
 /** A change that is proposed: all files by path, and the content of those that are new. */
 export interface ChangeRequest {
@@ -175,10 +101,8 @@ export interface FilePart {
   readonly data: Uint8Array;
 }
 
-/** The same as the API shows it: `data` is base64. */
-export interface FilePartDocument extends Omit<FilePart, "data"> {
-  readonly data: string;
-}
+/** A part as the API shows it: `data` is base64. */
+export type FilePartDocument = Plain<z.infer<typeof schemas.filePartShape>>;
 
 /** What comes of a question. */
 export type ClusterReply =

@@ -216,6 +216,9 @@ export const untestedFiles: Readonly<Record<string, string>> = {
 export const corePackages: Readonly<Record<string, readonly string[]>> = {
   // Shapes of resources, and through them the reference page and the editor's schema.
   resource: ["zod"],
+  // Schemas of the documents of the API. The core itself uses only their types.
+  control: ["zod"],
+  revision: ["zod"],
 };
 
 /** The only features that import other features. */

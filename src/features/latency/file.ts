@@ -3,8 +3,9 @@
  * Keeps measured latencies over a restart: `latencies.json` in the state folder. It contains
  * regions and POPs, and no data about the clients that measured.
  */
-import { clientSources } from "../../control/documents.ts";
+
 import type { MeasuredLatency } from "../../control/latencies.ts";
+import { clientSources } from "../../geo/latency.ts";
 import { parseRows, type ReadStatus, stateFile } from "../../state/state-file.ts";
 
 export const LATENCIES_FILE_NAME = "latencies.json";

@@ -1,14 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The schemas of a cluster and its revisions. */
 import * as z from "zod";
-import type {
-  ClusterDocument,
-  FilePartDocument,
-  RevisionDocument,
-  RolloutDocument,
-} from "../revision/documents.ts";
-import { guardNames } from "../revision/rollout-guard.ts";
-import { servedParts } from "../revision/served.ts";
+import { guardNames } from "./rollout-guard.ts";
+import { servedParts } from "./served.ts";
 
 const text = z.string();
 const count = z.int().nonnegative();
@@ -49,7 +43,7 @@ const standing = {
     .describe("What it serves differently from most of the others."),
 };
 
-export const clusterShape: z.ZodType<ClusterDocument> = z.looseObject({
+export const clusterShape = z.looseObject({
   name: text.describe("The server that was asked."),
   leader: text.describe("Empty while there is none."),
   term: count,
@@ -107,10 +101,11 @@ export const clusterShape: z.ZodType<ClusterDocument> = z.looseObject({
     .describe("Only of a server that follows a cluster."),
 });
 
-export const rolloutShape: z.ZodType<RolloutDocument> = z.looseObject({
+export const rolloutShape = z.looseObject({
   revision: count.describe("0 if there was no rollout yet."),
   author: text.describe("Of the revision."),
   reason: text.describe("Of the revision."),
+  /** ISO 8601. */
   at: time.nullable(),
   percent: percent.describe("Clients that get it. 100: it is in force. 0: it was withdrawn."),
   since: time.nullable(),
@@ -130,6 +125,7 @@ export const rolloutShape: z.ZodType<RolloutDocument> = z.looseObject({
   obstacles: texts.describe(
     "What the next stage waits for, in addition to the time. After a withdrawal: the servers that still serve the revision.",
   ),
+  /** Those that can be reached, while it is under way. */
   servers: z.array(
     z.looseObject({
       name: text,
@@ -145,8 +141,9 @@ export const rolloutShape: z.ZodType<RolloutDocument> = z.looseObject({
   ),
 });
 
-export const revisionShape: z.ZodType<RevisionDocument> = z.looseObject({
+export const revisionShape = z.looseObject({
   number: count,
+  /** ISO 8601. */
   at: time.nullable(),
   author: text,
   reason: text,
@@ -163,7 +160,7 @@ export const revisionShape: z.ZodType<RevisionDocument> = z.looseObject({
     .describe("Only if one revision was asked for."),
 });
 
-export const filePartShape: z.ZodType<FilePartDocument> = z.looseObject({
+export const filePartShape = z.looseObject({
   size: count.describe("Bytes of the whole file."),
   offset: count.describe("Bytes before this part."),
   data: text.describe("The part in base64."),

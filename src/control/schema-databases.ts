@@ -1,13 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The schemas of geographic databases. */
 import * as z from "zod";
-import type { DatabaseChange, DatabaseStatus } from "../control/databases.ts";
 
 const text = z.string();
 const part = z.number().min(0).describe("Part of all clients, 0 to 1.");
 const time = z.string().nullable().describe("ISO 8601 in UTC.");
 
-export const databaseShape: z.ZodType<DatabaseStatus> = z.looseObject({
+export const databaseShape = z.looseObject({
   id: text,
   file: text,
   builtAt: time.describe("When the vendor built the version in use."),
@@ -20,7 +19,7 @@ export const databaseShape: z.ZodType<DatabaseStatus> = z.looseObject({
   hasPrevious: z.boolean().describe("Whether a rollback is possible."),
 });
 
-export const databaseChangeShape: z.ZodType<DatabaseChange> = z.looseObject({
+export const databaseChangeShape = z.looseObject({
   result: z
     .enum(["updated", "new", "current", "refused", "failed", "restored"])
     .describe("A dry run gives `new` for a version that would be used, and `refused`."),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { clusterShape, filePartShape, revisionShape } from "../../../src/http/schema-cluster.ts";
+import { clusterShape, filePartShape, revisionShape } from "../../../src/revision/schemas.ts";
 
 test("a server without a leader or a revision can be described", () => {
   const server = { name: "ns1", address: "", role: "unreachable", since: null, revision: 0 };

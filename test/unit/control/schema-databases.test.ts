@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { databaseChangeShape, databaseShape } from "../../../src/http/schema-databases.ts";
+import { databaseChangeShape, databaseShape } from "../../../src/control/schema-databases.ts";
 
 test("what a newer server adds is kept, another result is refused", () => {
   const change = { result: "updated", detail: "no client moves", cases: [], more: 1 };

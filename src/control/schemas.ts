@@ -1,0 +1,514 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The schemas of the documents that the API sends. Their types (documents.ts), OpenAPI, gRPC and the
+ * readers of the command line are derived from them. Only the API imports this file when it runs.
+ *
+ * The schemas are loose: a reader keeps unknown keys, since a newer server may send more. Within
+ * `/api/v1` no key is removed or changes its meaning.
+ */
+
+import * as z from "zod";
+import { latencySources } from "../geo/latency.ts";
+import { roles } from "./roles.ts";
+
+const text = z.string();
+const count = z.int().nonnegative();
+const time = z.string().describe("ISO 8601 in UTC.");
+const texts = z.array(text);
+
+export const conditionShape = z.looseObject({
+  ok: z.boolean(),
+  reasons: texts.describe("Empty if and only if `ok` is true."),
+  warnings: texts.optional().describe("Problems that need attention although `ok` is true."),
+});
+
+export const zoneShape = z.looseObject({
+  zone: text,
+  /** Of the version that serves; 0 if none does. A newer one may be compiled and wait. */
+  serial: count,
+  owners: count,
+  file: text,
+  /** file: an operator's. secondary: received. dynamic: changed by UPDATE as well. */
+  source: z.enum(["file", "secondary", "dynamic", "forward"]),
+  /** How a secondary fares; null for others. */
+  secondary: z
+    .looseObject({
+      primary: text,
+      busy: z.enum(["nothing", "soa", "steps", "whole"]),
+      confirmedAt: time.nullable(),
+      nextAt: time.nullable(),
+      expiresAt: time.nullable(),
+      error: text.nullable(),
+    })
+    .nullable(),
+  member: z
+    .looseObject({ catalog: text, groups: texts, group: text.nullable() })
+    .nullable()
+    .describe("The catalog that lists the zone, and the `group` whose settings apply to it."),
+  catalog: z
+    .looseObject({
+      members: count,
+      withoutPrimaries: count,
+      broken: text.nullable(),
+      clashes: z.array(z.looseObject({ zone: text, owner: text })),
+    })
+    .nullable()
+    .describe("Status of a catalog zone; null for other zones."),
+  /** loaded: as the file says. stale: an older version serves, the file is faulty. failed: none serves. */
+  state: z.enum(["loaded", "stale", "failed", "loading", "expired"]),
+  faults: texts.describe("Faults of the last load: `file:line:column severity CODE detail`."),
+  loadedAt: time.nullable(),
+  answers: count
+    .nullable()
+    .optional()
+    .describe(
+      "Answers since the server started, or since the zone was added. Null if they are counted only together with those of other zones.",
+    ),
+  steered: z
+    .array(z.looseObject({ owner: text, types: texts, policy: text }))
+    .describe("Names that are answered by policies; master files have no records of them."),
+});
+
+export const forcedShape = z.looseObject({
+  subject: text.describe("`pop:fra`, `pool:edge` or `edge/fra1`."),
+  state: z.enum(["draining", "down", "up"]),
+  source: z.enum(["verb", "configuration", "agent"]),
+  author: text.describe(
+    "The person or program that forced the state; empty if it comes from the configuration or an agent.",
+  ),
+  reason: text,
+  /** Null in the configuration. */
+  since: time.nullable(),
+  until: time.nullable().describe("Null if the state has no end."),
+  emptyAt: time
+    .nullable()
+    .optional()
+    .describe("Of a gradual drain: when its last clients have left."),
+  configured: z.boolean().describe("False if the subject has left the configuration."),
+  endpoints: count.describe("Number of endpoints that have this forced state."),
+  shared: z.boolean().optional().describe("True if all servers of the cluster have it."),
+});
+
+export const forcedResultShape = z.looseObject({
+  subject: text.describe("What was forced; `all` for the end of every forced state."),
+  done: z.boolean().describe("False for a dry run."),
+  forced: forcedShape
+    .nullable()
+    .describe("The state that the subject has now, or would have with a dry run."),
+  byProbes: z.boolean().describe("True if no forced state applies to any endpoint of the subject."),
+  saved: z
+    .boolean()
+    .describe("False if the state is in force but could not be saved, so that a restart loses it."),
+  shared: z
+    .boolean()
+    .optional()
+    .describe("Whether all servers of the cluster have it; not given without a cluster."),
+  /** What else the operator should know. */
+  warnings: texts,
+  moves: z
+    .array(
+      z.looseObject({
+        policy: text,
+        regions: texts,
+        from: texts,
+        to: texts,
+        fromPools: texts.default([]),
+        toPools: texts.default([]),
+      }),
+    )
+    .describe(
+      "Regions whose clients move to other POPs, or to another pool at the same POPs. " +
+        "A side without POPs means that these clients get no endpoint.",
+    ),
+  lastLiving: z
+    .array(z.looseObject({ policy: text, why: text }))
+    .describe(
+      "Policies whose clients get only draining endpoints, only endpoints that are down, or none, " +
+        "and had better ones before; also if that is so for IPv4 or IPv6 alone.",
+    ),
+});
+
+export const endpointShape = z.looseObject({
+  endpoint: text,
+  pool: text,
+  pop: text,
+  status: text,
+  probed: text.describe("Status according to the probes, regardless of forced states."),
+  forced: forcedShape.nullable().describe("The forced state that applies to the endpoint."),
+  downFor: z
+    .array(z.looseObject({ region: text, servers: texts }))
+    .optional()
+    .describe(
+      "Regions for which it is down, though it serves others, and the servers that say so. `default` are all regions that no server names.",
+    ),
+  delay: z
+    .looseObject({
+      phase: z
+        .enum(["failing", "waiting"])
+        .describe(
+          "failing: down, but with clients yet. waiting: healthy, but without clients yet.",
+        ),
+      until: time.nullable().describe("Null if only `resume` ends it."),
+    })
+    .nullable()
+    .optional()
+    .describe("The delay of the pool that applies to the endpoint now."),
+  load: z
+    .looseObject({
+      value: z.number().nullable().describe("Null while the load is unknown."),
+      capacity: z.number().nullable().describe("The load that it can take, if that is known."),
+      reason: text.describe("Why the last report was not accepted; empty if it was."),
+    })
+    .nullable()
+    .optional()
+    .describe("The load that the endpoint reports; null if it is not asked for it."),
+  /** One row per address that is probed. */
+  addresses: z.array(
+    z.looseObject({
+      address: text,
+      status: text,
+      since: time.nullable(),
+      rttMs: z.number().nullable(),
+      reason: text,
+      certificateExpiresAt: time.nullable(),
+    }),
+  ),
+});
+
+export const countsShape = z.looseObject({
+  total: count,
+  up: count,
+  degraded: count,
+  down: count,
+  unknown: count,
+  draining: count,
+  forced: count,
+  waiting: count
+    .optional()
+    .describe("Healthy again after a failure, and without clients because of a delay."),
+});
+
+export const popShape = z.looseObject({
+  pop: text,
+  /** Degrees. */
+  latitude: z.number(),
+  longitude: z.number(),
+  /** ISO 3166-1 alpha-2; "" if not said. */
+  country: text,
+  endpoints: countsShape,
+  fullRatio: z
+    .number()
+    .nullable()
+    .describe("Load ÷ capacity of the endpoints that report both; null if none does."),
+  answersPerSecond: z
+    .number()
+    .nullable()
+    .describe("Steered answers in the last seconds whose first endpoint is at the POP."),
+});
+
+export const policyShape = z.looseObject({
+  policy: text,
+  map: text,
+  regions: count,
+});
+
+export const destinationShape = z.looseObject({
+  pops: z
+    .array(
+      z.looseObject({
+        pop: text,
+        part: z.number().describe("Part of the clients, 0 to 1."),
+        family: z
+          .enum(["IPv4", "IPv6"])
+          .nullable()
+          .describe("Null if the POP gets the clients of both address families."),
+      }),
+    )
+    .describe("Empty if these clients get no endpoint."),
+  why: z
+    .enum(["nearest", "weight", "load", "wish", "failover", "recovering", "all-down"])
+    .describe(
+      "`load`: a nearer POP is full. `wish`: a scorer, an allocator or a strategy decides. " +
+        "`failover`: a POP that comes first is out of service.",
+    ),
+  /** What is the matter with POPs that would come first, or how clients are shared; "" if nothing. */
+  detail: text,
+  count: count.describe(
+    "Number of regions. `regions` has the largest first, and not all if the map has more than 5000.",
+  ),
+  regions: z.array(
+    z.looseObject({
+      region: text,
+      latitude: z.number().nullable(),
+      longitude: z.number().nullable(),
+    }),
+  ),
+});
+
+export const historyShape = z.looseObject({
+  /** Its end. */
+  at: time,
+  queriesPerSecond: z.number(),
+  p50Micros: z
+    .number()
+    .nullable()
+    .describe("Time in which half of the answers left after their request came; null without any."),
+  p99Micros: z.number().nullable().describe("The same for 99 % of the answers."),
+});
+
+export const latencyShape = z.looseObject({
+  map: text,
+  region: text,
+  pop: text,
+  source: z
+    .enum(latencySources)
+    .describe("Who has measured it: browsers of users, agents, or probes of name servers."),
+  ms: z.number().nullable().describe("Median of the networks; null with fewer than 20."),
+  networks: count.describe(
+    "Client networks that were measured within a day, counted up to 64; 0 for probes.",
+  ),
+});
+
+export const callerShape = z.looseObject({
+  name: text.describe("Token or certificate; empty without one."),
+  role: z.enum(roles),
+});
+
+export const threadShape = z.looseObject({
+  name: text,
+  state: text,
+  restarts: count,
+  /** The last epoch that it is known to have read; null if it has read none yet. */
+  observedEpoch: count.nullable(),
+  queries: count,
+  dropped: count.optional().describe("Queries that had waited too long to be answered."),
+});
+
+export const anycastOrderShape = z.looseObject({
+  ready: conditionShape,
+  /** What an operator wants of this server; null if nothing is forced. */
+  forced: z.enum(["draining", "down", "up"]).nullable(),
+  ask: text.nullable().describe("A zone that the server answers for; null if there is none yet."),
+});
+
+export const upstreamShape = z.looseObject({
+  upstream: text.describe("Address and port."),
+  state: z
+    .enum(["closed", "open", "half-open"])
+    .describe(
+      "closed: it is asked. open: it has failed and is left alone. half-open: it is tried.",
+    ),
+  /** Queries since the transfer thread began. */
+  answered: count,
+  failed: count,
+  error: text.nullable().describe("Reason of the last failure."),
+});
+
+export const statusShape = z.looseObject({
+  name: text,
+  version: text,
+  pid: count,
+  startedAt: time,
+  revision: count,
+  epoch: count,
+  digest: text.describe("Hex digest of the directory in force; empty before the first one."),
+  source: text.describe("`live`, or the time of the saved table that is served for now."),
+  kernel: z.enum(["ts", "native"]),
+  pump: z.enum(["dgram", "native"]),
+  listen: texts,
+  zones: count,
+  endpoints: countsShape
+    .default({ total: 0, up: 0, degraded: 0, down: 0, unknown: 0, draining: 0, forced: 0 })
+    .describe("Number of endpoints by status, and of those with a forced state."),
+  tableOctetsUsed: count,
+  tableOctetsMax: count,
+  threads: z.array(threadShape),
+  socketDrops: count
+    .optional()
+    .describe(
+      "Datagrams that the system dropped, because the buffers of the UDP sockets were full.",
+    ),
+  faults: texts.describe("Errors and warnings of the last reload; empty if there were none."),
+  forced: z.array(forcedShape),
+  shares: z
+    .array(z.looseObject({ policy: text, pop: text, wanted: z.number(), given: z.number() }))
+    .optional()
+    .describe("POPs that get another part of a policy's answers than is wanted, as parts of 1."),
+  anycast: z
+    .looseObject({
+      state: z.enum(["announced", "withdrawn", "unknown"]),
+      reason: text,
+      since: time,
+    })
+    .nullable()
+    .optional()
+    .describe("Whether the anycast prefixes of the server are announced; null if it has none."),
+  upstreams: z.array(upstreamShape).optional().describe("Resolvers of forwarded zones."),
+  api: z
+    .looseObject({
+      url: text,
+      certificate: z.looseObject({
+        fingerprint: text.describe("SHA-256 of the certificate."),
+        selfSigned: z.boolean(),
+        expiresAt: time,
+      }),
+    })
+    .nullable()
+    .optional()
+    .describe("Address and certificate of this API; null if it is off."),
+  live: conditionShape,
+  ready: conditionShape,
+});
+
+export const auditShape = z.looseObject({
+  at: time,
+  who: text.describe(
+    "User name that the client gave, and the token or certificate; empty if there was none.",
+  ),
+  from: text.describe("Address of the client, or `control socket`."),
+  operation: text.describe("Name of the operation in this description."),
+  parameters: z.record(z.string(), text),
+  status: count.describe("Status of the reply: 2xx if the change was made."),
+  detail: text.describe("Why the change was refused; empty if it was made."),
+});
+
+export const transitionShape = z.looseObject({
+  /** Place in the history of this server, from 1. */
+  sequence: count,
+  at: time,
+  /** UNIX time in milliseconds: the same moment as `at`. */
+  atMs: z.number(),
+  /** What turned: endpoint, pop, zone, worker … */
+  kind: text,
+  subject: text,
+  from: text,
+  to: text,
+  reason: text,
+});
+
+const candidateShape = z.looseObject({
+  endpoint: text,
+  pop: text,
+  rank: count,
+  weight: count,
+  kept: z.boolean(),
+  picked: z.boolean(),
+  why: text,
+  notes: texts.describe("Health, as the control plane sees it."),
+});
+
+export const steeringShape = z.looseObject({
+  policy: text,
+  map: text,
+  layer: text.describe("Layer of the map that matched."),
+  list: text
+    .optional()
+    .describe("List of resolvers that placed the client, if the layer is `resolvers`."),
+  region: text,
+  networkBits: count,
+  scope: count.describe("Scope prefix length of the answer (RFC 7871 §7.2.1)."),
+  planRow: count,
+  planState: text,
+  picker: text,
+  ttlSecs: count,
+  allDownRule: z.boolean(),
+  candidates: z.array(candidateShape),
+  shared: z
+    .looseObject({ by: text, pops: z.array(z.looseObject({ pop: text, part: z.number() })) })
+    .optional()
+    .describe("Parts of the region's clients by POP, if load, a scorer or a strategy decides."),
+  sites: z
+    .array(
+      z.looseObject({
+        pool: text,
+        pop: text.nullable(),
+        rank: count,
+        distanceKm: count.nullable(),
+        latencyMs: z.number().optional().describe("If the policy compares latencies."),
+        latencyBy: text.optional().describe("Who has measured it; or `distance`."),
+        standby: z.boolean(),
+        otherRow: z.boolean(),
+        endpoints: count,
+        living: count,
+        status: z.enum(["up", "unknown", "draining"]).nullable(),
+        serves: z.boolean(),
+        policy: text
+          .optional()
+          .describe("Policy that names the pool, if it is not the policy of the name."),
+        leftOut: z.boolean().optional().describe("The policy leaves it out by `skip`."),
+        downHere: z
+          .boolean()
+          .optional()
+          .describe("It is down for the region of the client, though it serves others."),
+      }),
+    )
+    .default([])
+    .describe("POPs of the policy's pools in the order in which they are tried."),
+  /** Endpoints that are no candidates, the first hundred, and why. */
+  dropped: z.array(z.looseObject({ endpoint: text, why: text })),
+});
+
+export const explainShape = z.looseObject({
+  question: z.looseObject({ name: text, type: text }),
+  client: text,
+  subnet: text,
+  zone: text.nullable(),
+  serial: count,
+  epoch: count,
+  synthesized: z.boolean(),
+  steering: steeringShape.nullable(),
+  /** Of an answer with hints that are filled in: the explanation of each pick, by ipv4hint and ipv6hint. */
+  hints: z.array(z.looseObject({ key: text, steering: steeringShape })),
+  /** dig-like text of the reply. */
+  replyText: text,
+  replyBase64: text,
+});
+
+export const selectShape = z.looseObject({
+  name: text,
+  client: text,
+  ttlSecs: count,
+  epoch: count,
+  /** In the order of the answer. */
+  endpoints: z.array(
+    z.looseObject({
+      endpoint: text,
+      pop: text,
+      v4: text.nullable(),
+      v6: text.nullable(),
+      target: text.nullable(),
+      records: z.array(text).optional(),
+    }),
+  ),
+});
+
+export const recordSetShape = z.looseObject({
+  name: text,
+  type: text,
+  ttl: count,
+  data: texts.describe("Data of each record, as in a zone file."),
+});
+
+export const zoneVersionShape = z.looseObject({
+  zone: text,
+  serial: count,
+});
+
+export const challengeShape = z.looseObject({
+  name: text.describe("Name of the record. If a CNAME leads elsewhere, the name at its end."),
+  zone: text,
+  value: text,
+  /** When it is removed, unless somebody does so before. */
+  until: time,
+  missing: z.boolean().optional().describe("There was no such record to remove."),
+});
+
+export const upgradeShape = z.looseObject({
+  state: z
+    .enum(["none", "running", "done", "failed"])
+    .describe("`failed`: the old program goes on."),
+  id: text.describe("Of this upgrade; the new program gives the same."),
+  from: text.describe("Version of the old program."),
+  to: text.describe("Version of the new program; empty until it is known."),
+  reason: text.describe("Why it failed."),
+});
