@@ -3,7 +3,7 @@
 import { controlStructs, readerStates } from "../../src/layout/control.ts";
 import { counters, DURATION_BOUNDS_MICROS, histograms } from "../../src/layout/counters.ts";
 import { limits } from "../../src/layout/limits.ts";
-import { baseUnitOf, keptHelp } from "../../src/layout/metric-units.ts";
+import { baseUnitOf, legacyHelp } from "../../src/layout/metric-units.ts";
 import { allDownRules, pickers, planStates, planStructs } from "../../src/layout/plan.ts";
 import { constantCase, offsets, sizeOf, snakeCase, type Struct } from "../../src/layout/schema.ts";
 import {
@@ -261,7 +261,7 @@ function metricsPage(): string {
     const { help } = rows[0]!;
     const unit = baseUnitOf(metric);
     if (unit !== null) out += `| \`${unit.name}\` | ${labels} | ${help} |\n`;
-    const said = unit === null ? help : keptHelp(help, unit);
+    const said = unit === null ? help : legacyHelp(help, unit);
     out += `| \`${metric}\` | ${labels} | ${said} |\n`;
   }
   out += "\n## Histograms\n\n| metric | labels | meaning |\n|---|---|---|\n";

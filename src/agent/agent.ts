@@ -137,9 +137,9 @@ function follow(state: State): void {
   const fetched = createFetched({ ...fetch, file }, async (fresh) => {
     if (isOwn) await apply(state, readOptions(configFile, fresh));
   });
-  const look = async (): Promise<void> => {
+  const poll = async (): Promise<void> => {
     try {
-      const changed = await fetched.look();
+      const changed = await fetched.poll();
       if (changed !== null) log("info", `${file} has changed`);
       trouble("fetch", null);
       if (changed !== null) trouble("hook", changed.hookError);
@@ -148,9 +148,9 @@ function follow(state: State): void {
     }
     // A new configuration may say otherwise.
     if (state.options.fetch !== fetch) follow(state);
-    else if (!state.closed) timers.fetch = setTimeout(look, fetch.intervalMs);
+    else if (!state.closed) timers.fetch = setTimeout(poll, fetch.intervalMs);
   };
-  void look();
+  void poll();
 }
 
 /** From the first measurement to the second. */

@@ -17,7 +17,7 @@ export interface Fetched {
    * Looks once. Null if nothing is new; rejects with the reason if that was refused.
    * `hookError`: why the hook failed, if it did.
    */
-  look(): Promise<{ readonly hookError: string | null } | null>;
+  poll(): Promise<{ readonly hookError: string | null } | null>;
 }
 
 /** `accept` throws or rejects with a reason if the text is broken; then the old one is in force. */
@@ -28,7 +28,7 @@ export function createFetched(
   const { url, file, check, hook } = options;
   let refused: { readonly text: string; readonly error: unknown } | null = null;
   return {
-    async look() {
+    async poll() {
       const text = await readPage(url, FILE_SIZE_MAX);
       if (text === currentText(file)) {
         refused = null;

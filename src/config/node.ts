@@ -187,8 +187,9 @@ function limitsOf(
   faults: Fault[],
 ): NodeFields["limits"] {
   if (xdp.interfaces.length === 0) return limits;
-  const said = (raw as { readonly limits?: { readonly tableMiB?: unknown } }).limits?.tableMiB;
-  if (said === undefined) return { ...limits, tableMiB: XDP_TABLE_MIB.default };
+  const configured = (raw as { readonly limits?: { readonly tableMiB?: unknown } }).limits
+    ?.tableMiB;
+  if (configured === undefined) return { ...limits, tableMiB: XDP_TABLE_MIB.default };
   if (limits.tableMiB > XDP_TABLE_MIB.max) {
     const detail = `with node.xdp the maximum is ${XDP_TABLE_MIB.max} MiB`;
     faults.push(fault("CONFIG_LIMIT", placeOf(["node", "limits", "tableMiB"]), detail));
@@ -201,12 +202,12 @@ function ednsOf(
   name: string,
   resolvePath: (path: string) => string,
 ): EdnsConfig {
-  const told = (text: string): string => (text === OFF ? "" : text);
+  const unlessOff = (text: string): string => (text === OFF ? "" : text);
   const { secretFile } = cookies;
   return {
-    nsid: told(identity.nsid ?? name),
-    serverId: told(identity.serverId ?? name),
-    version: told(identity.version),
+    nsid: unlessOff(identity.nsid ?? name),
+    serverId: unlessOff(identity.serverId ?? name),
+    version: unlessOff(identity.version),
     cookies: { ...cookies, secretFile: secretFile === undefined ? "" : resolvePath(secretFile) },
     extendedErrors,
     reportAgent,

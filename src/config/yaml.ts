@@ -154,14 +154,14 @@ function documentFaults(
 ): Fault[] {
   const found: Fault[] = [];
   const slips = new Set<number>();
-  const said = new Set<string>();
+  const reported = new Set<string>();
   let isLost = false;
   for (const e of [...document.errors, ...document.warnings]) {
     if (found.length >= FAULTS_MAX) break;
     // Brackets in brackets end at the same place.
     const placed = `${e.pos[0]} ${e.message}`;
-    if (said.has(placed)) continue;
-    said.add(placed);
+    if (reported.has(placed)) continue;
+    reported.add(placed);
     const isEcho = e.code === "UNEXPECTED_TOKEN" && e.message.includes("in YAML stream");
     if (isEcho && isLost) continue;
     isLost ||= isEcho;
@@ -221,11 +221,11 @@ interface Walk {
   isLost: boolean;
 }
 
-function say(walk: Walk, key: FaultKey, node: Node | null, detail: string): void {
-  sayAt(walk, key, startOf(node), detail);
+function report(walk: Walk, key: FaultKey, node: Node | null, detail: string): void {
+  reportAt(walk, key, startOf(node), detail);
 }
 
-function sayAt(walk: Walk, key: FaultKey, offset: number, detail: string): void {
+function reportAt(walk: Walk, key: FaultKey, offset: number, detail: string): void {
   if (walk.faults.length >= FAULTS_MAX) return;
   walk.faults.push(fault(key, walk.placeAt(offset), detail));
 }
@@ -240,7 +240,7 @@ function plain(node: Node, depth: number, isCopy: boolean, walk: Walk): unknown 
   if (isAlias(node)) {
     const target = walk.targets.get(node) ?? walk.anchors.get(node.source);
     if (target === undefined) {
-      say(walk, "CONFIG_YAML", node, `*${node.source} has no anchor`);
+      report(walk, "CONFIG_YAML", node, `*${node.source} has no anchor`);
       return null;
     }
     walk.targets.set(node, target);
@@ -275,7 +275,7 @@ function scalarOf(node: Node, walk: Walk): unknown {
   if (typeof value === "bigint") return Number(value);
   if (value === null || ["string", "number", "boolean"].includes(typeof value)) return value;
   // Dates and binaries come from explicit tags or from %YAML 1.1.
-  say(walk, "CONFIG_YAML", node, "only text, numbers, true, false and null are allowed");
+  report(walk, "CONFIG_YAML", node, "only text, numbers, true, false and null are allowed");
   return null;
 }
 
@@ -287,26 +287,26 @@ function mappingOf(node: YAMLMap, depth: number, isCopy: boolean, walk: Walk): o
     if (!isPair(pair)) continue;
     const key = keyOf(pair);
     if (key === null) {
-      say(walk, "CONFIG_YAML", pair.key as Node | null, "a key must be plain text");
+      report(walk, "CONFIG_YAML", pair.key as Node | null, "a key must be plain text");
       continue;
     }
     const slip = slipOf(node, i, key);
     if (slip !== null) {
       walk.isLost = true;
-      if (!isCopy) sayAt(walk, "CONFIG_YAML", startOf(pair.key) + slip.at, slip.text);
+      if (!isCopy) reportAt(walk, "CONFIG_YAML", startOf(pair.key) + slip.at, slip.text);
       continue;
     }
     const value = pair.value === null ? null : plain(pair.value as Node, depth + 1, isCopy, walk);
     if (key === MERGE_KEY) merged.push(...(Array.isArray(value) ? value : [value]));
     else if (!(key in object)) object[key] = value;
     else if (!isCopy) {
-      say(walk, "CONFIG_KEY_TWICE", pair.key as Node, `${key} appears twice in this mapping`);
+      report(walk, "CONFIG_KEY_TWICE", pair.key as Node, `${key} appears twice in this mapping`);
     }
   }
   // Own keys win over merged ones, and earlier merged mappings over later ones.
   for (const source of merged) {
     if (typeof source !== "object" || source === null || Array.isArray(source)) {
-      say(walk, "CONFIG_YAML", node, "only mappings can be merged with <<");
+      report(walk, "CONFIG_YAML", node, "only mappings can be merged with <<");
       continue;
     }
     for (const [key, value] of Object.entries(source)) {

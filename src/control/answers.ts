@@ -10,7 +10,7 @@ import { runOf, runStart } from "../base/runs.ts";
 import type { AnswerCounts, ControlCore } from "./state.ts";
 
 /** What is left of a count after one step. The last minute counts for most. */
-const KEPT = 0.92;
+const DECAY = 0.92;
 
 export function countAnswers(
   core: ControlCore,
@@ -23,7 +23,7 @@ export function countAnswers(
       const recent = totals.map((total, part) => {
         // Words of a new configuration begin at 0.
         const more = isSame ? Math.max(0, total - (before.totals?.[part] ?? total)) : total;
-        return (isSame ? before.recent[part]! * KEPT : 0) + more;
+        return (isSame ? before.recent[part]! * DECAY : 0) + more;
       });
       return [policy, { totals, recent, isAsked: recent.some((one) => one > 0) }];
     }),

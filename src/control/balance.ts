@@ -6,13 +6,13 @@ import { absentAt, inTrouble, seenStrengths } from "../steer/absent.ts";
 import { BALANCE_STEP_MS, type Balance, balanceClients, balanceStepMs } from "../steer/balance.ts";
 import { leaseOfPlan } from "../steer/lease.ts";
 import { overlayShares, replaceLeft, type Sharing } from "../steer/overlay.ts";
+import { candidatesOf } from "../steer/preferences.ts";
 import type { RegionPlan } from "../steer/region-plan.ts";
 import { relieve } from "../steer/relief.ts";
 import { type BalanceInput, rowAt, siteLoads } from "../steer/rows.ts";
 import { latenciesOf } from "../steer/score.ts";
 import type { EndpointLoad } from "../steer/sites.ts";
 import { type Strength, ways } from "../steer/strength.ts";
-import { candidatesOf } from "../steer/wishes.ts";
 import { askedBy } from "./answers.ts";
 import { clientLatency } from "./latencies.ts";
 import { earlierBalanceOf } from "./learned.ts";
@@ -165,8 +165,8 @@ function shareRow(plan: RegionPlan, sharing: Sharing, strengths: readonly Streng
   if (groups.every(isAble)) return overlayShares(plan, sharing, strengths);
   // Who died since the shares were made is not waited for, and who is left out since then gets nobody.
   const entries = replaceLeft(plan.entries, sharing);
-  const looked = [...new Set([...plan.looked, ...groups, ...sharing.missed])];
-  return { ...plan, entries, looked };
+  const considered = [...new Set([...plan.considered, ...groups, ...sharing.missed])];
+  return { ...plan, entries, considered };
 }
 
 /** Key of a score of `ControlCore.scores`. */

@@ -52,7 +52,7 @@ import type {
   ProbeReported,
   PublicationDone,
 } from "./event.ts";
-import { admitOutcome, follow, hearFollowed, probedHere } from "./following.ts";
+import { admitOutcome, follow, probedHere, takeFollowed } from "./following.ts";
 import { forcedTable, noteForced } from "./forced.ts";
 import { recallLearned } from "./learned.ts";
 import { ageLoads, createLoadTable, reportLoads, wantLoads } from "./loads.ts";
@@ -173,7 +173,7 @@ export function step(core: ControlCore, event: ControlEvent): readonly ControlEf
       core.vantages = event.vantages;
       return onTick(core, event.now);
     case "followed":
-      hearFollowed(core, event.followed);
+      takeFollowed(core, event.followed);
       return onTick(core, event.now);
     case "answers-counted":
       core.answered = countAnswers(core, event.answers);

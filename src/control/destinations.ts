@@ -60,9 +60,9 @@ export function destinationsOf(core: ControlCore, policy: string): readonly Dest
     .sort((a, b) => b.count - a.count);
 }
 
-function textOf({ state, entries, looked, gates }: RegionPlan): string {
+function textOf({ state, entries, considered, gates }: RegionPlan): string {
   const parts = entries.map(({ group, families, part }) => `${group}.${families}.${part}`);
-  return `${state} ${parts.join()} ${looked.join()} ${gates.join()}`;
+  return `${state} ${parts.join()} ${considered.join()} ${gates.join()}`;
 }
 
 function largest(regions: readonly Region[], most: number): Destination["regions"] {
@@ -214,7 +214,7 @@ function passedOver(
   structure: PolicyStructure,
   region: number,
   strengths: readonly Strength[],
-  { entries, looked, gates }: RegionPlan,
+  { entries, considered, gates }: RegionPlan,
   absent: Absent | undefined,
 ): readonly string[] {
   const { groups } = structure;
@@ -222,7 +222,7 @@ function passedOver(
   const passed = new Set<string>();
   const thin = gates.filter((group) => strengths[group]!.thin);
   for (const group of thin) passed.add(`pool ${groups[group]!.pool} has too few endpoints up`);
-  for (const group of looked) {
+  for (const group of considered) {
     if (open === 0) break;
     if (thin.includes(group)) continue;
     const { pop, pool, families } = groups[group]!;

@@ -14,7 +14,7 @@ import type { EarlierTarget } from "./earlier.ts";
 import type { Recalled } from "./learned.ts";
 import type { Followed, MeasuredLatencies, SavedSteering } from "./state.ts";
 
-/** The operator's wishes changed: a whole, checked configuration. */
+/** A new configuration, complete and checked. */
 export interface Configured {
   readonly kind: "configured";
   readonly now: number;
@@ -110,7 +110,7 @@ export interface VantagesReported {
   readonly vantages: Vantages | null;
 }
 
-/** News from the cluster that this server follows; null: it has begun to follow one. */
+/** An update from the cluster that this server follows; null: it has begun to follow one. */
 export interface FollowedUpdate {
   readonly kind: "followed";
   readonly now: number;

@@ -7,7 +7,7 @@
  *
  * Invariants
  *   W1  No status expires without news. Only loads are forgotten, since an old load is worse than
- *       none: after LOADS_KEPT_MS they lose weight until they are gone.
+ *       none: after LOADS_FRESH_MS they lose weight until they are gone.
  *   W2  A table that takes out too much of a pool (src/revision/guard.ts) changes nothing in the
  *       targets concerned. This server probes them by itself until the table is right again or its
  *       own probes agree with it.
@@ -51,11 +51,11 @@ export const HEALTH_OLD_MS = 10_000;
 const START_MS = 3000;
 
 /** Loads keep their weight for so long, and lose it over the time after that. Milliseconds. */
-export const LOADS_KEPT_MS = 600_000;
+export const LOADS_FRESH_MS = 600_000;
 export const LOADS_FADE_MS = 1_800_000;
 
 /** From now on this server follows a cluster; `latest` null: from which nothing has come yet. */
-export function hearFollowed(core: ControlCore, latest: Followed | null): void {
+export function takeFollowed(core: ControlCore, latest: Followed | null): void {
   core.following = { ...(core.following ?? NOTHING_FOLLOWED), latest, takenFor: null };
 }
 
@@ -142,7 +142,7 @@ function takeOver(core: ControlCore, now: number): boolean {
   const { latest, takenFor, doubted } = following;
   const { beliefs, own } = latest;
   const isNew = takenFor !== core.probed;
-  if (isNew || now - latest.at > LOADS_KEPT_MS) takeLoads(core, latest, now);
+  if (isNew || now - latest.at > LOADS_FRESH_MS) takeLoads(core, latest, now);
   if (!isNew) return false;
   let { taken } = following;
   const ownKeys = taken === null && own !== null ? keysOf(core, own.digest) : null;
@@ -234,11 +234,11 @@ function waysOf(core: ControlCore): readonly GuardedWay[] {
 function write(core: ControlCore, wanted: ReadonlyMap<string, "up" | "down">, now: number): void {
   for (const [key, status] of wanted) {
     const track = core.tracks.get(key);
-    if (track !== undefined) core.tracks.set(key, toldTrack(track, status, now));
+    if (track !== undefined) core.tracks.set(key, reportedTrack(track, status, now));
   }
 }
 
-function toldTrack(track: Track, status: "up" | "down", now: number): Track {
+function reportedTrack(track: Track, status: "up" | "down", now: number): Track {
   if (track.status === status && !track.provisional && track.against === 0) return track;
   const isNew = track.status !== status;
   const hasRecovered = isNew && track.status === "down";
@@ -260,7 +260,7 @@ function toldTrack(track: Track, status: "up" | "down", now: number): Track {
 function takeLoads({ loadTable }: ControlCore, { beliefs, at }: Followed, now: number): void {
   const { facts, draining, plan } = loadTable;
   const { loads } = beliefs;
-  const age = now - at - LOADS_KEPT_MS;
+  const age = now - at - LOADS_FRESH_MS;
   const weight = Math.min(1, 1 - age / LOADS_FADE_MS);
   const known = loads === null ? null : unpackLoads(plan.endpoints.keys(), loads);
   facts.clear();

@@ -168,7 +168,7 @@ function leavingOf(
 }
 
 /** Whoever repeats an order to change a part of it has not taken back the rest. */
-function keptOf(
+function inheritedOf(
   { forMs, reason }: ForcedOrder,
   old: ForcedState | undefined,
   unixMs: number,
@@ -217,7 +217,7 @@ export function decideForced(
       );
     }
     const state = STATE_OF[action];
-    const { until, reason } = keptOf(order, old?.state === state ? old : undefined, unixMs);
+    const { until, reason } = inheritedOf(order, old?.state === state ? old : undefined, unixMs);
     const leaving = leavingOf(order, old, unixMs);
     if (leaving !== undefined && until !== null && leaving.from + leaving.ms > until) {
       const minutes = Math.ceil(leaving.ms / UNIT_MS.m);

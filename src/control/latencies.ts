@@ -35,7 +35,7 @@ const NETWORKS_MIN = 20;
 const NETWORKS_MAX = 64;
 export const PAIRS_MAX = 20_000;
 /** How long a measurement counts. Milliseconds. */
-export const LATENCY_KEPT_MS = 24 * 3_600_000;
+export const LATENCY_MAX_AGE_MS = 24 * 3_600_000;
 /**
  * How far the figure of a network follows a slower and a quicker measurement: 19 to 1, so that it rests
  * where one in twenty is slower.
@@ -174,7 +174,7 @@ export function settleLatencies(
   let isOther = false;
   for (const pair of changed) {
     const { times, figures } = pair;
-    const fresh = figures.filter((_, place) => times[place]! > now - LATENCY_KEPT_MS);
+    const fresh = figures.filter((_, place) => times[place]! > now - LATENCY_MAX_AGE_MS);
     if (fresh.length < NETWORKS_MIN) continue;
     const newest = fresh.sort()[fresh.length >> 1]!;
     const smoothing = smoothingOf(pair.map) ?? SMOOTHING;
@@ -187,7 +187,7 @@ export function settleLatencies(
   }
   changed.clear();
   for (const [key, { at, ms }] of pairs) {
-    if (at > now - LATENCY_KEPT_MS && pairs.size <= PAIRS_MAX) break;
+    if (at > now - LATENCY_MAX_AGE_MS && pairs.size <= PAIRS_MAX) break;
     isOther ||= ms !== null;
     pairs.delete(key);
   }
@@ -197,7 +197,7 @@ export function settleLatencies(
 /** Every pair that somebody has measured. */
 export function measuredPairs({ pairs }: LatencyTable, now: number): readonly LatencyDocument[] {
   return Array.from(pairs.values(), ({ map, region, pop, source, ms, times }) => {
-    const networks = times.filter((at) => at > now - LATENCY_KEPT_MS).length;
+    const networks = times.filter((at) => at > now - LATENCY_MAX_AGE_MS).length;
     return { map, region, pop, source, ms, networks };
   });
 }

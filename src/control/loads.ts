@@ -6,7 +6,7 @@
  * `facts` contains an endpoint only while its load is known, so an unknown load cannot be mistaken
  * for zero. It is brought up to date with each report and each tick.
  *
- * One cause often ends the reports of a whole fleet: a renamed metric, a lost token. A note for each of
+ * One cause often ends the reports of all endpoints: a renamed metric, a lost token. A note for each of
  * ten thousand endpoints would push everything else out of the list of transitions, so after the first
  * ones of a minute only their number is noted.
  */

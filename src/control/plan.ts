@@ -405,10 +405,10 @@ export function replan(
   const isOtherwise = overloadedSince !== core.planned.overloadedSince;
   const anything = isOtherwise || changed.some((one) => one !== 0);
   if (!anything && isAtRest(core, now)) return { groups, rows: [], notes: [] };
-  const isDue = ({ looked, gates, nextChangeAt }: RegionPlan): boolean =>
+  const isDue = ({ considered, gates, nextChangeAt }: RegionPlan): boolean =>
     isOtherwise ||
     nextChangeAt <= now ||
-    looked.some((group) => changed[group] !== 0) ||
+    considered.some((group) => changed[group] !== 0) ||
     gates.some((group) => (changed[group]! & LIVES_OTHERWISE) !== 0);
   const present = [...core.policies.values()];
   const records = present.map((record) => {
@@ -506,9 +506,9 @@ function noteOf(
 const NAMED_MAX = 5;
 
 /** Which endpoints that concern the region are not up, for the log. */
-function reasonOf({ planned }: ControlCore, { looked }: RegionPlan): string {
+function reasonOf({ planned }: ControlCore, { considered }: RegionPlan): string {
   const { endpoints, verdicts, groups } = planned;
-  const concerned = new Set(looked.flatMap((group) => groups[group]!.endpoints));
+  const concerned = new Set(considered.flatMap((group) => groups[group]!.endpoints));
   const parts = [...concerned].flatMap((endpoint) => {
     const { status, reason } = verdicts[endpoint]!;
     return status === "up" ? [] : [`${endpoints.endpoints[endpoint]!.id} ${status}: ${reason}`];

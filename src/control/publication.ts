@@ -76,10 +76,10 @@ export function publishIfReady(core: ControlCore, now: number): ControlEffect[] 
   }
   const tooMany = refusePlans(core);
   if (tooMany === null) return [publishEffect(core, now, waiting, planAll(core, now))];
-  const isNews = core.steeringRefusal.length === 0;
+  const isNew = core.steeringRefusal.length === 0;
   core.steeringRefusal = [tooMany];
   core.refusal = [tooMany];
-  const notes = isNews ? refusalNote(core.refusal) : [];
+  const notes = isNew ? refusalNote(core.refusal) : [];
   return [...notes, ...publishUnsteered(core, now)];
 }
 

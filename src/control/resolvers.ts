@@ -19,7 +19,7 @@ const USERS_MAX = 64;
 const RESOLVERS_MAX = 10_000;
 const NAMES_MAX = 10_000;
 const NAME_MS = 60_000;
-const KEPT_MS = 24 * 3_600_000;
+const MAX_AGE_MS = 24 * 3_600_000;
 
 /** A network of resolvers, such as `192.0.2.0/24`, in one map. */
 export interface ResolverPlace {
@@ -84,7 +84,7 @@ export function noteUser(
 /** All resolvers of which enough is known. */
 export function resolverPlaces({ resolvers }: ResolverTable, now: number): ResolverPlace[] {
   return [...resolvers.values()].flatMap(({ map, network, users }) => {
-    const fresh = [...users.values()].filter(({ at }) => at > now - KEPT_MS);
+    const fresh = [...users.values()].filter(({ at }) => at > now - MAX_AGE_MS);
     const path = fresh.length < USERS_MIN ? null : sharedPath(fresh.map((one) => one.path));
     return path === null ? [] : [{ map, network, path }];
   });

@@ -45,7 +45,7 @@ export const SHARE_STEP_MS = 5000;
 /** Answers of so long count. Seconds. */
 const WINDOW_SECS = 600;
 /** What is left of a count after one step. */
-const KEPT = 1 - SHARE_STEP_MS / 1000 / WINDOW_SECS;
+const DECAY = 1 - SHARE_STEP_MS / 1000 / WINDOW_SECS;
 /** Smaller differences cost nobody anything. */
 const DIFFERENCE_MIN = 0.15;
 /** Standard deviations: chance reaches them once in three million times. */
@@ -75,7 +75,7 @@ export function watchShares(
   watch: ShareWatch,
   { pops, cells }: AnswerCells,
 ): void {
-  const sharesOf = createWishes(core, pops);
+  const sharesOf = createExpectedShares(core, pops);
   const { strengths } = core.planned;
   for (const policy of watch.keys()) if (!cells.has(policy)) watch.delete(policy);
   cells.forEach((counts, policy) => {
@@ -88,9 +88,9 @@ export function watchShares(
     } else if (record === undefined || pickersOf(record).some(isUnweighted)) watch.delete(policy);
     else {
       const { rows } = record;
-      const wanted = wishesOf(rows, counts.length / pops.length, sharesOf);
+      const wanted = expectedSharesOf(rows, counts.length / pops.length, sharesOf);
       // While plans change, nobody knows which one an answer followed.
-      if (isAlike && sameWishes(old.wanted, wanted)) addAnswers(old, counts);
+      if (isAlike && sameShares(old.wanted, wanted)) addAnswers(old, counts);
       const sums = isSame ? old : emptySums(pops.length);
       watch.set(policy, { ...sums, rows, strengths, pops, cells: counts.slice(), wanted });
     }
@@ -116,9 +116,9 @@ function addAnswers(
 ): void {
   const { length } = given;
   for (let pop = 0; pop < length; pop += 1) {
-    given[pop]! *= KEPT;
-    expected[pop]! *= KEPT;
-    variance[pop]! *= KEPT;
+    given[pop]! *= DECAY;
+    expected[pop]! *= DECAY;
+    variance[pop]! *= DECAY;
   }
   for (let part = 0; part < wanted.length; part += 1) {
     const shares = wanted[part]!;
@@ -136,10 +136,13 @@ function addAnswers(
   before.set(cells);
 }
 
-type Wishes = (row: RegionPlan) => Float64Array | null;
+type ExpectedShares = (row: RegionPlan) => Float64Array | null;
 
 /** Gives the shares of POPs in a plan; null if they are others for IPv6 than for IPv4, or nobody serves. */
-function createWishes(core: Pick<ControlCore, "planned">, pops: readonly string[]): Wishes {
+function createExpectedShares(
+  core: Pick<ControlCore, "planned">,
+  pops: readonly string[],
+): ExpectedShares {
   const weightsOf = createPopWeights(core);
   const known = new Map<RegionPlan, Float64Array | null>();
   const make = (row: RegionPlan): Float64Array | null => {
@@ -162,7 +165,11 @@ function createWishes(core: Pick<ControlCore, "planned">, pops: readonly string[
   };
 }
 
-function wishesOf(rows: readonly RegionPlan[], parts: number, sharesOf: Wishes): Watched["wanted"] {
+function expectedSharesOf(
+  rows: readonly RegionPlan[],
+  parts: number,
+  sharesOf: ExpectedShares,
+): Watched["wanted"] {
   return Array.from({ length: parts }, (_, part) => {
     const end = runStart(part + 1, rows.length, parts);
     const first = runStart(part, rows.length, parts);
@@ -172,7 +179,7 @@ function wishesOf(rows: readonly RegionPlan[], parts: number, sharesOf: Wishes):
   });
 }
 
-function sameWishes(a: Watched["wanted"], b: Watched["wanted"]): boolean {
+function sameShares(a: Watched["wanted"], b: Watched["wanted"]): boolean {
   return a === b || a.every((shares, part) => isEqual(shares, b[part]!));
 }
 

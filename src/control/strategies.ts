@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The inputs for the operator's own strategies, and their last results. */
 import type { Policy } from "../resource/types.ts";
+import { candidatesOf, nearSitesByPool } from "../steer/preferences.ts";
 import { rowAt, siteLoads } from "../steer/rows.ts";
-import { candidatesOf, nearSitesByPool } from "../steer/wishes.ts";
 import { inputOf, scoreKey } from "./balance.ts";
 import type { ControlCore } from "./state.ts";
 

@@ -122,7 +122,7 @@ export function nearestKeys(
     return keyFrom(Math.max(0, km - SLACK_KM) * factor + extraKm);
   };
   const isOpen = (key: number): boolean => found.length < most || key < found[most - 1]!;
-  const look = ({ places, halves }: Cell): void => {
+  const visit = ({ places, halves }: Cell): void => {
     for (const place of places) {
       const key = keyOf(place);
       if (!isOpen(key)) continue;
@@ -134,9 +134,9 @@ export function nearestKeys(
     const [a, b] = halves;
     const [toA, toB] = [leastKey(a), leastKey(b)];
     const isFirst = toA <= toB;
-    if (isOpen(Math.min(toA, toB))) look(isFirst ? a : b);
-    if (isOpen(Math.max(toA, toB))) look(isFirst ? b : a);
+    if (isOpen(Math.min(toA, toB))) visit(isFirst ? a : b);
+    if (isOpen(Math.max(toA, toB))) visit(isFirst ? b : a);
   };
-  if (root !== null && most > 0) look(root);
+  if (root !== null && most > 0) visit(root);
   return found;
 }

@@ -39,13 +39,13 @@ export function readNetworkRules(
   for (const [i, rule] of rules.entries()) {
     for (const text of rule.prefixes) {
       const prefix = parsePrefix(text);
-      const said = `network ${rule.name} has ${text}`;
+      const subject = `network ${rule.name} has ${text}`;
       if (typeof prefix === "string") {
-        find(findings, "MAP_PREFIX_INVALID", `${said}: ${prefix}`);
+        find(findings, "MAP_PREFIX_INVALID", `${subject}: ${prefix}`);
         continue;
       }
       if (prefix.length > 64) {
-        find(findings, "MAP_PREFIX_TOO_LONG", said);
+        find(findings, "MAP_PREFIX_TOO_LONG", subject);
         continue;
       }
       const key = prefix.family === 4 ? text : printPrefix(prefix);
@@ -53,11 +53,11 @@ export function readNetworkRules(
       if (owner !== undefined) {
         // The same prefix twice in one rule says nothing new and does no harm.
         if (owner !== rule.name)
-          find(findings, "MAP_PREFIX_TWICE", `${said}, and so does ${owner}`);
+          find(findings, "MAP_PREFIX_TWICE", `${subject}, and so does ${owner}`);
         continue;
       }
       if (embedded.some((outer) => covers(outer, prefix))) {
-        find(findings, "MAP_PREFIX_EMBEDDED", said);
+        find(findings, "MAP_PREFIX_EMBEDDED", subject);
       }
       owners.set(key, rule.name);
       list.push({ prefix, value: values[i]! });

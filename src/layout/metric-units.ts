@@ -20,6 +20,6 @@ export function baseUnitOf(metric: string): BaseUnit | null {
 }
 
 /** Help of the old name. */
-export function keptHelp(help: string, { name }: BaseUnit): string {
+export function legacyHelp(help: string, { name }: BaseUnit): string {
   return `${help} Kept for older dashboards: ${name} replaces it.`;
 }

@@ -4,7 +4,7 @@
  *
  * An attempt has one deadline for everything, connect and answer together: an endpoint that accepts
  * a connection and then sends nothing is as dead as one that does not accept it. It settles exactly
- * once, and drops its connection unless it passed and the plug-in keeps it (kept.ts).
+ * once, and drops its connection unless it passed and the plug-in keeps it (connection-pool.ts).
  *
  * Some errors only show that this prober cannot send probes: no file descriptors, no free port, no
  * IPv6 in the kernel. Then it abstains, because a local problem must not take every endpoint down

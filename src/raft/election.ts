@@ -11,13 +11,13 @@
  *       leader vote no. So a server that was cut off can return without replacing that leader.
  */
 import { lastIndex, lastTerm, membersOf } from "./log.ts";
-import { lead } from "./replication.ts";
+import { becomeLeader } from "./replication.ts";
 import {
-  delayElection,
-  follow,
+  becomeFollower,
   hasQuorum,
   isVoter,
   type Raft,
+  resetElectionTimer,
   sendNow,
   sendWritten,
   setTerm,
@@ -28,19 +28,19 @@ type MessageOf<K extends MessageBody["kind"]> = Extract<Message, { readonly kind
 
 /** Asks whether an election would be won (E3). */
 export function startPreVote(raft: Raft, now: number): void {
-  delayElection(raft, now);
+  resetElectionTimer(raft, now);
   if (!isVoter(raft)) return;
   raft.role = "precandidate";
   raft.leader = "";
   raft.votes.clear();
   const body = { kind: "prevote", ...lastOf(raft) } as const;
   for (const to of othersOf(raft)) sendNow(raft, to, body, raft.term + 1);
-  count(raft, raft.id, true, now);
+  recordVote(raft, raft.id, true, now);
 }
 
 /** Begins a new term. `asked` by the leader of this one, which E3 would protect. */
 export function campaign(raft: Raft, now: number, asked: boolean): void {
-  delayElection(raft, now);
+  resetElectionTimer(raft, now);
   if (!isVoter(raft)) return;
   setTerm(raft, raft.term + 1, raft.id);
   raft.role = "candidate";
@@ -60,10 +60,10 @@ function othersOf({ log, id }: Raft): readonly string[] {
 }
 
 /**
- * The connection of the leader has ended, as it does at once when its process dies: nobody has to wait for
- * its silence. If it works after all, those who hear it say so (E3).
+ * The connection of the leader has ended, as it does at once when its process dies: the election need
+ * not wait for the timeout. If the leader still works, servers in contact with it vote no (E3).
  */
-export function missLeader(raft: Raft, now: number): void {
+export function forgetLeader(raft: Raft, now: number): void {
   if (raft.role !== "follower" || raft.leader === "") return;
   raft.leader = "";
   raft.electionAt = Math.min(raft.electionAt, now + raft.timing.spreadMs * raft.random());
@@ -72,7 +72,7 @@ export function missLeader(raft: Raft, now: number): void {
 /** Whether a leader that works would be replaced (E3). */
 export function hasRecentLeader(raft: Raft, now: number): boolean {
   if (raft.role === "leader") return true;
-  return raft.leader !== "" && now - raft.heardAt < raft.timing.electionMs;
+  return raft.leader !== "" && now - raft.lastContactAt < raft.timing.electionMs;
 }
 
 export function onPrevote(raft: Raft, message: MessageOf<"prevote">): void {
@@ -85,7 +85,7 @@ export function onVote(raft: Raft, message: MessageOf<"vote">, now: number): voi
   const isFree = raft.vote === message.from || (raft.vote === "" && raft.leader === "");
   const granted = isFree && isUpToDate(raft, message);
   if (granted && raft.vote === "") setTerm(raft, raft.term, message.from);
-  if (granted) delayElection(raft, now);
+  if (granted) resetElectionTimer(raft, now);
   sendWritten(raft, message.from, { kind: "voteReply", granted });
 }
 
@@ -97,18 +97,18 @@ function isUpToDate({ log }: Raft, asked: { lastIndex: number; lastTerm: number 
 
 export function onPrevoteReply(raft: Raft, message: MessageOf<"prevoteReply">, now: number): void {
   const isOurs = !message.granted || message.term === raft.term + 1;
-  if (raft.role === "precandidate" && isOurs) count(raft, message.from, message.granted, now);
+  if (raft.role === "precandidate" && isOurs) recordVote(raft, message.from, message.granted, now);
 }
 
 export function onVoteReply(raft: Raft, message: MessageOf<"voteReply">, now: number): void {
-  if (raft.role === "candidate") count(raft, message.from, message.granted, now);
+  if (raft.role === "candidate") recordVote(raft, message.from, message.granted, now);
 }
 
-function count(raft: Raft, from: string, granted: boolean, now: number): void {
+function recordVote(raft: Raft, from: string, granted: boolean, now: number): void {
   raft.votes.set(from, granted);
   if (hasQuorum(raft, (id) => raft.votes.get(id) === true)) {
     if (raft.role === "precandidate") campaign(raft, now, false);
-    else lead(raft, now);
+    else becomeLeader(raft, now);
   } else if (hasQuorum(raft, (id) => raft.votes.get(id) === false))
-    follow(raft, raft.term, "", now);
+    becomeFollower(raft, raft.term, "", now);
 }

@@ -17,7 +17,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { appendEntries, lastIndex, membersOf } from "./log.ts";
-import { delayElection, type Raft, setTerm } from "./state.ts";
+import { type Raft, resetElectionTimer, setTerm } from "./state.ts";
 import type { Entry, Members, NodeId } from "./types.ts";
 
 /** `ns3/5f2c…` is the server ns3. */
@@ -39,7 +39,7 @@ export function found(raft: Raft, ids: readonly NodeId[], now: number): void {
   assert(lastIndex(raft.log) === 0, "only a server without a log can found a cluster");
   appendEntries(raft.log, [foundingEntry(ids)]);
   setTerm(raft, Math.max(1, raft.term), raft.vote);
-  delayElection(raft, now);
+  resetElectionTimer(raft, now);
 }
 
 /**
@@ -56,7 +56,8 @@ export function nextMembers(
   const isAlive = (id: NodeId): boolean => {
     const peer = raft.peers.get(id);
     return (
-      id === raft.id || (peer !== undefined && now - peer.heardAt <= 2 * raft.timing.electionMs)
+      id === raft.id ||
+      (peer !== undefined && now - peer.lastContactAt <= 2 * raft.timing.electionMs)
     );
   };
   const isOver = (id: NodeId): boolean =>

@@ -30,17 +30,17 @@ import {
 import { compactLog, createLog, lastIndex, termAt } from "./log.ts";
 import {
   appendOwn,
-  beat,
   beginRead,
-  commitMore,
-  handOver,
+  maybeCommit,
+  maybeTransfer,
   onAppend,
   onAppendReply,
   onSnapshot,
   refuseMembers,
   restoreSnapshot,
+  sendHeartbeats,
 } from "./replication.ts";
-import { delayElection, follow, type Raft, sendNow, sendWritten } from "./state.ts";
+import { becomeFollower, type Raft, resetElectionTimer, sendNow, sendWritten } from "./state.ts";
 import type {
   Entry,
   HardState,
@@ -52,10 +52,10 @@ import type {
   Timing,
 } from "./types.ts";
 
-export { missLeader } from "./election.ts";
+export { forgetLeader } from "./election.ts";
 export { forgetProgress } from "./replication.ts";
 
-/** What the disk has kept. */
+/** The settings of a server, and its state as read from disk. */
 export interface RaftOptions {
   readonly id: NodeId;
   readonly timing: Timing;
@@ -67,7 +67,7 @@ export interface RaftOptions {
   readonly now: number;
 }
 
-/** Nobody takes part: a server without a cluster waits until a leader speaks to it. */
+/** A server without a cluster waits until a leader contacts it. */
 const NO_MEMBERS: Members = { voters: [], learners: [] };
 export const NO_SNAPSHOT: SnapshotMeta = { index: 0, term: 0, members: NO_MEMBERS };
 
@@ -82,7 +82,7 @@ export function createRaft(options: RaftOptions): Raft {
     vote: hardState.vote,
     role: "follower",
     leader: "",
-    heardAt: now,
+    lastContactAt: now,
     electionAt: now,
     votes: new Map(),
     commit: snapshot.index,
@@ -99,18 +99,18 @@ export function createRaft(options: RaftOptions): Raft {
     readResults: [],
     restored: null,
   };
-  delayElection(raft, now);
+  resetElectionTimer(raft, now);
   return raft;
 }
 
-/** Takes a message in. */
+/** Processes one message. */
 export function step(raft: Raft, message: Message, now: number): void {
   const { kind, term, from } = message;
   if (term > raft.term) {
     const isAsking = kind === "prevote" || (kind === "vote" && !message.asked);
     if (isAsking && hasRecentLeader(raft, now)) return;
     const isQuestion = kind === "prevote" || (kind === "prevoteReply" && message.granted);
-    if (!isQuestion) follow(raft, term, isFromLeader(message) ? from : "", now);
+    if (!isQuestion) becomeFollower(raft, term, isFromLeader(message) ? from : "", now);
   } else if (term < raft.term) {
     refuseOld(raft, message);
     return;
@@ -129,14 +129,14 @@ export function step(raft: Raft, message: Message, now: number): void {
       onVoteReply(raft, message, now);
       break;
     case "append":
-      hearLeader(raft, from, now);
+      onLeaderContact(raft, from, now);
       onAppend(raft, message);
       break;
     case "appendReply":
       onAppendReply(raft, message, now);
       break;
     case "snapshot":
-      hearLeader(raft, from, now);
+      onLeaderContact(raft, from, now);
       onSnapshot(raft, message);
       break;
     case "campaign":
@@ -151,15 +151,15 @@ function isFromLeader({ kind }: Message): boolean {
   return kind === "append" || kind === "snapshot";
 }
 
-function hearLeader(raft: Raft, from: NodeId, now: number): void {
+function onLeaderContact(raft: Raft, from: NodeId, now: number): void {
   assert(raft.role !== "leader", "two leaders in one term");
   if (raft.role === "follower" && raft.leader === from) {
-    raft.heardAt = now;
-    delayElection(raft, now);
-  } else follow(raft, raft.term, from, now);
+    raft.lastContactAt = now;
+    resetElectionTimer(raft, now);
+  } else becomeFollower(raft, raft.term, from, now);
 }
 
-/** Who leads or asks in an old term learns the new one; nothing else of it matters. */
+/** A leader or pre-candidate of an old term is sent the new term; its message is ignored. */
 function refuseOld(raft: Raft, message: Message): void {
   const { kind, from } = message;
   if (kind === "prevote") sendNow(raft, from, { kind: "prevoteReply", granted: false });
@@ -172,22 +172,22 @@ function refuseOld(raft: Raft, message: Message): void {
 /** To be called at `wakeAt`, or later. */
 export function tick(raft: Raft, now: number): void {
   if (raft.role === "leader") {
-    if (now >= raft.heartbeatAt) beat(raft, now);
+    if (now >= raft.heartbeatAt) sendHeartbeats(raft, now);
   } else if (now >= raft.electionAt) startPreVote(raft, now);
 }
 
-/** When there is something to do though nothing happens. */
+/** The time of the next heartbeat or election timeout. */
 export function wakeAt(raft: Raft): number {
   return raft.role === "leader" ? raft.heartbeatAt : raft.electionAt;
 }
 
-/** Where the data will stand if it is committed in this term; null if this is not the leader. */
+/** The entry that holds the data if it is committed in this term; null if this is not the leader. */
 export function propose(raft: Raft, data: Uint8Array, now: number): Entry | null {
   if (raft.role !== "leader" || raft.transferTo !== "") return null;
   return appendOwn(raft, { kind: "data", data }, now);
 }
 
-/** Changes who takes part; gives the reason if that cannot be now. */
+/** Changes the members; returns the reason if that is not possible now. */
 export function proposeMembers(raft: Raft, members: Members, now: number): string | null {
   if (raft.role !== "leader") return "this server does not lead";
   const refusal = refuseMembers(raft, members);
@@ -195,7 +195,7 @@ export function proposeMembers(raft: Raft, members: Members, now: number): strin
   return refusal;
 }
 
-/** Asks up to where the state must be for a read; the answer is in `reads` of a Ready. */
+/** Requests the index for a linearizable read; the result is in `reads` of a Ready. */
 export function readIndex(raft: Raft, context: number, now: number): boolean {
   return beginRead(raft, context, now);
 }
@@ -210,10 +210,10 @@ export function transfer(raft: Raft, to: NodeId, now: number): void {
   if (raft.role !== "leader" || !raft.peers.has(to)) return;
   raft.transferTo = to;
   raft.transferUntil = now + raft.timing.electionMs;
-  handOver(raft, now);
+  maybeTransfer(raft, now);
 }
 
-/** What there is to do since the last call; null for nothing. */
+/** The work that has accumulated since the last call; null for nothing. */
 export function takeReady(raft: Raft): Ready | null {
   const { log, messages, afterWrite, readResults: reads, restored } = raft;
   const entries = log.entries.slice(log.unwritten - log.snapshot.index - 1);
@@ -240,7 +240,7 @@ export function persisted(raft: Raft, { index, epoch }: Ready["written"], now: n
   // Meanwhile it may have been replaced by what is still to be written.
   if (epoch !== raft.log.epoch || index <= raft.log.stable) return;
   raft.log.stable = index;
-  if (raft.role === "leader") commitMore(raft, now);
+  if (raft.role === "leader") maybeCommit(raft, now);
 }
 
 /**
@@ -249,7 +249,7 @@ export function persisted(raft: Raft, { index, epoch }: Ready["written"], now: n
  */
 export function resumeAt(raft: Raft, snapshot: SnapshotMeta, now: number): void {
   assert(snapshot.index > lastIndex(raft.log), "the log has these entries");
-  follow(raft, Math.max(raft.term, snapshot.term), "", now);
+  becomeFollower(raft, Math.max(raft.term, snapshot.term), "", now);
   restoreSnapshot(raft, snapshot);
 }
 

@@ -22,7 +22,7 @@ import {
   resetLog,
   termAt,
 } from "./log.ts";
-import { follow, hasQuorum, type Peer, type Raft, sendNow, sendWritten } from "./state.ts";
+import { becomeFollower, hasQuorum, type Peer, type Raft, sendNow, sendWritten } from "./state.ts";
 import type {
   Entry,
   Members,
@@ -37,39 +37,45 @@ type MessageOf<K extends MessageBody["kind"]> = Extract<Message, { readonly kind
 
 /** Octets of entries in one message: a heartbeat behind it does not wait for long. */
 const APPEND_OCTETS = 256 * 1024;
-/** Of the time of an election: so long a server that has everything need not answer heartbeats. */
+/** Part of the election timeout in which a server that is up to date need not answer heartbeats. */
 const SILENT_PART = 0.75;
 /** Messages with entries on their way to one server. */
 const WINDOW = 8;
 
-/** Begins to lead. */
-export function lead(raft: Raft, now: number): void {
+export function becomeLeader(raft: Raft, now: number): void {
   raft.role = "leader";
   raft.leader = raft.id;
   raft.votes.clear();
   raft.peers.clear();
   appendOwn(raft, { kind: "empty" }, now);
-  beat(raft, now);
+  sendHeartbeats(raft, now);
 }
 
 /** Appends an entry of the leader itself, and sends it. */
 export function appendOwn(raft: Raft, payload: Payload, now: number): Entry {
   const entry: Entry = { index: lastIndex(raft.log) + 1, term: raft.term, ...payload };
   appendEntries(raft.log, [entry]);
-  if (entry.kind === "members" || entry.kind === "empty") meetPeers(raft, now);
-  for (const id of raft.peers.keys()) send(raft, id, now);
+  if (entry.kind === "members" || entry.kind === "empty") syncPeers(raft, now);
+  for (const id of raft.peers.keys()) sendAppend(raft, id, now);
   return entry;
 }
 
 /** Keeps one record for each other member. */
-function meetPeers(raft: Raft, now: number): void {
+function syncPeers(raft: Raft, now: number): void {
   const { voters, learners } = membersOf(raft.log);
   const wanted = [...voters, ...learners].filter((id) => id !== raft.id);
   for (const id of [...raft.peers.keys()]) if (!wanted.includes(id)) raft.peers.delete(id);
   for (const id of wanted) {
     if (raft.peers.has(id)) continue;
     const next = lastIndex(raft.log);
-    const unknown = { match: 0, next, heardAt: now, round: 0, isProbed: true, isWaiting: false };
+    const unknown = {
+      match: 0,
+      next,
+      lastContactAt: now,
+      round: 0,
+      isProbing: true,
+      isPaused: false,
+    };
     raft.peers.set(id, { ...unknown, inFlight: [], snapshotAt: null, quiet: null });
   }
 }
@@ -83,25 +89,25 @@ export function forgetProgress(raft: Raft, isMeant: (id: NodeId) => boolean): vo
 }
 
 /** Sends a heartbeat, with what there is to send, and steps down when no majority answers. */
-export function beat(raft: Raft, now: number): void {
+export function sendHeartbeats(raft: Raft, now: number): void {
   const { electionMs, heartbeatMs } = raft.timing;
-  const isHeard = (id: NodeId): boolean =>
-    id === raft.id || now - (raft.peers.get(id)?.heardAt ?? 0) <= 2 * electionMs;
-  if (!hasQuorum(raft, isHeard)) {
-    follow(raft, raft.term, "", now);
+  const isActive = (id: NodeId): boolean =>
+    id === raft.id || now - (raft.peers.get(id)?.lastContactAt ?? 0) <= 2 * electionMs;
+  if (!hasQuorum(raft, isActive)) {
+    becomeFollower(raft, raft.term, "", now);
     return;
   }
   if (raft.transferTo !== "" && now >= raft.transferUntil) raft.transferTo = "";
   raft.heartbeatAt = now + heartbeatMs;
   raft.round += 1;
   for (const [id, peer] of raft.peers) {
-    peer.isWaiting = false;
-    send(raft, id, now, true);
+    peer.isPaused = false;
+    sendAppend(raft, id, now, true);
   }
 }
 
-/** Sends what a server lacks; without that nothing, unless it `isBeat`. */
-function send(raft: Raft, id: NodeId, now: number, isBeat = false): void {
+/** Sends the entries that a server lacks. Without any, only a heartbeat is sent. */
+function sendAppend(raft: Raft, id: NodeId, now: number, isHeartbeat = false): void {
   const { log, commit, round } = raft;
   const peer = raft.peers.get(id)!;
   let prevIndex = peer.next - 1;
@@ -109,15 +115,15 @@ function send(raft: Raft, id: NodeId, now: number, isBeat = false): void {
   let entries: readonly Entry[] = [];
   if (prevTerm === null || peer.snapshotAt !== null) {
     sendSnapshot(raft, id, peer, now);
-    // Whether it has taken that, the reply tells.
+    // The reply shows whether it has installed the snapshot.
     prevIndex = log.snapshot.index;
     prevTerm = log.snapshot.term;
-  } else if (!peer.isWaiting && peer.inFlight.length < WINDOW) {
+  } else if (!peer.isPaused && peer.inFlight.length < WINDOW) {
     entries = entriesFrom(log, peer.next, APPEND_OCTETS);
   }
-  if (entries.length === 0 && !isBeat) return;
+  if (entries.length === 0 && !isHeartbeat) return;
   if (entries.length > 0) {
-    if (peer.isProbed) peer.isWaiting = true;
+    if (peer.isProbing) peer.isPaused = true;
     else {
       peer.next += entries.length;
       peer.inFlight.push(peer.next - 1);
@@ -137,10 +143,10 @@ function send(raft: Raft, id: NodeId, now: number, isBeat = false): void {
   raft.messages.push(peer.quiet!);
 }
 
-/** Each has to show in time that it is there, and at once where something depends on it. */
+/** A follower must reply within the election timeout, and at once if something waits for it. */
 function wantsReply({ log, reads, transferTo, timing }: Raft, peer: Peer, now: number): boolean {
   const isBehind = peer.match < lastIndex(log) || peer.snapshotAt !== null;
-  const isDue = now - peer.heardAt >= timing.electionMs * SILENT_PART;
+  const isDue = now - peer.lastContactAt >= timing.electionMs * SILENT_PART;
   return isBehind || isDue || reads.length > 0 || transferTo !== "";
 }
 
@@ -152,7 +158,7 @@ function sendSnapshot(raft: Raft, id: NodeId, peer: Peer, now: number): void {
   sendNow(raft, id, { kind: "snapshot", snapshot: raft.log.snapshot });
 }
 
-/** Takes what the leader of this term sends. */
+/** Appends the entries from this term's leader. */
 export function onAppend(raft: Raft, message: MessageOf<"append">): void {
   const { from, prevIndex, prevTerm, round } = message;
   const reply = (ok: boolean, index: number): void =>
@@ -187,30 +193,30 @@ export function onAppendReply(raft: Raft, message: MessageOf<"appendReply">, now
   const { from, ok, index, prevIndex, round } = message;
   const peer = raft.peers.get(from);
   if (raft.role !== "leader" || peer === undefined) return;
-  peer.heardAt = now;
+  peer.lastContactAt = now;
   peer.round = Math.max(peer.round, round);
   if (ok) {
     peer.match = Math.max(peer.match, index);
     peer.next = Math.max(peer.next, index + 1);
     peer.inFlight = peer.inFlight.filter((last) => last > peer.match);
-    peer.isProbed = false;
-    peer.isWaiting = false;
+    peer.isProbing = false;
+    peer.isPaused = false;
     if (peer.match >= raft.log.snapshot.index) peer.snapshotAt = null;
   } else if (peer.snapshotAt === null && prevIndex > peer.match) {
     peer.next = Math.max(peer.match + 1, Math.min(index + 1, prevIndex));
     peer.inFlight = [];
-    peer.isProbed = true;
-    peer.isWaiting = false;
+    peer.isProbing = true;
+    peer.isPaused = false;
   }
-  settleReads(raft);
-  commitMore(raft, now);
+  advanceReads(raft);
+  maybeCommit(raft, now);
   if (!raft.peers.has(from)) return;
-  send(raft, from, now);
-  handOver(raft, now);
+  sendAppend(raft, from, now);
+  maybeTransfer(raft, now);
 }
 
 /** P1. */
-export function commitMore(raft: Raft, now: number): void {
+export function maybeCommit(raft: Raft, now: number): void {
   const { log } = raft;
   let index = lastIndex(log);
   const has = (id: NodeId): boolean =>
@@ -220,20 +226,21 @@ export function commitMore(raft: Raft, now: number): void {
   raft.commit = index;
   const { voters } = membersOf(log);
   // They learn it at once, and not with the next heartbeat.
-  for (const id of raft.peers.keys()) send(raft, id, now, true);
-  if (!voters.includes(raft.id) && membersIndex(log) <= index) follow(raft, raft.term, "", now);
+  for (const id of raft.peers.keys()) sendAppend(raft, id, now, true);
+  if (!voters.includes(raft.id) && membersIndex(log) <= index)
+    becomeFollower(raft, raft.term, "", now);
 }
 
 /** P3: gives false where the leader does not know yet what is committed. */
 export function beginRead(raft: Raft, context: number, now: number): boolean {
   if (raft.role !== "leader" || termAt(raft.log, raft.commit) !== raft.term) return false;
   raft.reads.push({ context, index: raft.commit, round: raft.round + 1 });
-  beat(raft, now);
-  settleReads(raft);
+  sendHeartbeats(raft, now);
+  advanceReads(raft);
   return true;
 }
 
-function settleReads(raft: Raft): void {
+function advanceReads(raft: Raft): void {
   while (raft.reads.length > 0) {
     const { context, index, round } = raft.reads[0]!;
     const has = (id: NodeId): boolean =>
@@ -256,8 +263,8 @@ export function refuseMembers(raft: Raft, next: Members): string | null {
   return next.voters.length === 0 ? "one voter must remain" : null;
 }
 
-/** Asks the server that is to lead to begin, as soon as it has everything. */
-export function handOver(raft: Raft, now: number): void {
+/** Asks the target of a transfer to campaign, once its log is complete (TimeoutNow). */
+export function maybeTransfer(raft: Raft, now: number): void {
   const { transferTo } = raft;
   if (transferTo === "" || now >= raft.transferUntil) return;
   if (raft.peers.get(transferTo)?.match !== lastIndex(raft.log)) return;

@@ -5,21 +5,21 @@ import type { Message, MessageBody, NodeId, ReadResult, SnapshotMeta, Timing } f
 
 export type RaftRole = "follower" | "precandidate" | "candidate" | "leader";
 
-/** What a leader knows of another server. */
+/** A leader's view of the progress of another server. */
 export interface Peer {
   /** Its log equals ours up to here, on its disk. */
   match: number;
-  /** The next entry that it is sent. */
+  /** Index of the next entry to send. */
   next: number;
-  /** When it answered last, or when we began to count. */
-  heardAt: number;
+  /** Time of its last reply, or of the creation of this record. */
+  lastContactAt: number;
   /** The latest heartbeat that it has answered. */
   round: number;
-  /** Where its log ends is not known: one message at a time. */
-  isProbed: boolean;
-  /** It was sent something to find out, and has not answered. */
-  isWaiting: boolean;
-  /** Last indexes of messages with entries that are under way. */
+  /** The end of its log is unknown, so only one message is sent at a time. */
+  isProbing: boolean;
+  /** A probing message is unanswered. */
+  isPaused: boolean;
+  /** Last indexes of messages with entries that are not acknowledged yet. */
   inFlight: number[];
   /** When it was sent a snapshot that it has not acknowledged; null for none. */
   snapshotAt: number | null;
@@ -40,12 +40,12 @@ export interface Raft {
   readonly random: () => number;
   readonly log: Log;
   term: number;
-  /** "" for nobody, as with `leader`. */
+  /** "" for none, as with `leader`. */
   vote: NodeId;
   role: RaftRole;
   leader: NodeId;
-  /** When the leader was heard last. */
-  heardAt: number;
+  /** Time of the last message from the leader. */
+  lastContactAt: number;
   electionAt: number;
   readonly votes: Map<NodeId, boolean>;
   commit: number;
@@ -66,17 +66,17 @@ export interface Raft {
   restored: SnapshotMeta | null;
 }
 
-/** For what says nothing about our own disk. */
+/** For messages that do not depend on our own disk. */
 export function sendNow(raft: Raft, to: NodeId, body: MessageBody, term = raft.term): void {
   raft.messages.push({ from: raft.id, to, term, ...body });
 }
 
-/** For what promises something: it waits until all that came before it is on disk. */
+/** For votes and acknowledgements: they wait until all earlier writes are on disk. */
 export function sendWritten(raft: Raft, to: NodeId, body: MessageBody, term = raft.term): void {
   raft.afterWrite.push({ from: raft.id, to, term, ...body });
 }
 
-/** Whether a majority of the voters is among those for whom `holds`. */
+/** Whether `holds` is true for a majority of the voters. */
 export function hasQuorum(raft: Raft, holds: (id: NodeId) => boolean): boolean {
   const { voters } = membersOf(raft.log);
   return voters.filter(holds).length * 2 > voters.length;
@@ -86,8 +86,8 @@ export function isVoter({ log, id }: Raft): boolean {
   return membersOf(log).voters.includes(id);
 }
 
-/** A new chance for the others first. */
-export function delayElection(raft: Raft, now: number): void {
+/** Sets a new, randomized election timeout. */
+export function resetElectionTimer(raft: Raft, now: number): void {
   const { electionMs, spreadMs } = raft.timing;
   raft.electionAt = now + electionMs + spreadMs * raft.random();
 }
@@ -98,16 +98,16 @@ export function setTerm(raft: Raft, term: number, vote: NodeId): void {
   raft.hardChanged = true;
 }
 
-/** Follows `leader`, or nobody yet; `term` may be a newer one. */
-export function follow(raft: Raft, term: number, leader: NodeId, now: number): void {
+/** `leader` is "" if it is unknown; `term` may be a newer one. */
+export function becomeFollower(raft: Raft, term: number, leader: NodeId, now: number): void {
   if (term > raft.term) setTerm(raft, term, "");
   raft.role = "follower";
   raft.leader = leader;
-  if (leader !== "") raft.heardAt = now;
+  if (leader !== "") raft.lastContactAt = now;
   raft.votes.clear();
   raft.peers.clear();
   raft.transferTo = "";
   for (const { context } of raft.reads) raft.readResults.push({ context, index: null });
   raft.reads = [];
-  delayElection(raft, now);
+  resetElectionTimer(raft, now);
 }

@@ -4,7 +4,7 @@
 /** One server with one disk: a server that has lost its log comes back under another id. */
 export type NodeId = string;
 
-/** Who takes part. Learners get the log, and have no vote. */
+/** The members of the cluster. Learners get the log, and have no vote. */
 export interface Members {
   readonly voters: readonly NodeId[];
   readonly learners: readonly NodeId[];
@@ -18,14 +18,14 @@ export type Payload =
 
 export type Entry = { readonly index: number; readonly term: number } & Payload;
 
-/** What a vote rests on: it must be on disk before anybody hears of it. */
+/** Term and vote. They must be on disk before a message that depends on them is sent. */
 export interface HardState {
   readonly term: number;
-  /** "" for nobody. */
+  /** "" for none. */
   readonly vote: NodeId;
 }
 
-/** The state that entries up to `index` have made; what is in it is the business of who applies them. */
+/** Describes the state after the entries up to `index`. The caller stores its content. */
 export interface SnapshotMeta {
   readonly index: number;
   readonly term: number;
@@ -74,14 +74,14 @@ export type MessageBody =
       readonly prevIndex: number;
       readonly round: number;
     }
-  /** Whoever carries it brings the state itself, and hands the message over when all of it is there. */
+  /** The transport carries the state itself, and delivers this message once that is complete. */
   | { readonly kind: "snapshot"; readonly snapshot: SnapshotMeta }
   /** The receiver is to become leader now. */
   | { readonly kind: "campaign" };
 
 /** Milliseconds. */
 export interface Timing {
-  /** Silence of a leader after which others may replace it. */
+  /** Election timeout: the time without messages after which a leader may be replaced. */
   readonly electionMs: number;
   /** Each waits a random part of this longer: otherwise they would compete for the same votes. */
   readonly spreadMs: number;
@@ -90,7 +90,7 @@ export interface Timing {
   readonly snapshotMs: number;
 }
 
-/** What the shell has to do, in this order; see takeReady. */
+/** The work for the caller, in this order; see takeReady. */
 export interface Ready {
   /** To be sent at once. */
   readonly messages: readonly Message[];

@@ -26,7 +26,7 @@ import { printServer } from "../resource/server-address.ts";
 import type { Forwarding } from "../resource/types.ts";
 import { absentAt, seenStrengths } from "../steer/absent.ts";
 import { type ExplainedSite, explainSites } from "../steer/explain.ts";
-import { isScored } from "../steer/wishes.ts";
+import { isScored } from "../steer/preferences.ts";
 import { readPlanTtl } from "../table/plans.ts";
 import { currentEpoch, currentRoot } from "../table/publish.ts";
 

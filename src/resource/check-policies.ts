@@ -145,14 +145,14 @@ export function checkSteer(steer: WrittenSteer, context: CheckContext): void {
 
   // Of addresses one family is enough; of all else each endpoint must have what is asked for.
   const addresses = types.filter(isAddress);
-  const wishes = [...(addresses.length > 0 ? [addresses] : []), ...types.filter(isOther)];
-  for (const wish of wishes) {
-    const asked = typeof wish === "string" ? [wish] : ["A", "AAAA"];
+  const requests = [...(addresses.length > 0 ? [addresses] : []), ...types.filter(isOther)];
+  for (const request of requests) {
+    const asked = typeof request === "string" ? [request] : ["A", "AAAA"];
     const unfit = endpoints.find(
       ([, e]) => !isEmpty(e) && !asked.some((type) => hasAnswer(e, type)),
     );
     if (unfit === undefined) continue;
-    const words = typeof wish === "string" ? wish : wish.join(", ");
+    const words = typeof request === "string" ? request : request.join(", ");
     const detail = `${owner} ${words}: endpoint ${unfit[0]} ${lackOf(unfit[1], asked[0]!)}`;
     add(context, "CONFIG_STEER_KIND", typesPath ?? policyPath, detail);
     return;
@@ -183,7 +183,7 @@ function lackOf({ target, records = [] }: Endpoint, type: string): string {
   return `has no address, only records: did you mean types: ${types}?`;
 }
 
-/** An asked type that nothing can give. The default types are two wishes, of which one is enough. */
+/** An asked type that nothing can give. The default types are two requests, of which one is enough. */
 function checkFamilies(
   { steered, typesPath, policyPath }: WrittenSteer,
   types: readonly string[],

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Points in time as operators write them: `2026-12-31`, `2026-12-31 18:00`,
- * `2026-12-31T18:00:00+01:00`. Without a time zone the time is UTC, since the servers of a fleet
+ * `2026-12-31T18:00:00+01:00`. Without a time zone the time is UTC, since the servers of a cluster
  * may be in different zones. Other orders of day and month are refused: 03/04 is ambiguous.
  * Fractions of a second, which logs and `azimuth transitions` have, are dropped.
  */

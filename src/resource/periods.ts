@@ -20,8 +20,8 @@ export function applyPeriods(
 ): { readonly state: DesiredState; readonly nextAt: number } {
   let nextAt = Number.POSITIVE_INFINITY;
   let isOther = false;
-  const lookAt = periodsAt(unixMs);
-  const look = <T extends Row>(row: T): T => {
+  const periodOf = periodsAt(unixMs);
+  const applyPeriod = <T extends Row>(row: T): T => {
     if (row.active === undefined) return row;
     if (row.drain === true) {
       // Its times mean nothing until somebody puts it into service.
@@ -29,17 +29,17 @@ export function applyPeriods(
       const { active: _active, ...drained } = row;
       return drained as T;
     }
-    const now = lookAt(row.active);
+    const now = periodOf(row.active);
     nextAt = Math.min(nextAt, now.nextAt);
     if (now.isActive) return row;
     isOther = true;
     return { ...row, drain: true };
   };
-  const pops = state.pops.map(look);
+  const pops = state.pops.map(applyPeriod);
   const pools = state.pools.map((pool) => {
-    const endpoints = pool.endpoints.map(look);
+    const endpoints = pool.endpoints.map(applyPeriod);
     const isSame = endpoints.every((one, i) => one === pool.endpoints[i]);
-    return look(isSame ? pool : { ...pool, endpoints });
+    return applyPeriod(isSame ? pool : { ...pool, endpoints });
   });
   return { state: isOther ? { ...state, pops, pools } : state, nextAt };
 }
@@ -53,9 +53,9 @@ export function plannedEnds(
   unixMs: number,
   now: number,
 ): ReadonlyMap<string, number> {
-  const lookAt = periodsAt(unixMs);
+  const periodOf = periodsAt(unixMs);
   const endOf = ({ active }: Row): number => {
-    const found = active === undefined ? null : lookAt(active);
+    const found = active === undefined ? null : periodOf(active);
     return found?.isActive === true ? found.nextAt : Number.POSITIVE_INFINITY;
   };
   const popEnds = new Map(pops.map((pop) => [pop.id, endOf(pop)]));

@@ -189,7 +189,7 @@ export function applyCommand(state: ClusterState, index: number, command: Comman
   }
   const outcome = decide(state, command);
   if (outcome.kind !== "accepted") return outcome;
-  state.revisions = keptOf([...state.revisions, outcome.revision]);
+  state.revisions = pruneRevisions([...state.revisions, outcome.revision]);
   const tree = treeOf(outcome.files.get(command.tree)!)!;
   if (outcome.revision.rollout === undefined) state.tree = tree;
   else state.staged = tree;
@@ -211,14 +211,14 @@ function takeServer(
 }
 
 function takeForced(
-  fleet: ClusterState,
+  cluster: ClusterState,
   { subject, state, atMs }: Extract<Command, { kind: "forced" }>,
 ): void {
-  const left = fleet.forced.filter((one) => {
+  const left = cluster.forced.filter((one) => {
     const { until } = one.state;
     return subject !== null && one.subject !== subject && (until === null || until > atMs);
   });
-  fleet.forced = subject === null || state === null ? left : [...left, { subject, state }];
+  cluster.forced = subject === null || state === null ? left : [...left, { subject, state }];
 }
 
 function takeMove(
@@ -237,7 +237,7 @@ function takeMove(
 }
 
 /** The latest ones, and always the one in force, however many were withdrawn after it. */
-export function keptOf(revisions: readonly Revision[]): readonly Revision[] {
+export function pruneRevisions(revisions: readonly Revision[]): readonly Revision[] {
   const current = currentRevision(revisions);
   const first = revisions.findIndex((one) => one !== current);
   return revisions.length > REVISIONS_MAX ? revisions.toSpliced(first, 1) : revisions;

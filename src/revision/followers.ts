@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Subscribers: servers that follow a cluster without being a part of it. They take its configuration
+ * Followers: servers that follow a cluster without being a part of it. They take its configuration
  * and what it believes of endpoints, and only answer.
  */
 import type { ClusterDocument } from "./documents.ts";
 import type { Standing } from "./served.ts";
 
-/** What a subscriber reports of itself. */
+/** What a follower reports of itself. */
 export interface FollowerStatus extends Standing {
   readonly name: string;
   /** The server that it is connected to. */
@@ -24,8 +24,8 @@ export interface FollowerStatus extends Standing {
 /** The same for operators. */
 export type FollowerDocument = NonNullable<ClusterDocument["subscribers"]>[number];
 
-/** A subscriber that cannot be reached. */
+/** A follower that cannot be reached. */
 export type AbsentFollower = NonNullable<ClusterDocument["absentSubscribers"]>[number];
 
-/** Whom a subscriber follows. */
+/** The server that a follower follows. */
 export type FollowingDocument = NonNullable<ClusterDocument["following"]>;

@@ -17,7 +17,7 @@ import {
   type ChangeMark,
   type Command,
   currentNumber,
-  keptOf,
+  pruneRevisions,
   REVISIONS_MAX,
   type SavedCluster,
   type SharedForced,
@@ -107,7 +107,7 @@ function mergeRevisions(
   }
   for (const one of later) {
     const number = Math.max(one.number, (all.at(-1)?.number ?? 0) + 1);
-    all = keptOf([...all, { ...one, number }]);
+    all = pruneRevisions([...all, { ...one, number }]);
   }
   return all;
 }

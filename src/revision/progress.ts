@@ -29,8 +29,8 @@ export function progressOf(server: Server, revision: number): Progress {
 }
 
 /** `unsettled`: a server lags or differs, as it does for a moment after each change. */
-export function conditionOf(fleet: ClusterDocument): "sound" | "unsettled" | "unsound" {
-  const { trouble, revision, members, subscribers = [], following } = fleet;
+export function conditionOf(cluster: ClusterDocument): "sound" | "unsettled" | "unsound" {
+  const { trouble, revision, members, subscribers = [], following } = cluster;
   const servers: Server[] = [...members, ...subscribers];
   if (following?.inForce !== undefined) {
     const { inForce, reasons = [], report } = following;

@@ -50,10 +50,10 @@ export interface Standing {
 /** Gives the function that tells in which parts a server differs. */
 export function compareServers(
   members: readonly Standing[],
-  subscribers: readonly Standing[],
+  followers: readonly Standing[],
 ): (server: Standing) => readonly ServedPart[] {
   // W3: a later entry replaces an earlier one.
-  const usual = new Map([...usualDigests(subscribers), ...usualDigests(members)]);
+  const usual = new Map([...usualDigests(followers), ...usualDigests(members)]);
   return ({ report }) => {
     const digest = report?.digest ?? null;
     if (digest === null) return [];

@@ -121,13 +121,13 @@ export function planWithout(
   plan: Plan,
 ): RegionPlan {
   if (common.state === planStates.ALL_DOWN) return common;
-  if (!common.looked.some((group) => strengths[group]!.absent !== undefined)) return common;
+  if (!common.considered.some((group) => strengths[group]!.absent !== undefined)) return common;
   const absentDespite = (despite: number): Absent =>
     absentAt(structure.regions[region]!, strengths, despite) ?? NOTHING;
   const absent = absentDespite(0);
   const wholes = dividedWholes(structure, region, absent);
   const isConcerned = (group: number): boolean => absent.has(group) || wholes.includes(group);
-  if (!common.looked.some(isConcerned)) return common;
+  if (!common.considered.some(isConcerned)) return common;
   const isShared = common.entries.some(({ group }) => wholes.includes(group));
   const all = familiesOf(common);
   const tried = [common];
@@ -141,12 +141,12 @@ export function planWithout(
     tried.push(next);
     const lost = next.state === planStates.ALL_DOWN ? all : all & ~familiesOf(next);
     if (lost === 0) {
-      const found = { ...next, ...lookedAt(tried), ...(despite !== 0 && { despite }) };
+      const found = { ...next, ...consideredBy(tried), ...(despite !== 0 && { despite }) };
       return despite !== 0 || isShared ? inTrouble(structure.policy, found) : found;
     }
     despite |= lost;
   }
-  const found = { ...common, ...lookedAt(tried), despite: 2 ** PLAN_FAMILIES - 1 };
+  const found = { ...common, ...consideredBy(tried), despite: 2 ** PLAN_FAMILIES - 1 };
   return inTrouble(structure.policy, found);
 }
 
@@ -178,7 +178,7 @@ function familiesOf({ entries, failed = 0 }: RegionPlan): number {
 }
 
 /** The choice among several plans follows from what each of them depends on. */
-function lookedAt(plans: readonly RegionPlan[]): Pick<RegionPlan, "looked" | "gates"> {
+function consideredBy(plans: readonly RegionPlan[]): Pick<RegionPlan, "considered" | "gates"> {
   const union = (of: (plan: RegionPlan) => readonly number[]) => [...new Set(plans.flatMap(of))];
-  return { looked: union(({ looked }) => looked), gates: union(({ gates }) => gates) };
+  return { considered: union(({ considered }) => considered), gates: union(({ gates }) => gates) };
 }

@@ -27,6 +27,16 @@ import { createMissed } from "./missed.ts";
 import { familiesOf, only, type Sharing, shareEntries } from "./overlay.ts";
 import { moveShares } from "./pace.ts";
 import { planRegion } from "./plans.ts";
+import {
+  concernedOf,
+  createIsLeftOut,
+  isBalanced,
+  isScored,
+  plannedShares,
+  preferencesOf,
+  preferredRanks,
+  scoreSites,
+} from "./preferences.ts";
 import type { RegionEntry } from "./region-plan.ts";
 import {
   type BalanceInput,
@@ -41,16 +51,6 @@ import { kmTo, type SiteLoads } from "./sites.ts";
 import { leaveOutPops } from "./skips.ts";
 import { fillGroups, type Share } from "./spill.ts";
 import { type Strength, ways } from "./strength.ts";
-import {
-  concernedOf,
-  createIsLeftOut,
-  isBalanced,
-  isScored,
-  plannedShares,
-  preferredRanks,
-  scoreSites,
-  wishesOf,
-} from "./wishes.ts";
 
 /** From one look at the reports to the next. Milliseconds. */
 export const BALANCE_STEP_MS = 5000;
@@ -103,8 +103,9 @@ export function balanceClients(
   const rows = before !== null && isSame(before, input) ? before.rows : rowsOf(input);
   const loads = siteLoads(input, rows);
   const concerned = concernedOf(input);
-  const wishes = wishesOf(input, rows, loads, concerned);
-  const old = before?.rows === rows ? before : begin(input, rows, wishes, before, earlier, now);
+  const preferences = preferencesOf(input, rows, loads, concerned);
+  const old =
+    before?.rows === rows ? before : begin(input, rows, preferences, before, earlier, now);
   const { demand } = old;
   const rowCount = policies.reduce(
     (sum, { plans }, i) => sum + (concerned[i] ? plans.length : 0),
@@ -113,10 +114,10 @@ export function balanceClients(
   const sinceMs = now - old.observedAt;
   const isDue = sinceMs >= balanceStepMs(rowCount);
   if (isDue) observe(input, old, loads, concerned, Math.min(sinceMs, 4 * balanceStepMs(rowCount)));
-  const filled = fill(input, rows, loads, wishes, demand);
+  const filled = fill(input, rows, loads, preferences, demand);
   const sinceMoveMs = Math.min(now - old.movedAt, BALANCE_STEP_MS);
-  const shares = wishes.map((wish, row) => {
-    const wanted = filled.get(row) ?? wish;
+  const shares = preferences.map((preference, row) => {
+    const wanted = filled.get(row) ?? preference;
     const present = old.shares[row]!;
     if (isNear(present, wanted)) return present;
     const at = rowAt(input, rows, row);
@@ -176,7 +177,7 @@ function fill(
   input: BalanceInput,
   rows: Rows,
   loads: SiteLoads,
-  wishes: readonly (readonly Share[])[],
+  preferences: readonly (readonly Share[])[],
   demand: Demand,
 ): ReadonlyMap<number, readonly Share[]> {
   const ranks = function* (row: number): Generator<readonly number[]> {
@@ -195,8 +196,8 @@ function fill(
     if (Number.isNaN(rows.harm[row]!)) rows.harm[row] = harmOf(rows, at);
     return rows.harm[row]!;
   };
-  const limit = limitsOf(input, rows, demand, wishes, loads.capacity);
-  return fillGroups({ demand: demand.asked, nearest: wishes, ranks, harm, limit }).shares;
+  const limit = limitsOf(input, rows, demand, preferences, loads.capacity);
+  return fillGroups({ demand: demand.asked, nearest: preferences, ranks, harm, limit }).shares;
 }
 
 function isFilled({ by }: Row): boolean {
@@ -222,7 +223,7 @@ function limitsOf(
   input: BalanceInput,
   rows: Rows,
   { asked, trim }: Demand,
-  wishes: readonly (readonly Share[])[],
+  preferences: readonly (readonly Share[])[],
   capacity: Float64Array,
 ): Float64Array {
   const { sites } = rows.sites;
@@ -231,7 +232,7 @@ function limitsOf(
   sites.forEach(({ pool }, site) => {
     totals.get(pool)!.able += able[site]!;
   });
-  wishes.forEach((shares, row) => {
+  preferences.forEach((shares, row) => {
     if (shares.length === 0) return;
     const { structure, region } = rowAt(input, rows, row);
     const last = structure.lines[structure.lineOf[region]!]!.own.findLast((one) => !one.standby);
@@ -256,15 +257,15 @@ function limitsOf(
 function begin(
   input: BalanceInput,
   rows: Rows,
-  wishes: readonly (readonly Share[])[],
+  preferences: readonly (readonly Share[])[],
   before: Balance | null,
   earlier: LearnedBalance | null,
   now: number,
 ): Balance {
   const structures = input.policies.map(({ structure }) => structure);
   const guess = structures.flatMap(({ regions }) => regions.map(({ addresses = 1 }) => addresses));
-  const demand = createDemand(guess, wishes, rows.sites.sites.length);
-  const learner = { rows, structures, demand, shares: [...wishes] };
+  const demand = createDemand(guess, preferences, rows.sites.sites.length);
+  const learner = { rows, structures, demand, shares: [...preferences] };
   const learned = before === null ? earlier : learnedOf(before);
   if (learned !== null) takeLearned(learner, learned);
   // The time without a server does not count: reports go on where they have ended, too.
@@ -302,7 +303,7 @@ function movedOf(
     if (own.length === 0) return;
     const at = rowAt(input, rows, row);
     const { policy, region, structure, by } = at;
-    const { entries, looked } = input.policies[policy]!.plans[region]!;
+    const { entries, considered } = input.policies[policy]!.plans[region]!;
     const planned = entries.filter(({ families }) => families === entries[0]!.families);
     const site = rows.sites.ofGroup[planned[0]!.group];
     const scored = isScored(by);
@@ -310,7 +311,7 @@ function movedOf(
     if (isPlanned && !scored) return;
     const groupOf = (site: number): number => rows.groupAt[policy]![site]!;
     const missed = missedBy(row, own).map(groupOf);
-    if (isPlanned && looked.length === 1 && missed.length === 0) return;
+    if (isPlanned && considered.length === 1 && missed.length === 0) return;
     const { id } = structure.policy;
     const before = own === old.shares[row] ? old.moved.get(id)?.get(region) : undefined;
     const isSame = before !== undefined && sameValue(before.missed, missed);
@@ -324,8 +325,11 @@ function movedOf(
       return site >= 0 && isLeftOut(site) ? [group] : [];
     });
     const instead = scored ? insteadOf(input, rows, loads, at, own) : [];
-    const isKept = isSame && sameValue([before.left, before.instead], [left, instead]);
-    regions.set(region, isKept ? before : { shares: byGroup(), missed, left, instead, scored });
+    const isUnchanged = isSame && sameValue([before.left, before.instead], [left, instead]);
+    regions.set(
+      region,
+      isUnchanged ? before : { shares: byGroup(), missed, left, instead, scored },
+    );
   });
   return new Map(
     [...moved].map(([id, regions]) => {

@@ -81,7 +81,7 @@ export function failoverFaults(input: FailoverInput): readonly Fault[] {
       return [map, order, spread, toleranceRatio, one === policy ? null : one.match];
     });
     const key = JSON.stringify([options, rows]);
-    const record = records.get(key) ?? lookAt(structure, rows, homes);
+    const record = records.get(key) ?? examine(structure, rows, homes);
     records.set(key, record);
     return [
       ...onePopFaults(policy, record, input, pops),
@@ -130,7 +130,7 @@ function rowOf(
 }
 
 /** Follows each region to the row that decides for it, and to the POPs that come first there. */
-function lookAt(
+function examine(
   structure: PolicyStructure,
   rows: readonly RowRecord[],
   homes: ReadonlyMap<string, readonly number[]>,

@@ -47,7 +47,7 @@ const NO_PROSPECT: Prospect = { steadySince: Number.NEGATIVE_INFINITY, endsAt: N
 /** The groups that a plan depends on. */
 interface Concerned {
   /** They serve, or would if they could: any trouble of them counts. */
-  readonly looked: readonly number[];
+  readonly considered: readonly number[];
   /** They serve: their planned end counts. */
   readonly entries: readonly { readonly group: number }[];
 }
@@ -58,7 +58,7 @@ interface Concerned {
  */
 export function leaseOfPlan(
   policies: readonly Policy[],
-  { looked, entries }: Concerned,
+  { considered, entries }: Concerned,
   strengths: readonly Strength[],
   now: number,
   overloadedSince: number | null,
@@ -66,7 +66,7 @@ export function leaseOfPlan(
   let troubled = false;
   let recoveredBy = Number.NEGATIVE_INFINITY;
   let nextStepAt = NEVER;
-  for (const group of looked) {
+  for (const group of considered) {
     const strength = strengths[group]!;
     troubled ||= strength.troubled;
     recoveredBy = Math.max(recoveredBy, strength.recoveredBy);

@@ -11,11 +11,11 @@
 import { PLAN_PART_ALL } from "../layout/limits.ts";
 import { allocators } from "./allocate.ts";
 import { largestShares } from "./overlay.ts";
+import { candidatesOf, isScored, nearSites, preferredRanks, scoreSites } from "./preferences.ts";
 import { type BalanceInput, type Row, type Rows, rowAt, siteLoads, strengthsAt } from "./rows.ts";
 import type { SiteLoads } from "./sites.ts";
 import type { Share } from "./spill.ts";
 import { type EndpointFact, type Strength, strengthOf } from "./strength.ts";
-import { candidatesOf, isScored, nearSites, preferredRanks, scoreSites } from "./wishes.ts";
 
 const WELL: EndpointFact = {
   status: "up",
@@ -48,7 +48,7 @@ export function createMissed(
     if (isScored(at.by) && nearSites(well, rows, at).every(isSiteWell)) return NONE;
     const served = new Set(countingSites(shares));
     const missed: number[] = [];
-    for (const site of wishedSites(well, rows, loads, at, served)) {
+    for (const site of preferredSites(well, rows, loads, at, served)) {
       if (!isSiteWell(site) && !served.has(site)) missed.push(site);
     }
     return missed;
@@ -87,7 +87,7 @@ function idleLoads(input: BalanceInput, rows: Rows): SiteLoads {
 }
 
 /** Those that clients would go to, or past, to reach the sites that serve them now. */
-function* wishedSites(
+function* preferredSites(
   well: BalanceInput,
   rows: Rows,
   loads: SiteLoads,

@@ -68,10 +68,10 @@ export function overlayShares(
   });
   const kept = replaceLeft(planned, sharing, left);
   const isPlanned = !scored || kept.some((entry) => planned.includes(entry));
-  const before = isPlanned ? plan.looked : [];
-  const looked = [...before, ...entries.map(({ group }) => group), ...missed];
-  if (scored) looked.push(...kept.map(({ group }) => group));
-  return { ...plan, entries: [...entries, ...kept], looked: [...new Set(looked)] };
+  const before = isPlanned ? plan.considered : [];
+  const considered = [...before, ...entries.map(({ group }) => group), ...missed];
+  if (scored) considered.push(...kept.map(({ group }) => group));
+  return { ...plan, entries: [...entries, ...kept], considered: [...new Set(considered)] };
 }
 
 /** Entries of a plan; where scores decide, with those that they prefer. */

@@ -27,7 +27,7 @@
  * Invariants
  *   W1  If any group of the row is live in a family, the plan contains a group that is live in it.
  *   W2  Equal arguments give equal results, and the result stays the same until `nextChangeAt`, or
- *       until the strength of a group in `looked` or the ways to live of one in `gates` change.
+ *       until the strength of a group in `considered` or the ways to live of one in `gates` change.
  */
 
 import { mixHash } from "../base/hash.ts";
@@ -50,7 +50,7 @@ interface Search {
   readonly region: number;
   strengths: readonly Strength[];
   readonly entries: RegionEntry[];
-  readonly looked: number[];
+  readonly considered: number[];
   readonly gates: number[];
   /** endpointFlags that nobody serves yet. */
   wanted: number;
@@ -87,7 +87,7 @@ export function createPlanner(
     if (before !== undefined) return before;
     const plan = planRegion(structure, region, strengths, now, overloadedSince);
     // What was followed further depends on what else is near.
-    if (plan.looked.length === rank.length && rank.length <= SPREAD_MAX) known.set(key, plan);
+    if (plan.considered.length === rank.length && rank.length <= SPREAD_MAX) known.set(key, plan);
     return plan;
   };
   if (!isDivided(strengths)) return planCommon;
@@ -114,7 +114,7 @@ export function planRegion(
     region,
     strengths,
     entries: [],
-    looked: [],
+    considered: [],
     gates: [],
     wanted: line.families,
     passThin: true,
@@ -169,10 +169,10 @@ function onlyPartlyDown(strengths: readonly Strength[]): readonly Strength[] {
 }
 
 /** What was found on the way. */
-function foundBy({ structure, entries, looked, gates, first, asked, left }: Search) {
+function foundBy({ structure, entries, considered, gates, first, asked, left }: Search) {
   const skip = first === null ? 0 : skipsOf(first);
   const skipped = left.ranks.size === 0 ? {} : { skip, left: left.groups };
-  const found = { entries, looked, gates, ...skipped };
+  const found = { entries, considered, gates, ...skipped };
   if (structure.named === undefined) return found;
   return { ...found, by: first?.by ?? structure.policy, asked: [...asked] };
 }
@@ -188,7 +188,7 @@ function serve(search: Search, sections: readonly Section[], first: number, last
       search.asked.add(policy);
       if (search.passThin && way === ways.up && search.strengths[section.whole]!.thin) {
         search.gates.push(section.whole);
-        search.looked.push(section.whole);
+        search.considered.push(section.whole);
         search.passed = true;
         break;
       }
@@ -197,7 +197,7 @@ function serve(search: Search, sections: readonly Section[], first: number, last
       if (missing !== search.wanted) search.gates.push(section.whole);
       // Of a pool that ought to serve and cannot, the trouble counts, though nobody of it serves.
       const lost = search.wanted & section.families & ~missing;
-      if (lost !== 0 && way <= ways.unknown) search.looked.push(section.whole);
+      if (lost !== 0 && way <= ways.unknown) search.considered.push(section.whole);
       if (missing === 0) continue;
       if (together) serveTogether(search, section, way, missing);
       else serveApart(search, section, way, missing);
@@ -214,7 +214,7 @@ function isPassedForWhole(search: Search, sections: readonly Section[], section:
   if (living === 0 || living === wanted) return false;
   const later = sections.slice(sections.indexOf(section) + 1);
   search.gates.push(...later.map(({ whole }) => whole));
-  search.looked.push(section.whole);
+  search.considered.push(section.whole);
   search.asked.add(section.by ?? structure.policy);
   return later.some((one) => {
     const groups = openGroups(left, structure, one, [one.whole]);
@@ -257,7 +257,7 @@ function serveApart(search: Search, section: Section, way: number, missing: numb
   while (left !== 0) {
     const rank = nextRank(search.structure, search.region, section, walk);
     if (rank === null) return;
-    search.looked.push(...rank);
+    search.considered.push(...rank);
     const groups = open(search, section, rank, left, way);
     const given = left & livesIn(search, groups, way);
     if (given === 0) continue;
@@ -270,7 +270,7 @@ function serveApart(search: Search, section: Section, way: number, missing: numb
 function serveTogether(search: Search, section: Section, way: number, missing: number): void {
   let chosen: readonly number[] | null = null;
   for (const rank of ranksOf(search.structure, search.region, section)) {
-    search.looked.push(...rank);
+    search.considered.push(...rank);
     const groups = open(search, section, rank, missing, way);
     const given = missing & livesIn(search, groups, way);
     if (given === 0) continue;
@@ -350,7 +350,7 @@ function peersOf(
   rank: readonly number[],
   families: number,
 ): readonly number[] {
-  const { structure, region, strengths, looked } = search;
+  const { structure, region, strengths, considered } = search;
   const isSteady = (groups: readonly number[]): boolean =>
     groups.some((group) => (strengths[group]!.steady & families) !== 0);
   if (isSteady(rank)) return [];
@@ -362,7 +362,7 @@ function peersOf(
     for (const all of ranksOf(structure, region, one)) {
       const next = openGroups(search.left, structure, one, all);
       if (behind) {
-        looked.push(...next);
+        considered.push(...next);
         const able = next.filter(
           (group) => (strengths[group]!.serves[ways.up]! & families) === families,
         );

@@ -19,7 +19,7 @@ export interface RegionPlan {
   /** The preferred first. */
   readonly entries: readonly RegionEntry[];
   /** Groups that serve, or would if they could. */
-  readonly looked: readonly number[];
+  readonly considered: readonly number[];
   /** Groups of all POPs of a pool, of which something was missing. */
   readonly gates: readonly number[];
   /** Infinity: forever. */

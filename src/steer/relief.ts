@@ -38,8 +38,8 @@ export function relieve(
     });
     const reporting = members.filter(({ fact, weight }) => fact !== undefined && weight > 0);
     if (reporting.length < 2 || reporting.some(({ room }) => room === 0)) continue;
-    const heard = reporting.filter(({ isSilent }) => !isSilent);
-    const counted = heard.length > 0 ? heard : reporting;
+    const current = reporting.filter(({ isSilent }) => !isSilent);
+    const counted = current.length > 0 ? current : reporting;
     const roomOf = (all: typeof members): number => all.reduce((sum, one) => sum + one.room, 0);
     const room = roomOf(reporting);
     const total = (counted.reduce((sum, { fact }) => sum + fact!.load, 0) * room) / roomOf(counted);

@@ -33,7 +33,7 @@ export function leaveNone(): LeftOut {
 interface Place {
   readonly structure: PolicyStructure;
   readonly region: number;
-  readonly looked: number[];
+  readonly considered: number[];
 }
 
 /** How many of the best ranks of a section are left out. */
@@ -86,12 +86,12 @@ export function openGroups(
 }
 
 /**
- * Leaves out the POPs of these groups, the best that are left, if a policy has yet to do that. `looked`
+ * Leaves out the POPs of these groups, the best that are left, if a policy has yet to do that. `considered`
  * gets the groups on which K2 depends.
  */
 export function leaveOutRank(
   left: LeftOut,
-  { structure, region, looked }: Place,
+  { structure, region, considered }: Place,
   section: Section,
   living: readonly number[],
   isLiving: (group: number) => boolean,
@@ -112,7 +112,7 @@ export function leaveOutRank(
       );
     if (!others.some(isLiving)) {
       pops = new Set([popOf(living[0]!)]);
-      looked.push(...others);
+      considered.push(...others);
     }
   }
   closePops(left, structure, sections, pops);

@@ -150,8 +150,8 @@ function checkNode(part: Part, at: number, hash: number, zone: ZoneContext | nul
     const wrong = checkRef(part, ref, type, zone, isWildcard ? NAME_SIZE_MAX : ownerSize);
     if (wrong !== null) return wrong;
   }
-  const told = flags & (enums.NODE_FLAG_ALIAS | enums.NODE_FLAG_DNAME | enums.NODE_FLAG_CUT);
-  return told === typeFlags ? null : bad("flags and types disagree");
+  const stored = flags & (enums.NODE_FLAG_ALIAS | enums.NODE_FLAG_DNAME | enums.NODE_FLAG_CUT);
+  return stored === typeFlags ? null : bad("flags and types disagree");
 }
 
 /** True if [at, at + size) is a run of whole labels. */

@@ -233,8 +233,8 @@ function walkIndex(
     const zone = enter(walk, target, enums.SEGMENT_KIND_ZONE);
     if (zone === null || note(walk, checkZone(zone))) continue;
     const hash = apexHashOf(zone);
-    const told = word(part, slot + layout.SLOT_HASH) | 0;
-    if (hash !== told || shardOf(mixHash(hash), bits) !== number) {
+    const stored = word(part, slot + layout.SLOT_HASH) | 0;
+    if (hash !== stored || shardOf(mixHash(hash), bits) !== number) {
       note(walk, found("TABLE_SLOTS", part, slot, "the zone has another hash"));
       continue;
     }

@@ -9,7 +9,7 @@
  */
 import { isMainThread } from "node:worker_threads";
 import { Breach } from "../base/assert.ts";
-import { countMishap } from "./mishaps.ts";
+import { countFailure } from "./failure-counts.ts";
 import { logLine, nameThread, writeStderr } from "./stderr.ts";
 
 /** Codes of a disk or a pipe that refuses a write. */
@@ -24,7 +24,7 @@ export function guardThread(thread: string): void {
   nameThread(thread);
   let last = { message: "", atMs: 0 };
   const report = (error: unknown): void => {
-    countMishap("unhandledErrors");
+    countFailure("unhandledErrors");
     const { name, message, stack } = error instanceof Error ? error : new Error("no Error object");
     const atMs = performance.now();
     if (message === last.message && atMs - last.atMs < REPEAT_MS) return;
@@ -38,7 +38,7 @@ export function guardThread(thread: string): void {
   });
   if (isMainThread) {
     // The command line would end at an error of this stream.
-    process.stderr.removeAllListeners("error").on("error", () => countMishap("droppedLines"));
+    process.stderr.removeAllListeners("error").on("error", () => countFailure("droppedLines"));
     return;
   }
   process.on("uncaughtException", (error: NodeJS.ErrnoException | null, origin) => {

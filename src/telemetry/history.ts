@@ -7,7 +7,7 @@
  *
  * Invariants
  *   Y1  A counter that is smaller than before was reset: that step counts from 0.
- *   Y2  At most POINTS_KEPT points of each span are kept, none older than the span; the oldest goes first.
+ *   Y2  At most POINTS_MAX points of each span are kept, none older than the span; the oldest goes first.
  */
 import {
   type HistoryPoint,
@@ -36,7 +36,7 @@ export interface History {
   answersPerSecond(pop: string): number | null;
 }
 
-export const POINTS_KEPT = 360;
+export const POINTS_MAX = 360;
 
 const SPAN_MS: Readonly<Record<HistorySpan, number>> = {
   hour: 3_600_000,
@@ -54,10 +54,10 @@ interface Ring {
 /** `earlier` are points of a run before this one, which begins at `nowMs`. */
 export function createHistory(earlier: HistoryPoints | null = null, nowMs = 0): History {
   const ringOf = (span: HistorySpan): Ring => ({
-    stepMs: SPAN_MS[span] / POINTS_KEPT,
+    stepMs: SPAN_MS[span] / POINTS_MAX,
     points: (earlier?.[span] ?? [])
       .filter(({ at }) => Date.parse(at) > nowMs - SPAN_MS[span])
-      .slice(-POINTS_KEPT),
+      .slice(-POINTS_MAX),
     first: null,
   });
   const rings = new Map(historySpans.map((span) => [span, ringOf(span)]));
@@ -86,7 +86,7 @@ function addTo(ring: Ring, sample: Sample): void {
   const counts = Array.from(sample.durations, (now, i) => grown(first.durations[i]!, now));
   const [p50Micros, p99Micros] = [quantile(counts, 0.5), quantile(counts, 0.99)];
   points.push({ at, queriesPerSecond, p50Micros, p99Micros });
-  if (points.length > POINTS_KEPT) points.shift();
+  if (points.length > POINTS_MAX) points.shift();
   ring.first = sample;
 }
 

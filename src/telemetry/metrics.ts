@@ -19,7 +19,7 @@
 import { assert } from "../base/assert.ts";
 import { counters, DURATION_BOUNDS_MICROS } from "../layout/counters.ts";
 import { COUNTER_BLOCK_WORDS, HISTOGRAM_WORDS } from "../layout/gen/counters.ts";
-import { baseUnitOf, keptHelp } from "../layout/metric-units.ts";
+import { baseUnitOf, legacyHelp } from "../layout/metric-units.ts";
 
 export type Labels = Readonly<Record<string, string | number>>;
 
@@ -162,8 +162,8 @@ function withBaseUnit(family: Family): readonly Family[] {
   const unit = baseUnitOf(family.name);
   if (unit === null) return [family];
   const samples = family.samples.map((one) => ({ ...one, value: one.value / unit.divisor }));
-  const kept = { ...family, help: keptHelp(family.help, unit) };
-  return [{ ...family, name: unit.name, samples }, kept];
+  const legacy = { ...family, help: legacyHelp(family.help, unit) };
+  return [{ ...family, name: unit.name, samples }, legacy];
 }
 
 function labelText(labels: Labels): string {

@@ -26,10 +26,10 @@ export function otlpRefusal(
   }
   const isRetryable = RETRYABLE.includes(status);
   // RFC 9110 §10.2.3: seconds or a date.
-  const toldMs = /^\d+$/.test(retryAfter)
+  const requestedMs = /^\d+$/.test(retryAfter)
     ? Number(retryAfter) * 1000
     : Date.parse(retryAfter) - nowMs;
-  const waitMs = isRetryable && toldMs > 0 ? Math.min(toldMs, WAIT_MS_MAX) : 0;
+  const waitMs = isRetryable && requestedMs > 0 ? Math.min(requestedMs, WAIT_MS_MAX) : 0;
   return { reason: `it answered with status ${status}`, isRetryable, waitMs };
 }
 

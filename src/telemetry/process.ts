@@ -7,8 +7,8 @@
  * request and not stored.
  */
 import { availableParallelism } from "node:os";
+import { failureCount } from "./failure-counts.ts";
 import { counter, type Family, gauge } from "./metrics.ts";
-import { mishapCount } from "./mishaps.ts";
 
 /** Facts that only the composition root knows. */
 export interface BuildFacts {
@@ -52,12 +52,12 @@ export function processFamilies(build: BuildFacts): readonly Family[] {
     counter(
       "azimuth_log_lines_dropped_total",
       "Log lines that could not be written, because the disk was full or the reader too slow.",
-      mishapCount("droppedLines"),
+      failureCount("droppedLines"),
     ),
     counter(
       "azimuth_unhandled_errors_total",
       "Errors that the program did not expect, and survived. The log has them.",
-      mishapCount("unhandledErrors"),
+      failureCount("unhandledErrors"),
     ),
   ];
 }

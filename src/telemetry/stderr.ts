@@ -8,7 +8,7 @@
  * dropped and counted.
  */
 import { constants, fstatSync, openSync, writeSync } from "node:fs";
-import { countMishap } from "./mishaps.ts";
+import { countFailure } from "./failure-counts.ts";
 
 const STDERR = 2;
 /** Of each thread: some thousand lines, more than a reload of many zones writes. */
@@ -61,7 +61,7 @@ export function createLineWriter(writeSome: WriteSome): LineWriter {
   };
   const drop = (count: number): void => {
     unreported += count;
-    countMishap("droppedLines", count);
+    countFailure("droppedLines", count);
   };
   const dropQueue = (): void => {
     drop(queue.splice(0).length);

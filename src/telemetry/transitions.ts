@@ -67,8 +67,8 @@ export interface TransitionRing {
   readonly counts: () => { readonly recorded: number; readonly dropped: number };
 }
 
-/** A month of a calm fleet, an hour of a bad one; about 1 MB. */
-const TRANSITIONS_KEPT = 4096;
+/** A month of a calm network, an hour of a bad one; about 1 MB. */
+const TRANSITIONS_MAX = 4096;
 
 /** Makes an empty ring. `onRecord` sees each transition once, for the log and for webhooks. */
 export function createTransitionRing(
@@ -79,15 +79,15 @@ export function createTransitionRing(
     readonly onRecord?: (transition: Transition) => void;
   } = {},
 ): TransitionRing {
-  const capacity = options.capacity ?? TRANSITIONS_KEPT;
+  const capacity = options.capacity ?? TRANSITIONS_MAX;
   assert(Number.isInteger(capacity) && capacity > 0, "capacity of a transition ring");
   const kept: Transition[] = [];
   let recorded = 0;
   let held = 0;
   const listeners = new Set<() => void>();
-  let isTold = true;
-  const tell = (): void => {
-    isTold = true;
+  let isNotified = true;
+  const notify = (): void => {
+    isNotified = true;
     for (const listener of listeners) listener();
   };
   const keep = (transition: Transition): void => {
@@ -105,9 +105,9 @@ export function createTransitionRing(
       const transition: Transition = { sequence: recorded + 1, at, ...input };
       keep(transition);
       options.onRecord?.(transition);
-      if (isTold && listeners.size > 0) {
-        isTold = false;
-        setImmediate(tell);
+      if (isNotified && listeners.size > 0) {
+        isNotified = false;
+        setImmediate(notify);
       }
       return transition;
     },

@@ -82,7 +82,7 @@ export function createWebhookQueue(options: WebhookQueueOptions): WebhookQueue {
  * Whether an operator wants to hear of it: that something fails or is well again, not that it was looked at
  * for the first time, or that a new version of a zone is served.
  */
-export function isNews({ kind, from, to }: Pick<Transition, "kind" | "from" | "to">): boolean {
+export function isNotable({ kind, from, to }: Pick<Transition, "kind" | "from" | "to">): boolean {
   if (kind === "endpoint" || kind === "pop") return from !== "unknown" || to !== "up";
   if (kind !== "zone") return true;
   const [before, after] = [from, to].map((state) => state.split(" ")[0]!);
@@ -94,7 +94,7 @@ const ZONE_TROUBLE: ReadonlySet<string> = new Set(["stale", "failed", "expired"]
 
 /** The kinds that a webhook asks for, and of them the news. */
 export function isWanted(kinds: readonly string[], transition: Transition): boolean {
-  return kinds.includes(transition.kind satisfies TransitionKind) && isNews(transition);
+  return kinds.includes(transition.kind satisfies TransitionKind) && isNotable(transition);
 }
 
 function wait(s: QueueState, ms: number): void {

@@ -18,7 +18,7 @@ export interface AccessCheck {
 }
 
 /** Who asks. */
-export interface Asker {
+export interface Client {
   /** 4 or 16 octets, as many as the family has. */
   readonly address: Uint8Array;
   /** Id of the key whose signature was good; null if there was none. */
@@ -26,11 +26,11 @@ export interface Asker {
   readonly tls: boolean;
 }
 
-export function mayPass(rules: readonly AccessCheck[], asker: Asker): boolean {
+export function mayPass(rules: readonly AccessCheck[], client: Client): boolean {
   return rules.some(
     ({ prefix, key, tls }) =>
-      (prefix === null || contains(prefix, asker.address)) &&
-      (key === null || key === asker.key) &&
-      (!tls || asker.tls),
+      (prefix === null || contains(prefix, client.address)) &&
+      (key === null || key === client.key) &&
+      (!tls || client.tls),
   );
 }

@@ -176,19 +176,23 @@ function ttlOf(
   }
   if (s.ttlDefault >= 0) return s.ttlDefault;
   if (s.ttlLast >= 0) {
-    tellGuess(s, t, `the record gets the ${s.ttlLast} seconds of the one before`);
+    warnOfGuessedTtl(s, t, `the record gets the ${s.ttlLast} seconds of the one before`);
     return s.ttlLast;
   }
   if (type !== Type.SOA) return -1;
   s.ttlDefault = get32(s.sink.octets, s.sink.start + rdataSize - 4);
-  tellGuess(s, t, `records without a TTL get ${s.ttlDefault} seconds, the minimum of this SOA`);
+  warnOfGuessedTtl(
+    s,
+    t,
+    `records without a TTL get ${s.ttlDefault} seconds, the minimum of this SOA`,
+  );
   return s.ttlDefault;
 }
 
 /** Once for a zone: one line mends all. */
-function tellGuess(s: ScanState, t: Tokeniser, consequence: string): void {
-  if (s.ttlTold) return;
-  s.ttlTold = true;
+function warnOfGuessedTtl(s: ScanState, t: Tokeniser, consequence: string): void {
+  if (s.ttlWarned) return;
+  s.ttlWarned = true;
   addFault(s, t, "ZONE_TTL_UNSET", 0, `there is no $TTL before this line, so ${consequence}`);
 }
 

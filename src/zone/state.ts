@@ -92,7 +92,7 @@ export interface ScanState extends FaultList {
   ttlDefault: number;
   ttlLast: number;
   /** A warning has said that a TTL was guessed. */
-  ttlTold: boolean;
+  ttlWarned: boolean;
   ownerAt: number;
   ownerSize: number;
   class: number;
@@ -145,7 +145,7 @@ export function createState(options: ScanOptions, apex: Uint8Array): ScanState {
     originInside: isSubdomain(sink.origin, apex),
     ttlDefault: context?.ttlDefault ?? -1,
     ttlLast: context?.ttlLast ?? -1,
-    ttlTold: false,
+    ttlWarned: false,
     ownerAt: OWNER_NONE,
     ownerSize: 0,
     class: context?.class ?? 1,

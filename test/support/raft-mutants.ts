@@ -32,7 +32,7 @@ export const mutants: readonly Mutant[] = [
     wrong: "const isFree = true;",
   },
   {
-    what: "tells its vote before it is on disk",
+    what: "sends its vote before it is on disk",
     file: "election.ts",
     right: 'sendWritten(raft, message.from, { kind: "voteReply", granted });',
     wrong: 'sendNow(raft, message.from, { kind: "voteReply", granted });',

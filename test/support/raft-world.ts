@@ -267,7 +267,7 @@ function createWorld({ core, seed, servers: count, stormMs }: WorldOptions) {
   const miss = (lost: Server): void => {
     for (const other of servers) {
       if (other.raft?.leader !== lost.id || chance(0.5)) continue;
-      core.missLeader(other.raft, now);
+      core.forgetLeader(other.raft, now);
       drain(other);
     }
   };

@@ -52,7 +52,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/cluster/routes.ts": "test/unit/features/cluster/run.test.ts asks each of them",
   "src/features/cluster/remote.ts": "test/unit/features/cluster/run.test.ts asks over HTTP",
   "src/resource/edit.ts": "test/unit/config/edit.test.ts compares it with whole loads",
-  "src/telemetry/mishaps.ts": "test/unit/telemetry/guard.test.ts counts in several threads",
+  "src/telemetry/failure-counts.ts": "test/unit/telemetry/guard.test.ts counts in several threads",
   "src/server/threads/start-readers.ts":
     "every test of a whole server; its order in test/e2e/restart.test.ts",
   "src/server/listener-watch.ts": "test/slow/addresses.test.ts adds and removes addresses",

@@ -75,7 +75,7 @@ export function createOutgoing(
   const { watch, memory, count, log } = context;
   const copies = createCopies(memory.table);
   const pack = nativePacker() ?? packShard;
-  const told = new Set<string>();
+  const logged = new Set<string>();
   const places = createPlaces(RUNNING_PER_CLIENT, RUNNING_MAX);
   let stalled = 0;
   const refuse = async (asked: Asked, rcode: number, extended: number | null): Promise<void> => {
@@ -192,13 +192,13 @@ export function createOutgoing(
       return refuse(asked, Rcode.REFUSED, EDE_PROHIBITED);
     }
     if (zone.steered && zone.transfer.steered === "refuse") {
-      if (!told.has(apex)) {
+      if (!logged.has(apex)) {
         log.warn(
           { zone: apex },
           "transfer refused: the zone has steered names and is not configured with `transferSteered: flatten`",
         );
       }
-      told.add(apex);
+      logged.add(apex);
       return refuse(asked, Rcode.REFUSED, EDE_NOT_SUPPORTED);
     }
     // RFC 5936 §4.2: there is no AXFR over UDP.

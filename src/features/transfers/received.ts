@@ -14,7 +14,7 @@ import { COUNTER_RECEIVED_UNSOUND } from "../../layout/gen/counters.ts";
 import type { TransferContext } from "../../threads/transfer/context.ts";
 
 /** Faults of one received zone that are logged. */
-const FAULTS_TOLD_MAX = 5;
+const FAULTS_REPORTED_MAX = 5;
 
 /** What is wrong with the text that was received of a zone, in words; null if nothing is. */
 export async function checkReceived(
@@ -27,7 +27,7 @@ export async function checkReceived(
   const [first] = errors;
   if (first === undefined) return null;
   context.count(COUNTER_RECEIVED_UNSOUND);
-  for (const { key, place, detail } of errors.slice(0, FAULTS_TOLD_MAX)) {
+  for (const { key, place, detail } of errors.slice(0, FAULTS_REPORTED_MAX)) {
     const at = { zone: zone.apex, fault: key, line: place.line, detail };
     context.log.error(at, "the received zone has an error");
   }

@@ -116,9 +116,9 @@ export function createSecondaries(
     queries: createPlaces(PLACES_PER_PRIMARY, QUERIES_MAX),
   };
   const { zones, kept } = s;
-  const say = (apex: string, news: TransferEnd): void => {
+  const dispatch = (apex: string, result: TransferEnd): void => {
     const held = zones.get(apex);
-    if (held !== undefined) step(s, held, news);
+    if (held !== undefined) step(s, held, result);
   };
   const timer = setInterval(() => {
     for (const held of zones.values()) step(s, held, { kind: "tick" });
@@ -136,11 +136,11 @@ export function createSecondaries(
       for (const zone of put.filter(isSecondary)) take(s, zone);
       reportStatus(s);
     },
-    notified: (apex, primary, serial) => say(apex, { kind: "notified", primary, serial }),
+    notified: (apex, primary, serial) => dispatch(apex, { kind: "notified", primary, serial }),
     forget(files) {
       for (const file of files) kept.forget(file);
     },
-    ask: (apex, whole) => say(apex, { kind: "asked", whole }),
+    ask: (apex, whole) => dispatch(apex, { kind: "asked", whole }),
     expireOf(apex) {
       const at = zones.get(apex)?.machine.expiresAt ?? null;
       return at === null ? null : Math.max(0, Math.floor((at - steadyNow()) / 1000));
@@ -200,18 +200,18 @@ function firstData({ context, kept }: State, zone: WantedZone): SecondaryData {
   return { serial: null, times: null, confirmedAt: null, expiresAt };
 }
 
-function step(s: State, held: Held, news: TransferEnd): void {
+function step(s: State, held: Held, result: TransferEnd): void {
   const { context } = s;
   const { apex } = held.zone;
   const before = held.machine;
-  const timed = { ...news, now: steadyNow(), chance: Math.random() };
+  const timed = { ...result, now: steadyNow(), chance: Math.random() };
   const { secondary, effects } = stepSecondary(before, timed);
   if (secondary === before) return;
   held.machine = secondary;
   s.changed.add(apex);
-  if (news.kind === "received") {
-    save(s, held, news.text ?? null);
-    context.log.info({ zone: apex, serial: news.serial }, "zone received");
+  if (result.kind === "received") {
+    save(s, held, result.text ?? null);
+    context.log.info({ zone: apex, serial: result.serial }, "zone received");
     reportVersion(s, apex);
   } else if (secondary.expiresAt !== before.expiresAt) {
     if (Math.abs(secondary.expiresAt! - held.savedUntil) >= SAVED_EXPIRY_SLACK_MS) save(s, held);
@@ -256,12 +256,12 @@ async function carryOut(s: State, held: Held, request: Request): Promise<void> {
   held.requests.add(abort);
   try {
     if (!isWanted()) return;
-    const news = await send(s, held, request, abort.signal).catch((error: unknown) =>
+    const result = await send(s, held, request, abort.signal).catch((error: unknown) =>
       failure(request, reasonOf(error)),
     );
     if (!isWanted()) return;
-    logFailure(s, held, request.primary, news);
-    step(s, held, news);
+    logFailure(s, held, request.primary, result);
+    step(s, held, result);
   } finally {
     held.requests.delete(abort);
     places.leave(peer);
@@ -319,20 +319,20 @@ function serverOf(
 }
 
 /** While other primaries confirm the zone, the trouble of one is logged only when it begins. */
-function logFailure({ context }: State, held: Held, number: number, news: TransferEnd): void {
+function logFailure({ context }: State, held: Held, number: number, result: TransferEnd): void {
   const { serial: have, expiresAt, outcome } = held.machine;
   const about = { zone: held.zone.apex, primary: held.primaries[number]!.id };
-  const isOlder = news.kind === "soa" && have !== null && isBehind(news.serial, have);
+  const isOlder = result.kind === "soa" && have !== null && isBehind(result.serial, have);
   const isKnown = held.failing.includes(number);
   held.failing = held.failing.filter((one) => one !== number);
-  if (news.kind === "failed" || news.kind === "no-soa") {
+  if (result.kind === "failed" || result.kind === "no-soa") {
     held.failing = [...held.failing, number];
-    if (news.kind === "no-soa" && outcome === "confirmed" && isKnown) return;
-    context.log.warn({ ...about, reason: news.reason }, "transfer failed");
+    if (result.kind === "no-soa" && outcome === "confirmed" && isKnown) return;
+    context.log.warn({ ...about, reason: result.reason }, "transfer failed");
   } else if (isOlder && outcome !== "confirmed" && !held.machine.expired) {
     const expires = expiresAt === null ? null : new Date(expiresAt).toISOString();
     context.log.warn(
-      { ...about, serial: news.serial, have, expires },
+      { ...about, serial: result.serial, have, expires },
       "the primary has an older serial than this server, so nothing is fetched until the zone expires",
     );
   }

@@ -49,7 +49,7 @@ export interface ZoneVersions {
   serialOf(apex: string): number | null;
 }
 
-interface Kept {
+interface TrackedZone {
   readonly apex: Uint8Array;
   journal: ZoneJournal | null;
   /** Of the version that was seen last; null before. */
@@ -62,61 +62,61 @@ export function createZoneVersions(
 ): ZoneVersions {
   const { watch, memory, count } = context;
   const folder = join(context.stateFolder, JOURNAL_FOLDER);
-  const zones = new Map<string, Kept>();
+  const zones = new Map<string, TrackedZone>();
 
-  const restart = (kept: Kept): void => {
-    if (kept.journal === null || kept.journal.entries.length === 0) return;
+  const restart = (tracked: TrackedZone): void => {
+    if (tracked.journal === null || tracked.journal.entries.length === 0) return;
     count(COUNTER_JOURNAL_RESTARTED);
-    kept.journal.restart();
+    tracked.journal.restart();
   };
 
-  const append = (kept: Kept, before: ZoneHeader, now: ZoneHeader): void => {
-    const { journal } = kept;
+  const append = (tracked: TrackedZone, before: ZoneHeader, now: ZoneHeader): void => {
+    const { journal } = tracked;
     if (journal === null) return;
     // Filled in hints may change where the table does not (src/layout/table.ts T6).
     const hinted = before.hinted || now.hinted;
     const step = hinted ? null : differenceOf(memory.table, before, now);
-    if (step === null) restart(kept);
+    if (step === null) restart(tracked);
     else {
       journal.append(step, markOf(now));
       count(COUNTER_JOURNAL_APPENDED);
     }
   };
 
-  const look = (apex: string, kept: Kept, before: number, now: number): void => {
+  const compare = (apex: string, tracked: TrackedZone, before: number, now: number): void => {
     const { table } = memory;
-    const ref = findZoneHeader(table, now, kept.apex);
-    const refBefore = findZoneHeader(table, before, kept.apex);
-    if (ref === 0 || (ref === refBefore && kept.serial !== null)) return;
+    const ref = findZoneHeader(table, now, tracked.apex);
+    const refBefore = findZoneHeader(table, before, tracked.apex);
+    if (ref === 0 || (ref === refBefore && tracked.serial !== null)) return;
     const header = readZoneHeader(table, ref);
     // A zone without data has no serial; what it had goes on when it is back.
     if (header.negativeSoa.length === 0) return;
     const old = refBefore === 0 ? null : readZoneHeader(table, refBefore);
     const same = old !== null && sameOctets(markOf(old), markOf(header));
-    const seen = kept.serial;
+    const seen = tracked.serial;
     if (seen === null || old === null || old.negativeSoa.length === 0) {
-      if (!leadsTo(kept.journal, header)) restart(kept);
+      if (!leadsTo(tracked.journal, header)) restart(tracked);
     } else if (!same) {
-      if (serialNewer(header.serial, old.serial) && leadsTo(kept.journal, old)) {
-        append(kept, old, header);
-      } else restart(kept);
+      if (serialNewer(header.serial, old.serial) && leadsTo(tracked.journal, old)) {
+        append(tracked, old, header);
+      } else restart(tracked);
     }
-    kept.serial = header.serial;
+    tracked.serial = header.serial;
     if (seen !== header.serial) onSerial(apex, header.serial);
   };
 
   const checkChanged = (before: number, now: number): void => {
     for (const name of changedZones(memory.table, before, now)) {
       const apex = nameToText(name);
-      const kept = zones.get(apex);
-      if (kept !== undefined) look(apex, kept, before, now);
+      const tracked = zones.get(apex);
+      if (tracked !== undefined) compare(apex, tracked, before, now);
     }
   };
 
   const checkNew = (root: number, among: readonly WantedZone[]): void => {
     for (const { apex } of among) {
-      const kept = zones.get(apex);
-      if (kept?.serial === null) look(apex, kept, 0, root);
+      const tracked = zones.get(apex);
+      if (tracked?.serial === null) compare(apex, tracked, 0, root);
     }
   };
 
@@ -141,7 +141,7 @@ export function createZoneVersions(
 }
 
 /** Keeps what a zone needs now; the journal of one that needs none any more is removed. */
-function take(zones: Map<string, Kept>, zone: WantedZone, open: () => ZoneJournal): void {
+function take(zones: Map<string, TrackedZone>, zone: WantedZone, open: () => ZoneJournal): void {
   const { apex } = zone;
   const before = zones.get(apex);
   if (!keepsJournal(zone)) before?.journal?.restart();

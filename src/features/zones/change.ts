@@ -42,7 +42,7 @@ import type { ServedUpdates } from "./update-served.ts";
 import type { UpdateStore } from "./update-store.ts";
 
 /** What is asked of a zone: `sets` and `records` as a ZoneChange has them. */
-export interface Wish extends Pick<ZoneChange, "serial" | "sets" | "onlyNew" | "records"> {
+export interface ChangeRequest extends Pick<ZoneChange, "serial" | "sets" | "onlyNew" | "records"> {
   /** What must be so (RFC 2136 §2.4). */
   readonly prerequisites: readonly ResourceRecord[];
   /** What an UPDATE passes over in silence, such as an address beside a CNAME, refuses the change. */
@@ -75,7 +75,7 @@ export function applyChange(
   context: TransferContext,
   { store, served }: Journals,
   zone: WantedZone,
-  wish: Wish,
+  request: ChangeRequest,
 ): Applied {
   const done = (serial: number | null, version: number): Applied => ({
     rcode: Rcode.NOERROR,
@@ -89,7 +89,7 @@ export function applyChange(
   return context.watch.read((root) => {
     const header = servedZone(table, root, apex);
     if (header === null) return refuse(Rcode.SERVFAIL, "the zone has no data", "unavailable");
-    const closed = whyClosed(context, zone, header, wish);
+    const closed = whyClosed(context, zone, header, request);
     if (closed !== null) return refuse(Rcode.REFUSED, closed);
     const waits = store.waiting(zone, header);
     if (typeof waits === "string") {
@@ -97,19 +97,20 @@ export function applyChange(
       return refuse(Rcode.SERVFAIL, waits, "unavailable");
     }
     const serial = serialIn(waits) ?? header.serial;
-    if (wish.serial !== null && wish.serial !== serial) {
-      return refuse(Rcode.NXRRSET, `the serial is ${serial}, not ${wish.serial}`, "conflict");
+    if (request.serial !== null && request.serial !== serial) {
+      return refuse(Rcode.NXRRSET, `the serial is ${serial}, not ${request.serial}`, "conflict");
     }
     const view = viewOf(context, header, [waits]);
-    const taken = wish.onlyNew && wish.sets.find(({ owner, type }) => view.rrset(owner, type));
+    const taken =
+      request.onlyNew && request.sets.find(({ owner, type }) => view.rrset(owner, type));
     if (taken) return refuse(Rcode.YXRRSET, `${setText(taken)} exists already`, "conflict");
-    const records = [...recordsOfSets(view, wish.sets), ...wish.records];
-    const { rcode, diff } = evaluateUpdate(view, wish.prerequisites, records);
+    const records = [...recordsOfSets(view, request.sets), ...request.records];
+    const { rcode, diff } = evaluateUpdate(view, request.prerequisites, records);
     if (rcode !== Rcode.NOERROR) return refuse(rcode, REASONS[rcode] ?? rcodeText(rcode));
     const after = viewOf(context, header, [waits, diff]);
     const isZone = (name: Uint8Array): boolean => findZoneHeader(table, root, name) !== 0;
-    const undone = wish.isStrict
-      ? (findUndone(after, records) ?? findHidden(after, wish.sets, isZone))
+    const undone = request.isStrict
+      ? (findUndone(after, records) ?? findHidden(after, request.sets, isZone))
       : null;
     if (undone !== null) return refuse(Rcode.REFUSED, undone);
     // What it asks for may be there, and wait to be served.
@@ -119,8 +120,8 @@ export function applyChange(
     const failed = store.append(zone, header, diff);
     if (failed !== null) return refuse(Rcode.SERVFAIL, failed, "unavailable");
     const version = serialIn(diff)!;
-    context.log.info({ zone: zone.apex, serial: version, ...wish.by }, "zone updated");
-    served.look(zone, header, true);
+    context.log.info({ zone: zone.apex, serial: version, ...request.by }, "zone updated");
+    served.check(zone, header, true);
     return done(version, version);
   });
 }
@@ -144,7 +145,7 @@ function whyClosed(
   { memory }: TransferContext,
   zone: WantedZone,
   header: ZoneHeader,
-  { sets, records }: Wish,
+  { sets, records }: ChangeRequest,
 ): string | null {
   if (zone.transfer.primaries.length > 0) return "the zone is received from a primary server";
   // Signatures made elsewhere would no longer hold; nor is a steered name anybody else's to write.

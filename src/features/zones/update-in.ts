@@ -24,7 +24,7 @@ import { servedZone } from "../../table/zone-records.ts";
 import { addressOf, askerOf, mayAsk } from "../../threads/transfer/asker.ts";
 import type { TransferContext, WantedChanges } from "../../threads/transfer/context.ts";
 import type { Asked, Handler } from "../../threads/transfer/requests.ts";
-import { type Applied, applyChange, type Journals, type Wish } from "./change.ts";
+import { type Applied, applyChange, type ChangeRequest, type Journals } from "./change.ts";
 import { createServedUpdates } from "./update-served.ts";
 import { createUpdateStore } from "./update-store.ts";
 
@@ -46,7 +46,7 @@ export interface Updates {
 }
 
 /** Makes a change and waits until it is served (D1). */
-type Carry = (zone: WantedZone, wish: Wish) => Promise<Applied>;
+type Carry = (zone: WantedZone, request: ChangeRequest) => Promise<Applied>;
 
 export function createUpdates(context: TransferContext): Updates {
   const store = createUpdateStore(context);
@@ -57,7 +57,7 @@ export function createUpdates(context: TransferContext): Updates {
   const updated = (): readonly WantedZone[] =>
     [...changed].flatMap((apex) => context.zoneOf(apex) ?? []).filter(hasOwnFile);
   /** Those of the zones that are served. */
-  const look = (
+  const forEachZone = (
     zones: readonly WantedZone[],
     see: (zone: WantedZone, header: ZoneHeader) => void,
   ): void => {
@@ -69,17 +69,17 @@ export function createUpdates(context: TransferContext): Updates {
       }
     });
   };
-  const carry: Carry = (zone, wish) => {
+  const carry: Carry = (zone, request) => {
     changed.add(zone.apex);
-    return carryChange(context, { store, served }, zone, wish);
+    return carryChange(context, { store, served }, zone, request);
   };
   return {
     handle: createUpdateHandler(context, carry),
     async change(apex, { by, ...change }) {
       const zone = context.zoneOf(apex);
       if (zone === undefined) return unknownZone(context);
-      const wish = { ...change, prerequisites: [], isStrict: true, by: { by } };
-      const { outcome, reason, version } = await carry(zone, wish);
+      const request = { ...change, prerequisites: [], isStrict: true, by: { by } };
+      const { outcome, reason, version } = await carry(zone, request);
       return { outcome, reason, serial: version };
     },
     flush(apex) {
@@ -101,18 +101,18 @@ export function createUpdates(context: TransferContext): Updates {
       for (const apex of [...removed, ...resting]) store.close(apex);
       const journalOf = updatesFinder(context.stateFolder);
       for (const zone of put) if (journalOf(zone) !== null) changed.add(zone.apex);
-      look(updated(), served.look);
+      forEachZone(updated(), served.check);
     },
     published: () =>
-      look(updated(), (zone, header) => {
+      forEachZone(updated(), (zone, header) => {
         store.settleEdit(zone, header);
-        served.look(zone, header);
+        served.check(zone, header);
       }),
     refused(apex) {
       served.refused(apex);
-      look(
+      forEachZone(
         updated().filter((zone) => zone.apex === apex),
-        served.look,
+        served.check,
       );
     },
   };
@@ -128,10 +128,10 @@ async function carryChange(
   context: TransferContext,
   journals: Journals,
   zone: WantedZone,
-  wish: Wish,
+  request: ChangeRequest,
 ): Promise<Applied> {
   await journals.store.prepare(zone);
-  const applied = applyChange(context, journals, zone, wish);
+  const applied = applyChange(context, journals, zone, request);
   const { serial } = applied;
   if (serial === null || (await journals.served.served(zone.apex, serial))) return applied;
   context.log.error({ zone: zone.apex, serial }, "an accepted update is not in service yet");
@@ -160,12 +160,12 @@ function createUpdateHandler(context: TransferContext, carry: Carry): Handler {
       await refuse(Rcode.REFUSED, PROHIBITED);
       return;
     }
-    const { rcode } = await carry(zone, wishOf(context, asked));
+    const { rcode } = await carry(zone, requestOf(context, asked));
     await refuse(rcode);
   };
 }
 
-function wishOf(context: TransferContext, asked: Asked): Wish {
+function requestOf(context: TransferContext, asked: Asked): ChangeRequest {
   const { answers, authorities } = asked.message;
   const by = { key: askerOf(context, asked).key, from: addressOf(asked) };
   const any = { serial: null, sets: [], isStrict: false };

@@ -27,7 +27,7 @@ export interface ServedUpdates {
    * Has the control thread serve what is accepted and not in force, and tells who waits for what is.
    * `isNew`: something was accepted since the last look.
    */
-  look(zone: WantedZone, header: ZoneHeader, isNew?: boolean): void;
+  check(zone: WantedZone, header: ZoneHeader, isNew?: boolean): void;
   /** S1. `serial` is that of the accepted version. */
   served(apex: string, serial: number): Promise<boolean>;
   /** The zone could not be compiled: to be said before the next look. */
@@ -47,23 +47,23 @@ interface Asked {
 
 interface Waiter {
   readonly serial: number;
-  readonly tell: (served: boolean) => void;
+  readonly settle: (served: boolean) => void;
 }
 
 export function createServedUpdates(context: TransferContext, store: UpdateStore): ServedUpdates {
   const waiters = new Map<string, Set<Waiter>>();
   const asked = new Map<string, Asked>();
 
-  const tellAll = (apex: string, served: boolean, isMeant: (one: Waiter) => boolean): void => {
-    for (const one of waiters.get(apex) ?? []) if (isMeant(one)) one.tell(served);
+  const settleAll = (apex: string, served: boolean, isMeant: (one: Waiter) => boolean): void => {
+    for (const one of waiters.get(apex) ?? []) if (isMeant(one)) one.settle(served);
   };
 
   return {
-    look(zone, header, isNew = false) {
+    check(zone, header, isNew = false) {
       const { apex } = zone;
       const left = store.unserved(zone, header);
       if (left !== "unknown") {
-        tellAll(apex, true, ({ serial }) => !serialNewer(serial, header.serial));
+        settleAll(apex, true, ({ serial }) => !serialNewer(serial, header.serial));
       }
       if (left === null) {
         asked.delete(apex);
@@ -87,11 +87,11 @@ export function createServedUpdates(context: TransferContext, store: UpdateStore
         waiters.set(apex, ofZone);
         const timer = setTimeout(() => {
           asked.delete(apex);
-          one.tell(false);
+          one.settle(false);
         }, SERVED_MS_MAX);
         const one: Waiter = {
           serial,
-          tell(served) {
+          settle(served) {
             clearTimeout(timer);
             ofZone.delete(one);
             resolve(served);
@@ -104,7 +104,7 @@ export function createServedUpdates(context: TransferContext, store: UpdateStore
       if (last === undefined) return;
       const refusals = last.refusals + 1;
       asked.set(apex, { ...last, refusals, isOpen: false });
-      if (refusals >= REFUSALS_MAX) tellAll(apex, false, () => true);
+      if (refusals >= REFUSALS_MAX) settleAll(apex, false, () => true);
     },
     reset: () => asked.clear(),
   };

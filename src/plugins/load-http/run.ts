@@ -5,7 +5,7 @@
  */
 import type { IncomingMessage } from "node:http";
 import type { LoadQuery, ProbeTarget } from "../../health/types.ts";
-import { type ReusableProtocol, startKeptProbes } from "../kept.ts";
+import { type ReusableProtocol, startPooledProbes } from "../connection-pool.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 import { beginHttp, type HttpLine, requestHttp } from "../probe-http/run.ts";
 import { headerAgeMs, readFigures } from "./read.ts";
@@ -26,7 +26,7 @@ export function startLoadRequests(tools: ProbeTools): ProbeRunner {
     begin: beginHttp,
     ask: (target, line, settle, closed) => ask(tools, target, line, settle, closed),
   };
-  return startKeptProbes(protocol, tools);
+  return startPooledProbes(protocol, tools);
 }
 
 function ask(

@@ -16,7 +16,11 @@ import { reasonOf } from "../../base/reason.ts";
 import { addressWithPort } from "../../health/targets.ts";
 import type { ProbeTarget } from "../../health/types.ts";
 import { authorityOf, type Connection } from "../connect.ts";
-import { type ReusableProtocol, type ReusedConnection, startKeptProbes } from "../kept.ts";
+import {
+  type ReusableProtocol,
+  type ReusedConnection,
+  startPooledProbes,
+} from "../connection-pool.ts";
 import {
   attempt,
   NOT_THIS_PROTOCOL,
@@ -38,7 +42,7 @@ let messages: typeof import("./message.ts") | undefined;
 const grpc: ReusableProtocol<GrpcLine> = { alpn: "h2", begin, ask };
 
 export function startGrpcProbes(tools: ProbeTools): ProbeRunner {
-  const runner = startKeptProbes(grpc, tools);
+  const runner = startPooledProbes(grpc, tools);
   return {
     async run(target) {
       try {

@@ -9,7 +9,11 @@
 import type { Agent, IncomingMessage } from "node:http";
 import type { ProbeTarget } from "../../health/types.ts";
 import { authorityOf, type Connection } from "../connect.ts";
-import { type ReusableProtocol, type ReusedConnection, startKeptProbes } from "../kept.ts";
+import {
+  type ReusableProtocol,
+  type ReusedConnection,
+  startPooledProbes,
+} from "../connection-pool.ts";
 import type { ProbeRunner, ProbeTools, Settle } from "../probe.ts";
 
 /** Octets of a body that are read: to find a text, and to use the connection again. */
@@ -35,7 +39,7 @@ export interface HttpLine extends ReusedConnection {
 const protocol: ReusableProtocol<HttpLine> = { alpn: "http/1.1", begin: beginHttp, ask };
 
 export function startHttpProbes(tools: ProbeTools): ProbeRunner {
-  return startKeptProbes(protocol, tools);
+  return startPooledProbes(protocol, tools);
 }
 
 export function beginHttp(_: ProbeTarget, { socket, drop }: Connection): HttpLine {

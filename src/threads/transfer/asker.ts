@@ -6,11 +6,11 @@ import { nameToText } from "../../dns/names.ts";
 import { parsePrefix } from "../../geo/prefix.ts";
 import { TRANSPORT_TLS } from "../../layout/gen/enums.ts";
 import type { AccessRule } from "../../resource/types.ts";
-import { type AccessCheck, type Asker, mayPass } from "../../transfer/access.ts";
+import { type AccessCheck, type Client, mayPass } from "../../transfer/access.ts";
 import type { TransferContext } from "./context.ts";
 import type { Asked } from "./requests.ts";
 
-export function askerOf(context: TransferContext, { job, key }: Asked): Asker {
+export function askerOf(context: TransferContext, { job, key }: Asked): Client {
   const { client, family, transport } = job.request;
   const name = key === null ? null : nameToText(key.name);
   const known = name === null ? undefined : context.wanted().keys.find((one) => one.name === name);

@@ -28,21 +28,21 @@ async function start(t: TestContext, own: { check?: string; hook?: string } = {}
 
 test("F1: a file is replaced when it is accepted; a broken one changes nothing", async (t) => {
   const { file, page, accepted, fetched } = await start(t);
-  assert.deepEqual(await fetched.look(), { hookError: null });
+  assert.deepEqual(await fetched.poll(), { hookError: null });
   assert.equal(statSync(file).mode & 0o777, 0o600);
-  assert.equal(await fetched.look(), null);
+  assert.equal(await fetched.poll(), null);
   page.text = "bad\n";
-  await assert.rejects(fetched.look(), /line 1 is bad/);
+  await assert.rejects(fetched.poll(), /line 1 is bad/);
   // F2: it is refused again, and not tried again.
-  await assert.rejects(fetched.look(), /line 1 is bad/);
+  await assert.rejects(fetched.poll(), /line 1 is bad/);
   page.text = "";
-  await assert.rejects(fetched.look(), /the new file is empty/);
+  await assert.rejects(fetched.poll(), /the new file is empty/);
   page.status = 500;
-  await assert.rejects(fetched.look(), /status 500/);
+  await assert.rejects(fetched.poll(), /status 500/);
   assert.equal(readFileSync(file, "utf8"), "one\n");
   assert.ok(!existsSync(`${file}.new`));
   Object.assign(page, { text: "two\n", status: 200 });
-  await fetched.look();
+  await fetched.poll();
   assert.deepEqual(accepted, ["one\n", "two\n"]);
 });
 
@@ -50,17 +50,17 @@ test("a command may refuse the file, and another is run after a change", async (
   const own = { check: 'grep -q good "$FILE"', hook: 'cp "$FILE" "$FILE.seen"' };
   const { file, page, fetched } = await start(t, own);
   writeFileSync(file, "good old\n", { mode: 0o640 });
-  await assert.rejects(fetched.look(), /the command ended with 1/);
+  await assert.rejects(fetched.poll(), /the command ended with 1/);
   assert.equal(readFileSync(file, "utf8"), "good old\n");
   page.text = "good new\n";
-  await fetched.look();
+  await fetched.poll();
   assert.equal(readFileSync(`${file}.seen`, "utf8"), "good new\n");
   assert.equal(statSync(file).mode & 0o777, 0o640);
 });
 
 test("F3: a hook that fails changes nothing, and is said", async (t) => {
   const { file, fetched } = await start(t, { hook: "exit 4" });
-  assert.deepEqual(await fetched.look(), { hookError: "the command ended with 4" });
+  assert.deepEqual(await fetched.poll(), { hookError: "the command ended with 4" });
   assert.equal(readFileSync(file, "utf8"), "one\n");
-  assert.equal(await fetched.look(), null);
+  assert.equal(await fetched.poll(), null);
 });

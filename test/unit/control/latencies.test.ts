@@ -5,7 +5,7 @@ import { createCore, step } from "../../../src/control/core.ts";
 import {
   createLatencies,
   knownLatencies,
-  LATENCY_KEPT_MS,
+  LATENCY_MAX_AGE_MS,
   type LatencyTable,
   latencyMatrices,
   measuredPairs,
@@ -62,7 +62,7 @@ test("what is a day old is forgotten, after a restart too; there is a bound", ()
   assert.equal(figure(table, 10), 25);
   measure(table, 1, 3, 90, 10);
   assert.equal(figure(table, 10), 25, "three networks do not replace what was known");
-  assert.equal(figure(table, 10 + LATENCY_KEPT_MS), undefined);
+  assert.equal(figure(table, 10 + LATENCY_MAX_AGE_MS), undefined);
   const full = createLatencies();
   for (let i = 0; i <= PAIRS_MAX; i += 1) measureLatency(full, { ...PAIR, pop: `p${i}` }, 1, 9, i);
   settleLatencies(full, PAIRS_MAX);

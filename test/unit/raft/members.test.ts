@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { found, foundingEntry, nextMembers, serverOf } from "../../../src/raft/members.ts";
-import { createRaft, missLeader, NO_SNAPSHOT, step, wakeAt } from "../../../src/raft/raft.ts";
-import { lead } from "../../../src/raft/replication.ts";
+import { createRaft, forgetLeader, NO_SNAPSHOT, step, wakeAt } from "../../../src/raft/raft.ts";
+import { becomeLeader } from "../../../src/raft/replication.ts";
 
 const TIMING = { electionMs: 100, spreadMs: 100, heartbeatMs: 30, snapshotMs: 1000 };
 
@@ -29,14 +29,14 @@ test("an id names its server, whatever that is called", () => {
 
 test("Q3: a server that is to leave stays as long as the others could not decide without it", () => {
   const { raft, ids } = coreOf("ns1", "ns2", "ns3");
-  lead(raft, 0);
+  becomeLeader(raft, 0);
   assert.equal(nextMembers(raft, ids, 0), null);
   assert.deepEqual(nextMembers(raft, ids, 0, ["ns2"])?.voters, ["ns1/a", "ns3/a"]);
-  raft.peers.get("ns3/a")!.heardAt = -1000;
+  raft.peers.get("ns3/a")!.lastContactAt = -1000;
   assert.equal(nextMembers(raft, ids, 0, ["ns2"]), null);
   assert.deepEqual(nextMembers(raft, ids, 0, ["ns3"])?.voters, ["ns1/a", "ns2/a"]);
   const alone = coreOf("ns1");
-  lead(alone.raft, 0);
+  becomeLeader(alone.raft, 0);
   assert.equal(nextMembers(alone.raft, alone.ids, 0, ["ns1"]), null);
 });
 
@@ -57,7 +57,7 @@ test("whose leader has hung up waits less, and gives others its vote", () => {
   const ask = { kind: "prevote", lastIndex: 1, lastTerm: 1 } as const;
   step(raft, { from: "ns3/a", to: "ns1/a", term: 3, ...ask }, 1010);
   assert.equal(raft.messages.length, 0);
-  missLeader(raft, 1010);
+  forgetLeader(raft, 1010);
   assert.equal(wakeAt(raft), 1060);
   step(raft, { from: "ns3/a", to: "ns1/a", term: 3, ...ask }, 1011);
   const [reply] = raft.messages;

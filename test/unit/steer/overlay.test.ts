@@ -15,7 +15,7 @@ const plan: RegionPlan = {
     { group: 0, families: 1, part: 127 },
     { group: 9, families: 2, part: 127 },
   ],
-  ...{ looked: [0], gates: [], nextChangeAt: Number.POSITIVE_INFINITY },
+  ...{ considered: [0], gates: [], nextChangeAt: Number.POSITIVE_INFINITY },
 };
 
 const sharing = (shares: Sharing["shares"], more: Partial<Sharing> = {}): Sharing => ({
@@ -28,14 +28,14 @@ test("the parts of the weights stand in the proportion of the shares", () => {
     { group: 0, part: 0.5 },
     { group: 1, part: 0.5 },
   ];
-  const { entries, looked } = overlayShares(plan, sharing(shares), strengths(1600, 3200));
+  const { entries, considered } = overlayShares(plan, sharing(shares), strengths(1600, 3200));
   assert.deepEqual(entries, [
     { group: 0, families: 1, part: 127 },
     { group: 1, families: 1, part: 64 },
     // The other family keeps its own.
     { group: 9, families: 2, part: 127 },
   ]);
-  assert.deepEqual(looked, [0, 1]);
+  assert.deepEqual(considered, [0, 1]);
 });
 
 test("a share too small for a 127th is left out, and of many the largest stay", () => {
@@ -72,15 +72,15 @@ test("what a region depends on: who serves it, who would, and the plan as far as
   const only4 = { ...plan, entries: plan.entries.slice(0, 1) };
   const shares = [{ group: 1, part: 1 }];
   const all = strengths(...new Array(12).fill(1600));
-  const lookedAt = (of: RegionPlan, more: Partial<Sharing>) =>
-    overlayShares(of, sharing(shares, { missed: [5], ...more }), all).looked;
-  assert.deepEqual(lookedAt(only4, {}), [0, 1, 5]);
-  assert.deepEqual(lookedAt(only4, { scored: true }), [1, 5]);
+  const consideredBy = (of: RegionPlan, more: Partial<Sharing>) =>
+    overlayShares(of, sharing(shares, { missed: [5], ...more }), all).considered;
+  assert.deepEqual(consideredBy(only4, {}), [0, 1, 5]);
+  assert.deepEqual(consideredBy(only4, { scored: true }), [1, 5]);
   // Scores decide for both families, as long as somebody who is shared has them.
-  assert.deepEqual(lookedAt(plan, { scored: true }), [1, 5]);
+  assert.deepEqual(consideredBy(plan, { scored: true }), [1, 5]);
   const only4s = all.map((one) => ({ ...one, serves: [1, 0, 0, 0] as const }));
   const by = (instead: Sharing["instead"]) =>
-    overlayShares(plan, sharing(shares, { scored: true, instead }), only4s).looked;
+    overlayShares(plan, sharing(shares, { scored: true, instead }), only4s).considered;
   assert.deepEqual(by([{ group: 7, families: 2, part: 127 }]), [1, 7]);
   assert.deepEqual(by([]), [0, 1, 9]);
 });

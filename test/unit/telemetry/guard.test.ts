@@ -12,7 +12,7 @@ const PROGRAM = `
   import { isMainThread, Worker, workerData } from "node:worker_threads";
   import { Breach } from ${url("base/assert.ts")};
   import { guardThread } from ${url("telemetry/guard.ts")};
-  import { mishapCount } from ${url("telemetry/mishaps.ts")};
+  import { failureCount } from ${url("telemetry/failure-counts.ts")};
   const cases = {
     rejection: () => void Promise.reject(new Error("nobody waits")),
     write: () => void setImmediate(() => writeFileSync("/dev/full", "x")),
@@ -28,7 +28,7 @@ const PROGRAM = `
       const worker = new Worker(new URL(import.meta.url), { workerData: name });
       ends[name] = await new Promise((end) => worker.on("error", (e) => end(e.message)).on("exit", end));
     }
-    console.log(JSON.stringify({ ...ends, counted: mishapCount("unhandledErrors") }));
+    console.log(JSON.stringify({ ...ends, counted: failureCount("unhandledErrors") }));
   } else cases[workerData]();
 `;
 

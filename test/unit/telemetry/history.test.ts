@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DURATION_BOUNDS_MICROS } from "../../../src/layout/counters.ts";
-import { createHistory, POINTS_KEPT } from "../../../src/telemetry/history.ts";
+import { createHistory, POINTS_MAX } from "../../../src/telemetry/history.ts";
 
 const NO_TIMES = DURATION_BOUNDS_MICROS.map(() => 0);
 
@@ -43,7 +43,7 @@ test("Y2: each span keeps as many points, the newest", () => {
   for (let secs = 0; secs <= 8 * 86_400; secs += 240) history.note(sample(secs, secs));
   for (const span of ["hour", "day", "week"] as const) {
     const points = history.list(span);
-    assert.equal(points.length, POINTS_KEPT, span);
+    assert.equal(points.length, POINTS_MAX, span);
     assert.ok(points.every(({ queriesPerSecond }) => queriesPerSecond === 1));
   }
   const spanMs =

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { closeSync, constants, openSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { mishapCount } from "../../../src/telemetry/mishaps.ts";
+import { failureCount } from "../../../src/telemetry/failure-counts.ts";
 import { createLineWriter } from "../../../src/telemetry/stderr.ts";
 import { createFolder } from "../../support/control.ts";
 
@@ -17,10 +17,10 @@ test("lines that a full disk refuses are counted, and reported when there is roo
     room.push(Buffer.from(octets).toString());
     return octets.length;
   });
-  const before = mishapCount("droppedLines");
+  const before = failureCount("droppedLines");
   write("one\n");
   write("two\n");
-  assert.equal(mishapCount("droppedLines") - before, 2);
+  assert.equal(failureCount("droppedLines") - before, 2);
   isFull = false;
   write("three\n");
   write("four\n");
@@ -33,10 +33,10 @@ test("a pipe that nobody reads delays nothing, and later gets whole lines in ord
   const pipe = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
   t.after(() => closeSync(pipe));
   const { write } = createLineWriter((octets) => writeSync(pipe, octets));
-  const before = mishapCount("droppedLines");
+  const before = failureCount("droppedLines");
   const lines = Array.from({ length: 300 }, (_, i) => `${i} ${"x".repeat(5000)}`);
   for (const line of lines) write(`${line}\n`);
-  const dropped = mishapCount("droppedLines") - before;
+  const dropped = failureCount("droppedLines") - before;
   assert.ok(dropped > 0 && dropped < 100, `${dropped} were dropped`);
 
   const buffer = Buffer.alloc(1 << 16);

@@ -6,7 +6,7 @@ import type { Transition, TransitionKind } from "../../../src/telemetry/transiti
 import {
   BATCH_MAX,
   createWebhookQueue,
-  isNews,
+  isNotable,
   TRIES_MAX,
   WAITING_MAX,
 } from "../../../src/telemetry/webhook-queue.ts";
@@ -92,6 +92,6 @@ test("news is what fails or is well again", () => {
     ["policy", "normal", "all down", true],
   ];
   for (const [kind, from, to, news] of rows) {
-    assert.equal(isNews({ kind, from, to }), news, `${kind} ${from} ${to}`);
+    assert.equal(isNotable({ kind, from, to }), news, `${kind} ${from} ${to}`);
   }
 });

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { type AccessCheck, type Asker, mayPass } from "../../../src/transfer/access.ts";
+import { type AccessCheck, type Client, mayPass } from "../../../src/transfer/access.ts";
 
-const asker = (rest: Partial<Asker> = {}): Asker => {
+const asker = (rest: Partial<Client> = {}): Client => {
   return { address: Uint8Array.of(192, 0, 2, 1), key: null, tls: false, ...rest };
 };
 const rule = (rest: Partial<AccessCheck> = {}): AccessCheck => {

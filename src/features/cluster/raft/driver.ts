@@ -11,8 +11,8 @@ import { membersOf, snapshotAt } from "../../../raft/log.ts";
 import { found, serverOf } from "../../../raft/members.ts";
 import {
   compact,
+  forgetLeader,
   forgetProgress,
-  missLeader,
   persisted,
   propose,
   proposeMembers,
@@ -24,7 +24,7 @@ import {
   transfer,
   wakeAt,
 } from "../../../raft/raft.ts";
-import { follow, type Raft } from "../../../raft/state.ts";
+import { becomeFollower, type Raft } from "../../../raft/state.ts";
 import type {
   Entry,
   HardState,
@@ -152,7 +152,7 @@ export function createDriver(options: DriverOptions): Driver {
   const act = (): void => {
     timer = null;
     if (isStopped) return;
-    if (isPaused()) follow(raft, raft.term, "", now());
+    if (isPaused()) becomeFollower(raft, raft.term, "", now());
     else tick(raft, now());
     drain();
   };
@@ -184,7 +184,7 @@ export function createDriver(options: DriverOptions): Driver {
     called: (name) => forgetProgress(raft, (id) => serverOf(id) === name),
     left(name) {
       if (isStopped || raft.leader === "" || serverOf(raft.leader) !== name) return;
-      missLeader(raft, now());
+      forgetLeader(raft, now());
       drain();
     },
     propose(data) {

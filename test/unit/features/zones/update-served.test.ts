@@ -26,18 +26,18 @@ test("S1, S2: one publication at a time, and each hears of its own version", asy
   const last = { serial: 2 };
   const { reports, it } = served(last);
   const second = it.served("example.org.", 2);
-  it.look(ZONE, headerOf(1), true);
+  it.check(ZONE, headerOf(1), true);
   last.serial = 3;
   let isThird = false;
   const third = it.served("example.org.", 3).then((is) => {
     isThird = is;
   });
-  it.look(ZONE, headerOf(1), true);
+  it.check(ZONE, headerOf(1), true);
   assert.equal(reports.length, 1);
-  it.look(ZONE, headerOf(2));
+  it.check(ZONE, headerOf(2));
   assert.equal(await second, true);
   assert.deepEqual([isThird, reports.length], [false, 2]);
-  it.look(ZONE, headerOf(3));
+  it.check(ZONE, headerOf(3));
   await third;
   assert.deepEqual([isThird, reports.length], [true, 2]);
 });
@@ -47,11 +47,11 @@ test("S1: a zone that is refused twice is given up, until something new is accep
   const waiting = it.served("example.org.", 2);
   it.refused("example.org.");
   for (const asked of [1, 2, 2]) {
-    it.look(ZONE, headerOf(1));
+    it.check(ZONE, headerOf(1));
     assert.equal(reports.length, asked);
     it.refused("example.org.");
   }
   assert.equal(await waiting, false);
-  it.look(ZONE, headerOf(1), true);
+  it.check(ZONE, headerOf(1), true);
   assert.equal(reports.length, 3);
 });

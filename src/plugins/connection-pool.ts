@@ -12,7 +12,7 @@
  *       one depends on the hash of the target's key and a count, so that thousands of targets that
  *       were added or recovered together do not all need a handshake in the same round.
  *   L2  A connection is either kept here or used by one attempt.
- *   L3  At most KEPT_MAX are kept of each protocol. Targets beyond that open a new one each time.
+ *   L3  At most POOL_SIZE_MAX are kept of each protocol. Targets beyond that open a new one each time.
  */
 import { hashLabel, mixHash, NAME_HASH_ROOT } from "../base/hash.ts";
 import type { ProbeTarget } from "../health/types.ts";
@@ -23,9 +23,9 @@ import { attempt, type ProbeRunner, type ProbeTools, type Settle } from "./probe
  * Of one protocol. Each has a file descriptor, and with TLS about 60 KiB, with HTTP/2 as well 90 KiB
  * (measured over 1,000 of them).
  */
-export const KEPT_MAX = 4096;
+export const POOL_SIZE_MAX = 4096;
 /** Servers close a connection that is idle for longer than about this. */
-export const KEPT_IDLE_MS_MAX = 60_000;
+export const POOL_IDLE_MS_MAX = 60_000;
 
 export interface ReusedConnection {
   /** Whether another request can be made on it. */
@@ -46,14 +46,14 @@ export interface ReusableProtocol<L extends ReusedConnection> {
   ask(target: ProbeTarget, line: L, settle: Settle, closed: (error: Error) => void): void;
 }
 
-export function startKeptProbes<L extends ReusedConnection>(
+export function startPooledProbes<L extends ReusedConnection>(
   protocol: ReusableProtocol<L>,
   tools: ProbeTools,
 ): ProbeRunner {
-  const kept = createKept<{ line: L; connection: Connection } & ReusedConnection>();
+  const pool = createConnectionPool<{ line: L; connection: Connection } & ReusedConnection>();
   const run = (target: ProbeTarget) =>
     attempt(target.probe.timeoutMs, (settle) => {
-      let at = kept.take(target);
+      let at = pool.take(target);
       let isOver = false;
       let stop = () => {};
       const ask = (reused: boolean) => {
@@ -85,14 +85,14 @@ export function startKeptProbes<L extends ReusedConnection>(
       return (passed) => {
         isOver = true;
         if (at === null) stop();
-        else if (passed) kept.keep(target, at);
+        else if (passed) pool.keep(target, at);
         else at.close();
       };
     });
-  return { run, retain: kept.retain };
+  return { run, retain: pool.retain };
 }
 
-export interface Kept<C extends ReusedConnection> {
+export interface ConnectionPool<C extends ReusedConnection> {
   /** The connection to ask over; null if the attempt must open one. To be called once for each. */
   take(target: ProbeTarget): C | null;
   /** After an attempt that passed. */
@@ -106,7 +106,9 @@ interface Row<C> {
   connection: C | null;
 }
 
-export function createKept<C extends ReusedConnection>(max = KEPT_MAX): Kept<C> {
+export function createConnectionPool<C extends ReusedConnection>(
+  max = POOL_SIZE_MAX,
+): ConnectionPool<C> {
   const rows = new Map<string, Row<C>>();
   let wanted: ReadonlySet<string> | null = null;
   let count = 0;
@@ -132,7 +134,7 @@ export function createKept<C extends ReusedConnection>(max = KEPT_MAX): Kept<C> 
     keep({ key, probe }, connection) {
       const row = rows.get(key);
       const isWanted = wanted === null || wanted.has(key);
-      const isUseful = probe.requestsPerConnection > 1 && probe.intervalMs <= KEPT_IDLE_MS_MAX;
+      const isUseful = probe.requestsPerConnection > 1 && probe.intervalMs <= POOL_IDLE_MS_MAX;
       if (row === undefined || row.connection !== null || !isWanted || !isUseful || count >= max) {
         connection.close();
         return;

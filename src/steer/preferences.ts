@@ -43,7 +43,7 @@ export function concernedOf({ policies, index, loads }: BalanceInput): readonly 
 }
 
 /** By row: shares by site; empty if load and scores do not concern it. */
-export function wishesOf(
+export function preferencesOf(
   input: BalanceInput,
   rows: Rows,
   loads: SiteLoads,
@@ -107,16 +107,16 @@ function byScore(input: BalanceInput, rows: Rows, loads: SiteLoads, row: Row): r
   const scored = scoreSites(input, rows, loads, row).slice(row.skip);
   const { allocator = "water-fill" } = row.by;
   const share = allocators[allocator === "water-fill" ? "top1" : allocator];
-  const wished = share(scored);
+  const preferred = share(scored);
   const takes = (site: number): number => {
     const { steady, weight, fullWeight } = input.strengths[rows.sites.sites[site]!.group]!;
     return steady === 0 ? weight / fullWeight : 1;
   };
-  if (wished.every(({ group }) => takes(group) === 1)) return wished;
+  if (preferred.every(({ group }) => takes(group) === 1)) return preferred;
   // Sites that have just come back, or are leaving, take a part; the others take the rest.
   const others = share(scored.filter(({ site }) => takes(site) === 1));
-  if (others.length === 0) return wished;
-  const parts = new Map(wished.map(({ group, part }) => [group, part * takes(group)]));
+  if (others.length === 0) return preferred;
+  const parts = new Map(preferred.map(({ group, part }) => [group, part * takes(group)]));
   const left = [...parts.values()].reduce((rest, part) => rest - part, 1);
   for (const { group, part } of others) parts.set(group, (parts.get(group) ?? 0) + left * part);
   return [...parts].map(([group, part]) => ({ group, part }));

@@ -7,19 +7,19 @@
  */
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 
-const KEY = "azimuth.mishaps";
+const KEY = "azimuth.failures";
 const INDEX = { droppedLines: 0, unhandledErrors: 1 } as const;
 
-export type Mishap = keyof typeof INDEX;
+export type Failure = keyof typeof INDEX;
 
 const inherited = getEnvironmentData(KEY) as Int32Array | undefined;
 const words = inherited ?? new Int32Array(new SharedArrayBuffer(4 * Object.keys(INDEX).length));
 setEnvironmentData(KEY, words);
 
-export function countMishap(mishap: Mishap, count = 1): void {
-  Atomics.add(words, INDEX[mishap], count);
+export function countFailure(failure: Failure, count = 1): void {
+  Atomics.add(words, INDEX[failure], count);
 }
 
-export function mishapCount(mishap: Mishap): number {
-  return Atomics.load(words, INDEX[mishap]) >>> 0;
+export function failureCount(failure: Failure): number {
+  return Atomics.load(words, INDEX[failure]) >>> 0;
 }
