@@ -66,7 +66,7 @@ test("challenges of a server, and of its next start", async (t) => {
     assert.deepEqual(audit.at(-1).parameters, { fqdn: name, value: A });
   });
 
-  await t.test("a wildcard goes on answering the name, and all below it", async () => {
+  await t.test("a wildcard still answers the name, and all below it", async () => {
     const names = ["a.example.org", "x.a.example.org", "b.a.example.org", "y.b.a.example.org"];
     const answers = () => Promise.all(names.map((name) => ask(server.v4, name)));
     const before = await answers();
@@ -89,7 +89,7 @@ test("challenges of a server, and of its next start", async (t) => {
     assert.deepEqual(await txt("signed.acme.example.org"), quoted(A));
   });
 
-  await t.test("what cannot be served is refused, and nothing changes", async () => {
+  await t.test("a challenge that cannot be served is refused, and nothing changes", async () => {
     const serial = async () => (await server.api("/api/v1/zones/example.org")).body.serial;
     const before = await serial();
     const cases: readonly (readonly [string, string, number, RegExp])[] = [

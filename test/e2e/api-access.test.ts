@@ -120,7 +120,7 @@ test("elsewhere each role may do its part, with a token", { skip }, async (t) =>
   });
 });
 
-test("who tries many tokens has to wait", { skip }, async (t) => {
+test("a client that tries many tokens has to wait", { skip }, async (t) => {
   const { url, ca } = await startOpen(t, { tokens: { a: { role: "read", sha256: hash("a") } } });
   const statuses: number[] = [];
   for (let i = 0; i < 12; i += 1) {
@@ -131,7 +131,7 @@ test("who tries many tokens has to wait", { skip }, async (t) => {
   assert.ok(statuses.includes(429));
 });
 
-test("what cannot be served is refused before it is read", { skip }, async (t) => {
+test("a request that cannot be served is refused before it is read", { skip }, async (t) => {
   const { site, url, ca } = await startOpen(t, {
     tokens: { a: { role: "admin", sha256: hash("a") } },
   });

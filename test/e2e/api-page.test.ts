@@ -172,7 +172,7 @@ test("a person drains a POP, and sees before what moves", { skip }, async (t) =>
   assert.equal((await forced()).length, 2, "what was confirmed was another change");
 });
 
-test("the page goes on after a restart, and keeps the focus", { skip }, async (t) => {
+test("the page reconnects after a restart, and keeps the focus", { skip }, async (t) => {
   const site = createWorld(t);
   const first = await startTestDaemon(site);
   const url = first.daemon.api.find((one) => one.startsWith("http://"))!;
@@ -196,7 +196,7 @@ test("the page goes on after a restart, and keeps the focus", { skip }, async (t
   );
 });
 
-test("who may only read sees no buttons that change something", { skip }, async (t) => {
+test("a read-only user sees no buttons that change something", { skip }, async (t) => {
   const sha256 = createHash("sha256").update("read-secret").digest("hex");
   const apiAccess = { tokens: { grafana: { role: "read", sha256 } } };
   const site = createWorld(t, { api: "*:0", apiAccess });

@@ -131,7 +131,7 @@ test("§5.4, BIND: another label drops what was kept, and the zone is fetched at
   assert.deepEqual([zone.serial, zone.state, zone.secondary.error], [3, "loaded", null]);
 });
 
-test("§4.4.2, Knot: groups choose the settings, whatever is changed of either keeps the data", {
+test("§4.4.2, Knot: groups choose the settings, and changes of either keep the data", {
   skip: missing("knot"),
 }, async (t) => {
   const site = createSite(t, {});
@@ -184,7 +184,7 @@ test("§4.4.2, Knot: groups choose the settings, whatever is changed of either k
   await until("what was kept is gone", () => !existsSync(files[0]!));
 });
 
-test("a catalog from a file, whose members come from whom it says; clashes, coo, its end", {
+test("a catalog from a file: members come from its primaries; clashes, coo, its removal", {
   skip: missing("bind"),
 }, async (t) => {
   const site = createSite(t, {});

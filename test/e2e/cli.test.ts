@@ -48,7 +48,7 @@ const commandOf =
     return { code: await done.ended, out: done.stdout(), err: done.stderr() };
   };
 
-test("a server is asked by the command line, and told by signals", async (t) => {
+test("a server is queried by the command line and controlled by signals", async (t) => {
   const site = createSite(t, SECTIONS);
   site.write("country.mmdb", countryMmdb({ "44.0.0.0/9": "US" }));
   site.write("example.org.zone", zoneText(1, "a A 192.0.2.10"));

@@ -41,7 +41,7 @@ test("with a damaged log or a port in use it stays ready, and commands give the 
   other.close();
   await until("it takes part", async () => (await runVerb(site, "fleet")).code === 0);
 
-  await t.test("files of the revision in force that are lost come back", async () => {
+  await t.test("lost files of the revision in force are restored", async () => {
     assert.equal((await runVerb(site, "apply", "azimuth.yaml", "--yes")).code, 0);
     await stop();
     rmSync(site.path("state/cluster/config"), { recursive: true });

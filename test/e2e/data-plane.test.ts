@@ -117,7 +117,7 @@ test("the environment wins over the configuration", { skip }, async (t) => {
   assert.equal(runs, "ts dgram");
 });
 
-test("an addon of another layout is refused, the log says so once, and TypeScript serves", async (t) => {
+test("an addon of another layout is refused and logged once, and TypeScript serves", async (t) => {
   const site = createSite(t, {
     ...ZONES,
     node: { kernel: "native", workers: 2, log: { level: "info" }, listen: ["127.0.0.1:0"] },

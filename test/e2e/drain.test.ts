@@ -89,7 +89,7 @@ test("a POP is drained, over a restart too, and comes back by itself or by a ver
   await allUp(server);
   await until("fra serves", async () => (await german(server)) === FRA);
 
-  await t.test("a dry run tells what would move, and moves nothing", async () => {
+  await t.test("a dry run shows what would move, and moves nothing", async () => {
     const { code, out } = await azimuth(site, "drain", "fra", "--dry-run");
     assert.equal(code, 0, out);
     assert.match(out, /^pop:fra would be draining/);
@@ -128,7 +128,7 @@ test("a POP is drained, over a restart too, and comes back by itself or by a ver
     assert.equal(metrics.get('azimuth_endpoint_up{endpoint="edge/fra1",pool="edge",pop="fra"}'), 0);
   });
 
-  await t.test("probes go on, and what they see is shown", async () => {
+  await t.test("probing continues, and its results are shown", async () => {
     const before = fra.seen();
     await until("it is probed", () => fra.seen() > before);
     const { body } = await server.api("/api/v1/endpoints");
@@ -177,7 +177,7 @@ test("a POP is drained, over a restart too, and comes back by itself or by a ver
   });
 });
 
-test("clients leave bit by bit, over a restart too, and the status says until when", async (t) => {
+test("clients leave gradually, also across a restart, and the status shows the end time", async (t) => {
   const { site } = await createPlace(t);
   let server = await startTestDaemon(site);
   await allUp(server);
@@ -264,7 +264,7 @@ test("a state whose time ends while the server is stopped is gone", async (t) =>
   assert.ok(readFileSync(`${file}.damaged`, "utf8").endsWith("subj"));
 });
 
-test("what a forced change says of the clients is what they get", async (t) => {
+test("the preview of a forced change matches the answers that clients get", async (t) => {
   const { site } = await createPlace(t);
   const server = await startTestDaemon(site);
   await allUp(server);
@@ -308,7 +308,7 @@ test("a dead endpoint is forced up, and the last living one stays in service", a
     assert.equal((await azimuth(site, "undrain", "iad")).code, 0);
   });
 
-  await t.test("up whatever probes say, down as well", async () => {
+  await t.test("forced up and forced down override the probes", async () => {
     assert.equal((await azimuth(site, "force", "up", "edge/fra1")).code, 0);
     assert.equal(await german(server), FRA);
     await fra.become("well");
@@ -319,7 +319,7 @@ test("a dead endpoint is forced up, and the last living one stays in service", a
     assert.equal((await azimuth(site, "force", "auto", "edge/fra1")).code, 0);
   });
 
-  await t.test("names that nobody has, and what is no name", async () => {
+  await t.test("unknown and malformed subjects are refused", async () => {
     const unknown = await azimuth(site, "drain", "fraa");
     assert.deepEqual([unknown.code, unknown.out], [1, ""]);
     assert.match(unknown.err, /there is no POP, pool or endpoint fraa; did you mean fra\?/);

@@ -104,7 +104,7 @@ for (const kernel of ["ts", "native"] as const) {
       assert.match(await told("dig", v4, ...soa, "+edns=1", "+noednsneg"), /BADVERS/);
     });
     await t.test(
-      "nobody takes a transfer, a NOTIFY or an UPDATE here: an answer all the same",
+      "transfers, NOTIFY and UPDATE get an answer even if they are not configured",
       async () => {
         for (const opcode of ["notify", "update"]) {
           const text = await told("dig", v4, ...soa, `+opcode=${opcode}`, "+nocookie");
@@ -120,7 +120,7 @@ for (const kernel of ["ts", "native"] as const) {
   });
 }
 
-test("a reload rolls secrets over, and hides what a node said", async (t) => {
+test("a reload rolls secrets over, and hides the identity of the node", async (t) => {
   const site = createSite(t, { ...ZONE, node: node() });
   site.write("example.org.zone", zoneText(1));
   const server = await startTestDaemon(site);

@@ -82,7 +82,7 @@ test("the example of a CDN survives what its page kills", {
     await become(IAD, () => answersOf("8.8", "video.example.org."));
   });
 
-  await t.test("clients come back to machines that do", async () => {
+  await t.test("clients return to machines that recover", async () => {
     await order("start/all");
     await until("fra answers", async () => (await germans()).some((one) => FRA.includes(one)));
   });

@@ -30,7 +30,7 @@ async function start(t: TestContext) {
   return { site, resolvers, ...(await startTestDaemon(site)) };
 }
 
-test("the first resolver that works answers; a hanging one holds nobody up", {
+test("the first resolver that works answers; a hanging one blocks no other query", {
   skip: noResolvers,
 }, async (t) => {
   const { v4, resolvers, api, metrics } = await start(t);

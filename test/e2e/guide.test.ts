@@ -17,7 +17,7 @@ const PAGES = {
   "docs/resolvers.md": "docs/steer.md",
 };
 
-test("the commands of the manual print what it says", { skip: noDig }, async (t) => {
+test("the commands of the manual print the documented output", { skip: noDig }, async (t) => {
   const stage = await openStage(t);
   for (const [path, zonePath] of Object.entries(PAGES)) {
     const zone = zoneOf(readPage(zonePath));

@@ -102,7 +102,7 @@ test("hints move with A when an endpoint goes down, and come back with it", asyn
     });
   }
 
-  await t.test("the endpoint dies: the hints move; what is written does not", async () => {
+  await t.test("the endpoint dies: steered hints move, static ones do not", async () => {
     await fra.become("gone");
     await until("A moved", async () => (await www("A"))[0] === IAD);
     assert.deepEqual(await www("HTTPS"), [`1 . alpn="h3,h2" ipv4hint=${IAD} ipv6hint=${IAD6}`]);
@@ -124,7 +124,7 @@ test("hints move with A when an endpoint goes down, and come back with it", asyn
     );
   });
 
-  await t.test("explain tells the pick of each hint", async () => {
+  await t.test("explain shows the pick of each hint", async () => {
     const { body } = await server.api("/api/v1/explain?name=www.example.org&type=HTTPS");
     const picks = body.hints.map(
       (hint: {

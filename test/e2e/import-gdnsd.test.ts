@@ -165,7 +165,7 @@ test("a server of gdnsd, imported, gives every client the same", {
       }
     }
   });
-  await t.test("names that are the same for everybody", async () => {
+  await t.test("names with the same answer for all clients", async () => {
     for (const name of FOR_ALL) {
       for (const type of ["A", "AAAA", "TXT"]) {
         const [mine, other] = await Promise.all(

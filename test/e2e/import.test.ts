@@ -310,7 +310,7 @@ for (const kind of PRIMARY_KINDS) {
     await bothServe(v4, port, shown);
     await sameAnswers(v4, port, namesOf([...shown, "foreign.example"]), TYPES);
 
-    await t.test("who may fetch a zone there may fetch it here", () => {
+    await t.test("the imported configuration allows the same transfers", () => {
       const given: string[] = [];
       for (const apex of served) {
         for (const [how, signer] of [
@@ -333,7 +333,7 @@ for (const kind of PRIMARY_KINDS) {
     });
 
     if (!host.updates) return;
-    await t.test("who may change a zone there may change it here", async () => {
+    await t.test("the imported configuration allows the same updates", async () => {
       for (const at of [port, v4.port]) {
         assert.equal(change(at, []), 2, `unsigned, port ${at}`);
         assert.equal(change(at, SIGNED), 0, `signed, port ${at}`);

@@ -127,7 +127,7 @@ test("a wildcard answers from whichever address was asked", { skip }, async (t) 
   assert.equal(reply.from, "::1");
 });
 
-test("the same octets as with node:dgram, whatever is asked", { skip }, async (t) => {
+test("the same octets as with node:dgram for every query", { skip }, async (t) => {
   const world = newWorld();
   const native = await startUdp(t, world, LOOPBACK);
   const dgram = await startUdp(t, world, LOOPBACK, {
@@ -238,7 +238,7 @@ test("a sleeping reader holds nothing, and wakes to the newest root", { skip }, 
   }
 });
 
-test("without the addon the native pump refuses to start and says why", async (t) => {
+test("without the addon the native pump refuses to start and gives the reason", async (t) => {
   const worker = new Worker(new URL("../../workers/udp/index.ts", import.meta.url), {
     env: { ...process.env, AZIMUTH_NATIVE: "off" },
     workerData: readerData(newWorld().memory, { dataPlane: { kernel: "ts", pump: "native" } }),

@@ -27,7 +27,7 @@ const LEFT_OUT: readonly (readonly [string, string])[] = [
   ["MX", "000a0001"],
 ];
 
-test("records that nobody here understands are served as they came, or named and left out", async (t) => {
+test("records of unknown form are served unchanged, or reported and left out", async (t) => {
   const odd = [
     // In front, since the log has the first warnings of a zone only.
     ...LEFT_OUT.map(([type, octets], i) => `l${i} 60 ${type} ${octets}`),

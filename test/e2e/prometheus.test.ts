@@ -101,7 +101,7 @@ test("every metric of the dashboard, the alerts and their table is one of the se
   }
 
   await t.test(
-    "one network that asks for everything moves the shares: metrics and status say so",
+    "one network that sends all queries moves the shares, as metrics and status show",
     async () => {
       await until("it serves", async () => (await ask(server.v4, "www.example.org.")).length === 1);
       const differing = () => {

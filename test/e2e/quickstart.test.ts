@@ -10,7 +10,7 @@ import { readPage } from "../support/page.ts";
 const SERVER = { host: "127.0.0.1", port: 5300 };
 const PORTS = [5300, 8053, 8081, 8082, 8083, 8084];
 
-test("the quickstart tells the truth", { skip: await portInUse(PORTS) }, async (t) => {
+test("the quickstart works as written", { skip: await portInUse(PORTS) }, async (t) => {
   const { child, said, ended } = runScript("start");
   t.after(() => child.kill("SIGKILL"));
   await until("it says what to try", () => said().includes("Ctrl-C stops everything."));

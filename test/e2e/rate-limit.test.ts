@@ -204,7 +204,7 @@ for (const { plane, skip } of PLANES) {
     });
 
     await t.test(
-      "H09, H08: requests over a limit hear what they are told to, or are counted only",
+      "H09, H08: requests over a limit get the configured response, or are only counted",
       async () => {
         const client = clients(4);
         const requests = { requestMode: "on", requestsPerAddress: 1, requestsPerNetwork: 1000 };
@@ -256,7 +256,7 @@ for (const { plane, skip } of PLANES) {
   });
 }
 
-test("rate limits, and who is let alone", async (t) => {
+test("rate limits, and the clients that are exempt", async (t) => {
   const { server, limit } = await serve(t, AUTO);
 
   await t.test("H08: a dry run answers and counts, an allowed network is answered", async () => {
@@ -269,7 +269,7 @@ test("rate limits, and who is let alone", async (t) => {
   });
 
   await t.test(
-    "H03: who shows a valid cookie is exempt, who has none yet is told how to get one",
+    "H03: a client with a valid cookie is exempt, and one without is sent a cookie",
     async () => {
       // Cookies are made for an address.
       const address = "127.0.0.1";

@@ -73,7 +73,7 @@ test("records over the API", async (t) => {
     });
   });
 
-  await t.test("of two writers who have read the same, one has to read again", async () => {
+  await t.test("of two writers that read the same version, one has to read again", async () => {
     const { etag } = (await server.api(records)).headers;
     const both = await Promise.all([
       put("a.example.org", "A", ["192.0.2.1"], etag),
@@ -121,7 +121,7 @@ test("records over the API", async (t) => {
     );
   });
 
-  await t.test("several changes are one, or none", async () => {
+  await t.test("several changes are applied atomically", async () => {
     const before = (await server.api(records)).body;
     const post = (...changes: readonly object[]) => server.api(records, "POST", { changes });
     const row = (name: string, type: string, ...data: readonly string[]) => {

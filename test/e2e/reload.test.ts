@@ -80,20 +80,23 @@ test("files are watched", async (t) => {
     await answers("more.example.org.", "192.0.2.33");
   });
 
-  await t.test("a faulty zone leaves the last good one in force, and says where", async () => {
-    site.replace("example.org.zone", zoneText(3, "a A 192.0.2.300"));
-    const stale = await until("it is stale", async () => {
-      const one = await zone("example.org");
-      return one.state === "stale" ? one : null;
-    });
-    assert.equal(stale.serial, 2);
-    assert.match(stale.faults[0], /example\.org\.zone:5:\d+ error \w+/);
-    assert.deepEqual(await ask(server.v4, "a.example.org."), ["192.0.2.11"]);
-    assert.equal((await server.api("/readyz")).status, 200);
-    site.replace("example.org.zone", zoneText(4, "a A 192.0.2.12"));
-    await answers("a.example.org.", "192.0.2.12");
-    assert.equal((await zone("example.org")).state, "loaded");
-  });
+  await t.test(
+    "a faulty zone leaves the last good one in force, and its fault has a place",
+    async () => {
+      site.replace("example.org.zone", zoneText(3, "a A 192.0.2.300"));
+      const stale = await until("it is stale", async () => {
+        const one = await zone("example.org");
+        return one.state === "stale" ? one : null;
+      });
+      assert.equal(stale.serial, 2);
+      assert.match(stale.faults[0], /example\.org\.zone:5:\d+ error \w+/);
+      assert.deepEqual(await ask(server.v4, "a.example.org."), ["192.0.2.11"]);
+      assert.equal((await server.api("/readyz")).status, 200);
+      site.replace("example.org.zone", zoneText(4, "a A 192.0.2.12"));
+      await answers("a.example.org.", "192.0.2.12");
+      assert.equal((await zone("example.org")).state, "loaded");
+    },
+  );
 
   await t.test("zones come and go with their files", async () => {
     site.replace("zones.d/two.example.zone", zoneText(1, "www A 192.0.2.51"));

@@ -71,7 +71,7 @@ test("a state folder that cannot be written does not end the start", { skip }, a
   chmodSync(site.path("state"), 0o755);
 });
 
-test("without a last good configuration the saved table is served where the file says", async (t) => {
+test("without a last good configuration the saved table is served at the addresses in the file", async (t) => {
   const site = await savedSite(t);
   assert.ok(!existsSync(site.path(`state/${LAST_GOOD_NAME}`)));
   const sound = readFileSync(site.configFile, "utf8");
@@ -99,7 +99,7 @@ test("without a last good configuration the saved table is served where the file
   assert.deepEqual((await server.api("/readyz")).body.warnings, []);
 });
 
-test("where no address can be read the start ends, and says why", async (t) => {
+test("if no address can be read, the start fails and gives the reason", async (t) => {
   const site = await savedSite(t);
   assert.ok(!existsSync(site.path(`state/${LAST_GOOD_NAME}`)));
   site.replace("azimuth.yaml", "node: { state: ./state, listen: [localhost] }\nzones: {}\n");

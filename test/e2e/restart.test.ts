@@ -164,7 +164,7 @@ test("a table that is not whole is refused, and the zones are served", async (t)
   }
 });
 
-test("a table with a sound digest that is none is withdrawn, and the zones are served", async (t) => {
+test("an invalid table with a correct digest is withdrawn, and the zones are served", async (t) => {
   const site = await savedSite(t, { log: { level: "info" } });
   const file = readFileSync(site.path(SAVED));
   writeFileSync(site.path(SAVED), withWrongZoneCount(file));
@@ -282,7 +282,7 @@ test("SIGTERM: the last answers are given, the table is saved, the exit code is 
   await until("it serves", async () => (await ask(first.v4, "a.example.org."))[0] === "192.0.2.11");
   first.child.kill("SIGTERM");
   assert.equal(await first.ended, 0);
-  await t.test("systemd was told of both", { skip: skipSystemd }, () => {
+  await t.test("systemd was notified of both", { skip: skipSystemd }, () => {
     const words = notices!.said().map((line) => line.split(" ")[0]);
     assert.deepEqual(words, ["READY=1", "STOPPING=1"]);
   });
@@ -293,7 +293,7 @@ test("SIGTERM: the last answers are given, the table is saved, the exit code is 
   assert.equal(message.rcode, 0);
   assert.deepEqual(await ask(second.v4, "a.example.org."), ["192.0.2.11"]);
 
-  await t.test("killed, it leaves its claim behind, which holds nobody up", async () => {
+  await t.test("the claim of a killed server does not block the next start", async () => {
     second.child.kill("SIGKILL");
     await second.ended;
     const third = await startProcess(site);

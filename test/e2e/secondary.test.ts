@@ -143,7 +143,7 @@ test("zones of other servers are served, and kept", async (t) => {
 
   const noKnot = missing("knot");
   await t.test(
-    "another key: nothing is taken, and the status says why",
+    "with another key nothing is transferred, and the status gives the reason",
     {
       skip: noKnot,
     },
@@ -276,14 +276,18 @@ test("the log of a secondary", async (t) => {
     await until("it is said twice", () => warnings().length >= 2);
   });
 
-  await t.test("changes of a zone that BIND signs come as steps", { skip: noBind }, async () => {
-    const is = (name: string, address: string) =>
-      until(`${name} is served`, async () => (await ask(server.v4, name)).join() === address);
-    await is(`a.${apex}`, "192.0.2.1");
-    for (const i of [2, 3, 4]) {
-      bind!.update(text(10 * i, `n${i} A 192.0.2.${i}`));
-      await is(`n${i}.${apex}`, `192.0.2.${i}`);
-    }
-    assert.doesNotMatch(server.stderr(), /signed.example.*(transfer failed|do not match)/);
-  });
+  await t.test(
+    "changes of a zone that BIND signs arrive incrementally",
+    { skip: noBind },
+    async () => {
+      const is = (name: string, address: string) =>
+        until(`${name} is served`, async () => (await ask(server.v4, name)).join() === address);
+      await is(`a.${apex}`, "192.0.2.1");
+      for (const i of [2, 3, 4]) {
+        bind!.update(text(10 * i, `n${i} A 192.0.2.${i}`));
+        await is(`n${i}.${apex}`, `192.0.2.${i}`);
+      }
+      assert.doesNotMatch(server.stderr(), /signed.example.*(transfer failed|do not match)/);
+    },
+  );
 });

@@ -9,7 +9,7 @@ import { runVerb } from "../support/verbs.ts";
 
 const noDig = findDaemon("dig") === null && "no dig here: scripts/install-peers.sh";
 
-test("a key as tsig-keygen writes it, and what a broken file does", { skip: noDig }, async (t) => {
+test("a key in the format of tsig-keygen, and a broken key file", { skip: noDig }, async (t) => {
   const secretFile = "edge.key";
   const site = createSite(t, {
     keys: { edge: { secretFile } },

@@ -54,7 +54,7 @@ test("a server answers over UDP and TCP, and counts what it did", async (t) => {
     }
   });
 
-  await t.test("what does not fit is truncated over UDP and whole over TCP", async () => {
+  await t.test("a large answer is truncated over UDP and complete over TCP", async () => {
     const query = { name: "big.example.org.", type: "TXT" };
     const cut = await askUdp(server.v4, query);
     assert.ok(cut.message.tc);
@@ -76,28 +76,31 @@ test("a server answers over UDP and TCP, and counts what it did", async (t) => {
     good.socket.destroy();
   });
 
-  await t.test("garbage is answered with an error or not at all, and kills nobody", async () => {
-    const prng = createPrng(0x5eed);
-    const socket = createSocket("udp4");
-    const sound = composeQuery({ name: "static.example.org.", type: "A", ecs: "192.0.2.0/24" });
-    for (let i = 0; i < 2000; i += 1) {
-      const octets =
-        i % 2 === 0
-          ? new Uint8Array(nextRandom(prng) % 120)
-          : sound.slice(0, 1 + (nextRandom(prng) % sound.length));
-      const flips = i % 2 === 0 ? octets.length : 3;
-      for (let k = 0; k < flips && octets.length > 0; k += 1) {
-        octets[nextRandom(prng) % octets.length] = nextRandom(prng) & 0xff;
+  await t.test(
+    "garbage is answered with an error or not at all, and crashes no thread",
+    async () => {
+      const prng = createPrng(0x5eed);
+      const socket = createSocket("udp4");
+      const sound = composeQuery({ name: "static.example.org.", type: "A", ecs: "192.0.2.0/24" });
+      for (let i = 0; i < 2000; i += 1) {
+        const octets =
+          i % 2 === 0
+            ? new Uint8Array(nextRandom(prng) % 120)
+            : sound.slice(0, 1 + (nextRandom(prng) % sound.length));
+        const flips = i % 2 === 0 ? octets.length : 3;
+        for (let k = 0; k < flips && octets.length > 0; k += 1) {
+          octets[nextRandom(prng) % octets.length] = nextRandom(prng) & 0xff;
+        }
+        await new Promise((resolve) => socket.send(octets, server.v4.port, "127.0.0.1", resolve));
       }
-      await new Promise((resolve) => socket.send(octets, server.v4.port, "127.0.0.1", resolve));
-    }
-    socket.close();
-    assert.deepEqual(await ask(server.v4, "static.example.org."), ["192.0.2.80"]);
-    const status = await server.api("/api/v1/status");
-    for (const thread of status.body.threads) assert.equal(thread.restarts, 0, thread.name);
-  });
+      socket.close();
+      assert.deepEqual(await ask(server.v4, "static.example.org."), ["192.0.2.80"]);
+      const status = await server.api("/api/v1/status");
+      for (const thread of status.body.threads) assert.equal(thread.restarts, 0, thread.name);
+    },
+  );
 
-  await t.test("the counters say exactly what was sent", async () => {
+  await t.test("the counters match exactly what was sent", async () => {
     const before = await until("the garbage is counted", async () => {
       const first = await server.metrics();
       await pause(100);

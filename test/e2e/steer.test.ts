@@ -71,7 +71,7 @@ test("clients are sent to their nearest POP, and away from dead ones", async (t)
       (one: { endpoint: string }) => one.endpoint === id,
     ).status;
 
-  await t.test("the client's network decides, and the scope says how much of it", async () => {
+  await t.test("the client's network decides, and the scope gives its prefix length", async () => {
     await until("both are up", async () => {
       return (await ttl(GERMAN)) === 300 && (await ttl(AMERICAN)) === 300;
     });
@@ -128,7 +128,7 @@ test("clients are sent to their nearest POP, and away from dead ones", async (t)
     });
   }
 
-  await t.test("all down: everybody is named, and it is counted", async () => {
+  await t.test("all down: all endpoints are returned, and it is counted", async () => {
     await Promise.all([fra.become("gone"), iad.become("gone")]);
     await until("both are down", async () => {
       return (await statusOf("web/fra1")) === "down" && (await statusOf("web/iad1")) === "down";

@@ -127,7 +127,7 @@ test("every thread may die", async (t) => {
     again.socket.destroy();
   });
 
-  await t.test("the prober dies: nobody is taken for dead, and probing goes on", async () => {
+  await t.test("the prober dies: no endpoint is marked down, and probing resumes", async () => {
     await until("the endpoints are up", isUp);
     const before = await restartsOf(server, "prober");
     await threads.get("prober")!.terminate();

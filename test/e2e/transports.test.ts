@@ -70,7 +70,9 @@ test("DoT, DoH and PROXY of a whole server; certificates come into force by them
   assert.ok(await isServedByAll(second));
 });
 
-test("a server without a usable certificate does not start, and says why", { skip }, async (t) => {
+test("a server without a usable certificate does not start, and gives the reason", {
+  skip,
+}, async (t) => {
   const site = createSite(t, SECTIONS);
   site.write("example.org.zone", zoneText(1));
   site.write("tls/cert.pem", "no certificate\n");

@@ -33,7 +33,7 @@ const ROUNDS = rounds(1, 3);
 /** Owners: so many that no compiler is done before the kill. */
 const OWNERS = rounds(20_000, 50_000);
 
-test("killed between journal and publication, what was answered is served, the rest not by halves", async (t) => {
+test("after a kill between journal and publication, acknowledged updates are served, none in part", async (t) => {
   const site = dynamicSite(t, ["many"], { log: { level: "info" } });
   site.write("many.zone", zoneText(1, `$GENERATE 0-${OWNERS - 1} x$ A 192.0.2.9`));
   const answered = new Set<number>();

@@ -323,7 +323,9 @@ test("no answer is wrong while its space is reused as fast as it can be", { skip
   }
 });
 
-test("where it cannot run the sockets serve, and the status says why", { skip }, async (t) => {
+test("where it cannot run the sockets serve, and the status gives the reason", {
+  skip,
+}, async (t) => {
   const net = createNet(t);
   const server = startServer(t, net, 53, { xdp: { interfaces: ["none0"] } });
   const ask = await startClient(t, net);

@@ -31,7 +31,7 @@ const STEERED = {
   policies: { nearest: { map: "world", pool: "web", order: "nearest" } },
 };
 
-test("check finds what a server would, by file and line, and needs none", async (t) => {
+test("check finds the same faults as a server, by file and line, without running one", async (t) => {
   const site = createSite(t, {
     ...STEERED,
     zones: { "example.org": { file: "zone", steer: { www: "nearest" } } },
@@ -67,7 +67,7 @@ test("check finds what a server would, by file and line, and needs none", async 
   assert.equal((await run(site, "check", "example.org")).code, 2);
 });
 
-test("diff: what a file would change, and what policies answer", async (t) => {
+test("diff shows the changes of a file, and the answers of policies", async (t) => {
   const site = createSite(t, {
     ...STEERED,
     node: { watch: false },

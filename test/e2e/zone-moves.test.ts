@@ -105,7 +105,7 @@ async function startGate(t: TestContext, to: number): Promise<Gate> {
   return gate;
 }
 
-test("zones move when they are told to", async (t) => {
+test("zones move as configured", async (t) => {
   const ours = await freePort();
   const here = PRIMARY_KINDS.filter((kind) => missing(kind) === false);
   const peers = new Map<PrimaryKind, { above: number; below: number; gate: Gate }>();

@@ -55,7 +55,7 @@ const sorted = (lines: readonly string[]): string[] => [
   lines.at(-1)!,
 ];
 
-test("RFC 1995 §2: who is up to date, or ahead, gets the SOA alone", async (t) => {
+test("RFC 1995 §2: a client that is up to date, or ahead, gets the SOA alone", async (t) => {
   const thread = await startTransferThread(t);
   await threeVersions(thread);
   for (const serial of [3, 4, 3 + 0x7fff_ffff]) {

@@ -62,7 +62,7 @@ test("§3.7, §4.7: a primary is answered with its question, authoritative, and 
   }
 });
 
-test("§3.10: whoever is not a primary is refused, unless the configuration lists it", async (t) => {
+test("§3.10: a sender that is no primary is refused, unless the configuration lists it", async (t) => {
   const thread = await startThread(t);
   const rcode = async (octets: Uint8Array, client: string): Promise<number> =>
     parse((await thread.ask(octets, { client }))[0]!).rcode;
@@ -79,7 +79,7 @@ test("§3.6: only the type SOA is defined", async (t) => {
   assert.equal(parse(reply!).rcode, Rcode.FORMERR);
 });
 
-test("RFC 8945 §5: a primary that signs is heard only with its key, and hears it back", async (t) => {
+test("RFC 8945 §5: a primary that signs is accepted only with its key, and gets a signed reply", async (t) => {
   const thread = await startThread(t);
   const [bare] = await thread.ask(notify("example.org."), { client: SIGNING! });
   assert.equal(parse(bare!).rcode, Rcode.REFUSED);

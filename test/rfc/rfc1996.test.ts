@@ -86,7 +86,7 @@ test("RFC 1996 §3.1, §4.1: at the start, and whenever the serial changes; not 
   answer(heard[2]!);
 });
 
-test("RFC 1996 §3.6: it is said again until there is an answer to this very question", async (t) => {
+test("RFC 1996 §3.6: NOTIFY is repeated until a matching response arrives", async (t) => {
   const { heard, remote, answer, socket } = await listen(t);
   const thread = await startTransferThread(t);
   await thread.want({ remotes: [remote], zones: [wantedZone(APEX, { notify: ["other"] })] });

@@ -113,7 +113,7 @@ const serves = (server: TestDaemon, name: string, type: string, count: number): 
 test("clients change a zone of a server", { skip }, async (t) => {
   const { site, server } = await dynamicSite(t);
 
-  await t.test("§3.1, §3.3, RFC 3007 §3: who may not change it changes nothing", async () => {
+  await t.test("§3.1, §3.3, RFC 3007 §3: a client without permission changes nothing", async () => {
     const change = ["update add b.example.org. 300 A 192.0.2.2"];
     assert.equal(await nsupdate(server, change, null), "update failed: REFUSED");
     const stranger = { ...good(), name: "stranger" };
@@ -246,7 +246,7 @@ test("clients change a zone of a server", { skip }, async (t) => {
     },
   );
 
-  await t.test("§3.5: what was answered NOERROR outlives the server", async () => {
+  await t.test("§3.5: an update answered with NOERROR survives a restart", async () => {
     const text = readFileSync(site.path("example.org.zone"), "utf8");
     const before = await serialOf(server);
     const names = Array.from({ length: 40 }, (_, i) => `h${i}.example.org.`);
@@ -302,7 +302,7 @@ async function threadWith(
 const lineOf = ({ owner, type, ttl, rdata }: TransferRecord): string =>
   linesOf({ owner, type, ttl, rdatas: [rdata] }).trim();
 
-test("§3.3: a steered name is nobody else's to write, its neighbours are", async (t) => {
+test("§3.3: a steered name cannot be updated, its neighbours can", async (t) => {
   const zone = builtZone("example.org.", apexText(7), [["www.example.org.", "A", "m"]]);
   const map = builtMap("w");
   const steering = builtSteering([policy("m", "w")], [map]);

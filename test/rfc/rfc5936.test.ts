@@ -185,7 +185,7 @@ test("RFC 5936 §3: hints that are filled in go out filled, by static and by fla
   ]);
 });
 
-test("steered names are refused, or flattened to what the configuration says", async (t) => {
+test("steered names are refused, or flattened as configured", async (t) => {
   const thread = await startTransferThread(t);
   await thread.want({ zones: [wantedZone(APEX, { allowTransfer: ANYBODY }, { steered: true })] });
   await thread.publish(builtZone(APEX, apexText()));
@@ -215,7 +215,7 @@ test("an RRset that is larger than a message is sent whole, and so are its chang
   assert.equal(await count(1), 2);
 });
 
-test("clients that do not read keep nobody from being served", async (t) => {
+test("slow readers do not block other clients", async (t) => {
   const thread = await startTransferThread(t);
   const text = "x".repeat(250);
   await serve(thread, Array.from({ length: 3000 }, (_, i) => `h${i} TXT ${text}\n`).join(""));

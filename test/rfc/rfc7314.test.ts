@@ -101,7 +101,7 @@ test("a secondary whose primary is gone", async (t) => {
   const between = await lateSecondary(t);
 
   await t.test(
-    "§3.2: a secondary says how long it is good for, to SOA, AXFR and IXFR",
+    "§3.2: a secondary returns its remaining expire time, to SOA, AXFR and IXFR",
     async () => {
       const server = between;
       isLeft(await soaExpire(server.v4));
@@ -115,7 +115,7 @@ test("a secondary whose primary is gone", async (t) => {
   );
 
   await t.test(
-    "§4: who transfers from a secondary believes the zone for no longer than that one",
+    "§4: a zone transferred from a secondary expires no later than it does there",
     async () => {
       const site = secondarySite(t, between.v4.port);
       site.write("example.net.zone", zoneText(1).replaceAll("example.org", "example.net"));
@@ -146,7 +146,7 @@ test("a secondary whose primary is gone", async (t) => {
   );
 
   await t.test(
-    "§4: Knot behind a secondary of ours takes its word",
+    "§4: Knot takes its expire time from a secondary of ours",
     { skip: missing("knot") },
     async () => {
       const port = await freePort();

@@ -84,7 +84,7 @@ test("§7  answers need not come in the order of their queries, and each is whol
   stream.socket.destroy();
 });
 
-test("§6.2.4  a client that goes away is told to the thread of transfers", async (t) => {
+test("§6.2.4  a closed connection is reported to the transfer thread", async (t) => {
   const thread = await startStreamThread(t);
   const heard = thread.takeSlow(() => {});
   const stream = await openStream(thread.tcp[0]!);
@@ -131,7 +131,7 @@ test("§8  length and message come in one segment; a frame may come octet by oct
   assert.ok(sizes[0]! > 30);
 });
 
-test("§8  a length below a header's is malformed: what came before is answered, then the end", async (t) => {
+test("§8  a length below a header's is malformed: earlier queries are answered, then it closes", async (t) => {
   const thread = await startStreamThread(t);
   const stream = await openStream(thread.tcp[0]!);
   stream.socket.write(Buffer.concat([query(6), Buffer.of(0, 11), Buffer.alloc(40)]));
@@ -143,7 +143,7 @@ test("§8  a length below a header's is malformed: what came before is answered,
   assert.equal(thread.counted(COUNTER_TCP_MALFORMED), 1);
 });
 
-test("§6.2.2  who asks and does not read is held back, then let go; others are served", async (t) => {
+test("§6.2.2  a client that does not read is paused, then disconnected; others are served", async (t) => {
   const thread = await startStreamThread(t, { idleMs: 700, queuedOctetsMax: 16 * 1024 });
   const deaf = await openStream(thread.tcp[0]!);
   deaf.socket.pause();
@@ -156,7 +156,7 @@ test("§6.2.2  who asks and does not read is held back, then let go; others are 
   deaf.socket.destroy();
 });
 
-test("§6.2.2  who reads late gets every answer", async (t) => {
+test("§6.2.2  a client that reads late gets every answer", async (t) => {
   const { tcp } = await startStreamThread(t, { queuedOctetsMax: 16 * 1024 });
   const stream = await openStream(tcp[0]!);
   stream.socket.pause();

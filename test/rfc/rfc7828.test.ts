@@ -21,7 +21,7 @@ async function told(t: Parameters<typeof startStreamThread>[0], connectionsMax: 
   return (data[0]! << 8) | data[1]!;
 }
 
-test("§3.3.2  what a thread tells is what it grants at the moment: less when places run out", async (t) => {
+test("§3.3.2  the announced timeout is the current one: shorter when connections run out", async (t) => {
   assert.equal(await told(t, 100), 600);
   assert.equal(await told(t, 1), 60);
 });

@@ -57,7 +57,7 @@ test("§4, §6 the first message of a transfer, NOTIFY and UPDATE are padded, ov
   assert.deepEqual([reply.rcode, reply.edns!.options], [Rcode.NOTAUTH, []]);
 });
 
-test("§4 a signed query over TLS: what the kernel answers is padded once", async (t) => {
+test("§4 a signed query over TLS: the kernel's answer is padded once", async (t) => {
   const thread = await startTransferThread(t);
   const name = "example.org.";
   const key: TsigKey = {

@@ -165,7 +165,9 @@ test("a new certificate is in use for the next handshake; a broken one changes n
   }
 });
 
-test("RFC 9103 §7.1  what is slow says that it came in TLS", { skip }, async (t) => {
+test("RFC 9103 §7.1  a request on the slow path is marked as received over TLS", {
+  skip,
+}, async (t) => {
   const { thread, pem, at } = await startTls(t);
   const transports: number[] = [];
   thread.takeSlow((request, reply) => {

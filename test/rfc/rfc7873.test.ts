@@ -17,7 +17,7 @@ import {
 
 runScript("rfc7873");
 
-test("§5.2 what the transfer thread answers has a cookie as well, and the NSID of RFC 5001", async (t) => {
+test("§5.2 answers of the transfer thread have a cookie as well, and the NSID of RFC 5001", async (t) => {
   const thread = await startTransferThread(t);
   tellOptions(thread.memory.settings);
   await thread.publish(builtZone("example.org.", apexText(9)));

@@ -161,7 +161,9 @@ test("§4.2.1  a query that only the transfer thread can answer is answered by i
   assert.equal(heard.filter(({ kind }) => kind === "request").length, 2);
 });
 
-test("§4.2.1  what is no query gets the status that says why, and no body", { skip }, async (t) => {
+test("§4.2.1  a request that is no query gets the matching status, and no body", {
+  skip,
+}, async (t) => {
   const server = await startHttps(t);
   const response = query();
   response[2] = 0x80;

@@ -193,7 +193,7 @@ test("RFC 8945 §5.2.3: a time beyond the fudge is BADTIME, signed, with the cli
   }
 });
 
-test("RFC 8945 §5.2.3: a wrong MAC is told before a wrong time", () => {
+test("RFC 8945 §5.2.3: a wrong MAC is reported before a wrong time", () => {
   const forged = signRequest(query, { ...key, secret: secret.slice(1) }, NOW, tsigCrypto);
   assert.equal(word(verify(forged.octets, NOW + 9999)), TsigError.BADSIG);
 });
@@ -244,7 +244,7 @@ test("RFC 8945 §5.3.1: 99 messages may be unsigned, not 100, nor the first or t
   assert.ok(!chained.check(signer.sign(answer(8), NOW), NOW).good);
 });
 
-test("RFC 8945 §5.4: an error of the server is told, whether it is signed or not", () => {
+test("RFC 8945 §5.4: an error of the server is reported, whether it is signed or not", () => {
   const { mac } = signRequest(query, key, NOW, tsigCrypto);
   const unsigned = verify(signRequest(query, { ...key, secret }, NOW, tsigCrypto).octets, NOW, {
     ...key,

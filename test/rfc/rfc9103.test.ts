@@ -137,7 +137,7 @@ test("zones come over TLS, or not at all", { skip }, async (t) => {
     },
   );
 
-  await t.test("§11: the primary gives nothing without TLS, and says so", async () => {
+  await t.test("§11: the primary refuses transfers without TLS, and gives the reason", async () => {
     assert.match(await errorOf("clear"), /REFUSED/);
   });
 

@@ -21,7 +21,7 @@ async function asked(at: { host: string; port: number }, localAddress?: string):
   return stream;
 }
 
-test("§4.1  connections of a client and of its network are bounded; others come in", async (t) => {
+test("§4.1  connections of a client and of its network are bounded; others are accepted", async (t) => {
   const limits = { connectionsPerClientMax: 2, connectionsPerPrefixMax: 3 };
   const thread = await startStreamThread(t, limits);
   const [v4, v6] = thread.tcp;
@@ -48,7 +48,7 @@ test("§4.1  connections of a client and of its network are bounded; others come
   });
 });
 
-test("§4.2  when all connections are taken, the idlest gives way; who is refused drives nobody out", async (t) => {
+test("§4.2  when all connections are taken, the idlest is closed; a refused client evicts none", async (t) => {
   const limits = { connectionsMax: 3, connectionsPerClientMax: 3 };
   const thread = await startStreamThread(t, limits);
   const [v4, v6] = thread.tcp;

@@ -60,7 +60,7 @@ test("§4.1, §5.1: two zones at a node or two nodes of a zone break the catalog
   assert.match(brokenBy(coos), /more than one coo/);
 });
 
-test("§4.2, §4.4, §4.5: properties group and coo; those of others, and of nobody, say nothing", () => {
+test("§4.2, §4.4, §4.5: properties group and coo; foreign and orphaned properties are ignored", () => {
   const text = `${VERSION}a.zones PTR one.example.
 group.a.zones TXT "nodnssec"
 group.a.zones TXT "a" "b"
@@ -86,7 +86,7 @@ const none: ReadonlySet<string> = new Set();
 const labels = (settled: ReturnType<typeof settleCatalogs>): string[] =>
   settled.memberships.map((one) => `${one.zone} ${one.catalog} ${one.label}`);
 
-test("§4.4.2: a group's settings, the first listed of several; values that nobody knows are ignored", () => {
+test("§4.4.2: a group's settings, the first listed of several; unknown values are ignored", () => {
   const known = ["gold", "silver"];
   assert.equal(groupOf(["silver"], known), "silver");
   assert.equal(groupOf(["silver", "gold", "x"], known), "gold");
@@ -98,7 +98,7 @@ test("§4.4.2: a group's settings, the first listed of several; values that nobo
   assert.deepEqual(read.members[0]?.groups, ["äb"], "the whole RDATA, as UTF-8");
 });
 
-test("§5.2: who has a zone keeps it; a second catalog and the configuration clash", () => {
+test("§5.2: the first owner keeps a zone; a second catalog and the configuration clash", () => {
   const catalogs = new Map([
     ["c1.", [member("z.")]],
     ["c2.", [member("z.", "b"), member("y.")]],

@@ -106,7 +106,7 @@ if (!isAlone) {
     assert.match(await warnings(server), /\[2001:db8::53\]:53/);
   });
 
-  test("a configured address and a certificate are served when they come", async (t) => {
+  test("a configured address and a certificate are served once they exist", async (t) => {
     const site = createExample(t, { listen: ["127.0.0.1:53"] });
     await (await startTestDaemon(site)).stop();
     const tls = { certificate: "c.pem", key: "k.pem", listen: ["198.51.100.53:853"] };

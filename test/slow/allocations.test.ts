@@ -14,7 +14,7 @@ async function collections(more: Record<string, string>): Promise<Record<string,
   return JSON.parse(stdout);
 }
 
-test("E2: nothing is allocated, whatever is asked", async () => {
+test("E2: no query allocates memory", async () => {
   const found = await collections({});
   assert.ok(Object.keys(found).length >= 25);
   for (const [kind, count] of Object.entries(found)) assert.equal(count, 0, kind);

@@ -130,7 +130,7 @@ function mountReason(): string | false {
   return done.status === 0 ? false : `no file system can be mounted: ${done.stderr}`;
 }
 
-test("a server with a full disk answers, and takes part again when there is room", {
+test("a server with a full disk answers, and rejoins when space is free", {
   skip: skipTls || mountReason(),
 }, async (t) => {
   const disk = mkdtempSync(join(tmpdir(), "azimuth-full-"));
@@ -225,7 +225,7 @@ function openEndpoints(t: TestContext, star: Star) {
   return { sections, address: one!.address, end: () => one!.child.kill() };
 }
 
-test("what one server cannot reach moves no clients, and a server that is cut off adds nothing", {
+test("an endpoint that one server cannot reach keeps its clients; a cut-off server adds nothing", {
   skip: skipTls || netnsReason(),
 }, async (t) => {
   const star = createStar(t, NAMES);

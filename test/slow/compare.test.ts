@@ -51,7 +51,7 @@ test("a commit with itself: a ratio with its interval for every row, and nothing
   assert.equal(git("status", "--porcelain", "--untracked-files=no"), "");
 });
 
-test("a commit that is not there is told", (t) => {
+test("an unknown commit is reported", (t) => {
   const got = createRepository(t).compare("nowhere", "kernel");
   assert.equal(got.status, 2);
   assert.equal(got.stdout, "bench:compare: nowhere is no commit of this repository\n");

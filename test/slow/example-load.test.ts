@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { until } from "../support/daemon.ts";
 import { portInUse, runScript } from "../support/example.ts";
 
-test("a POP that is too full gives clients to the next ones, and nobody is full afterwards", {
+test("an overloaded POP gives clients to the next ones, and none is overloaded afterwards", {
   skip: await portInUse([5320, 8320]),
 }, async (t) => {
   const { child, said, ended } = runScript("example:load");

@@ -31,7 +31,7 @@ const resources = (values: unknown): readonly Resource[] => {
   return parseAllDocuments(yaml).flatMap((one) => (one.toJS() as Resource | null) ?? []);
 };
 
-test("what the chart renders is valid for Kubernetes", { skip: noHelm }, (t) => {
+test("the rendered chart is valid for Kubernetes", { skip: noHelm }, (t) => {
   const kinds = ["service-v1", "configmap-v1", "statefulset-apps-v1"];
   const schemas = openSchemas(t, [
     ...kinds,

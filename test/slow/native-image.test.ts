@@ -144,7 +144,7 @@ function story(random: Prng, image: Loaded, count: number): { lines: string[]; h
   return { lines, here };
 }
 
-test("both openers say the same of every golden and bad image", { skip }, () => {
+test("both verifiers agree on every golden and bad image", { skip }, () => {
   const files = ["image", "bad"].flatMap((folder) =>
     readdirSync(join(GOLDEN, folder))
       .filter((file) => file.endsWith(".bin"))

@@ -59,7 +59,7 @@ function prepare(folder: string, env: Readonly<Record<string, string>>): string 
   return `${run.stdout}${run.stderr}`;
 }
 
-test("an install in a checkout builds the addon, or says in one line why not", (t) => {
+test("an install in a checkout builds the addon, or gives the reason in one line", (t) => {
   const folder = checkout(t);
   const bin = join(folder, "bin");
   mkdirSync(bin);

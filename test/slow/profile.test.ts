@@ -48,7 +48,7 @@ test("a profile of all threads in three forms, and the functions of those that w
   assert.ok(file("top.txt").includes("udp-0"));
 });
 
-test("what cannot be understood is refused with the usage, and nothing is started", (t) => {
+test("an invalid command line is refused with the usage, and nothing is started", (t) => {
   for (const args of [["--seconds", "0"], ["--kernel", "fast"], ["--rate", "-3"], ["--frob"]]) {
     const { status, stdout, out } = runProfile(t, ...args);
     assert.equal(status, 2, args.join(" "));

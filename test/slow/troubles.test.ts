@@ -125,7 +125,7 @@ test("a log on a full disk stops nothing, and its lines are counted", async (t) 
   assert.ok(metrics.get("azimuth_log_lines_dropped_total")! > 0);
 });
 
-test("a log that nobody reads stops nothing", async (t) => {
+test("a log that is not read blocks nothing", async (t) => {
   const example = await createExample(t);
   const path = example.site.path("pipe");
   execFileSync("mkfifo", [path]);

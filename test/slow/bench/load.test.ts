@@ -108,7 +108,7 @@ function assertAddsUp(report: LoadReport): void {
   assert.ok(report.idlePart >= 0 && report.idlePart <= 1);
 }
 
-test("closed: what is sent comes back, and the server's time is told", { skip }, async (t) => {
+test("closed: what is sent comes back, and the server's time is reported", { skip }, async (t) => {
   const bare = await bareFor(t);
   const report = await runLoad({
     ...QUICK,
@@ -132,7 +132,9 @@ test("closed: what is sent comes back, and the server's time is told", { skip },
   assert.ok(report.rssKib!.total > 0);
 });
 
-test("open: as many as the rate says, counted from when they were due", { skip }, async (t) => {
+test("open: queries are sent at the rate, and timed from when they were due", {
+  skip,
+}, async (t) => {
   const bare = await bareFor(t);
   const server = bare.address;
   const report = await runLoad({ ...QUICK, mode: "open", server, questions: found, rate: 2000 });
@@ -145,7 +147,7 @@ test("open: as many as the rate says, counted from when they were due", { skip }
   assert.deepEqual(report.threads, []);
 });
 
-test("a rate that cannot be kept is told, with what was offered", { skip }, async (t) => {
+test("a rate that cannot be kept is reported, with the offered one", { skip }, async (t) => {
   const bare = await bareFor(t);
   const options = { ...QUICK, server: bare.address, questions: found, timeoutMs: 100 };
   const { code, stderr, report } = await run(
@@ -229,7 +231,7 @@ test("without verification only identifier and QR count", { skip }, async (t) =>
   assert.equal(report.wrong, 0);
 });
 
-test("what is not answered is lost, replaced, and not mistaken when it comes late", {
+test("an unanswered query counts as lost, is replaced, and its late answer is ignored", {
   skip,
 }, async (t) => {
   const held: Uint8Array[] = [];
@@ -250,7 +252,7 @@ test("what is not answered is lost, replaced, and not mistaken when it comes lat
   assert.equal(report!.wrong, 0);
 });
 
-test("a silent server ends with 1, and so does a port where nobody listens", {
+test("a silent server ends with 1, and so does a closed port", {
   skip,
 }, async (t) => {
   const silent = await serverFor(t, () => []);

@@ -58,7 +58,7 @@ test("a command may refuse the file, and another is run after a change", async (
   assert.equal(statSync(file).mode & 0o777, 0o640);
 });
 
-test("F3: a hook that fails changes nothing, and is said", async (t) => {
+test("F3: a hook that fails changes nothing, and is reported", async (t) => {
   const { file, fetched } = await start(t, { hook: "exit 4" });
   assert.deepEqual(await fetched.poll(), { hookError: "the command ended with 4" });
   assert.equal(readFileSync(file, "utf8"), "one\n");

@@ -70,7 +70,7 @@ test("work and report have a bound, and other networks come each time", () => {
   assert.notDeepEqual(Object.keys(reader.result(() => 0.7)), some);
 });
 
-test("files and commands; what fails or is old says so", async (t) => {
+test("files and commands; failed and stale sources are reported", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-unit-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   const file = join(folder, "rtt.log");

@@ -28,7 +28,7 @@ function run(t: TestContext, text: string | null) {
   return { child, ended, file, stderr: () => stderr };
 }
 
-test("the agent listens, reads its configuration again, and ends when it is told to", async (t) => {
+test("the agent listens, reads its configuration again, and stops on request", async (t) => {
   const agent = run(t, "listen: 127.0.0.1:0\n");
   const port = await until("it listens", () => /port (\d+)/.exec(agent.stderr())?.[1] ?? null);
   assert.equal((await fetch(`http://127.0.0.1:${port}/load`)).status, 200);

@@ -90,12 +90,12 @@ fetch: http://127.0.0.1.example/x
   assert.deepEqual(faults("ports: http"), ["1 ports: must be port numbers with spaces between"]);
 });
 
-test("each row says what it is", () => {
+test("each row has a description", () => {
   assert.equal(new Set(agentRows.map(({ key }) => key)).size, agentRows.length);
   for (const { key, doc } of agentRows) assert.match(doc, /\.$/, key);
 });
 
-test("latencies come from ss, a file or a command, and are not for everybody", () => {
+test("latencies come from ss, a file or a command, and are not public", () => {
   assert.deepEqual(good("latencies: ss").latencies, { kind: "ss" });
   assert.deepEqual(good("latencies: file rtt").latencies, {
     ...{ kind: "file", file: "/etc/azimuth/rtt" },

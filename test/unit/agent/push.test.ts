@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { pushReport } from "../../../src/agent/push.ts";
 import { serveHttp } from "../plugins/servers.ts";
 
-test("each name server gets the load, and who does not take it is named", async (t) => {
+test("each name server gets the load, and one that refuses it is named", async (t) => {
   const asked: string[] = [];
   const bodies: string[] = [];
   const serve = (status: number) =>

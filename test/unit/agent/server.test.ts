@@ -42,7 +42,7 @@ test("two pages, and nothing else", async (t) => {
   assert.equal((await fetch(`${await open(t, "", null)}/load`)).status, 503);
 });
 
-test("H1: with a token nobody else gets in, whatever the page", async (t) => {
+test("H1: with a token configured, every page requires it", async (t) => {
   const url = await open(t, "secret");
   const statusOf = async (authorization: string, path = "/load") =>
     (await fetch(url + path, { headers: { authorization } })).status;

@@ -26,7 +26,7 @@ test("the longest identity is one string of TXT, and each name has its own text"
   }
 });
 
-test("what is not told is refused, each by itself", () => {
+test("names that are switched off are refused, each by itself", () => {
   writeSettings(world.memory.settings, { ...settingsOff, version: Uint8Array.of(118) });
   assert.equal(chaos("id.server.").rcode, 5);
   assert.equal(chaos("version.bind.").rcode, 0);

@@ -112,7 +112,7 @@ test("R1: a weight that grows only wins, one that falls only loses", () => {
   );
 });
 
-test("R1: one that leaves gives its clients away and moves nobody else", () => {
+test("R1: removing a member moves only its own clients", () => {
   const weights = [10, 20, 30, 40];
   const k = kernelWith(weights);
   const without = [10, 20, 0, 40];
@@ -212,7 +212,7 @@ test("independent: each with weight / greatest weight, the heaviest always", () 
   assert.ok(Math.abs(counts[2]! / 20000 - 0.1) < 0.01, `${counts}`);
 });
 
-test("independent: of more than an answer holds nobody is left out for its place", () => {
+test("independent: with more members than an answer holds, position excludes none", () => {
   const k = kernelWith(Array.from({ length: 20 }, () => 5));
   const seen = new Set<number>();
   for (let i = 0; i < 500; i += 1) {
@@ -223,7 +223,7 @@ test("independent: of more than an answer holds nobody is left out for its place
   assert.equal(seen.size, 20);
 });
 
-test("all: everybody, whatever was asked", () => {
+test("all: every member, whatever count was asked for", () => {
   const k = kernelWith([1, 0, 3, 4]);
   assert.deepEqual(picks(k, PICKER_ALL, 1, 9), [0, 2, 3]);
 });

@@ -63,7 +63,7 @@ test("what is not answered has an empty reply", () => {
   assert.equal(explain(world.kernel, new Uint8Array(3), client, "udp").reply.length, 0);
 });
 
-test("a steered answer tells region, plan and the fate of every candidate", () => {
+test("a steered answer shows region, plan and the fate of every candidate", () => {
   setFacts(world, { "web/b": { status: "down" } });
   const query = composeQuery({ name: "geo.t.", type: "A", ecs: "192.0.2.0/24" });
   const told = explain(world.kernel, query, client, "tcp");

@@ -57,7 +57,7 @@ function askAll(owner: string, types: readonly string[], from: Sender, ecs?: str
   });
 }
 
-test("the hints are what A and AAAA say to the same client in the same moment, by every picker", () => {
+test("the hints equal A and AAAA for the same client at the same moment, with every picker", () => {
   setFacts(world, { "web/e3": { status: "down" } });
   for (const owner of owners) {
     const seen = new Set<string>();

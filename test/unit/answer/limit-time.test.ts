@@ -48,7 +48,7 @@ test("H04: what is allowed at once, then the rate; a turn too many is paid off (
   assert.ok(done >= 145 && done <= 152, `${done} ms in 20 s, of them 50 at once`);
 });
 
-test("asking fills nothing, and nobody pays for others", () => {
+test("a check fills no bucket, and no client pays for others", () => {
   const w = world();
   for (let i = 0; i < 10_000; i += 1) assert.ok(w.may(0, "192.0.2.1"));
   w.work(0, "192.0.2.1", 60_000);
@@ -89,7 +89,7 @@ test("H04: a network has multiples of what an address has, IPv4 and IPv6", () =>
   );
 });
 
-test("T2: a turn that took very long shuts nobody out for minutes", () => {
+test("T2: a very long turn does not lock a client out for minutes", () => {
   const w = world();
   w.work(0, "192.0.2.1", 3_600_000_000);
   assert.equal(w.may(29_999, "192.0.2.1"), false);

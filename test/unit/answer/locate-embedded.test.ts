@@ -38,7 +38,7 @@ test("what is near a form is none", () => {
   }
 });
 
-test("a source prefix that ends before the IPv4 address tells nothing", () => {
+test("a source prefix that ends before the IPv4 address gives no address", () => {
   assert.equal(look("::ffff:0.0.0.0", 95), null);
   assert.equal(look("2002::", 15), null);
   assert.equal(look("2001:0:4136:e378::", 64), null);

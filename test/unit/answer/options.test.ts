@@ -15,7 +15,7 @@ function parsed(...options: readonly (readonly [number, number])[]) {
   return { verdict: o.parseOptions(Uint8Array.from(octets), 0, octets.length, q), q };
 }
 
-test("what asks says nothing", () => {
+test("options that are requests carry no data", () => {
   for (const [code, bit] of [
     [o.OPTION_NSID, o.HAS_NSID],
     [o.OPTION_ZONEVERSION, o.HAS_ZONEVERSION],

@@ -126,7 +126,7 @@ test("Q1: a request that is cut anywhere reads nothing behind the cut", () => {
   }
 });
 
-test("Q3: a malformed request still says how much of its question can be repeated", () => {
+test("Q3: a malformed request still shows how much of its question can be repeated", () => {
   const query = composeQuery({ name: "www.example.org.", type: "A" });
   assert.equal(parsed(Uint8Array.from([...query, 0])).question.end, 33);
   assert.equal(parsed(query, 32).question.end, 12);

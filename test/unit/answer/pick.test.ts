@@ -103,7 +103,7 @@ test("the families of an endpoint are judged apart", () => {
   assert.deepEqual(addresses("every", "AAAA"), ["::4"]);
 });
 
-test("all-down rule all: everybody of the family, as if all were well", () => {
+test("all-down rule all: every endpoint of the family, as if all were healthy", () => {
   down("a", "b", "c", "d");
   const { message, counters } = ask(world, composeQuery({ name: "every.t.", type: "A" }));
   assert.deepEqual(
@@ -138,7 +138,7 @@ test("all-down rule servfail: SERVFAIL without AA and records", () => {
   assert.deepEqual([counters.steeredAllDown, counters.servfail], [1, 1]);
 });
 
-test("all endpoints forced down: nobody answers, and the rule servfail is kept", () => {
+test("all endpoints forced down: none is returned, and the rule servfail applies", () => {
   const forced = { state: "down" } as EndpointVerdict["forced"];
   setFacts(world, Object.fromEntries(web.map(({ id }) => [`web/${id}`, { forced, ...DOWN }])));
   const codes = ["web", "none", "fail"].map((name) => {
@@ -162,7 +162,7 @@ test("a family in which nothing lives is NODATA while another lives, whatever th
   }
 });
 
-test("as many answers as the plan says, without doubles", () => {
+test("as many answers as in the plan, without duplicates", () => {
   down();
   const seen = new Set<string>();
   for (let i = 0; i < 40; i += 1) {

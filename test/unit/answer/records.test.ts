@@ -119,7 +119,7 @@ test("addresses of the targets follow, for names of any owner", () => {
   ]);
 });
 
-test("clients are told apart, and the scope says how finely", () => {
+test("clients get different records, and the scope gives the prefix length", () => {
   setFacts(world, {});
   const seen = new Set<string>();
   for (let n = 0; n < 40; n += 1) {

@@ -11,7 +11,7 @@ import { ask, createWorld, hex } from "../../support/world.ts";
 
 const HEAD = "@ 300 SOA ns1 h 1 7200 1800 259200 120\n@ 300 NS ns.example.com.\n$TTL 60\n";
 
-test("E3: a zone without data fails; what a chain has said before it stays", () => {
+test("E3: a zone without data fails; earlier records of a chain stay", () => {
   const held = createWorld({
     zones: { "t.": `${HEAD}to CNAME www.c\n` },
     hold: ["c.t."],

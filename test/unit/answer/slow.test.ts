@@ -36,7 +36,7 @@ test("a transfer is refused with its question and its OPT", () => {
   assert.equal(refused(composeQuery({ name: "t.", type: "IXFR" }), false).edns, null);
 });
 
-test("NOTIFY and UPDATE are not implemented by nobody", () => {
+test("without a transfer thread NOTIFY and UPDATE are not implemented", () => {
   for (const opcode of [4, 5]) {
     const query = composeQuery({ name: "t.", type: "SOA" });
     query[2] = opcode << 3;

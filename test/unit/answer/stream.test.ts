@@ -78,7 +78,7 @@ test("an empty chunk changes nothing", () => {
   assert.deepEqual([frames.length, framer.filled], [0, 1]);
 });
 
-test("F2: who announces much and sends little takes little", () => {
+test("F2: a client that announces much and sends little uses little memory", () => {
   const { framer } = run([Uint8Array.of(0xff, 0xff, 1, 2, 3)]);
   assert.ok(framer.partial!.length <= 64);
   const more = run([
@@ -91,7 +91,7 @@ test("F2: who announces much and sends little takes little", () => {
   assert.ok(more.framer.partial!.length <= 2 * 1003);
 });
 
-test("F3: who stops gets the same frames when it gives the rest again", () => {
+test("F3: a caller that stops gets the same frames when it passes the rest again", () => {
   const message = fc.uint8Array({ minLength: 12, maxLength: 40 });
   fc.assert(
     fc.property(

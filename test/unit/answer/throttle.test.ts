@@ -94,7 +94,7 @@ test("H03: slip 1 truncates all, 0 drops all; H08: dry run only counts", () => {
   );
 });
 
-test("H09: a request over the limit of its address hears TC, REFUSED or SERVFAIL", () => {
+test("H09: a request over the limit of its address gets TC, REFUSED or SERVFAIL", () => {
   const nameOf = (i: number) => `${"ab"[i % 2]}.example.org.`;
   for (const [action, rcode, tc] of [
     [0, 0, true],

@@ -86,7 +86,7 @@ function fresh() {
   return k.out;
 }
 
-test("beginRR writes the head of a record and says where its data goes", () => {
+test("beginRR writes the head of a record and returns the offset of its data", () => {
   const out = fresh();
   // TTL 0x00000e10 in wire order, as a little-endian word.
   const at = beginRR(out, 0x0c, 257, 0x100e0000, 4);

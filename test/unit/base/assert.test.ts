@@ -9,6 +9,6 @@ test("what holds passes, what does not is a breach with its reason", () => {
   assert.throws(() => check(false), Breach);
 });
 
-test("what cannot be reached says what reached it", () => {
+test("unreachable names the value that reached it", () => {
   assert.throws(() => unreachable("odd" as never), { name: "Breach", message: "unreachable: odd" });
 });

@@ -26,7 +26,7 @@ test("a rule is one sentence in lower case or a name, without a full stop", () =
   }
 });
 
-test("no two rules say the same", () => {
+test("no two rules have the same text", () => {
   const texts = rows.map(([, row]) => row.text);
   const twice = texts.filter((text, i) => texts.indexOf(text) !== i);
   assert.deepEqual(twice, []);

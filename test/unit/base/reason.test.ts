@@ -15,7 +15,7 @@ function reasonFor(act: () => unknown): string {
   return "it worked";
 }
 
-test("what the system says is said in words, without call and code", (t) => {
+test("a system error is given in words, without call and code", (t) => {
   const { folder, write } = createFolder(t);
   const file = write("a", "");
   mkdirSync(join(folder, "b"));

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { scratchOctets, scratchWords } from "../../../src/base/slab.ts";
 
-test("S1: every piece is zeros and nobody else's, whatever its size", () => {
+test("S1: every piece is zeroed and overlaps no other, whatever its size", () => {
   const pieces = [0, 1, 3, 64, 4000, 5000, 20_000, 7, 1].flatMap((size) =>
     Array.from({ length: 20 }, () => [scratchOctets(size), scratchWords(size)]),
   );

@@ -28,7 +28,7 @@ test("a carriage return alone ends a line", () => {
   assert.equal(textOf(Buffer.from("a\rb\r\rc\r\nd")), "a\nb\n\nc\r\nd");
 });
 
-test("base64 is told from what is not", () => {
+test("base64 is distinguished from other text", () => {
   for (const text of ["QUJD", "QUI=", "QQ=="]) assert.ok(isBase64(text), text);
   for (const text of ["QUJ", "QU=I", "QUJD=", "QU JD", "QUJ-"]) assert.ok(!isBase64(text), text);
 });

@@ -60,7 +60,7 @@ test("anything else is refused in words", () => {
   assert.match(String(parseListen("1.2.3.4:65536")), /maximum is 65535/);
 });
 
-test("loopback is what nobody else reaches", () => {
+test("loopback addresses are recognised", () => {
   assert.ok(isLoopback(one("127.9.9.9:1")));
   assert.ok(isLoopback(one("[::1]:1")));
   assert.ok(!isLoopback(one("0.0.0.0:1")));

@@ -101,7 +101,7 @@ test("a device is read up to the bound, and /dev/null is empty", () => {
   assert.equal(loadConfig("/dev/zero", OPTIONS).faults[0]?.key, "CONFIG_TOO_LARGE");
 });
 
-test("a second document is said in our words", () => {
+test("a second document is reported with our own message", () => {
   const { value, faults } = loadText("zones: {}\n---\nzones: {}\n");
   assert.equal(value, null);
   assert.match(faults[0]!.detail, /^a second document begins here/);

@@ -13,7 +13,7 @@ function decode(raw: unknown, cpuCount = 4) {
   return decodeNode(raw, { ...machine, cpuCount }, resolve, placeNowhere("test"));
 }
 
-test("what is not said comes from the machine", () => {
+test("options that are not set come from the machine", () => {
   const { node } = decode(undefined);
   assert.equal(node?.name, "host");
   assert.equal(node?.workers, 4);
@@ -21,7 +21,7 @@ test("what is not said comes from the machine", () => {
   assert.deepEqual(node?.api, { family: 4, address: "127.0.0.1", port: 8443, every: false });
 });
 
-test("what is said wins", () => {
+test("options that are set win", () => {
   const { node } = decode({ name: "ns1", workers: 2, api: "off", log: { level: "warn" } });
   assert.deepEqual(
     [node?.name, node?.workers, node?.api, node?.logLevel],
@@ -48,7 +48,7 @@ test("a wildcard is both families", () => {
   );
 });
 
-test("what the kernels are told: the node's name by itself, or nothing", () => {
+test("the identity for the kernels: the node's name by default, or nothing", () => {
   const { edns } = decode({ name: "ns1" }).node!;
   assert.deepEqual([edns.nsid, edns.serverId, edns.version], ["ns1", "ns1", "azimuth"]);
   assert.deepEqual([edns.extendedErrors, edns.reportAgent], [true, ""]);
@@ -62,7 +62,7 @@ test("what the kernels are told: the node's name by itself, or nothing", () => {
   });
 });
 
-test("with the program at XDP the table is small, and says so", () => {
+test("with the program at XDP the table is small, and this is reported", () => {
   const xdp = { interfaces: ["eth0"] };
   assert.deepEqual(decode({}).node!.xdp, { interfaces: [], mode: "native" });
   assert.equal(decode({}).node!.limits.tableMiB, 1024);

@@ -46,7 +46,7 @@ test("the name of the key is found where the file has one", () => {
     assert.equal(tsigNameOf(form), null);
 });
 
-test("what has none says where, and shows nothing of it", () => {
+test("a file without a secret is reported with its place, and without its content", () => {
   const cases: readonly (readonly [string, number, RegExp])[] = [
     ["", 0, /no secret/],
     ["# nothing yet\n\n", 0, /no secret/],

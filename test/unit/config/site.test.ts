@@ -55,7 +55,7 @@ test("the POPs of a cluster are not known before a server belongs to it", () => 
   assert.match(`${lost}`, /^CONFIG_LOCATION 1 fra is neither a POP nor a location/);
 });
 
-test("a location that is none is refused, whoever needs it", () => {
+test("an invalid location is refused, whether it is needed or not", () => {
   const [slip] = load("location: fraa").found;
   assert.equal(slip, "CONFIG_LOCATION 1 fraa is neither a POP nor a location; did you mean fra?");
   const unused = SHARED.replace(", client: site", "");

@@ -66,7 +66,7 @@ test("a carriage return alone ends a line", () => {
   assert.deepEqual(keys("a: 1\ra: 2\r"), ["2:1 CONFIG_KEY_TWICE"]);
 });
 
-test("slips of typing are named, and nothing else is said of what they make", () => {
+test("typing errors are named, without follow-up faults", () => {
   const told = (text: string) =>
     parse(text).faults.map((f) => `${f.place.line}:${f.place.column} ${f.detail}`);
   const missing = (key: string) => `a space is missing after the colon: write "${key}: …"`;

@@ -10,7 +10,7 @@ import { CONFIG, createFolder, desiredState, drive } from "../../support/control
 import { type LoopCase, runLoop } from "../../support/load-loop.ts";
 import { openLoopCore } from "../../support/load-loop-core.ts";
 
-test("while nobody reports there is neither relief nor balance, and a policy stays as it is", () => {
+test("without load reports there is neither relief nor balance, and a policy stays as it is", () => {
   const core = createCore();
   assert.equal(reliefOf(core, 0), null);
   assert.equal(balanceOf(core, core.planned, [], 0), null);

@@ -114,7 +114,7 @@ test("N4: a map that never was good holds back what is steered, and nothing else
   assert.deepEqual(publications([...step(core, { kind: "tick", now: 1 })]), []);
 });
 
-test("outcomes become plans with the next tick, and notes say why", (t) => {
+test("outcomes become plans with the next tick, and notes give the reason", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   drive(core, configured(desiredState(folder)));
@@ -332,7 +332,7 @@ test("the serial shown is the one that is served; a touch leaves the revision", 
   assert.equal(core.zones.get("plain.example.")!.serial, 3);
 });
 
-test("zones that go are told of", (t) => {
+test("removed zones are noted", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   drive(core, configured(desiredState(folder)));

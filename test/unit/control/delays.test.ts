@@ -67,7 +67,7 @@ test("a POP that is back within the failover delay never loses its clients", (t)
   assert.deepEqual([europe(core), core.verdicts[0]!.status], [["fra"], "up"]);
 });
 
-test("who waits serves at once when nothing else is left", (t) => {
+test("a waiting endpoint serves at once when nothing else is left", (t) => {
   const core = open(t, "failbackDelaySecs: 3600\n    manualResume: true");
   report(core, 1000, FRA);
   report(core, 2000);

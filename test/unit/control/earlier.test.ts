@@ -73,7 +73,7 @@ test("clients return gradually though the server is restarted meanwhile", (t) =>
   assert.deepEqual(first.remember(30 * HOUR), []);
 });
 
-test("the same in a cluster, whoever is quicker: the others or the own probes", (t) => {
+test("the same in a cluster, whether the other servers or the own probes are first", (t) => {
   const first = start(t, 0);
   first.probe(0, false);
   first.hear(10, { ns2: "d", ns3: "d", ns4: "d" });

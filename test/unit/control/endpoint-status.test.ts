@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { downForText } from "../../../src/control/endpoint-status.ts";
 
-test("regions are named with the servers that say so", () => {
+test("regions are named with the servers that report them", () => {
   const eu = { region: "EU", servers: ["ns1", "ns2"] };
   assert.equal(downForText([]), "");
   assert.equal(downForText([eu]), "down for EU (seen by ns1, ns2)");

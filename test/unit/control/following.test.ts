@@ -67,7 +67,7 @@ function tell(
 const tick = (core: ControlCore, now: number): readonly ControlEffect[] =>
   drive(core, { kind: "tick", now });
 
-test("W1: the health of the cluster counts, and stays without news", (t) => {
+test("W1: the health of the cluster counts, and stays without updates", (t) => {
   const core = follower(t);
   assert.equal(statusOf(core), "u".repeat(COUNT), "unknown");
   tell(core, 1, "dduuuuuuuu");

@@ -132,7 +132,7 @@ test("an order replaces the state of its subject, and an end leaves the others",
   assert.deepEqual(decide(one, order("undrain", "fra")), []);
 });
 
-test("a rate says in which time all clients have left", () => {
+test("a rate determines the time in which all clients have left", () => {
   const rows: Record<string, number | null> = {
     "5%/min": 20 * 60_000,
     "20 % / h": 5 * 3_600_000,
@@ -143,7 +143,7 @@ test("a rate says in which time all clients have left", () => {
   for (const [text, ms] of Object.entries(rows)) assert.equal(parseRate(text), ms, text);
 });
 
-test("another rate goes on from where a drain is, and brings nobody back", (t) => {
+test("another rate continues from where a drain is, and brings no clients back", (t) => {
   const state = desiredState(createFolder(t).folder);
   const drain = (old: readonly ForcedState[], leaveMs: number, now: number) => {
     const decided = decideForced(state, old, order("drain", "fra", { leaveMs }), now);

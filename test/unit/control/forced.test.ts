@@ -108,7 +108,7 @@ test("both families have the forced status, but a drained one that is dead stays
   assert.deepEqual([core.verdicts[1]!.v4, core.verdicts[1]!.v6], ["draining", null]);
 });
 
-test("a drain is in force at once: plans change, and the note says who, why and until when", (t) => {
+test("a drain is in force at once: plans change, and the note has author, reason and end", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   drive(core, { kind: "configured", now: 0, state: desiredState(folder), tableInForce: false });
@@ -174,7 +174,7 @@ test("X2: what leaves the configuration keeps its state", (t) => {
   assert.deepEqual(statuses(core), ["draining", "unknown"]);
 });
 
-test("X3: who was out of service has recovered when it comes back; who was forced up has not", (t) => {
+test("X3: an endpoint that was out of service returns as recovered; one forced up does not", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   drive(core, { kind: "configured", now: 0, state: desiredState(folder), tableInForce: false });
@@ -276,7 +276,7 @@ test("with a rate clients leave bit by bit, and come back at the same pace", (t)
   assert.deepEqual(at(70), { fra: 100 });
 });
 
-test("whoever has not left yet stays when a gradual drain is called off", (t) => {
+test("clients that have not left yet stay when a gradual drain is cancelled", (t) => {
   const { at } = drainGradually(t);
   at(1, gradual);
   assert.deepEqual(at(6, gradual), { fra: 50, iad: 50 });
@@ -317,7 +317,7 @@ test("clients pass over a POP whose own clients are leaving", (t) => {
   assert.deepEqual(at(11, gradual, next), { sjc: 100 });
 });
 
-test("a gradual drain of a machine whose POP is drained already brings nobody back", (t) => {
+test("a gradual drain of a machine whose POP is drained already brings no clients back", (t) => {
   const { at } = drainGradually(t);
   const own = force("endpoint", "web/fra1", "draining", { leaving: gradual.leaving! });
   assert.deepEqual(at(1, force("pop", "fra", "draining"), own), { iad: 100 });

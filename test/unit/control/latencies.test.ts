@@ -39,7 +39,7 @@ test("twenty networks are needed, however much one of them sends", () => {
   assert.equal(settleLatencies(table, 0), false, "nothing is new");
 });
 
-test("forged numbers move nobody, as long as most networks are honest", () => {
+test("forged numbers move no clients, as long as most networks are honest", () => {
   for (const forged of [0.1, 10_000]) {
     const table = createLatencies();
     measure(table, 1, 33, 30);

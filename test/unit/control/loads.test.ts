@@ -129,7 +129,7 @@ test("a reload keeps what is known of the same question, and forgets other loads
   assert.equal(loadOf(core.loadTable, "web/fra1"), null);
 });
 
-test("an endpoint without an address says so", (t) => {
+test("an endpoint without an address is reported", (t) => {
   const pool = "  cdn: { load: agent, endpoints: { a: { pop: fra, target: cdn.example } } }";
   const { core } = configured(t, TEXT.replace("pools:", `pools:\n${pool}`));
   assert.deepEqual(loadOf(core.loadTable, "cdn/a"), {

@@ -158,7 +158,7 @@ test("a region with a single server is a warning", (t) => {
   ]);
 });
 
-test("a server that hears nobody keeps what it knew of regions", (t) => {
+test("a server without reports from others keeps the last statuses of regions", (t) => {
   const { see } = createWorld(t);
   see({});
   const eu = { ns1: ["fra"], ns2: ["fra"] };
@@ -168,7 +168,7 @@ test("a server that hears nobody keeps what it knew of regions", (t) => {
   assert.deepEqual(see({}), { EU: "fra", "NA/US": "iad" });
 });
 
-test("P1: one machine of several is out by the common status, for all or for nobody", (t) => {
+test("P1: one machine of several is out by the common status, for all regions or for none", (t) => {
   const two = CONFIG.replace("      iad1:", "      fra2: { pop: fra, v4: 192.0.2.2 }\n      iad1:");
   const { see, core } = createWorld(t, two);
   const fra2 = () => core.verdicts[core.endpoints.at.get("web/fra2")!]!;

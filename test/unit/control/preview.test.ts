@@ -121,7 +121,7 @@ test("dead endpoints count as far as the all-down rule gives them", (t) => {
   }
 });
 
-test("who has one address family alone loses nothing unseen", (t) => {
+test("losses of clients with only one address family are shown", (t) => {
   const { folder } = createFolder(t);
   const text = CONFIG.replace("v4: 198.51.100.1", 'v6: "2001:db8::1"');
   const core = created(folder, text);

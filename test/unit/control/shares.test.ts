@@ -31,7 +31,7 @@ function after(core: ControlCore, ...counts: readonly Cells[]): readonly PopShar
   return popShares(core, watch);
 }
 
-test("clients that are shared by weight: a large difference is told, a small one is not", (t) => {
+test("clients that are shared by weight: a large difference is reported, a small one is not", (t) => {
   const core = created(t, "order: weight");
   const none: Cells = [0, 0, 0, 0];
   assert.deepEqual(after(core, none), [], "nobody has asked");

@@ -6,7 +6,7 @@ import { HASH_LABEL_SIZE, hashOfLabel, putHashLabel } from "../../../src/dns/has
 const HASH = "0p9mhaveqvm6t7vbl5lop2u3t2rp3tom";
 const label = Uint8Array.of(32, ...Buffer.from(HASH));
 
-test("a hash is written where it is told, and read back (RFC 5155 appendix A)", () => {
+test("a hash is written at the given offset, and read back (RFC 5155 appendix A)", () => {
   const hash = hashOfLabel(label, 0)!;
   assert.equal(Buffer.from(hash).toString("hex"), "065368abeed7ec6e9feba96b8c8bc3e8b791f716");
   const out = new Uint8Array(HASH_LABEL_SIZE + 2);

@@ -43,7 +43,7 @@ test("text to wire", () => {
   assert.equal(hex(name("a\\.b\\046\\\\.")), "05612e622e5c00");
 });
 
-test("a text is told to be a name as if it were written", () => {
+test("checking a text as a name agrees with writing it", () => {
   const label = fc.string({
     unit: fc.constantFrom("a", "Z", "0", "-", "_", ".", "\\", "ä", "@"),
     maxLength: 70,

@@ -24,7 +24,7 @@ test("each example is right, and is shown to people who left out its first or la
   }
 });
 
-test("what is wrong with a part that is there is said without a lesson", () => {
+test("an error in a part that is present is reported without the whole syntax", () => {
   assert.doesNotMatch(errorOf(Type.HTTPS, "1 . alpn"), /write/);
   assert.doesNotMatch(errorOf(Type.MX, "10 a..b"), /write/);
   assert.equal(errorOf(Type.A, ""), "an IPv4 address is missing");

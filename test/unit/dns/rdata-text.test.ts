@@ -12,7 +12,7 @@ test("a record is read as in a zone file, comment included", () => {
   assert.deepEqual(read, { rdata: Uint8Array.of(0, 10, 1, 0x61, 1, 0x74, 0) });
 });
 
-test("what is wrong is said with its token", () => {
+test("an error is reported with its token", () => {
   assert.deepEqual(rdataFromText(Type.MX, "10", origin), {
     error: "a name is missing; write preference and name, such as `10 mail.example.org.`",
     token: 1,

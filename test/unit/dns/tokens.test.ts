@@ -76,7 +76,7 @@ test("RFC 1035 §5.1: blanks, comments, parentheses, quotes, escapes", () => {
   assert.deepEqual(entries('""'), ['1: ""']);
 });
 
-test("a broken entry costs its line, and says where", () => {
+test("a broken entry costs its line, and is reported with its place", () => {
   assert.deepEqual(entries('a "b\nc\n'), ["UNCLOSED_QUOTE 1:3", "2: c"]);
   assert.deepEqual(entries("a ) b\nc"), ["UNBALANCED_CLOSE 1:3", "2: c"]);
   assert.deepEqual(entries("a\nb (\n(c\n"), ["1: a", "UNCLOSED_PAREN 2:3"]);

@@ -91,7 +91,7 @@ test("what does not fit is truncated, with OPT", () => {
   assert.equal(read(writeAnswer(kept, REQUEST, 0, EDNS, 1232)).answers.length, 40);
 });
 
-test("RFC 2308 §5: a negative answer holds as long as its SOA says; without one it is not kept", () => {
+test("RFC 2308 §5: a negative answer is cached for the TTL of its SOA; without one it is not", () => {
   const ttlOf = (parts: Partial<Message>) => keepAnswer(answer(parts), ASKED).ttlSecs;
   assert.equal(ttlOf({ rcode: 3, authorities: [soa(600, 60)] }), 60);
   assert.equal(ttlOf({ authorities: [soa(30, 60)] }), 30);
@@ -103,7 +103,7 @@ test("RFC 2308 §5: a negative answer holds as long as its SOA says; without one
   assert.equal(ttlOf({ rcode: 2 }), 5);
 });
 
-test("RFC 8767 §4: an old answer says that it is, and holds for 30 seconds", () => {
+test("RFC 8767 §4: a stale answer is marked, and has a TTL of 30 seconds", () => {
   const kept = keepAnswer(answer({ answers: [A] }), ASKED);
   const got = read(writeAnswer(kept, REQUEST, 4000, EDNS, 1232));
   assert.equal(got.answers[0]!.ttl, 30);

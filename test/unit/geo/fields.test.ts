@@ -23,7 +23,7 @@ const place = { country: "US", region: "California", region_code: "CA", city: "F
 const found = (data: Data, fields: Partial<MapRules>): readonly string[] =>
   fold(data, fields).faults.map(({ key, detail }) => `${key} ${detail}`);
 
-test("what no record says is named, with where it was looked for and what there is", () => {
+test("a field that no record has is reported, with the paths tried and the fields present", () => {
   const lost = found({ ...place, position: "36.7/-119.8" }, { granularity: "city" });
   assert.deepEqual(lost, [
     "MAP_DATABASE_FIELDS map world: the database of type Made has no latitude (location.latitude, latitude, lat) " +

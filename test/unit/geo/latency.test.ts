@@ -51,7 +51,7 @@ test("what is no measurement is left out and counted", () => {
   });
 });
 
-test("a list without a column says which one is missing", () => {
+test("a list without a column is reported with the missing column", () => {
   const why = (line: string) => read(["title", line]).why;
   assert.match(why("192.0.2.1,fra")!, /no milliseconds/);
   assert.match(why("192.0.2.1,12")!, /no id of a POP/);

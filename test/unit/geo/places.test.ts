@@ -25,7 +25,7 @@ function place(fields: Partial<MapRules>) {
 const netAt = (location: string | null, prefixes = ["192.0.2.0/24"]) =>
   place({ networks: [network("n", prefixes, location)] }).regions.get("net/n");
 
-test("without a location, geography says where most addresses are", () => {
+test("without a location, a region is placed where most of its addresses are", () => {
   assert.equal(netAt(null)?.location, "EU/DE");
   assert.equal(netAt(null, ["192.0.2.128/25"])?.location, "EU/FR", "a tie goes to the lesser path");
   assert.equal(netAt(null, ["2001:db8::/48"])?.location, "NA/US");

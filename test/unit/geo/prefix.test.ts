@@ -21,7 +21,7 @@ import { v6Octets } from "../../support/networks.ts";
 const prefix = (text: string) => parsePrefix(text) as Prefix;
 const normal = (text: string) => addressText(parseAddress(text)!.octets);
 
-test("addresses are printed as RFC 5952 says", () => {
+test("addresses are printed in the form of RFC 5952", () => {
   assert.equal(normal("2001:DB8:0:0:0:0:0:1"), "2001:db8::1");
   assert.equal(normal("2001:db8:0:1:1:1:1:1"), "2001:db8:0:1:1:1:1:1"); // §4.2.2: one group stays
   assert.equal(normal("2001:0:0:1:0:0:0:1"), "2001:0:0:1::1"); // §4.2.3: the longest run
@@ -70,7 +70,7 @@ test("a mapped address in a log is the IPv4 address that it stands for", () => {
   assert.equal(parseLogged("::ffff:192.0.2"), null);
 });
 
-test("prefixes say why they are refused", () => {
+test("prefixes are refused with a reason", () => {
   assert.equal(parsePrefix("192.0.2.0"), "no length");
   assert.equal(parsePrefix("192.0.2.0/33"), "length out of range");
   assert.equal(parsePrefix("192.0.2.0/024"), "length out of range");

@@ -56,7 +56,7 @@ test("of resolvers that were seen, networks of users are counted", () => {
   assert.deepEqual(placeOf(...v6), ["192.0.2.0/24 EU/FR"]);
 });
 
-test("other lines are counted, and of the first is said what is wrong", () => {
+test("other lines are counted, and the error of the first is reported", () => {
   const lines = ["8.8.8.9", "8.8.8.1/24,EU", "8.8.8.8,DE", "x,EU", "8.8.8.0/33,EU"];
   const { rows, uses, order: _, ...seen } = readResolvers(["8.8.8.8,EU", "", ...lines].join("\n"));
   assert.deepEqual([rows.length, uses.length], [1, 0]);

@@ -20,7 +20,7 @@ const findings = (): Findings => ({
 });
 const keys = (f: Findings) => f.faults.map((x) => x.key);
 
-test("faulty prefixes are told and left out", () => {
+test("faulty prefixes are reported and left out", () => {
   const f = findings();
   const rules = [
     network("a", ["192.0.2.0/24", "192.0.2.0/24", "192.0.2.1/24", "2001:db8::/65"]),

@@ -60,7 +60,7 @@ test("A1: an attempt that began before the way was gone proves nothing", () => {
   assert.equal(fail(11), true);
 });
 
-test("A2: when the uplink goes, nobody is called down, neither at once nor later", () => {
+test("A2: when the uplink fails, no endpoint is marked down, neither at once nor later", () => {
   const { round, ways } = world();
   for (let i = 0; i < 3; i += 1) {
     round(b, false);
@@ -75,7 +75,7 @@ test("A2: when the uplink goes, nobody is called down, neither at once nor later
   assert.deepEqual(cutFamilies(ways), []);
 });
 
-test("A3: what is on this machine says nothing of what is beyond it", () => {
+test("A3: targets on this machine are no evidence for targets beyond it", () => {
   const isOwn = (address: string) => address === b!.address;
   const { round, ways } = world([a!, b!], isOwn);
   for (let i = 0; i < 5; i += 1) {

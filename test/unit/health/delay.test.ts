@@ -45,7 +45,7 @@ function follow(rule: DelayRule = RULE) {
   };
 }
 
-test("L1: who was up keeps its clients for failoverMs", () => {
+test("L1: an endpoint that was up keeps its clients for failoverMs", () => {
   const { see, delay } = follow();
   assert.equal(see(0, "up"), "up");
   assert.equal(see(10, "down"), "down, lingers");
@@ -62,7 +62,7 @@ test("L1: one that was never up is out with its first outcome", () => {
   assert.equal(silent.see(6, "down"), "down");
 });
 
-test("who is back in time has never been away: no slow start", () => {
+test("an endpoint that is back in time gets no slow start", () => {
   const { at, see } = follow();
   see(0, "up");
   see(10, "down");
@@ -70,7 +70,7 @@ test("who is back in time has never been away: no slow start", () => {
   assert.deepEqual([back.status, back.returnedAt, back.recoveredAt], ["up", null, 20]);
 });
 
-test("L2, L3: who was out waits for failbackMs without a break, and then starts slowly", () => {
+test("L2, L3: an endpoint that was out waits for failbackMs without a break, then starts slowly", () => {
   const { at, see, delay } = follow();
   see(0, "down");
   assert.equal(see(10, "up"), "draining");
@@ -123,7 +123,7 @@ test("L5: a machine that was switched off in maintenance returns at once", () =>
   assert.equal(see(4, "up"), "up");
 });
 
-test("L5: who was out before a drain still is after it, unless it was forced up", () => {
+test("L5: an endpoint that was out before a drain still is after it, unless it was forced up", () => {
   for (const [forced, after] of [
     ["draining", "draining"],
     ["up", "up"],

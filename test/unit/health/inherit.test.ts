@@ -73,7 +73,7 @@ test("H2: an edited probe begins with what was believed, for each family", () =>
   assert.deepEqual(inherit(probed([["a"], one]), {}, probed([["b"], one])), {}, "unknown stays so");
 });
 
-test("H3: a probe that is added takes nobody out of service", () => {
+test("H3: a probe that is added takes no endpoint out of service", () => {
   const one = endpoint({ v4: V4 });
   const added = { [`/b ${V4}`]: "up" };
   assert.deepEqual(inherit(probed([[], one]), {}, probed([["b"], one])), added);
@@ -103,7 +103,7 @@ test("where probes go may change, the endpoint stays what it was", () => {
   }
 });
 
-test("H4: who shares a new target must agree; what was asked goes before what was not", () => {
+test("H4: endpoints that share a new target must agree; probed ones go before unprobed ones", () => {
   const one = endpoint({ v4: V4 });
   const before = probed([["a"], one], [["b"], one], [[], one]);
   const share = (a: Track["status"], b: Track["status"], ...users: string[][]) =>

@@ -160,7 +160,7 @@ test("the capacity: of the configuration, else as reported, else unknown", () =>
   assert.deepEqual(factOf(expireLoad(gone, 25_000, 5000), 0), { load: 50, capacity: 0 });
 });
 
-test("L5: who was draining stays so until a report says otherwise", () => {
+test("L5: a draining endpoint stays so until a report ends it", () => {
   const draining = after([figures(50, { draining: true }), new Error("connection refused")]);
   assert.equal(draining.draining, true);
   assert.equal(expireLoad(draining, 1e9, 5000).draining, true);

@@ -84,7 +84,7 @@ test("V2: where as many find a target up as down, the common status counts", () 
   assert.deepEqual(shown(agree([...eu, ...na("u")])), ["up", {}]);
 });
 
-test("V2: while a server of a region is silent, another one confirms what both have said", () => {
+test("V2: while a server of a region is silent, another one confirms what both have reported", () => {
   const na = ["c", "d", "e"].map((name) => server(name, "u", "NA"));
   const eu = (vote: string) => server("b", vote, "EU");
   const before = agree([eu("d"), server("a", "d", "EU"), ...na]);
@@ -140,7 +140,7 @@ test("a server that is cut off keeps what it knew of regions, but for what it fi
   assert.deepEqual(shown(agree([server("a", "d", "NA")], 5, before)), ["down", {}]);
 });
 
-test("who was up for one region all the while does not start slowly when it is up for all", () => {
+test("an endpoint that stayed up for one region does not start slowly when it is up for all", () => {
   const na = (vote: string) => ["c", "d", "e"].map((name) => server(name, vote, "NA"));
   const eu = (vote: string) => ["a", "b"].map((name) => server(name, vote, "EU"));
   const recoveredAt = (first: string) => {

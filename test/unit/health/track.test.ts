@@ -103,7 +103,7 @@ test("after silence the next outcome decides at once, and a fallen one has recov
   assert.equal(back.recoveredAt, 63_000);
 });
 
-test("who falls often must rise for longer, and time forgives", () => {
+test("a flapping target must pass for longer, and the penalty decays", () => {
   const quick = { rise: 1, fall: 1 };
   const once = play("+-", newTrack(0), quick);
   assert.equal(riseNeeded(once, quick, 2 * INTERVAL_MS), 1);
@@ -152,7 +152,7 @@ test("a new set keeps the tracks it knows and forgets the others", () => {
   assert.deepEqual([next.get("b"), next.get("c")], [old.get("b"), inherited.get("c")]);
 });
 
-test("a prober that could not ask says why, and the status runs out", () => {
+test("a prober that could not probe gives the reason, and the status expires", () => {
   const up = play("+");
   const at = 2 * INTERVAL_MS;
   const asked = observeOutcome(

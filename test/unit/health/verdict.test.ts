@@ -59,7 +59,7 @@ test("reason, recovery and suspicion come from the tracks", () => {
   assert.deepEqual([verdict.recoveredAt, verdict.suspect], [9, true]);
 });
 
-test("who served in one family all the while has not been away", () => {
+test("an endpoint that kept serving in one family does not count as recovered", () => {
   const own = new Map([
     ["steady", track("up")],
     ["back", track("up", { recoveredAt: 5 })],

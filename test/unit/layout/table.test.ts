@@ -29,7 +29,7 @@ export function checkGenerated(structs: readonly Struct[], constants: object): v
 
 test("generated offsets are those of the rows", () => checkGenerated(tableStructs, gen));
 
-test("what a generated file says wrongly is found", () => {
+test("errors in a generated file are found", () => {
   assert.throws(() => checkGenerated([segment], { ...gen, SEGMENT_DIGEST: 4 }));
 });
 

@@ -35,7 +35,7 @@ test("what settles before it has begun is dropped too", async () => {
   assert.deepEqual([result.passed, drops], [false, 1]);
 });
 
-test("the deadline ends an attempt that says nothing", async () => {
+test("the deadline ends an attempt without a result", async () => {
   let drops = 0;
   const result = await attempt(5, () => () => {
     drops += 1;

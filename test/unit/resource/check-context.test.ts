@@ -39,7 +39,7 @@ test("what exists can be referred to, even if it is broken", () => {
   assert.deepEqual(checks.faults, []);
 });
 
-test("what does not exist is a finding that says what was meant", () => {
+test("an unknown reference is a finding with a suggestion", () => {
   const checks = context();
   assert.ok(!refer(checks, "pops", "fre", ["pools", "p", "pop"]));
   assert.deepEqual(

@@ -28,7 +28,7 @@ test("an AS number belongs to one rule", () => {
   );
 });
 
-test("IPv6 networks longer than /64 cannot be told apart", () => {
+test("IPv6 networks longer than /64 cannot be distinguished", () => {
   map(
     'default: EU, networks: { a: { prefixes: ["2001:db8::/64", <CONFIG_PREFIX>"2001:db8::/65"] } }',
   );

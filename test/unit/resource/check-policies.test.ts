@@ -16,7 +16,7 @@ test("map and pools exist", () => {
   policy("pools: [eu, <CONFIG_REFERENCE>ue]");
 });
 
-test("rows are locations, and say which was meant", () => {
+test("rows are locations, and a wrong one gets a suggestion", () => {
   assert.match(policy("match: { <CONFIG_LOCATION>DE: eu, default: us }").join(), /EU\/DE/);
   policy("map: <CONFIG_REFERENCE>wrld, match: { <CONFIG_LOCATION>DE: eu, net/x: eu, default: us }");
 });
@@ -48,7 +48,7 @@ test("an operator network makes its location reachable", () => {
   policy("match: { EU/DE/BE: eu, EU/DE/HE: eu, default: us }", maps.replace("EU/DE/BE", "fra"));
 });
 
-test("a list of resolvers reaches what the granularity of the map can tell apart", () => {
+test("a list of resolvers is limited by the granularity of the map", () => {
   const maps = "maps: { world: { resolvers: r.csv, default: EU } }";
   policy("match: { NA/US: us, <CONFIG_LOCATION_UNREACHABLE>NA/US/CA: us, default: eu }", maps);
 });

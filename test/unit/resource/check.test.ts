@@ -7,7 +7,7 @@ import { placeNowhere } from "../../../src/resource/place.ts";
 import { CONFIG, desiredState } from "../../support/control.ts";
 import { configWith, expectMarked } from "../../support/marked-config.ts";
 
-test("references of pools lead somewhere, or say what was meant", () => {
+test("references of pools resolve, or get a suggestion", () => {
   const details = expectMarked(
     configWith({
       pools: `pools:
@@ -164,7 +164,7 @@ test("more endpoints than the table can number are a fault", () => {
   assert.deepEqual(keys(50_000), ["CONFIG_UNUSED"]);
 });
 
-test("a weekly schedule says clearly when and where", () => {
+test("a weekly schedule needs unambiguous times and a time zone", () => {
   const details = expectMarked(
     configWith({
       pops: `pops:

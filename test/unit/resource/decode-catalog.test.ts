@@ -40,7 +40,7 @@ zones: { c.example: { primaries: [p], catalog: true, notify: [q], allowTransfer:
   assert.equal(load("zones: { c.example: { primaries: [p], catalog: false } }\n").catalog, null);
 });
 
-test("§4.4.2: a group says what is different of members, members what is different of the row", () => {
+test("§4.4.2: a group overrides the settings of members, and these override those of the row", () => {
   const { members, groups } = sound(`zones:
   c.example:
     primaries: [p]
@@ -62,7 +62,7 @@ test("§4.4.2: a group says what is different of members, members what is differ
   );
 });
 
-test("a catalog from a file: whom members come from must be said; its updates are its own", () => {
+test("a catalog from a file must name the primaries of its members; its updates are its own", () => {
   const file = (rest: string) => `zones:
   c.example: { file: c, allowUpdate: [{ key: k }], ${rest} }
 keys: { k: { secretFile: k } }
@@ -79,7 +79,7 @@ keys: { k: { secretFile: k } }
   );
 });
 
-test("what is wrong is told once, at its place", () => {
+test("an error is reported once, at its place", () => {
   const { told } = load(`zones:
   c.example:
     primaries: [p]

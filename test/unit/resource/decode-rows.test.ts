@@ -147,7 +147,7 @@ test("pool and pools are a row default", () => {
   assert.deepEqual(two.policies[0]?.match, [{ location: "default", pools: ["us", "eu"] }]);
 });
 
-test("the default is said once, and is said", () => {
+test("there is exactly one default", () => {
   const policy = (text: string) => expectMarked(configWith({ policies: `policies:\n  ${text}` }));
   policy("www: { pool: eu, pools: <CONFIG_KEYS_EXCLUSIVE>[us] }");
   policy("www: { pool: <CONFIG_KEYS_EXCLUSIVE>eu, match: { default: us } }");

@@ -48,7 +48,7 @@ test("keys and remotes in full form", () => {
   });
 });
 
-test("a zone that says nothing gives nothing away", () => {
+test("a zone without transfer settings allows nothing", () => {
   const { value } = load("zones: { a.example: { file: a } }\n");
   assert.deepEqual(value!.state.zones[0]!.transfer, NO_TRANSFER);
 });
@@ -88,7 +88,7 @@ test("access lists: every short form, and remotes by their addresses and keys", 
   assert.deepEqual(allowUpdate, [{ prefix: "2001:db8::/32", key: "other", tls: false }]);
 });
 
-test("zoneDefaults hold where a zone says nothing, an empty list says something", () => {
+test("zoneDefaults apply where a zone sets nothing; an empty list overrides them", () => {
   const { value, faults } = load(`${COMMON}zoneDefaults: { notify: [ns2], allowTransfer: [ns2] }
 zones:
   a.example: { file: a }

@@ -60,7 +60,7 @@ test("a folder's file serves a row that has none, and adds zones", () => {
   );
 });
 
-test("a zone is strict if it says so, or all are and it does not say otherwise", () => {
+test("a zone is strict by its own option, or else by the default for all", () => {
   const rows = { "a.example": { file: "a", strict: true }, "b.example": { file: "b" } };
   const strictness = (defaults: ZoneDefaultsFields) =>
     decode(

@@ -68,7 +68,7 @@ test("R2: the order of keys and the short forms do not matter", () => {
   );
 });
 
-test("a zone that says nothing but its file is read as by itself, whatever stands before it", () => {
+test("a zone with only a file is decoded the same, whatever precedes it", () => {
   const rows = {
     a: { file: "a" },
     b: { file: "b" },
@@ -140,7 +140,7 @@ test("a mistyped key is one fault: that the right one is missing only follows fr
   only({ pops: `pops: { fra: ${pop}, iad: { latitude: 39, longitude: -77 } }` });
 });
 
-test("a value that has the wrong form is told the right one", () => {
+test("a value of the wrong form is reported with the right one", () => {
   const asns = "asns: { a: { asns: [<CONFIG_VALUE>as64500], location: EU/DE } }";
   const maps = `maps: { world: { country: default, asn: a.mmdb, default: EU, ${asns} } }`;
   assert.match(expectMarked(configWith({ maps })).join(), /"as64500": write .* AS64500$/);

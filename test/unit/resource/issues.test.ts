@@ -31,7 +31,7 @@ test("a right value comes back with its defaults", () => {
   assert.deepEqual(result, { value: { count: 2 }, faults: [], issues: [] });
 });
 
-test("an unknown key stands at itself and says which was meant", () => {
+test("an unknown key is reported at its own place, with a suggestion", () => {
   assert.deepEqual(faultsOf({ cuont: 1, other: 2 }), [
     "key top.cuont CONFIG_KEY_UNKNOWN: top.cuont is unknown; did you mean count?",
     "key top.other CONFIG_KEY_UNKNOWN: top.other is unknown",
@@ -89,7 +89,7 @@ test("a word that is none of the words gets a suggestion", () => {
   ]);
 });
 
-test("of a union the meant branch speaks; if none was meant, all are named", () => {
+test("a union reports the faults of the intended branch, or else names all branches", () => {
   assert.deepEqual(faultsOf({ list: ["a", 2] }), [
     "top.list[1] CONFIG_TYPE: top.list[1] is 2, but must be a text; write it in quotes",
   ]);

@@ -9,7 +9,7 @@ test("paths from the continent inwards are locations", () => {
   }
 });
 
-test("a refusal says what was probably meant", () => {
+test("a refusal includes a suggestion", () => {
   assert.match(locationRefusal("DE") ?? "", /did you mean EU\/DE\?/);
   assert.match(locationRefusal("eu") ?? "", /did you mean EU\?/);
   assert.match(locationRefusal("EU/US") ?? "", /did you mean NA\/US\?/);

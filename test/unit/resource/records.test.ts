@@ -22,7 +22,7 @@ function recordsOf(yaml: string, pops = POPS): readonly EndpointRecords[] | unde
 const txt = (yaml: string): readonly string[] =>
   recordsOf(`records: { TXT: ${yaml} }`)!.flatMap(({ data }) => data);
 
-test("a text is what it says, with blanks, semicolons, quotes and all letters", () => {
+test("a text is taken literally, with blanks, semicolons, quotes and all letters", () => {
   assert.deepEqual(txt("v=spf1 include:example.org -all"), ['"v=spf1 include:example.org -all"']);
   assert.deepEqual(txt('"a=1; b=2"'), ['"a=1; b=2"']);
   assert.deepEqual(txt(`'say "hi" \\'`), ['"say \\"hi\\" \\\\"']);

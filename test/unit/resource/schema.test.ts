@@ -73,7 +73,7 @@ test("weights fit into 16 bits, countries are two capitals", () => {
   assert.ok(!popFields.safeParse({ ...at, country: "de" }).success);
 });
 
-test("a steered name asks for both families unless it says more", () => {
+test("a steered name has both address families unless it lists types", () => {
   assert.deepEqual(steerFields.parse({ policy: "p" }).types, ["A", "AAAA"]);
   assert.ok(!steerFields.safeParse({ policy: "p", types: ["SOA"] }).success);
   assert.ok(!steerFields.safeParse({ policy: "p", types: ["MXX"] }).success);

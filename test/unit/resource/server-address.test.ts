@@ -11,7 +11,7 @@ test("addresses with and without a port, in one form", () => {
   assert.deepEqual(parseServer("[2001:db8::1]", 53), { host: "2001:db8::1", port: 53 });
 });
 
-test("what is none says why", () => {
+test("an invalid address is refused with a reason", () => {
   for (const text of ["", "ns1.example.org", "192.0.2.1:", "192.0.2.1:x", "[::1", "::1:99999x"]) {
     assert.match(parseServer(text, 53) as string, /not an IP address/, text);
   }

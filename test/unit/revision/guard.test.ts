@@ -27,7 +27,7 @@ test("endpoints that are down already, and those of other pools, are not in ques
   assert.deepEqual([...doubtTargets(ways, isDown, falling)], [...names("b", 5)]);
 });
 
-test("whatever a table says, no pool loses its last endpoint or more than its part at once", () => {
+test("with any table, no pool loses its last endpoint or more than its part at once", () => {
   const way = fc.record({
     group: fc.constantFrom("a v4", "a v6", "b v4"),
     // Endpoints of several pools may share a target.

@@ -75,7 +75,7 @@ test("G2: changes from before and after a restore are all kept", () => {
   assert.equal(laterState(unmarked(own), unmarked(stored)), "both");
 });
 
-test("G3: states of both sides together take the last address from nobody", () => {
+test("G3: the combined states of both sides remove no last address", () => {
   const backup = after(NOTHING_SAVED, "a", "ams=down");
   const [own, stored] = [after(backup, "fra=down"), after(backup, "iad=down")];
   assert.equal(merged(own, stored), "1a; ams=down,fra=draining,iad=down");

@@ -88,7 +88,7 @@ test("only regions that lose something have the TTL of trouble", () => {
   );
 });
 
-test("A2: who keeps a POP that is down for it has the TTL of trouble, whatever else is down", () => {
+test("A2: a region that keeps a POP that is down for it gets the degraded TTL, whatever else is down", () => {
   const syd = partly({ EU: V4, default: 0 });
   const fra = partly({ EU: V4 | V6, default: 0 });
   const { plans, shown } = plansOf(

@@ -25,7 +25,7 @@ test("wrr shares by the scores; negative ones count from the worst", () => {
   assert.deepEqual(partsOf("wrr", far), { 7: 0.5, 5: 0.333, 3: 0.167 });
 });
 
-test("least-loaded takes the idlest, and who does not report is no magnet", () => {
+test("least-loaded takes the idlest, and does not favour sites without reports", () => {
   assert.deepEqual(partsOf("least-loaded"), { 5: 1 });
   assert.deepEqual(partsOf("least-loaded", [all[0]!, all[2]!]), { 3: 1 });
   const { 7: full, 5: idle } = partsOf("wrr-least-loaded");

@@ -63,7 +63,7 @@ test("of a POP that is too full, the region with the shortest way to the next on
   assert.deepEqual(first.shares, [{ a: 1 }, { a: 0.5, b: 0.5 }]);
 });
 
-test("a small change moves nobody", () => {
+test("a small change moves no clients", () => {
   const run = small();
   const first = run({ "main/a1": 800, "main/b1": 0 }, 0, null);
   const next = run({ "main/a1": 799, "main/b1": 1 }, 5000, first.balance);
@@ -85,7 +85,7 @@ test("the next pool takes clients when all POPs of the first are full, and not b
   );
 });
 
-test("a POP that is down gets nobody, and the others take what was learned of its clients", () => {
+test("a POP that is down gets no clients, and the others take over its learned demand", () => {
   const run = small();
   const first = run({ "main/a1": 600, "main/b1": 100 }, 0, null);
   const next = run({ "main/b1": 100 }, 1000, first.balance, ["main/a1"]);

@@ -45,7 +45,7 @@ function plansOf(
   return { plans, served, structure };
 }
 
-test("each region is served as the policy says that its row names, with the options of that one", () => {
+test("each region is served by the policy that its row names, with the options of that one", () => {
   const policies = [
     { id: "eu", match: rows({ "EU/DE": "eu", default: "world" }), ttlSecs: 30, answers: 2 },
     { id: "world", match: rows({ "net/office": "eu", default: "world" }), order: "weight" },

@@ -64,7 +64,7 @@ test("more demand is seen within a few reports, and a trim stays within its boun
   assert.ok(demand.trim[0]! > demand.trim[1]!);
 });
 
-test("regions that ask are where the clients are, whatever addresses say", () => {
+test("demand follows the queries of regions, not their number of addresses", () => {
   const shares = [all(0), all(0)];
   const demand = createDemand([1000, 10], shares, 1);
   const guess = [0, 500];

@@ -40,7 +40,7 @@ function sites(fields: Partial<Policy> = {}, at = region("EU", 50, 8)): string[]
   );
 }
 
-test("sites are in the order of trial, with distance and who lives", () => {
+test("sites are in the order of trial, with distance and live endpoints", () => {
   assert.deepEqual(sites(), [
     "0 eu fra 0 1/2",
     "1 eu lhr 572 1/1",

@@ -67,7 +67,7 @@ test("endpoints of weight 0 and of later pools are a way out; one POP in all nee
   assert.deepEqual(found([{}, { id: "other" }], [at("p", "fra")]), []);
 });
 
-test("nothing is said of what stands behind a CNAME target", () => {
+test("endpoints behind a CNAME target cause no warning", () => {
   const target = pool("p", [endpoint("a", "fra", { v4: null, target: "cdn.example.net." })]);
   assert.deepEqual(found([{}], [target, at("q", "iad")]), []);
   const records = [{ type: "TXT", data: ['"a"'] }];
@@ -89,7 +89,7 @@ test("a POP that is first for no region is a finding; spread and tolerance bring
   assert.deepEqual(found([{}], pools), [], "clients without a place go to all");
 });
 
-test("a POP is passed over if its own country goes elsewhere, whoever else comes", () => {
+test("a POP is passed over if its own country goes elsewhere, even if it has other clients", () => {
   const american = (id: string, longitude: number) => ({
     ...pop(id, 39, longitude),
     country: "US",
@@ -112,7 +112,7 @@ test("a POP is passed over if its own country goes elsewhere, whoever else comes
   assert.deepEqual(names(...abroad, region("OC/FJ", 39, -91)), []);
 });
 
-test("who is meant to wait is not idle", () => {
+test("a standby does not count as idle", () => {
   const match = [{ location: "default", pools: ["p", "backup"] }];
   const pools = [
     pool("p", [endpoint("a", "fra"), endpoint("b", "ord"), endpoint("c", "iad", { weight: 0 })]),

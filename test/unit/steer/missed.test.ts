@@ -41,19 +41,19 @@ test("a share for all: of ten POPs the eight largest are missed, and no others",
   assert.equal(missed(spread, "ij", "abcdefgh"), "");
 });
 
-test("the best one: who is better than the one that serves is missed", () => {
+test("the best one: a site that is better than the serving one is missed", () => {
   assert.equal(missed({ allocator: "top1" }, "ac", "b"), "a");
   assert.equal(missed({ allocator: "top1" }, "c", "a"), "");
   assert.equal(missed({ scorer: "rtt" }, "abd", "c"), "ab");
   assert.equal(missed({ allocator: "top3-rotate" }, "bd", "ace"), "b");
 });
 
-test("by load: who was passed over on the way to the last that takes clients", () => {
+test("by load: sites passed over on the way to the last that takes clients", () => {
   assert.equal(missed({}, "bd", "ac"), "b");
   assert.equal(missed({}, "bd", "ace"), "bd");
 });
 
-test("who wants no clients is not missed", () => {
+test("a site that wants no clients is not missed", () => {
   assert.equal(missed({ allocator: "top1" }, "b", "c", "a"), "b");
 });
 

@@ -46,7 +46,7 @@ test("the order is kept while regions and places are the same, and no longer", (
   assert.notEqual(nearestPops([...regions], moved.pops).order, moved.order);
 });
 
-test("only as many are put in order as somebody asks for", () => {
+test("only as many are put in order as are requested", () => {
   const pops = Array.from({ length: 400 }, (_, i) => pop(`p${100 + i}`, 0, i / 10));
   const nearest = nearestPops([region("here", 0, 0), region("there", 0, 40)], pops);
   const known = (): number[] => [...nearest.sorted];

@@ -68,7 +68,7 @@ test("a site without IPv6 takes IPv4 clients alone, and IPv6 goes on as planned"
   ]);
 });
 
-test("what a region depends on: who serves it, who would, and the plan as far as it is followed", () => {
+test("a region depends on the groups that serve it or would, and on the plan as far as it is followed", () => {
   const only4 = { ...plan, entries: plan.entries.slice(0, 1) };
   const shares = [{ group: 1, part: 1 }];
   const all = strengths(...new Array(12).fill(1600));

@@ -97,7 +97,7 @@ test("POP after POP dies: all machines of the next one share", () => {
   assert.deepEqual(traffic(planOf({}, pools, facts)), { "backup/b": 100 });
 });
 
-test("trouble in one family moves nobody in the other", () => {
+test("trouble in one family moves no clients of the other", () => {
   const pools = [
     pool("edge", [endpoint("e", "fra", dual)]),
     pool("backup", [endpoint("b", "fra")]),
@@ -157,7 +157,7 @@ test("families together: both go to the next pool, or each to where it is health
   assert.deepEqual(split, [{ "p/fra1": 100 }, { "p/lhr1": 100 }]);
 });
 
-test("who takes over without IPv6 gives no data for it, rather than the address of the dead", () => {
+test("a successor without IPv6 gives NODATA for it, rather than the address of a dead endpoint", () => {
   const pools = [pool("p", [endpoint("fra1", "fra", dual), endpoint("iad1", "iad")])];
   for (const allDown of ["all", "servfail"] as const) {
     const planned = planOf({ allDown }, pools, { "p/fra1": DOWN });
@@ -239,7 +239,7 @@ test("all down: what would serve if everything were up, with the degraded TTL", 
   assert.deepEqual(named, [["fra", 3]]);
 });
 
-test("all down: who is forced down does not answer, and families together have one site", () => {
+test("all down: endpoints forced down are not returned, and families together have one site", () => {
   const forced = { ...DOWN, forced: { state: "down" } };
   const p = pool("p", [
     endpoint("fra1", "fra"),
@@ -341,7 +341,7 @@ const cases = fc.record({
   now: fc.nat(400_000),
 });
 
-test("W2: nothing changes before nextChangeAt; plans have room; whoever serves lives", () => {
+test("W2: nothing changes before nextChangeAt; plans have room; serving groups are live", () => {
   fc.assert(
     fc.property(
       cases,

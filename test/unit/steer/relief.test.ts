@@ -13,7 +13,7 @@ test("weights hold while there is room", () => {
   near(fillMembers([95, 5], [2, 2]), [1, 1]);
 });
 
-test("who would be too full gives the rest to the others, by their weights", () => {
+test("an endpoint that would be overloaded gives the rest to the others, by their weights", () => {
   near(fillMembers([100, 100, 100], [0.2, 1, 1]), [0.5, 1, 1]);
   near(fillMembers([100, 100, 100], [0.2, 0.35, 1]), [0.2 / 0.45, 0.35 / 0.45, 1]);
 });

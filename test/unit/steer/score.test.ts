@@ -9,7 +9,7 @@ const at = (km: number, fields: Partial<Candidate> = {}): Candidate => ({
 });
 const weights = { distance: 0.4, latency: 0.6 };
 
-test("latency is estimated from the distance where nobody has measured it", () => {
+test("latency is estimated from the distance where it was not measured", () => {
   assert.deepEqual(latenciesOf([at(1000), at(0)]), [20, 5]);
   assert.deepEqual(latenciesOf([at(1000, { rttMs: 15 }), at(0)]), [15, 5]);
 });

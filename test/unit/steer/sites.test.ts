@@ -57,7 +57,7 @@ test("policies with another slow start share a site; standby endpoints and whole
   assert.ok(numbers.every(([id, site]) => id !== undefined || site === -1));
 });
 
-test("who does not report is as busy as its neighbours; a site where nobody does is unknown", () => {
+test("a silent endpoint is as busy as its neighbours; a site without reports is unknown", () => {
   assert.deepEqual(world().look({ "p/a1": 100 }).load, [200, Number.NaN, Number.NaN]);
 });
 

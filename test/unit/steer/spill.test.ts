@@ -28,7 +28,7 @@ function onLine(regions: readonly number[], groups: readonly number[], limit: re
 const partsOf = (shares: readonly Share[] | undefined): Record<number, number> =>
   Object.fromEntries((shares ?? []).map(({ group, part }) => [group, Number(part.toFixed(3))]));
 
-test("with room everywhere nobody moves", () => {
+test("with capacity everywhere no client moves", () => {
   const { shares, load } = fillGroups(onLine([0, 10], [1, 9], [100, 100])([60, 70]));
   assert.equal(shares.size, 0);
   assert.deepEqual([...load], [60, 70]);
@@ -42,7 +42,7 @@ test("of a full group those leave who have the least way to go, and only what is
   assert.equal(shares.has(0), false);
 });
 
-test("who leaves pushes nobody away, and goes on until there is room", () => {
+test("clients that leave displace no others, and go on until there is capacity", () => {
   const { load, shares } = fillGroups(
     onLine([0, 10, 20], [0, 10, 20], [50, 50, 100])([90, 40, 10]),
   );
@@ -61,7 +61,7 @@ test("a group without a limit takes all that is sent to it", () => {
   assert.deepEqual([...load], [10, 40]);
 });
 
-test("for any demand nobody is lost, and nothing is full while there is room elsewhere", () => {
+test("for any demand no client is lost, and no site is full while another has capacity", () => {
   const amounts = fc.array(fc.integer({ min: 0, max: 1000 }), { minLength: 6, maxLength: 6 });
   const limits = fc.array(fc.integer({ min: 0, max: 1000 }), { minLength: 4, maxLength: 4 });
   fc.assert(

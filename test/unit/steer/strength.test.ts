@@ -55,7 +55,7 @@ test("where all are down they share as if they were up, but for those that are f
   assert.deepEqual(strength([forced]).serves, [0, 0, 0, 0]);
 });
 
-test("who lingers serves as if it were up, unless somebody of the group is", () => {
+test("a lingering endpoint serves as if it were up, unless another of the group is", () => {
   const lingers: EndpointFact = { ...DOWN, v4: "down", v6: "up", lingers: V4 };
   const alone = strength([lingers, DOWN]);
   assert.deepEqual([answers(alone), alone.serves[ways.up]], [[V4 | V6, 0], V4 | V6]);
@@ -64,7 +64,7 @@ test("who lingers serves as if it were up, unless somebody of the group is", () 
   assert.deepEqual(answers(strength([lingers, status("unknown")])), [V4 | V6, 0]);
 });
 
-test("a family that recovers moves nobody in the other", () => {
+test("a family that recovers moves no clients of the other", () => {
   const { shares, steady } = strength([UP, { ...UP, v4: "up", v6: "up", recoveredAt: 0 }]);
   assert.deepEqual([shares[1]!.ramp, steady], [RAMP_STEPS, V4 | V6]);
 });
@@ -91,7 +91,7 @@ test("a recovery newer than the clock counts as of now", () => {
   assert.equal(recoveredBy, 4000 + SLOW_START_MS);
 });
 
-test("who is being drained is no trouble, who begins to fail is", () => {
+test("a draining endpoint is no trouble, a failing one is", () => {
   assert.equal(strength([UP, status("draining")]).troubled, false);
   assert.equal(strength([UP, { ...UP, suspect: true }]).troubled, true);
   assert.equal(strength([UP, status("unknown")]).troubled, true);

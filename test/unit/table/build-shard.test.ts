@@ -38,7 +38,7 @@ test("a shard by itself is the shard of a zone that has one", () => {
   assert.deepEqual(shard.octets, shardOctets(buildZone(input).value!.shards, 0));
 });
 
-test("the place of what cannot be stored is told", () => {
+test("a record that cannot be stored is reported with its place", () => {
   const types = Array.from({ length: 256 }, (_, i) => `full 60 TYPE${1000 + i} \\# 1 00\n`);
   const { value, faults } = buildZone(inputOf(hosts(5) + types.join("")));
   assert.equal(value, null);

@@ -15,7 +15,7 @@ import { apexText, builtZone, digest, name, zoneValue } from "../../support/tabl
 const hosts = (count: number): string =>
   Array.from({ length: count }, (_, i) => `h${i} 60 A 192.0.2.${i & 255}\n`).join("");
 
-test("a zone tells its serial, its nodes and its negative SOA", () => {
+test("a built zone has its serial, its nodes and its negative SOA", () => {
   const zone = builtZone("example.org.", `${apexText(2026)}a.b 60 A 192.0.2.1\n`);
   assert.equal(zone.serial, 2026);
   assert.equal(zone.ownerCount, 3);

@@ -42,7 +42,7 @@ test("an increment brings its ranges and its outline", () => {
   assert.equal(headerAfter(octets, after, sha256), null, "G2");
 });
 
-test("whatever a faulty writer says, nothing is written outside of the table", () => {
+test("even with a faulty writer, nothing is written outside of the table", () => {
   const random = createPrng(3);
   const sound = build();
   const after = headerAfter(sound, BEFORE, sha256)!;

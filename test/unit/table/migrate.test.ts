@@ -28,7 +28,7 @@ function servingAt(words: Int32Array, row: number): string[] {
   });
 }
 
-test("the table of release 0.1.0 is read, verified, and says what it said", (t) => {
+test("the table of release 0.1.0 is read and verified, and keeps its content", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-migrate-"));
   t.after(() => rmSync(folder, { recursive: true }));
   copyFileSync(RELEASED, join(folder, SAVED_TABLE_NAME));

@@ -156,7 +156,7 @@ test("rows that are given out begin empty; rows that were loaded are kept", () =
   assert.equal(allocateRows(loaded, 1), 2);
 });
 
-test("what no plan may say is a breach", () => {
+test("an invalid plan fails an assertion", () => {
   const plans = newPlans(1);
   const content = { ttlSecs: 1, state: 0 };
   const many = Array.from({ length: PLAN_ENTRIES_MAX }, (_, i) => entry(i, 1));

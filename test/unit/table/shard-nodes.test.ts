@@ -7,7 +7,7 @@ import { viewsOf } from "../../../src/table/reader.ts";
 import { readShard } from "../../../src/table/shard-nodes.ts";
 import { apexText, builtZone, name } from "../../support/tables.ts";
 
-test("Y1: a shard tells its nodes, flags, records and steered types", () => {
+test("Y1: a shard returns its nodes, flags, records and steered types", () => {
   const text = `${apexText(5)}a.b 60 MX 10 Mail.Example.ORG.
 a.b 60 MX 20 mail.example.net.
 w 30 TXT "x"

@@ -58,7 +58,7 @@ test("a DNAME at the apex hides everything below it", () => {
   assert.deepEqual(nodes, { "example.org.": "APEX DNAME", "www.example.org.": "OCCLUDED" });
 });
 
-test("wildcards tell their parents, even if only steered", () => {
+test("wildcards mark their parents, even if only steered", () => {
   const steered: SteeredText[] = [["*.s.example.org.", "CNAME", "p"]];
   assert.deepEqual(nodesOf("*.w 60 A 192.0.2.1\nx\\* 60 A 192.0.2.1\n", steered), {
     "example.org.": "APEX",

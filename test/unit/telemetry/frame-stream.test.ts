@@ -56,7 +56,7 @@ test("both agree on the content before anything is sent; then frames with their 
   assert.deepEqual(peer.read().subarray(46), frames);
 });
 
-test("F1: who does not read is not waited for", async (t) => {
+test("F1: a slow reader does not block the sender", async (t) => {
   const peer = await startPeer(t);
   const stream = openFrameStream({ path: peer.path }, "a:b");
   t.after(() => stream.close());

@@ -25,7 +25,7 @@ const block = (worker: string, hit: number) => {
   return { worker, words };
 };
 
-test("a page reads as the format says", () => {
+test("a page follows the text format", () => {
   const families: Family[] = [
     gauge("azimuth_zones", "Zones served.", 3),
     counter("azimuth_probes_total", "Probes.", 7, { kind: "http", outcome: "pass" }),
@@ -104,7 +104,7 @@ test("a histogram in seconds: each bucket holds the lower ones, the last one all
   assert.match(text, /^a_seconds_count\{w="x"\} 4$/m);
 });
 
-test("per worker, the label tells whose number it is", () => {
+test("per worker, a label names the worker", () => {
   const families = counterFamilies([block("udp-0", 5), block("udp-1", 7)], { perWorker: true });
   const text = exposition(families);
   assert.match(text, /^azimuth_answers_total\{result="hit",worker="udp-0"\} 5$/m);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { exposition } from "../../../src/telemetry/metrics.ts";
 import { processFamilies } from "../../../src/telemetry/process.ts";
 
-test("the process tells its version, start and size", () => {
+test("the process reports its version, start and size", () => {
   const families = processFamilies({ version: "0.1.0", kernel: "ts", pump: "dgram" });
   const text = exposition(families);
   assert.match(

@@ -27,7 +27,7 @@ test("lines that a full disk refuses are counted, and reported when there is roo
   assert.deepEqual([room[0], JSON.parse(room[1]!).dropped, room[2]], ["three\n", 2, "four\n"]);
 });
 
-test("a pipe that nobody reads delays nothing, and later gets whole lines in order", (t) => {
+test("a pipe that is not read delays nothing, and later gets whole lines in order", (t) => {
   const path = join(createFolder(t).folder, "pipe");
   execFileSync("mkfifo", [path]);
   const pipe = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);

@@ -18,7 +18,7 @@ const turn = (subject: string, kind: TransitionKind = "endpoint", from = "up", t
   reason: "3 probes failed",
 });
 
-test("a transition keeps what was said and gains number and time", () => {
+test("a transition keeps its fields and gains number and time", () => {
   const ring = createTransitionRing();
   assert.deepEqual(ring.record(turn("fra")), {
     sequence: 1,

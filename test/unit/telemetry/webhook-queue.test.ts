@@ -76,7 +76,7 @@ test("W3: of too many the oldest go", async (t) => {
   assert.match(exposition(queue.families()), /^azimuth_webhook_dropped_total\{.*\} 5$/m);
 });
 
-test("news is what fails or is well again", () => {
+test("failures and recoveries are notable", () => {
   const rows: readonly [TransitionKind, string, string, boolean][] = [
     ["endpoint", "unknown", "up", false],
     ["endpoint", "unknown", "down", true],

@@ -12,7 +12,7 @@ const rule = (rest: Partial<AccessCheck> = {}): AccessCheck => {
 };
 const net = { family: 4 as const, octets: Uint8Array.of(192, 0, 2, 0), length: 24 };
 
-test("an empty list passes nobody, a rule without conditions everybody", () => {
+test("an empty list allows no client, a rule without conditions all", () => {
   assert.equal(mayPass([], asker({ key: "one", tls: true })), false);
   assert.equal(mayPass([rule()], asker()), true);
 });
@@ -34,7 +34,7 @@ test("families do not match each other, not even with length 0", () => {
   assert.equal(mayPass([rule({ prefix: six })], asker({ address: new Uint8Array(16) })), true);
 });
 
-test("a prefix of any length covers as arithmetic says", () => {
+test("a prefix of any length covers exactly its range", () => {
   const addresses = fc.integer({ min: 0, max: 0xffff_ffff });
   fc.assert(
     fc.property(addresses, addresses, fc.integer({ min: 0, max: 32 }), (a, b, length) => {

@@ -36,7 +36,7 @@ const settle = (
   return settleCatalogs(map, new Set(own), before);
 };
 
-test("G2, G3: whatever catalogs say, one owner each, and nothing is lost or kept twice", () => {
+test("G2, G3: with any catalogs each zone has one owner, and none is lost or duplicated", () => {
   fc.assert(
     fc.property(lists, lists, configured, configured, (first, then, ownFirst, ownThen) => {
       const before = settle(first, ownFirst, []).memberships;

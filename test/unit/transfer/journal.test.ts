@@ -56,7 +56,7 @@ test("what is written is read again", () => {
   assert.deepEqual(readJournal(new Uint8Array(0), sha256).damaged, false);
 });
 
-test("a cut or changed journal keeps what was before, and says so", () => {
+test("a truncated or changed journal keeps the earlier entries, and reports the damage", () => {
   const parts = [entry(1, 2), entry(2, 3), entry(3, 4)];
   const octets = concat([JOURNAL_HEAD, ...parts]);
   const ends = parts.map((_, i) => concat([JOURNAL_HEAD, ...parts.slice(0, i + 1)]).length);

@@ -110,7 +110,7 @@ test("RFC 5936 §2.2.1, §2.2.2: head and question", () => {
   assert.equal(take(Type.AXFR, [first, later]).receipt.kind, "whole");
 });
 
-test("RFC 1995 §4: one SOA says that we have the newest", () => {
+test("RFC 1995 §4: a single SOA means that the zone is up to date", () => {
   const current = received(Type.IXFR, [[soaLine(1)]]);
   assert.deepEqual(current.receipt, { kind: "current", serial: 1 });
   assert.equal(received(Type.IXFR, [[soaLine(0xffffffff)]]).receipt.kind, "current");

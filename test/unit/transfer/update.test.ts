@@ -135,7 +135,7 @@ test("U4: the TTL of the record that came last is that of its RRset", () => {
   assert.deepEqual(ttls, ["60", "60", "60"]);
 });
 
-test("U5: keys come and go, signatures and proofs are nobody's to add", () => {
+test("U5: keys can be added and removed, signatures and proofs cannot be added", () => {
   const key = `DNSKEY 256 3 13 ${Buffer.alloc(64, 5).toString("base64")}`;
   const digest = "00".repeat(32);
   for (const keys of [key, `C${key}`, `CDS 1 13 2 ${digest}`]) {

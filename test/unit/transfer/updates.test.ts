@@ -59,7 +59,7 @@ function outcome(log: UpdateLog, digest: Uint8Array, serial: number, file: RRset
   return [...serials.map((one) => `serial ${soaSerial(one)}`), ...rest.join("").trim().split("\n")];
 }
 
-test("a journal is read back; a torn end is none of it, and damage before others is told", () => {
+test("a journal is read back; a torn end is ignored, and earlier damage is reported", () => {
   const steps = [step(7, [], [a(1)]), step(8, [a(1)], [a(2)])];
   const parts = steps.map((one) => encodeEntry(one, new Uint8Array(16), sha256));
   const head = encodeUpdatesHead(base, edited, sha256);

@@ -56,7 +56,7 @@ test("RFC 9276 §3.1: iterations and salt are remarked on, too many refused", ()
   ]);
 });
 
-test("a steered owner has nobody who signs its answers", () => {
+test("a steered owner has no signer for its answers", () => {
   assert.deepEqual(check(signed(), ["www.example.org."]), [
     "ZONE_STEERED_SIGNED www.example.org. of policy p would be answered without a signature",
   ]);

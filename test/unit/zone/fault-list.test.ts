@@ -11,7 +11,7 @@ import {
 
 const PLACE = { file: "z", line: 1, column: 1 };
 
-test("errors and warnings are bounded apart, and the last of each says that there are more", () => {
+test("errors and warnings are limited separately, and the last of each notes that there are more", () => {
   const list = createFaultList();
   for (let i = 0; i < FAULTS_MAX + 5; i += 1) addToList(list, "ZONE_DUPLICATE", PLACE, "x");
   assert.equal(list.faults.length, FAULTS_MAX);

@@ -43,7 +43,7 @@ test("TTL or class twice, a missing type, and an owner refused together with its
   ]);
 });
 
-test("octets that do not fit their type are kept where nobody here reads them, else left out", () => {
+test("malformed RDATA is kept for types that the server does not read, else left out", () => {
   const { value, faults } = scan(`$TTL 60
 a APL \\# 5 0003080101
 a CAA \\# 3 000061

@@ -32,7 +32,7 @@ function slowTree(t: TestContext): string {
   return folder;
 }
 
-test("a slower kernel is told, with the same questions and answers", async (t) => {
+test("a slower kernel is reported, with the same questions and answers", async (t) => {
   const rounds = await compareKernels(slowTree(t), ROOT, { rounds: 1, ms: 50, only: ["static"] });
   const statics = rounds.find(({ name }) => name === "static hit, TypeScript")!;
   assert.equal(statics.base.length, 1);

@@ -29,7 +29,7 @@ test("names, numbers and switches", () => {
   );
 });
 
-test("what cannot be understood is explained", () => {
+test("an invalid command line is explained", () => {
   for (const [words, said] of [
     [[], /wanted/],
     [["main", "speed"], /^speed is none of kernel, served, program$/],

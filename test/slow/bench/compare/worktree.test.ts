@@ -100,7 +100,7 @@ for (const [signal, code] of [
   });
 }
 
-test("what names no commit is told by its name, and is never an option of git", (t) => {
+test("a ref that is no commit is reported by name, and is never an option of git", (t) => {
   const { folder } = createRepository(t);
   for (const ref of ["nothing", "--all", "", "main:file"]) {
     assert.throws(() => commitOf(folder, ref), {

@@ -12,7 +12,7 @@ status codes: 9996 2xx, 0 3xx, 10 4xx, 0 5xx
   assert.deepEqual(topOf(text, 5), { perSec: 1999.2, answers: 9996, failed: 10 });
 });
 
-test("a summary of k6 is read: what was not sent, what was wrong, missed thresholds", () => {
+test("a summary of k6 is read: dropped requests, wrong answers, missed thresholds", () => {
   const figures = figuresOf(
     {
       iterations: { values: { count: 900, rate: 90 } },

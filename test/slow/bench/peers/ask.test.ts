@@ -72,7 +72,7 @@ test("a server that ended is not waited for", async () => {
   asker.close();
 });
 
-test("a wrong answer is counted and the first one told", async () => {
+test("wrong answers are counted, and the first one is reported", async () => {
   const server = await serve(() => answer([A_RECORD]));
   const asker = await openAsker(server.port);
   const ecs = { family: 1, address: Uint8Array.of(10, 0, 0, 0), prefix: 24 } as const;

@@ -36,7 +36,7 @@ test("one static question in twenty misses in W1, and none in W3", () => {
   assert.equal(misses("W3"), 0);
 });
 
-test("the partition is valid: host bits are zero, no prefix stands twice, every edge is used", () => {
+test("the partition is valid: host bits are zero, no prefix occurs twice, every edge is used", () => {
   const { networks, edges } = createSteering();
   for (const { prefix, edge } of networks) {
     assert.equal(typeof parsePrefix(prefix), "object", prefix);
@@ -47,7 +47,7 @@ test("the partition is valid: host bits are zero, no prefix stands twice, every 
   assert.equal(new Set(networks.map(({ edge }) => edge)).size, edges.length);
 });
 
-test("the longest prefix wins, and who is in none gets the fallback", () => {
+test("the longest prefix wins, and other clients get the fallback", () => {
   const edgeOf = createLookup({
     owners: ["cdn"],
     edges: ["192.0.2.1", "192.0.2.2", "192.0.2.3"],
@@ -72,7 +72,7 @@ test("the longest prefix wins, and who is in none gets the fallback", () => {
   assert.equal(at("10.0.0.0/7"), 0);
 });
 
-test("clients of W2: a tenth IPv6, no bits behind the prefix, every edge asked for", () => {
+test("clients of W2: a tenth IPv6, no bits beyond the prefix, every edge asked for", () => {
   const workload = createWorkload("W2", SIZES);
   const questions = [...workload.questions()];
   const v6 = questions.filter(({ ecs }) => ecs!.family === 2).length;
@@ -87,7 +87,7 @@ test("clients of W2: a tenth IPv6, no bits behind the prefix, every edge asked f
   assert.ok(counts.get("198.18.0.1")!.length < SIZES.questions / 2);
 });
 
-test("the same questions come again", () => {
+test("the questions are reproducible", () => {
   for (const name of ["W1", "W2", "W3"] as const) {
     const workload = createWorkload(name, SIZES);
     assert.deepEqual([...workload.questions()], [...workload.questions()]);

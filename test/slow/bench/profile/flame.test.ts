@@ -53,7 +53,7 @@ test("G2: a name is text, whatever it looks like", () => {
   assert.doesNotMatch(page, /https?:\/\//, "nothing is fetched");
 });
 
-test("G3: what nobody could see is left out; nothing at all is a page as well", () => {
+test("G3: frames too narrow to see are left out; an empty profile is a page as well", () => {
   const page = flameGraph([{ frame: frame("a", 1e6, [frame("tiny", 1)]), idleUs: 0 }], "t", []);
   assert.deepEqual(boxes(page), [["a", 0, 100, 0]]);
   assert.deepEqual(boxes(flameGraph([], "t", [])), []);

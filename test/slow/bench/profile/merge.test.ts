@@ -50,7 +50,7 @@ test("a sample lasts until the next one, the last until the end; a late one take
   assert.deepEqual([...sampleTimes(late)], [30, 0, 10, 20]);
 });
 
-test("F1, F3: what is cut keeps its times, and nodes without a sample are gone", () => {
+test("F1, F3: a cut profile keeps its times, and nodes without a sample are removed", () => {
   const cut = cutProfile(small, 1010, 1025);
   assert.deepEqual(timesByPath(cut), { "(root)/a": 10, "(root)/a/b": 5 });
   assert.deepEqual(
@@ -66,7 +66,7 @@ test("F1, F3: what is cut keeps its times, and nodes without a sample are gone",
   assert.deepEqual(cutProfile(small, 5000, 6000).samples, []);
 });
 
-test("F2: threads stand below the root, in order, with their names", () => {
+test("F2: threads are children of the root, in order, with their names", () => {
   const other = { ...small, startTime: 5, endTime: 25, samples: [4, 4], timeDeltas: [0, 7] };
   const merged = mergeProfiles([
     { name: "udp-0", profile: small },

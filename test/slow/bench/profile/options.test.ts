@@ -27,7 +27,7 @@ test("without options the server chooses kernel and pump", () => {
   assert.equal(got.out, resolve("profiles"));
 });
 
-test("what is chosen goes into the configuration and into the description", () => {
+test("chosen options go into the configuration and into the description", () => {
   const got = readOptions(["--kernel=native", "--pump", "dgram", "--rate=7", "--interval=1"]);
   assert.ok(typeof got !== "string");
   assert.deepEqual(got.options.nodeLines, ["kernel: native", "pump: dgram"]);
@@ -36,7 +36,7 @@ test("what is chosen goes into the configuration and into the description", () =
   assert.match(got.describe, /^mixed, kernel native, pump dgram, /);
 });
 
-test("what is out of bounds or unknown is explained", () => {
+test("unknown options and values out of bounds are explained", () => {
   assert.match(wrong("--pump", "fast"), /^--pump is one of auto, native, dgram$/);
   assert.match(wrong("--seconds", "999"), /^--seconds is 1 to 120$/);
   assert.match(wrong("--names", "0"), /names/);

@@ -20,7 +20,7 @@ const BUSY = `
   setInterval(() => spinForPerf(Date.now() + 50), 0);
 `;
 
-test("functions of the program and of the system are told apart by thread", {
+test("functions of the program and of the system are separated by thread", {
   skip: !usable && "no perf here, or not for this user",
 }, async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-perf-"));

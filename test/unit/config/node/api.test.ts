@@ -25,7 +25,7 @@ node: { apiAccess: { tokens: { a: { role: read, sha256: ${hash} }, b: { role: ad
   assert.ok(b!.file.startsWith("/") && b!.file.endsWith("/b"));
 });
 
-test("what is missing or too much is said at its place", () => {
+test("missing and surplus options are reported at their place", () => {
   const access = (text: string) => expectMarked(`node: { apiAccess: ${text} }`);
   access("<CONFIG_KEY_MISSING>{ certificate: a.pem }");
   access("{ clients: <CONFIG_KEY_MISSING>{ a: admin } }");
@@ -33,7 +33,7 @@ test("what is missing or too much is said at its place", () => {
   access(`{ tokens: { a: { role: admin, sha256: ${hash}, file: <CONFIG_KEYS_EXCLUSIVE>a } } }`);
 });
 
-test("an API that nobody may use is worth a warning", () => {
+test("an API without users causes a warning", () => {
   expectMarked("node: { api: <CONFIG_API_CLOSED>0.0.0.0:8443 }");
   expectMarked("node: { api: 127.0.0.1:8443 }");
   expectMarked(

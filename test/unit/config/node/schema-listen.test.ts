@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { listenField, reachableField } from "../../../../src/config/node/schema-listen.ts";
 
-test("a server may listen on all addresses, but nobody can reach it there", () => {
+test("a wildcard address is valid for listening, but not as a destination", () => {
   const accepted = (text: string) => [
     listenField("").safeParse(text).success,
     reachableField("").safeParse(text).success,

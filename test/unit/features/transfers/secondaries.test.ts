@@ -113,7 +113,7 @@ test("S4: what comes for a zone that is wanted no more is kept nowhere", async (
   assert.deepEqual(files(), [false, false, false]);
 });
 
-test("S5: control says whether it is a zone; what it calls wrong is kept nowhere", async (t) => {
+test("S5: the control thread checks a received zone; a rejected one is not saved", async (t) => {
   const { port, asked } = await startSilentPrimary(t);
   const texts: string[] = [];
   const place = { file: "example.org.zone", line: 3, column: 1 };

@@ -70,7 +70,7 @@ test("Prometheus: load and capacity by their selectors, and the time that they c
   });
 });
 
-test("a file is as old as its server says", () => {
+test("the age of a file is the one that its server reports", () => {
   const at = (secs: number) => new Date(NOW + secs * 1000).toUTCString();
   assert.equal(headerAgeMs({}, NOW), null);
   assert.equal(headerAgeMs({ date: at(0) }, NOW), null);

@@ -64,7 +64,7 @@ async function serveHttp2(
 
 const settings = { kind: "grpc", requestsPerConnection: SELDOM } as const;
 
-test("a server says how it is, and how each of its services is", async (t) => {
+test("a server reports its own status, and that of each service", async (t) => {
   const health = new HealthImplementation({ "": "SERVING", ill: "NOT_SERVING" });
   const { port } = await serveGrpc(t, health);
   const { run } = startProbe(t, probeGrpc);

@@ -22,7 +22,7 @@ import { deadPort, SELDOM, serveHttp, serveSilence, startProbe, target } from ".
 
 const ask = (t: TestContext, asked: ProbeTarget) => startProbe(t, probeHttp).run(asked);
 
-test("the request is what the probe says, and an accepted status passes", async (t) => {
+test("the request follows the probe's settings, and an accepted status passes", async (t) => {
   const seen: IncomingMessage[] = [];
   const port = await serveHttp(t, (request, response) => {
     seen.push(request);
@@ -235,7 +235,7 @@ test("a text is expected in a body that is not compressed", async (t) => {
   );
 });
 
-test("who connects and says nothing runs into the deadline", async (t) => {
+test("a server that accepts and stays silent runs into the deadline", async (t) => {
   const server = await serveSilence(t);
   const result = await ask(t, target(server.port, { timeoutMs: 20 }));
   assert.deepEqual([result.passed, result.reason], [false, "no answer within 20 ms"]);
@@ -346,7 +346,7 @@ test("https: an expired certificate fails, and its end is known", { skip }, asyn
   assert.equal((await run(target(port, { ...asked, verify: false }))).passed, true);
 });
 
-test("https: a reused connection still says how long its certificate lasts", {
+test("https: a reused connection still reports the expiry of its certificate", {
   skip,
 }, async (t) => {
   const pem = newCertificate();
@@ -360,7 +360,9 @@ test("https: a reused connection still says how long its certificate lasts", {
   assert.deepEqual(second.certificate, first.certificate);
 });
 
-test("https: without its authorities the prober cannot ask, and says so", { skip }, async (t) => {
+test("https: without its authorities the prober cannot probe, and reports that", {
+  skip,
+}, async (t) => {
   const result = await ask(t, target(1, { kind: "https", ca: "/nowhere/ca.pem" }));
   assert.deepEqual([result.passed, result.abstained], [false, true]);
   assert.match(result.reason, /^\/nowhere\/ca\.pem: /);
