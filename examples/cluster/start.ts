@@ -5,7 +5,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
-import { askFleet } from "../../src/features/cluster/client.ts";
+import { askCluster } from "../../src/features/cluster/client.ts";
 import { makeSelfSigned } from "../../src/net/self-signed.ts";
 import type { ClusterDocument } from "../../src/revision/documents.ts";
 
@@ -71,7 +71,7 @@ function startServer(name: string): void {
 
 async function clusterOf(name: string): Promise<ClusterDocument | null> {
   const socket = join(FOLDER, name, "state/control.sock");
-  const reply = await askFleet(socket, { kind: "fleet" });
+  const reply = await askCluster(socket, { kind: "fleet" });
   return reply.kind === "answer" ? (reply.value as ClusterDocument) : null;
 }
 

@@ -15,7 +15,7 @@ import {
   withActions,
   withConfig,
 } from "../terminal/command.ts";
-import { jsonText, tellFaults, type VerbContext } from "../terminal/context.ts";
+import { jsonText, printFaults, type VerbContext } from "../terminal/context.ts";
 import { faultsDocument, reportFaults } from "../terminal/report.ts";
 import { printable } from "../terminal/table.ts";
 import { isColoured } from "../terminal/terminal.ts";
@@ -100,7 +100,7 @@ async function runCompile(
   if (context.json) {
     terminal.out(jsonText({ ...faultsDocument(faults), written }));
   } else {
-    tellFaults(context, faults);
+    printFaults(context, faults);
     if (written !== null) {
       const { file, octets, digest } = written;
       terminal.out(`${printable(file)}: ${octets} bytes, digest ${digest}\n`);

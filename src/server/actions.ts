@@ -52,7 +52,7 @@ export async function start(configFile: string, given: Start = {}): Promise<Daem
   // While another thread reads.
   const log = createLog({ thread: "main" });
   const read = await reading;
-  await tellFaults(known?.faults ?? []);
+  await printFaults(known?.faults ?? []);
   const { lastGood, isGood } = read;
   if (given.predecessor) {
     const { checkTakeover } = await import("./upgrade/takeover.ts");
@@ -97,20 +97,20 @@ async function readConfiguration(file: string, early: Early | null = null): Prom
   loadCurrentNative();
   const read = await reading;
   if (read) {
-    await tellFaults(read.faults);
+    await printFaults(read.faults);
     return read.node ? { node: read.node, lastGood: null, isGood: true } : lastReading(file);
   }
   const { loadConfig } = await import("../config/load.ts");
   const options = { defaultCountryFile: defaultCountryFile(), served: true };
   const { value, faults } = loadConfig(file, options);
-  await tellFaults(faults);
+  await printFaults(faults);
   if (value === null) return lastReading(file);
   // What was read here needs no other reading by the control thread.
   const { placeOf: _, ...rest } = value;
   return { node: rest.node, lastGood: { ...rest, faults }, isGood: true };
 }
 
-async function tellFaults(faults: readonly Fault[]): Promise<void> {
+async function printFaults(faults: readonly Fault[]): Promise<void> {
   if (faults.length === 0) return;
   const { reportFaults, wantsColour } = await import("../terminal/report.ts");
   const colour = wantsColour(process.stderr, process.env);

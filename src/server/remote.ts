@@ -6,14 +6,14 @@ import { PEM_SIZE_MAX } from "../net/tls-files.ts";
 import { readToken } from "../net/token-file.ts";
 import { readRegular } from "../system/file.ts";
 import type { RemoteServer } from "../terminal/client.ts";
-import type { RemoteWish } from "../terminal/remote.ts";
+import type { RemoteTarget } from "../terminal/remote.ts";
 
 /** A text says which file cannot be used, and holds nothing of it. */
 export async function openRemote({
   url,
   tokenFile,
   ca,
-}: RemoteWish): Promise<RemoteServer | string> {
+}: RemoteTarget): Promise<RemoteServer | string> {
   const token = tokenFile === "" ? null : readToken(tokenFile);
   if (token instanceof Error) return `${tokenFile}: ${token.message}`;
   if (!url.startsWith("https:")) return { url, token, ca: [], pinned: [] };

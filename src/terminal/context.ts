@@ -22,14 +22,14 @@ export function jsonText(document: unknown): string {
 }
 
 /** Prints faults on stderr, where they are not the result of the verb. */
-export function tellFaults({ terminal, color }: VerbContext, faults: readonly Fault[]): void {
+export function printFaults({ terminal, color }: VerbContext, faults: readonly Fault[]): void {
   const colour = isColoured(terminal, "err", color);
   terminal.err(reportFaults(faults, { colour, folder: terminal.folder }));
 }
 
 /** Prints why there is no result, and returns the exit code. */
 export function refuse(context: VerbContext, { error, faults = [] }: Refusal): number {
-  tellFaults(context, faults);
+  printFaults(context, faults);
   context.terminal.err(`azimuth: ${printable(error)}\n`);
   return exitCodes.NEGATIVE;
 }

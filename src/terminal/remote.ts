@@ -19,20 +19,20 @@ export interface RemoteOptions {
 }
 
 /** What the options say, with absolute paths; "" for none. */
-export interface RemoteWish {
+export interface RemoteTarget {
   readonly url: string;
   readonly tokenFile: string;
   readonly ca: string;
 }
 
 /** Reads the files of a wish; a text says why one cannot be used. */
-export type OpenRemote = (wish: RemoteWish) => Promise<RemoteServer | string>;
+export type OpenRemote = (wish: RemoteTarget) => Promise<RemoteServer | string>;
 
 /** Null for a server on this machine. */
 export function chooseRemote(
   { environment, folder }: Pick<Terminal, "environment" | "folder">,
   options: RemoteOptions,
-): RemoteWish | { readonly misuse: string } | null {
+): RemoteTarget | { readonly misuse: string } | null {
   const { server, socket, config } = options;
   const isLocal = socket !== undefined || config !== undefined;
   if (server !== undefined && isLocal) {

@@ -46,7 +46,7 @@ export async function ask<T>(context: ServerContext, question: Question<T>): Pro
     if (question.code === undefined) return exitCodes.GOOD;
     if (document !== null) return question.code(document);
   }
-  if (document === null) return tellForeign(context);
+  if (document === null) return printUnreadable(context);
   terminal.out(question.print(document, isColoured(terminal, "out", context.color)));
   return question.code?.(document) ?? exitCodes.GOOD;
 }
@@ -59,7 +59,7 @@ export async function fetchDocument(
   body?: object | Uint8Array,
 ): Promise<{ readonly document: unknown } | { readonly code: number }> {
   const said = await request(context, path, method, body);
-  return said.kind === "document" ? said : { code: tellRefusal(context, said) };
+  return said.kind === "document" ? said : { code: printRefusal(context, said) };
 }
 
 /** What the server sends. */
@@ -76,7 +76,7 @@ export function request(
 }
 
 /** Tells people why there is no document; gives the exit code. */
-export function tellRefusal(
+export function printRefusal(
   { terminal, socketPath, remote = null }: ServerContext,
   said: Exclude<ServerReply, { readonly kind: "document" }>,
 ): number {
@@ -91,7 +91,7 @@ export function tellRefusal(
 }
 
 /** For a document that this program cannot read. */
-export function tellForeign({ terminal }: ServerContext): number {
+export function printUnreadable({ terminal }: ServerContext): number {
   terminal.err(
     "azimuth: the server has another version, and its reply cannot be shown; --json prints it unchanged\n",
   );

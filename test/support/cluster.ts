@@ -6,7 +6,7 @@ import { hash } from "node:crypto";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { askFleet } from "../../src/features/cluster/client.ts";
+import { askCluster } from "../../src/features/cluster/client.ts";
 import { makeSelfSigned } from "../../src/net/self-signed.ts";
 import type {
   ClusterAnswers,
@@ -118,7 +118,7 @@ export async function createCluster(
       await ended;
     },
     async ask(name, question) {
-      const reply = await askFleet(join(stateOf(name), "control.sock"), question);
+      const reply = await askCluster(join(stateOf(name), "control.sock"), question);
       if (reply.kind !== "answer") throw new Error(reply.detail);
       return reply.value as never;
     },

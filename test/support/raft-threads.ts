@@ -7,7 +7,7 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import type { EtcdConfig, RaftCluster } from "../../src/config/node/cluster.ts";
 import type { FollowCluster } from "../../src/config/node/follow.ts";
-import { askFleet } from "../../src/features/cluster/client.ts";
+import { askCluster } from "../../src/features/cluster/client.ts";
 import { runEtcd } from "../../src/features/cluster/etcd/run.ts";
 import { runFollow } from "../../src/features/cluster/follow/run.ts";
 import { runRaft } from "../../src/features/cluster/raft/run.ts";
@@ -153,7 +153,7 @@ export async function createRaftThreads(
     },
     tell: (name, news) => running.get(name)!.tell(news),
     async ask(name, question) {
-      const reply = await askFleet(join(folder(name), "control.sock"), question);
+      const reply = await askCluster(join(folder(name), "control.sock"), question);
       if (reply.kind !== "answer") throw new Error(reply.detail);
       return reply.value as never;
     },

@@ -39,7 +39,10 @@ export interface SharedFiles {
 }
 
 /** One question, one answer. `controlSocket` lies in the same folder. */
-export function askFleet(controlSocket: string, question: ClusterQuestion): Promise<ClusterReply> {
+export function askCluster(
+  controlSocket: string,
+  question: ClusterQuestion,
+): Promise<ClusterReply> {
   const path = join(dirname(controlSocket), CLUSTER_SOCKET_NAME);
   return new Promise((done) => {
     const socket = connect(path);

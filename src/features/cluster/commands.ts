@@ -19,10 +19,10 @@ import { type OptionRow, ofServer } from "../../terminal/verb-rows.ts";
 import {
   type ChangeOptions,
   runApply,
+  runClusterStatus,
   runDiff,
-  runFleet,
-  runFleetServer,
   runHistory,
+  runMembership,
   runRollback,
 } from "./run.ts";
 import { type ClusterActions, ownActions } from "./run-context.ts";
@@ -220,7 +220,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
     negative:
       "no change is possible, a server does not serve all of the latest revision, or servers serve different data",
     examples: [{ line: "azimuth fleet", doc: "all servers, with their revisions" }],
-    run: (call) => withServer(call, runFleet),
+    run: (call) => withServer(call, runClusterStatus),
   },
   {
     name: "fleet add",
@@ -243,7 +243,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
     negative: "the server is in the cluster already, or no majority of the servers can be reached",
     examples: [{ line: "azimuth fleet add ns4 192.0.2.54:5301", doc: "add a fourth server" }],
     run: (call) =>
-      withServer(call, (server) => runFleetServer(server, call.args[0]!, call.args[1] ?? "")),
+      withServer(call, (server) => runMembership(server, call.args[0]!, call.args[1] ?? "")),
   },
   {
     name: "fleet remove",
@@ -253,7 +253,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
     options: ofServer,
     negative: "there is no such server, or the others would not be a majority without it",
     examples: [{ line: "azimuth fleet remove ns2", doc: "go on without ns2" }],
-    run: (call) => withServer(call, (server) => runFleetServer(server, call.args[0]!, null)),
+    run: (call) => withServer(call, (server) => runMembership(server, call.args[0]!, null)),
   },
 ];
 

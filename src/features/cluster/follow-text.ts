@@ -29,12 +29,12 @@ export function followersText(
       cell(one.reasons.join("; "), "bad"),
     ]);
   const columns = [
-    ...[
-      { heading: "SERVER" },
-      { heading: "FOLLOWS" },
-      { heading: "REVISION", right: true } as const,
-    ],
-    ...[{ heading: "SINCE" }, { heading: "GENERATION" }, { heading: "" }],
+    { heading: "SERVER" },
+    { heading: "FOLLOWS" },
+    { heading: "REVISION", right: true } as const,
+    { heading: "SINCE" },
+    { heading: "GENERATION" },
+    { heading: "" },
   ];
   const rest = subscribers.length - rows.length;
   const count = subscribers.filter((one) => progressOf(one, revision) === "serves").length;

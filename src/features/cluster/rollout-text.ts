@@ -68,7 +68,8 @@ function serversText({ servers }: RolloutDocument, colour: boolean): string {
   const columns = [
     { heading: "SERVER" },
     { heading: "CLIENTS", right: true } as const,
-    ...[{ heading: "GUARD" }, { heading: "MEASURED" }],
+    { heading: "GUARD" },
+    { heading: "MEASURED" },
   ];
   return tableText(columns, rows, colour);
 }

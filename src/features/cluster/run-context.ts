@@ -11,7 +11,7 @@ import { askClusterRemote } from "./remote.ts";
 export const ownActions = {
   check: lazy(async () => (await import("../../reload/offline.ts")).checkConfig),
   sharedFiles: lazy(async () => (await import("./client.ts")).sharedFiles),
-  askFleet: lazy(async () => (await import("./client.ts")).askFleet),
+  askCluster: lazy(async () => (await import("./client.ts")).askCluster),
   lostAddresses: lazy(async () => (await import("./revision-losses.ts")).revisionLosses),
 };
 
@@ -34,7 +34,7 @@ export async function ask<K extends ClusterQuestion["kind"]>(
   question: Extract<ClusterQuestion, { readonly kind: K }>,
 ): Promise<ClusterAnswers[K]> {
   const reply = await (remote === null
-    ? actions.askFleet(socketPath, question)
+    ? actions.askCluster(socketPath, question)
     : askClusterRemote(remote, question, await actions.readers()));
   if (reply.kind === "answer") return reply.value as ClusterAnswers[K];
   terminal.err(`azimuth: ${printable(reply.detail)}\n`);

@@ -16,7 +16,7 @@ import type {
 import { conditionOf, progressOf } from "../../revision/progress.ts";
 import type { FileDigest } from "../../revision/revision.ts";
 import { busyText } from "../../revision/rollout.ts";
-import { jsonText, printDocument, tellFaults } from "../../terminal/context.ts";
+import { jsonText, printDocument, printFaults } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
 import { isColoured } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
@@ -54,7 +54,7 @@ export function runApply(
   return endWith(async () => {
     const { actions, terminal } = context;
     const { faults } = await actions.check(config, true);
-    tellFaults(context, faults);
+    printFaults(context, faults);
     if (hasError(faults)) return exitCodes.NEGATIVE;
     const shared = await actions.sharedFiles(config);
     if ("error" in shared) {
@@ -94,7 +94,7 @@ export function runHistory(context: ClusterContext): Promise<number> {
   });
 }
 
-export function runFleet(context: ClusterContext): Promise<number> {
+export function runClusterStatus(context: ClusterContext): Promise<number> {
   return endWith(async () => {
     const fleet = await clusterWhen(context, SETTLE_MS, (one) => conditionOf(one) !== "unsettled");
     printDocument(context, fleet, clusterText);
@@ -103,7 +103,7 @@ export function runFleet(context: ClusterContext): Promise<number> {
 }
 
 /** Takes a server in, or removes it (`address` null), and follows it until that is done. */
-export function runFleetServer(
+export function runMembership(
   context: ClusterContext,
   name: string,
   address: string | null,

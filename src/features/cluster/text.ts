@@ -32,8 +32,10 @@ export function clusterText(fleet: ClusterDocument, colour: boolean): string {
   const columns = [
     { heading: "SERVER" },
     ...(hasAddress ? [{ heading: "ADDRESS" }] : []),
-    ...[{ heading: "STATE" }, { heading: "SINCE" }],
-    ...[{ heading: "REVISION", right: true } as const, { heading: "SINCE" }],
+    { heading: "STATE" },
+    { heading: "SINCE" },
+    { heading: "REVISION", right: true } as const,
+    { heading: "SINCE" },
   ];
   const notes = [
     ...(trouble === "" ? [] : [trouble]),
@@ -74,7 +76,9 @@ export function historyText(revisions: readonly HistoryRow[], colour: boolean): 
     ]);
   const columns = [
     { heading: "REVISION", right: true } as const,
-    ...[{ heading: "TIME" }, { heading: "AUTHOR" }, { heading: "REASON" }],
+    { heading: "TIME" },
+    { heading: "AUTHOR" },
+    { heading: "REASON" },
     ...(hasRollouts ? [{ heading: "ROLLOUT" }] : []),
   ];
   return tableText(columns, rows, colour);

@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import type { DatabaseChange, DatabaseOutcome, DatabaseStatus } from "../../control/databases.ts";
 import { lazy } from "../../terminal/command.ts";
 import { jsonText, printDocument, refuse, type VerbContext } from "../../terminal/context.ts";
-import { ask, fetchDocument, type ServerContext, tellForeign } from "../../terminal/request.ts";
+import { ask, fetchDocument, printUnreadable, type ServerContext } from "../../terminal/request.ts";
 import { type Cell, cell, printable, tableText } from "../../terminal/table.ts";
 import { isColoured } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
@@ -68,7 +68,7 @@ export async function changeDatabaseOf(
   }
   if ("code" in said) return said.code;
   const change = (await server.actions.readers()).databaseChange(said.document);
-  return change === null ? tellForeign(server) : tell(server, wish, outcomeOf(change));
+  return change === null ? printUnreadable(server) : tell(server, wish, outcomeOf(change));
 }
 
 const PATH = "/api/v1/databases";

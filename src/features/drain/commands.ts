@@ -14,7 +14,7 @@ import {
 import { durationCheck, must, reasonCheck } from "../../terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../terminal/command.ts";
 import { jsonText } from "../../terminal/context.ts";
-import { ask, fetchDocument, type ServerContext, tellForeign } from "../../terminal/request.ts";
+import { ask, fetchDocument, printUnreadable, type ServerContext } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
 import { isColoured } from "../../terminal/terminal.ts";
 import {
@@ -202,7 +202,7 @@ async function runEndpoints(
   const said = await fetchDocument(context, path);
   if ("code" in said) return said.code;
   const endpoints = (await context.actions.readers()).endpoints(said.document);
-  if (endpoints === null) return tellForeign(context);
+  if (endpoints === null) return printUnreadable(context);
   const subject = findSubject(name, subjectsOf(endpoints));
   if ("refusal" in subject) {
     terminal.err(`azimuth: ${printable(subject.refusal)}\n`);

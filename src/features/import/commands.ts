@@ -8,7 +8,7 @@ import {
   type Verb,
   withActions,
 } from "../../terminal/command.ts";
-import { tellFaults } from "../../terminal/context.ts";
+import { printFaults } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import type { ImportSource } from "./offline.ts";
@@ -83,7 +83,7 @@ async function runImport(
   }
   terminal.out(yaml);
   if (errors.length > 0) {
-    tellFaults(call, errors);
+    printFaults(call, errors);
     terminal.err("azimuth: the configuration was printed, but `azimuth check` refuses it\n");
     return exitCodes.NEGATIVE;
   }

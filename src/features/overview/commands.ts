@@ -9,7 +9,7 @@
 import type { HistoryPoint } from "../../control/documents.ts";
 import { type Commands, type Verb, withServer } from "../../terminal/command.ts";
 import { jsonText } from "../../terminal/context.ts";
-import { fetchDocument, type ServerContext, tellForeign } from "../../terminal/request.ts";
+import { fetchDocument, printUnreadable, type ServerContext } from "../../terminal/request.ts";
 import { isColoured } from "../../terminal/terminal.ts";
 import { exitCodes, ofServer } from "../../terminal/verb-rows.ts";
 import { type Top, topText } from "./text.ts";
@@ -87,7 +87,7 @@ async function look(context: ServerContext): Promise<Top | { readonly code: numb
   const rates: readonly HistoryPoint[] | null = readers.history(documents[2]);
   const changes = readers.transitions(documents[3]);
   if (status === null || pops === null || rates === null || changes === null) {
-    return { code: tellForeign(context) };
+    return { code: printUnreadable(context) };
   }
   return { status, pops, rates, changes };
 }

@@ -47,10 +47,8 @@ function headLines({ status, rates }: Top, colour: boolean): string[] {
   const facts = [
     `${numberText(queriesPerSecond)} queries/s`,
     ...(p99Micros === null ? [] : [`99 % within ${numberText(p99Micros)} µs`]),
-    ...[
-      `${up} of ${total} endpoints up`,
-      `${status.zones} ${status.zones === 1 ? "zone" : "zones"}`,
-    ],
+    `${up} of ${total} endpoints up`,
+    `${status.zones} ${status.zones === 1 ? "zone" : "zones"}`,
   ];
   const ready = paint(ok ? "ready" : "not ready", ok ? "good" : "bad", colour);
   return [
@@ -71,9 +69,11 @@ function popsText(pops: readonly PopStatus[], rows: number, colour: boolean): st
   const hasLoad = pops.some(({ fullRatio }) => fullRatio !== null);
   const table = tableText(
     [
-      ...[{ heading: "POP" }, { heading: "ENDPOINTS" }],
+      { heading: "POP" },
+      { heading: "ENDPOINTS" },
       ...(hasLoad ? [{ heading: "LOAD", right: true as const }] : []),
-      ...[{ heading: "ANSWERS/S", right: true as const }, { heading: "" }],
+      { heading: "ANSWERS/S", right: true as const },
+      { heading: "" },
     ],
     shown.map(({ pop, endpoints, fullRatio, answersPerSecond }) => [
       cell(pop, "bold"),
@@ -94,8 +94,10 @@ function changesText(changes: readonly TransitionDocument[], colour: boolean): s
     changes
       .toReversed()
       .map(({ at, kind, subject, to, reason }) => [
-        ...[cell(`${at.slice(0, 19)}Z`, "dim"), cell(`${kind} ${subject}`)],
-        ...[state(to), cell(reason)],
+        cell(`${at.slice(0, 19)}Z`, "dim"),
+        cell(`${kind} ${subject}`),
+        state(to),
+        cell(reason),
       ]),
     colour,
   );

@@ -10,7 +10,12 @@ import { UPGRADE_WAIT_SECS, type UpgradeStatus } from "../../control/documents.t
 import { must } from "../../terminal/checks.ts";
 import { type Call, type Commands, type Verb, withServer } from "../../terminal/command.ts";
 import { jsonText } from "../../terminal/context.ts";
-import { request, type ServerContext, tellForeign, tellRefusal } from "../../terminal/request.ts";
+import {
+  printRefusal,
+  printUnreadable,
+  request,
+  type ServerContext,
+} from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
 import { exitCodes, ofServer } from "../../terminal/verb-rows.ts";
 
@@ -64,9 +69,9 @@ async function runUpgrade(context: ServerContext, waitSecs: number): Promise<num
     );
     return exitCodes.UNABLE;
   }
-  if (said.kind !== "document") return tellRefusal(context, said);
+  if (said.kind !== "document") return printRefusal(context, said);
   const begun = (await actions.readers()).upgrade(said.document);
-  if (begun === null) return tellForeign(context);
+  if (begun === null) return printUnreadable(context);
   const outcome = await outcomeOf(context, begun.id, waitSecs * 1000 + SPARE_MS);
   if (typeof outcome === "number") return outcome;
   if (context.json) terminal.out(jsonText(outcome));
@@ -104,6 +109,6 @@ async function outcomeOf(
     }
     if (performance.now() < deadline) continue;
     const reason = "the outcome of the upgrade is not known";
-    return tellRefusal(context, said.kind === "document" ? { kind: "unreachable", reason } : said);
+    return printRefusal(context, said.kind === "document" ? { kind: "unreachable", reason } : said);
   }
 }

@@ -7,9 +7,9 @@
  */
 import { hasError } from "../../base/faults.ts";
 import type { ZoneAction, ZoneStatus } from "../../control/documents.ts";
-import { jsonText, refuse, tellFaults, type VerbContext } from "../../terminal/context.ts";
+import { jsonText, printFaults, refuse, type VerbContext } from "../../terminal/context.ts";
 import { faultsDocument, reportFaults } from "../../terminal/report.ts";
-import { ask, fetchDocument, type ServerContext, tellForeign } from "../../terminal/request.ts";
+import { ask, fetchDocument, printUnreadable, type ServerContext } from "../../terminal/request.ts";
 import { paint, printable } from "../../terminal/table.ts";
 import { isColoured } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
@@ -67,11 +67,12 @@ export async function runZoneDiff(
   const got = await fetchDocument(context, `${zonePath(wish.apex)}/file`);
   if ("code" in got) return troubleOf(got.code);
   const served = got.document;
-  if (status === undefined || typeof served !== "string") return troubleOf(tellForeign(context));
+  if (status === undefined || typeof served !== "string")
+    return troubleOf(printUnreadable(context));
   const { steered } = status;
   const { faults, lines } = await actions.diffZone({ ...wish, served, steered });
   if (lines === null) {
-    tellFaults(context, faults);
+    printFaults(context, faults);
     return troubleOf(exitCodes.NEGATIVE);
   }
   if (context.json) terminal.out(jsonText(diffDocument(status, lines)));

@@ -68,8 +68,16 @@ test("hints: the story of each pick by its key", () => {
   const site = "*  fra  www      12 km  all 3 up   serves";
   const row = "*  fra-1      fra     0   65535  picked                             up: status 200";
   assert.deepEqual(told, [
-    ...["hint    ipv4hint", pick, "policy  www", site, row],
-    ...["hint    ipv6hint", pick, "policy  www", site, row],
+    "hint    ipv4hint",
+    pick,
+    "policy  www",
+    site,
+    row,
+    "hint    ipv6hint",
+    pick,
+    "policy  www",
+    site,
+    row,
   ]);
 });
 

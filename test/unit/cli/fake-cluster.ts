@@ -29,8 +29,19 @@ export const revisionOf = (number: number): Revision => {
 };
 
 const noRollout: RolloutDocument = {
-  ...{ revision: 0, author: "", reason: "", at: null, percent: 0, since: null },
-  ...{ movedBy: "", why: "", stages: [], stageSecs: 0, next: null, obstacles: [], servers: [] },
+  revision: 0,
+  author: "",
+  reason: "",
+  at: null,
+  percent: 0,
+  since: null,
+  movedBy: "",
+  why: "",
+  stages: [],
+  stageSecs: 0,
+  next: null,
+  obstacles: [],
+  servers: [],
 };
 
 /** A cluster whose revisions are texts of azimuth.yaml. */
@@ -89,7 +100,7 @@ export function clusterOf(texts: string[], next = "") {
     }
   };
   const actions: Partial<AllActions> = {
-    askFleet: async (_, question): Promise<ClusterReply> => {
+    askCluster: async (_, question): Promise<ClusterReply> => {
       asked.push(question);
       return { kind: "answer", value: answer(question) };
     },

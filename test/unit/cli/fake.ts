@@ -110,7 +110,7 @@ export function fakeActions(changes: Partial<AllActions> = {}): AllActions {
           ? []
           : [{ file: "/etc/here/named.conf", line: 3, text: "view is not mapped" }],
     }),
-    askFleet: async () => ({ kind: "unreachable", detail: "no cluster" }),
+    askCluster: async () => ({ kind: "unreachable", detail: "no cluster" }),
     sharedFiles: async () => ({ files: [] }),
     lostAddresses: async () => [],
     controlSocket: async () => null,

@@ -10,13 +10,17 @@ const choose = (options: RemoteOptions, environment: Record<string, string> = {}
 test("a server is named by options, or by the environment", () => {
   assert.equal(choose({}), null);
   assert.deepEqual(choose({ server: url, tokenFile: "token", ca: "/etc/ca.pem" }), {
-    ...{ url, tokenFile: "/home/ops/token", ca: "/etc/ca.pem" },
+    url,
+    tokenFile: "/home/ops/token",
+    ca: "/etc/ca.pem",
   });
   const environment = { AZIMUTH_SERVER: url, AZIMUTH_TOKEN_FILE: "t", AZIMUTH_CA: "" };
   assert.deepEqual(choose({}, environment), { url, tokenFile: "/home/ops/t", ca: "" });
   const other = "https://ns2.example.org";
   assert.deepEqual(choose({ server: other, tokenFile: "u" }, environment), {
-    ...{ url: other, tokenFile: "/home/ops/u", ca: "" },
+    url: other,
+    tokenFile: "/home/ops/u",
+    ca: "",
   });
 });
 

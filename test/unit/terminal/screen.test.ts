@@ -14,7 +14,8 @@ function fakeTty() {
     pause: () => {},
   });
   const output = Object.assign(new EventEmitter(), {
-    ...{ columns: 40, rows: 10 },
+    columns: 40,
+    rows: 10,
     write: (text: string) => {
       told.text += text;
       return true;

@@ -80,8 +80,8 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
   let lastReport = "";
   const ask = async (question: ClusterQuestion): Promise<ClusterReply> => {
     if (cluster === null) return { kind: "unreachable", detail: "this server has no cluster" };
-    const { askFleet } = await import("../client.ts");
-    return askFleet(join(stateFolder, CONTROL_SOCKET_NAME), question);
+    const { askCluster } = await import("../client.ts");
+    return askCluster(join(stateFolder, CONTROL_SOCKET_NAME), question);
   };
   const stage = createStageMeter(options);
   // Before there is a configuration: nothing of it is to be probed here.

@@ -16,7 +16,8 @@ const QUERY_LISTS = ["allow-query", "allow-query-on"];
 export const CLIENT_KEYS: readonly string[] = [
   ...VIEW_LISTS,
   ...QUERY_LISTS,
-  ...["match-recursive-only", "blackhole"],
+  "match-recursive-only",
+  "blackhole",
 ];
 
 /**

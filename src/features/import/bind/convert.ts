@@ -37,8 +37,16 @@ const SERVER_LISTS = ["primaries", "masters", "remote-servers"];
 const SILENT_TOP = new Set(["key", "acl", ...SERVER_LISTS, "server", "options", "zone", "view"]);
 const SILENT_OPTIONS = new Set([
   "port",
-  ...["directory", "listen-on", "listen-on-v6", "allow-transfer", "allow-notify", "allow-update"],
-  ...["also-notify", "notify", "catalog-zones", ...CLIENT_KEYS],
+  "directory",
+  "listen-on",
+  "listen-on-v6",
+  "allow-transfer",
+  "allow-notify",
+  "allow-update",
+  "also-notify",
+  "notify",
+  "catalog-zones",
+  ...CLIENT_KEYS,
   ...SETTING_KEYS,
   ...SOURCE_KEYS,
 ]);
@@ -202,8 +210,16 @@ const typeOf = (own: readonly Statement[]): string =>
 const isSecondary = (zone: Statement): boolean => SECONDARY.has(typeOf(blockOf(zone)));
 
 const ZONE_KEYS = new Set([
-  ...["type", "file", "primaries", "masters", "also-notify", "notify"],
-  ...["allow-transfer", "allow-notify", "allow-update", ...CLIENT_KEYS],
+  "type",
+  "file",
+  "primaries",
+  "masters",
+  "also-notify",
+  "notify",
+  "allow-transfer",
+  "allow-notify",
+  "allow-update",
+  ...CLIENT_KEYS,
   ...SOURCE_KEYS,
 ]);
 

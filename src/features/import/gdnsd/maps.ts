@@ -63,8 +63,13 @@ export interface MapSource {
 }
 
 const KEYS: ReadonlySet<string> = new Set([
-  ...["geoip2_db", "datacenters", "ignore_ecs", "nets", "map"],
-  ...["auto_dc_coords", "auto_dc_limit"],
+  "geoip2_db",
+  "datacenters",
+  "ignore_ecs",
+  "nets",
+  "map",
+  "auto_dc_coords",
+  "auto_dc_limit",
 ]);
 
 /** Reads a map, and writes its row. */

@@ -52,8 +52,15 @@ function keepSmaller(draft: Draft, value: Value, name: string): void {
 
 /** Read elsewhere, or about gdnsd's own folders and processes alone. */
 const SILENT: ReadonlySet<string> = new Set([
-  ...["listen", "dns_port", "edns_client_subnet", "run_dir", "state_dir", "experimental_no_chain"],
-  ...["zones_default_ttl", "min_ttl", "max_ttl"],
+  "listen",
+  "dns_port",
+  "edns_client_subnet",
+  "run_dir",
+  "state_dir",
+  "experimental_no_chain",
+  "zones_default_ttl",
+  "min_ttl",
+  "max_ttl",
 ]);
 
 /** What to do instead; of all others the note says only that they are not mapped. */

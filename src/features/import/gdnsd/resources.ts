@@ -225,8 +225,14 @@ function partOf(context: ResourceContext, meta: Meta, datacenter: string): Lines
 
 /** What only metafo and geoip themselves read. */
 const META_KEYS: ReadonlySet<string> = new Set([
-  ...["datacenters", "dcmap", "map", "skip_first", "plugin"],
-  ...["resources", "maps", "undefined_datacenters_ok"],
+  "datacenters",
+  "dcmap",
+  "map",
+  "skip_first",
+  "plugin",
+  "resources",
+  "maps",
+  "undefined_datacenters_ok",
 ]);
 
 /** The hash of a datacenter, with all keys of the hashes around it that it does not have itself. */

@@ -70,7 +70,11 @@ export interface SetSource {
 }
 
 export const SET_PLUGINS: ReadonlySet<string> = new Set([
-  ...["multifo", "weighted", "simplefo", "static", "null"],
+  "multifo",
+  "weighted",
+  "simplefo",
+  "static",
+  "null",
 ]);
 
 /** Addresses that lead nowhere, as gdnsd's plugin null has them. */
@@ -82,7 +86,13 @@ export const NOBODY = {
 
 /** Keys that are settings and not labels of addresses. */
 const SETTINGS: ReadonlySet<string> = new Set([
-  ...["service_types", "up_thresh", "ignore_health", "multi", "plugin", "addrs_v4", "addrs_v6"],
+  "service_types",
+  "up_thresh",
+  "ignore_health",
+  "multi",
+  "plugin",
+  "addrs_v4",
+  "addrs_v6",
 ]);
 
 /** The stages of a resource, in failover order. */

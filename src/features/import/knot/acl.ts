@@ -126,7 +126,14 @@ function ruleOf(names: KnotNames, acl: Item, id: string, action: KnotAction): Ru
 
 const RESTRICTIONS = ["update-type", "update-owner", "update-owner-match", "update-owner-name"];
 const ACL_KEYS = new Set([
-  ...["id", "address", "key", "remote", "action", "protocol", "deny", "comment"],
+  "id",
+  "address",
+  "key",
+  "remote",
+  "action",
+  "protocol",
+  "deny",
+  "comment",
   ...RESTRICTIONS,
 ]);
 

@@ -90,8 +90,17 @@ function fillServer(draft: Draft, servers: readonly Block[]): void {
 }
 
 const ZONE_KEYS = new Set([
-  ...["id", "domain", "template", "storage", "file", "master", "notify", "acl", "comment"],
-  ...["catalog-role", "catalog-template"],
+  "id",
+  "domain",
+  "template",
+  "storage",
+  "file",
+  "master",
+  "notify",
+  "acl",
+  "comment",
+  "catalog-role",
+  "catalog-template",
 ]);
 
 function tellUnmapped(draft: Draft, what: string, { items }: Block): void {

@@ -149,7 +149,12 @@ function otherPorts(server: readonly Attribute[]): ReadonlyMap<string, string> {
 }
 
 const SERVER_KEYS: ReadonlySet<string> = new Set([
-  ...["port", "zonesdir", "do-ip4", "do-ip6", "ip4-only", "ip6-only"],
+  "port",
+  "zonesdir",
+  "do-ip4",
+  "do-ip6",
+  "ip4-only",
+  "ip6-only",
 ]);
 const INTERFACES: ReadonlySet<string> = new Set(["ip-address", "interface"]);
 

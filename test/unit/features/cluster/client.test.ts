@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { askFleet, sharedFiles } from "../../../../src/features/cluster/client.ts";
+import { askCluster, sharedFiles } from "../../../../src/features/cluster/client.ts";
 import { createFolder } from "../../../support/control.ts";
 
 test("what is shared is the text without node, and each zone file with what it includes", (t) => {
@@ -44,7 +44,7 @@ test("what other servers would not find is refused, with what to do", (t) => {
 
 test("without a cluster the reason says so", async (t) => {
   const { folder } = createFolder(t);
-  const reply = await askFleet(join(folder, "control.sock"), { kind: "history" });
+  const reply = await askCluster(join(folder, "control.sock"), { kind: "history" });
   assert.equal(reply.kind, "unreachable");
   assert.match(reply.detail, /no server with node\.cluster/);
 });

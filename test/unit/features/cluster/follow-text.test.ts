@@ -8,8 +8,12 @@ const FLEET = { name: "ns1", leader: "ns1", term: 3, revision: 12, trouble: "", 
 
 const subscriber = (name: string, revision: number, reasons: readonly string[] = []) =>
   ({
-    ...{ name, follows: "ns1", revision, reasons },
-    ...{ since: "2026-12-20T10:00:00.000Z", generation: "12.3.456" },
+    name,
+    follows: "ns1",
+    revision,
+    reasons,
+    since: "2026-12-20T10:00:00.000Z",
+    generation: "12.3.456",
   }) satisfies FollowerDocument;
 
 test("servers that lack something come first, and many are counted", () => {

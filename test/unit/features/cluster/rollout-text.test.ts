@@ -5,13 +5,22 @@ import { rolloutText } from "../../../../src/features/cluster/rollout-text.ts";
 import type { RolloutDocument } from "../../../../src/revision/documents.ts";
 
 const rollout: RolloutDocument = {
-  ...{ revision: 13, author: "ada", reason: "more", at: "2026-12-20T09:10:11.000Z" },
-  ...{ percent: 5, since: "2026-12-20T09:10:11.000Z", movedBy: "", why: "" },
-  ...{ stages: [5, 30, 100], stageSecs: 600, next: { percent: 30, inSecs: 3720 } },
+  revision: 13,
+  author: "ada",
+  reason: "more",
+  at: "2026-12-20T09:10:11.000Z",
+  percent: 5,
+  since: "2026-12-20T09:10:11.000Z",
+  movedBy: "",
+  why: "",
+  stages: [5, 30, 100],
+  stageSecs: 600,
+  next: { percent: 30, inSecs: 3720 },
   obstacles: ["ns2 does not serve it yet"],
   servers: [
     {
-      ...{ name: "ns1", percent: 5 },
+      name: "ns1",
+      percent: 5,
       guards: [
         { guard: "success", holds: true, text: "all passed" },
         { guard: "load", holds: false, text: "too much" },

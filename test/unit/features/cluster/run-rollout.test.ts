@@ -42,8 +42,8 @@ test("a staged change is followed until the servers serve it, or refuse it", asy
     const left = [...looks];
     return run(words, {
       ...actions,
-      askFleet: async (socket, question) => {
-        if (question.kind !== "rollout") return actions.askFleet!(socket, question);
+      askCluster: async (socket, question) => {
+        if (question.kind !== "rollout") return actions.askCluster!(socket, question);
         const value = { ...(answer(question) as RolloutDocument), ...left.shift() };
         return { kind: "answer", value };
       },
@@ -71,10 +71,10 @@ test("rollback ends a rollout first", async () => {
   await run("apply --yes --staged --socket s", actions);
   const refused = await run("rollback 9 --yes --socket s", {
     ...actions,
-    askFleet: async (socket, question) =>
+    askCluster: async (socket, question) =>
       question.kind === "files" && question.revision === 9
         ? { kind: "answer", value: { revision: revisionOf(9), files: [] } }
-        : actions.askFleet!(socket, question),
+        : actions.askCluster!(socket, question),
   });
   assert.deepEqual([refused.code, /promote --to 100/.test(refused.err)], [1, true]);
   const dry = await run("rollback 2 --dry-run --socket s", actions);
@@ -95,13 +95,13 @@ test("diff compares with the revision that was in force before", async () => {
   const withdrawn = { percent: 0, why: "" };
   const shown = await run("diff 3 --socket s", {
     ...actions,
-    askFleet: async (socket, question) =>
+    askCluster: async (socket, question) =>
       question.kind === "history"
         ? {
             kind: "answer",
             value: [revisionOf(1), { ...revisionOf(2), rollout: withdrawn }, revisionOf(3)],
           }
-        : actions.askFleet!(socket, question),
+        : actions.askCluster!(socket, question),
   });
   assert.equal(shown.out, "azimuth.yaml\n-a\n+b\n");
 });

@@ -160,7 +160,7 @@ test("apply waits for followers, and fails if one refuses a part, also when it i
     report: NO_REPORT,
   };
   let looks = 0;
-  const askFleet: AllActions["askFleet"] = async (_, question) => {
+  const askCluster: AllActions["askCluster"] = async (_, question) => {
     const value = cluster.answer(question);
     if (question.kind !== "fleet") return { kind: "answer", value };
     looks += 1;
@@ -172,7 +172,7 @@ test("apply waits for followers, and fails if one refuses a part, also when it i
       value: { ...(value as object), subscribers: [{ ...edge, ...state }], absentSubscribers },
     };
   };
-  const actions = { ...cluster.actions, askFleet };
+  const actions = { ...cluster.actions, askCluster };
   for (const _ of ["first", "again"]) {
     const { code, out, err } = await run("apply --yes --socket s", actions);
     assert.equal(code, 1);

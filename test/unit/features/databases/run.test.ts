@@ -10,8 +10,14 @@ import { run } from "../../cli/fake.ts";
 
 const here = { folder: "/here", exists: () => true };
 const city: DatabaseStatus = {
-  ...{ id: "city", file: "/d/city.mmdb", builtAt: "2026-12-18T00:00:00.000Z", state: "updated" },
-  ...{ detail: "1.2 % of the clients move", lookedAt: null, error: "", hasPrevious: true },
+  id: "city",
+  file: "/d/city.mmdb",
+  builtAt: "2026-12-18T00:00:00.000Z",
+  state: "updated",
+  detail: "1.2 % of the clients move",
+  lookedAt: null,
+  error: "",
+  hasPrevious: true,
 } as const;
 
 test("the list has age, last look and last version of each database", async () => {
@@ -64,11 +70,18 @@ test("another version: what is asked for, and what is told of it", async () => {
 
 test("a server on another machine is sent the file, and shows what moves", async (t) => {
   const report = {
-    ...{ clients: "networks", skippedLines: 0, gone: [], added: [] },
+    clients: "networks",
+    skippedLines: 0,
+    gone: [],
+    added: [],
     cases: [
       {
-        ...{ names: ["www.example.org."], policies: ["www", "www"], moved: 0.25 },
-        ...{ scopeBits: [20, 21], moves: [], moreMoves: 0 },
+        names: ["www.example.org."],
+        policies: ["www", "www"],
+        moved: 0.25,
+        scopeBits: [20, 21],
+        moves: [],
+        moreMoves: 0,
         pops: [{ pop: "fra", before: 0.75, after: 1, filled: null }],
       },
     ],
@@ -79,7 +92,9 @@ test("a server on another machine is sent the file, and shows what moves", async
     return id === "city" ? { result: "new", detail: "25 % move", report } : { result: "unknown" };
   };
   const api = await startApi({
-    ...{ log: logOf(), listen: { host: "127.0.0.1", port: 0 }, socketPath: null },
+    log: logOf(),
+    listen: { host: "127.0.0.1", port: 0 },
+    socketPath: null,
     view: view({ putDatabase: answer, changeDatabase: answer }),
   });
   t.after(() => api.close());

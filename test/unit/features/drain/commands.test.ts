@@ -29,8 +29,13 @@ test("the words of an order arrive, with the user that gave it", async () => {
   const done = await run("drain pop:fra --for 2h --reason disk&1=é --force");
   assert.deepEqual([done.code, done.err], [0, ""]);
   assert.deepEqual(asked, {
-    ...{ action: "drain", subject: "pop:fra", forMs: 7_200_000, reason: "disk&1=é" },
-    ...{ author: "ops", force: true, dryRun: false },
+    action: "drain",
+    subject: "pop:fra",
+    forMs: 7_200_000,
+    reason: "disk&1=é",
+    author: "ops",
+    force: true,
+    dryRun: false,
   });
   await run("force up edge/fra1 --dry-run");
   assert.deepEqual(

@@ -5,7 +5,13 @@ import type { EndpointStatus } from "../../../../src/control/documents.ts";
 import { loadLines, unknownLoadLines } from "../../../../src/features/drain/load-text.ts";
 
 const endpoint = (name: string, load: EndpointStatus["load"]): EndpointStatus => ({
-  ...{ endpoint: name, pool: "www", pop: "fra", status: "up", probed: "up", forced: null, load },
+  endpoint: name,
+  pool: "www",
+  pop: "fra",
+  status: "up",
+  probed: "up",
+  forced: null,
+  load,
   addresses: [],
 });
 const known = endpoint("www/fra1", { value: 812.44, capacity: 1000, reason: "" });

@@ -17,14 +17,22 @@ const NOW = Date.UTC(2026, 10, 22, 10, 1);
 const lines = (...list: readonly string[]) => [...list, ""].join("\n");
 
 const endpoint = (id: string, pop: string, fields: Partial<EndpointStatus> = {}) => ({
-  ...{ endpoint: `edge/${id}`, pool: "edge", pop, status: "up", probed: "up", forced: null },
-  ...{ addresses: [], ...fields },
+  endpoint: `edge/${id}`,
+  pool: "edge",
+  pop,
+  status: "up",
+  probed: "up",
+  forced: null,
+  addresses: [],
+  ...fields,
 });
 
 test("hundreds of endpoints are a line for each place, and one for each trouble", () => {
   const forced = { ...drained, until: null, endpoints: 12 };
   const address = {
-    ...{ address: "192.0.2.9:80", since: null, rttMs: null },
+    address: "192.0.2.9:80",
+    since: null,
+    rttMs: null,
     certificateExpiresAt: null,
   };
   const refused = { ...address, status: "down", reason: "connection refused" };
@@ -79,7 +87,11 @@ test("an endpoint that some regions do not get is shown with them, and with who 
 
 test("trouble comes first, and a POP that is dead as a whole is one line", () => {
   const down = (reason: string) => ({
-    ...{ address: "192.0.2.9:80", status: "down", since: null, rttMs: null, reason },
+    address: "192.0.2.9:80",
+    status: "down",
+    since: null,
+    rttMs: null,
+    reason,
     certificateExpiresAt: null,
   });
   const dead = (id: string, reason: string, pool = "edge") =>
@@ -88,7 +100,9 @@ test("trouble comes first, and a POP that is dead as a whole is one line", () =>
     endpoint("ams1", "ams"),
     endpoint("iad1", "iad"),
     endpoint("iad2", "iad", { status: "down", addresses: [down("timeout")] }),
-    ...[dead("lhr1", "timeout"), dead("lhr2", "refused"), dead("lhr3", "refused", "api")],
+    dead("lhr1", "timeout"),
+    dead("lhr2", "refused"),
+    dead("lhr3", "refused", "api"),
   ];
   assert.equal(
     summaryText(all, false),
@@ -121,7 +135,12 @@ test("policies that move alike are one line, and the region of all other clients
   ]);
   const forced = { ...drained, until: null };
   const result = {
-    ...{ subject: "pop:fra", done: true, forced, byProbes: false, saved: true, warnings: [] },
+    subject: "pop:fra",
+    done: true,
+    forced,
+    byProbes: false,
+    saved: true,
+    warnings: [],
   };
   assert.equal(
     forcedResultText({ ...result, lastLiving: [], moves }, false),
@@ -152,8 +171,14 @@ test("the result of an order, with what moves", () => {
   const move = { policy: "www", from: ["fra"], to: ["ams", "iad"], ...pools };
   const regions = ["EU", "EU/AT", "EU/BE", "EU/CH", "EU/CZ", "EU/DE", "EU/DK", "EU/ES"];
   const result = {
-    ...{ subject: "pop:fra", done: true, forced: { ...drained, until: null }, saved: true },
-    ...{ warnings: ["a"], lastLiving: [], moves: [{ ...move, regions }], byProbes: false },
+    subject: "pop:fra",
+    done: true,
+    forced: { ...drained, until: null },
+    saved: true,
+    warnings: ["a"],
+    lastLiving: [],
+    moves: [{ ...move, regions }],
+    byProbes: false,
   };
   assert.equal(
     forcedResultText(result, false),
@@ -191,7 +216,12 @@ test("the result of an order, with what moves", () => {
 
 test("where another state decides, nothing is said of the probes", () => {
   const result = {
-    ...{ done: true, forced: null, byProbes: false, saved: true, lastLiving: [], moves: [] },
+    done: true,
+    forced: null,
+    byProbes: false,
+    saved: true,
+    lastLiving: [],
+    moves: [],
   };
   const print = (subject: string, warning: string) =>
     forcedResultText({ ...result, subject, warnings: [warning] }, false);

@@ -44,7 +44,8 @@ test("upgrade names its own program, waits for the outcome and prints it", async
 
   said = [{ ...running, state: "failed", reason: "the new program was not ready within 5 s" }];
   assert.deepEqual(await run("upgrade"), {
-    ...{ code: 1, out: "" },
+    code: 1,
+    out: "",
     err: "azimuth: the new program was not ready within 5 s. Version 0.1.0 goes on.\n",
   });
   said = [];

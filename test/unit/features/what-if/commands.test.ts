@@ -6,7 +6,10 @@ import { commands } from "../../../../src/features/what-if/commands.ts";
 import { run } from "../../cli/fake.ts";
 
 const report: WhatIfReport = {
-  ...{ clients: "networks", skippedLines: 2, gone: [], added: ["new.example."] },
+  clients: "networks",
+  skippedLines: 2,
+  gone: [],
+  added: ["new.example."],
   cases: [
     {
       names: ["a.example.", "b.example."],

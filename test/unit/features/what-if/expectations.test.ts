@@ -24,7 +24,11 @@ test("an expectation holds for POPs, pools and endpoints, also while something i
   - { name: www.example.org, client: EU/XX, from: fra }
 `;
   assert.deepEqual(await run(t, text), [
-    ...[null, null, null, "some answers have web/iad1", "the name is not steered"],
+    null,
+    null,
+    null,
+    "some answers have web/iad1",
+    "the name is not steered",
     "EU/XX is no address, network or region of its map",
   ]);
 });
@@ -78,7 +82,12 @@ test("a resolver without client subnet gets what is near the server that it asks
   assert.deepEqual(
     report.results.map(({ why }) => why),
     [
-      ...[null, null, null, null, null, null],
+      null,
+      null,
+      null,
+      null,
+      null,
+      null,
       "ida is neither a POP nor a location; did you mean iad?",
       "policy nearest has no client: site",
     ],

@@ -76,8 +76,11 @@ test("diff: lines, colours, JSON, and the exit codes of diff(1)", async () => {
   const removed = ["a. 1 IN A 192.0.2.1"];
   const added = ["a. 1 IN A 192.0.2.2"];
   assert.deepEqual(JSON.parse(json.out), {
-    ...{ zone: "example.org.", differences: 2 },
-    ...{ removed, added, steered },
+    zone: "example.org.",
+    differences: 2,
+    removed,
+    added,
+    steered,
   });
   assert.deepEqual([json.code, json.err], [1, ""]);
   assert.deepEqual(await run("zone diff example.org z"), { code: 0, out: "", err: told });

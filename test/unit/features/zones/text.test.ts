@@ -97,7 +97,9 @@ test("a zone with many findings does not hide those of others", () => {
 
 test("members with their catalog, and what is wrong with a catalog", () => {
   const catalog = {
-    ...{ members: 3, withoutPrimaries: 1, broken: "the TXT record `version` is missing" },
+    members: 3,
+    withoutPrimaries: 1,
+    broken: "the TXT record `version` is missing",
     clashes: [{ zone: "own.", owner: "the configuration" }],
   };
   const member = { catalog: "c.", groups: ["g", "h"], group: "g" };

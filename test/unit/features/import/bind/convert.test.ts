@@ -135,7 +135,8 @@ zone "bare.example" { type secondary; primaries { hidden; }; };
   const { zones, remotes } = parse(yaml!);
   const primaries = ["server-1", "server-2"];
   assert.deepEqual(zones["cat.example"], {
-    ...{ primaries: ["server-1"], allowTransfer: ["any"] },
+    primaries: ["server-1"],
+    allowTransfer: ["any"],
     catalog: {
       members: { primaries, notify: [], allowTransfer: ["10.0.0.0/8"], allowNotify: [] },
     },

@@ -25,8 +25,16 @@ plain => { plugin => http_status }`;
   assert.deepEqual(made.probes, {
     tcp: { kind: "tcp", port: 25, ...times },
     web: {
-      ...{ ...http, port: 8080, path: "/ok", host: "www.example.org", statuses: [200, 301] },
-      ...{ intervalMs: 4000, timeoutMs: 1000, retries: 0, rise: 3, fall: 2 },
+      ...http,
+      port: 8080,
+      path: "/ok",
+      host: "www.example.org",
+      statuses: [200, 301],
+      intervalMs: 4000,
+      timeoutMs: 1000,
+      retries: 0,
+      rise: 3,
+      fall: 2,
     },
     plain: { ...http, port: 80, path: "/", statuses: [200], ...times },
   });

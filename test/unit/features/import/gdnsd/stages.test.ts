@@ -16,7 +16,11 @@ import {
 
 const at = { file: "/c", line: 1 };
 const map = (id: string): GdnsdMap => ({
-  ...{ id, at, datacenters: [], points: new Map(), byResolver: false },
+  id,
+  at,
+  datacenters: [],
+  points: new Map(),
+  byResolver: false,
   rows: new Map([
     ["default", []],
     ["EU", []],
@@ -35,7 +39,9 @@ function stage(
   return { place: null, name, members, probes, ttlSecs: 60, choice };
 }
 const lines = (of: GdnsdMap | null, rows: Record<string, Stage[]>): Lines => ({
-  ...{ map: of, together: true, at },
+  map: of,
+  together: true,
+  at,
   rows: new Map(Object.entries(rows)),
 });
 const names = (stages: readonly Stage[]) => stages.map(({ name }) => name);

@@ -35,7 +35,11 @@ test("owners are short where they cannot be mistaken, and new texts stand beside
   const names = ["@", "www", "*", "x.corp", "example"].map((name) => `${name} DYNA multifo!r\n`);
   const { made, zones } = convertGdnsd(t, config, names.join(""));
   assert.deepEqual(Object.keys(made.zones["a.example"].steer), [
-    ...["@", "www", "*", "x.corp.a.example.", "example"],
+    "@",
+    "www",
+    "*",
+    "x.corp.a.example.",
+    "example",
   ]);
   assert.match(made.zones["a.example"].file, /\/new\/a\.example$/);
   assert.match(

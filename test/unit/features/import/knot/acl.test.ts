@@ -42,7 +42,8 @@ function namesOf(acls: string): KnotNames {
     remotes: byId("remote"),
     groups: byId("remotes"),
     acls: byId("acl"),
-    ...{ known: new Map(), ids: new Map() },
+    known: new Map(),
+    ids: new Map(),
   };
 }
 

@@ -175,7 +175,8 @@ zone:
   const { zones } = parse(yaml!);
   const members = { primaries: ["server-1"], notify: [], allowTransfer: [], allowNotify: [] };
   assert.deepEqual(zones["cat.example"], {
-    ...{ primaries: ["server-1"], allowTransfer: ["0.0.0.0/0"] },
+    primaries: ["server-1"],
+    allowTransfer: ["0.0.0.0/0"],
     catalog: { members, groups: { public: { ...members, allowTransfer: ["192.0.2.0/24"] } } },
   });
   assert.equal(zones["bare.example"].catalog ?? zones["made.example"].catalog, undefined);
