@@ -39,7 +39,7 @@ export function explainText(story: ExplainDocument, colour: boolean): string {
 /** What became of the candidates of one plan. */
 function pickParts(steering: Steering, colour: boolean): string[] {
   const parts = [candidatesText(steering, colour)];
-  // Of the past only the answer is known, and not what led to it.
+  // A table of the past has the answer, but not its reasons.
   if (steering.sites.length > 0) parts.unshift(sitesText(steering, colour));
   if (steering.dropped.length > 0) parts.push(droppedText(steering, colour));
   return parts;
@@ -209,7 +209,7 @@ function replyText(story: ExplainDocument, colour: boolean): string {
   return `${heading}\n${lines.map((line) => `  ${replyLine(line)}`.trimEnd()).join("\n")}\n`;
 }
 
-/** The one text from outside whose tabs are meant: it looks as dig prints it. */
+/** The only external text whose tabs are preserved, so that it is formatted as by dig. */
 function replyLine(line: string): string {
   return line.split("\t").map(printable).join("\t");
 }

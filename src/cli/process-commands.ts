@@ -104,11 +104,11 @@ function runReload(context: ServerContext): Promise<number> {
 /** Stops the server and waits for its end, so that the next one finds ports and folder free. */
 async function runStop(context: ServerContext<ProcessActions>): Promise<number> {
   const { terminal, socketPath, actions, remote = null } = context;
-  const said = await fetchDocument(context, "/api/v1/stop", "POST");
-  if ("code" in said) return said.code;
+  const reply = await fetchDocument(context, "/api/v1/stop", "POST");
+  if ("code" in reply) return reply.code;
   if (remote !== null) {
     // Its end cannot be seen from here: another server may answer at the same address.
-    terminal.out(context.json ? jsonText(said.document) : "The server is stopping.\n");
+    terminal.out(context.json ? jsonText(reply.document) : "The server is stopping.\n");
     return exitCodes.GOOD;
   }
   const ended = await actions.hasEnded(socketPath);

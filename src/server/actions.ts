@@ -44,15 +44,15 @@ export async function start(configFile: string, given: Start = {}): Promise<Daem
   const file = resolve(configFile);
   // While another program runs there, it may be writing these files.
   const repairs = given.predecessor ? [] : await repairCluster(file);
-  const known = given.early?.unchanged(file) ?? null;
+  const cached = given.early?.unchanged(file) ?? null;
   const reading =
-    known === null
+    cached === null
       ? readConfiguration(file, given.early)
-      : { node: known.node, lastGood: known, isGood: true };
+      : { node: cached.node, lastGood: cached, isGood: true };
   // While another thread reads.
   const log = createLog({ thread: "main" });
   const read = await reading;
-  await printFaults(known?.faults ?? []);
+  await printFaults(cached?.faults ?? []);
   const { lastGood, isGood } = read;
   if (given.predecessor) {
     const { checkTakeover } = await import("./upgrade/takeover.ts");
@@ -89,7 +89,7 @@ interface Reading {
   readonly isGood: boolean;
 }
 
-/** What the file says, or what was in force before it had errors. */
+/** The configuration in the file, or the last good one if the file has errors. */
 async function readConfiguration(file: string, early: Early | null = null): Promise<Reading> {
   const reading = early?.read(file);
   // Both take long at their first use, and there is time for them now. To listen needs the first.
@@ -176,7 +176,7 @@ async function serve(configFile: string, early: Early | null): Promise<number> {
   // What it was asked for may have come after the file was read.
   if (reloadAsked) daemon.reload();
   manager = await serviceManager();
-  // Without its upgrader, say for a lack of descriptors, the server still answers and can be stopped.
+  // Without its upgrader, for example for a lack of descriptors, the server still answers and can be stopped.
   const handedOver = announce(daemon, manager, predecessor !== null).catch((error) => {
     writeStderr(logLine("error", { reason: reasonOf(error) }, "this server cannot be upgraded"));
     return new Promise<never>(() => {});
@@ -188,7 +188,7 @@ async function serve(configFile: string, early: Early | null): Promise<number> {
   return 0;
 }
 
-/** Says that the server answers as soon as it does; resolves when another one has taken over. */
+/** Reports readiness as soon as the server answers; resolves when another one has taken over. */
 async function announce(
   { serving, upgrader, udp }: Daemon,
   manager: ServiceManager | null,
@@ -228,7 +228,7 @@ export function createActions(early: Early | null): Actions {
       // Elsewhere it wants TLS and a token, which are asked for by --server.
       return api === null || !isLoopback(api) ? null : { host: api.address, port: api.port };
     },
-    openRemote: async (wish) => (await import("./remote.ts")).openRemote(wish),
+    openRemote: async (target) => (await import("./remote.ts")).openRemote(target),
     controlSocket: async (config) => {
       const { loadConfig } = await import("../config/load.ts");
       const loaded = loadConfig(config, { defaultCountryFile: defaultCountryFile() });

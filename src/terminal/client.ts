@@ -12,14 +12,14 @@ import { readBody, sendRequest } from "../net/http-client.ts";
 export type ServerReply =
   /** 2xx: the document. */
   | { readonly kind: "document"; readonly document: unknown }
-  /** Any other status: what the problem document says (RFC 9457). */
+  /** Any other status: the content of the problem document (RFC 9457). */
   | {
       readonly kind: "problem";
       readonly detail: string;
       readonly reasons: readonly string[];
       readonly status?: number;
     }
-  /** Nobody answered; a phrase for people. */
+  /** No server answered; a phrase for people. */
   | { readonly kind: "unreachable"; readonly reason: string };
 
 export type Method = "GET" | "POST" | "PUT" | "DELETE";
@@ -82,7 +82,7 @@ export function isLoopbackHost(host: string): boolean {
   return host === "localhost" || host === "[::1]" || /^127\.\d+\.\d+\.\d+$/.test(host);
 }
 
-/** For the audit log: who it was that changed something. */
+/** For the audit log: the user who makes a change. */
 function headersOf(method: Method, user: string): Readonly<Record<string, string>> {
   return method === "GET" || user === "" ? {} : { [USER_HEADER]: encodeURIComponent(user) };
 }
@@ -101,12 +101,12 @@ export async function askServer(
   body?: object | Uint8Array,
 ): Promise<ServerReply> {
   const own = headersOf(method, user);
-  const said = await send({ socketPath, headers: own }, method, path, body);
-  if (address === null || said.kind !== "unreachable" || !said.isMissing) return said;
+  const reply = await send({ socketPath, headers: own }, method, path, body);
+  if (address === null || reply.kind !== "unreachable" || !reply.isMissing) return reply;
   const headers = { ...own, [SOCKET_HEADER]: encodeURIComponent(socketPath) };
   const second = await send({ ...address, headers }, method, path, body);
   // Another server, or another program.
-  return second.kind === "unreachable" || second.status === 421 ? said : second;
+  return second.kind === "unreachable" || second.status === 421 ? reply : second;
 }
 
 async function send(

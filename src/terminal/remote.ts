@@ -4,7 +4,7 @@
  * one.
  *
  * Options override the environment: `--socket` and `--config` mean a server on this machine,
- * whatever AZIMUTH_SERVER says. A token is sent only over TLS or within this machine.
+ * even if AZIMUTH_SERVER is set. A token is sent only over TLS or within this machine.
  */
 import { resolve } from "node:path";
 import { isLoopbackHost, type RemoteServer } from "./client.ts";
@@ -18,15 +18,15 @@ export interface RemoteOptions {
   readonly config?: string;
 }
 
-/** What the options say, with absolute paths; "" for none. */
+/** The server that the options name, with absolute paths; "" for none. */
 export interface RemoteTarget {
   readonly url: string;
   readonly tokenFile: string;
   readonly ca: string;
 }
 
-/** Reads the files of a wish; a text says why one cannot be used. */
-export type OpenRemote = (wish: RemoteTarget) => Promise<RemoteServer | string>;
+/** Reads the files of a target; a string is the error. */
+export type OpenRemote = (target: RemoteTarget) => Promise<RemoteServer | string>;
 
 /** Null for a server on this machine. */
 export function chooseRemote(

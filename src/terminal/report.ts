@@ -58,7 +58,7 @@ export function placeText(f: Fault, folder?: string): string {
   return line === 0 ? name : `${name}:${line}:${column}`;
 }
 
-/** Input may hold line ends and escape sequences, which a terminal must not be told to obey. */
+/** Input may hold line ends and escape sequences, which a terminal must not interpret. */
 function oneLine(text: string): string {
   return text.replace(
     /[\u0000-\u001f\u007f-\u009f]/g,

@@ -18,7 +18,7 @@ import { exitCodes } from "./verb-rows.ts";
 /** A verb's context, and the control socket of the server it asks. */
 export interface ServerContext<Own = unknown> extends VerbContext<Own> {
   readonly socketPath: string;
-  /** Where else it may listen. */
+  /** Tried if the socket does not exist. */
   readonly apiAddress?: ApiAddress | null;
   /** Asked instead of one on this machine. */
   readonly remote?: RemoteServer | null;
@@ -38,11 +38,11 @@ export interface Question<T> {
 
 export async function ask<T>(context: ServerContext, question: Question<T>): Promise<number> {
   const { terminal } = context;
-  const said = await fetchDocument(context, question.path, question.method, question.body);
-  if ("code" in said) return said.code;
-  const document = question.read(await context.actions.readers())(said.document);
+  const reply = await fetchDocument(context, question.path, question.method, question.body);
+  if ("code" in reply) return reply.code;
+  const document = question.read(await context.actions.readers())(reply.document);
   if (context.json) {
-    terminal.out(jsonText(said.document));
+    terminal.out(jsonText(reply.document));
     if (question.code === undefined) return exitCodes.GOOD;
     if (document !== null) return question.code(document);
   }
@@ -51,18 +51,18 @@ export async function ask<T>(context: ServerContext, question: Question<T>): Pro
   return question.code?.(document) ?? exitCodes.GOOD;
 }
 
-/** What the server sends; or, when people have been told why it sends nothing, the exit code. */
+/** The document of the server; or the exit code, after the refusal has been printed. */
 export async function fetchDocument(
   context: ServerContext,
   path: string,
   method: Method = "GET",
   body?: object | Uint8Array,
 ): Promise<{ readonly document: unknown } | { readonly code: number }> {
-  const said = await request(context, path, method, body);
-  return said.kind === "document" ? said : { code: printRefusal(context, said) };
+  const reply = await request(context, path, method, body);
+  return reply.kind === "document" ? reply : { code: printRefusal(context, reply) };
 }
 
-/** What the server sends. */
+/** Sends one request, and prints nothing. */
 export function request(
   { terminal, socketPath, apiAddress, remote = null }: ServerContext,
   path: string,
@@ -75,17 +75,17 @@ export function request(
     : askRemote(remote, method, path, user, body);
 }
 
-/** Tells people why there is no document; gives the exit code. */
+/** Prints why there is no document, and returns the exit code. */
 export function printRefusal(
   { terminal, socketPath, remote = null }: ServerContext,
-  said: Exclude<ServerReply, { readonly kind: "document" }>,
+  reply: Exclude<ServerReply, { readonly kind: "document" }>,
 ): number {
-  if (said.kind === "unreachable") {
+  if (reply.kind === "unreachable") {
     const at = remote?.url ?? socketPath;
-    terminal.err(`azimuth: no server answers at ${printable(at)}: ${printable(said.reason)}\n`);
+    terminal.err(`azimuth: no server answers at ${printable(at)}: ${printable(reply.reason)}\n`);
     return exitCodes.UNREACHABLE;
   }
-  const lines = [said.detail, ...said.reasons.map((reason) => `  ${reason}`)];
+  const lines = [reply.detail, ...reply.reasons.map((reason) => `  ${reason}`)];
   terminal.err(`azimuth: ${lines.map(printable).join("\n")}\n`);
   return exitCodes.NEGATIVE;
 }

@@ -61,7 +61,7 @@ export function tableText(
     all.reduce((width, row) => Math.max(width, widthOf(row[i]?.text ?? "")), 0),
   );
   const line = (row: readonly Cell[]): string => {
-    // Behind the last cell that says something nothing is padded.
+    // No padding after the last cell with text.
     const last = row.findLastIndex(({ text }) => text !== "");
     const parts = row.slice(0, last + 1).map(({ text, style }, i) => {
       const padding = " ".repeat((widths[i] ?? 0) - widthOf(text));

@@ -21,11 +21,11 @@ export interface Terminal {
   /** The working folder, absolute. */
   readonly folder: string;
   readonly exists: (path: string) => boolean;
-  /** Name of the person at it: of the one who called sudo, if that is so. */
+  /** Name of the user; under sudo, the user who called it. */
   readonly user: () => string;
-  /** For a picture that is drawn again and again; not given where there is none. */
+  /** For output that is redrawn; missing if that is not possible. */
   readonly openScreen?: () => Screen;
-  /** Asks the person at it, and gives the line that comes back; missing without a terminal. */
+  /** Asks the user, and returns the reply; missing without a terminal. */
   readonly ask?: (question: string) => Promise<string>;
   /** Ends at once. */
   readonly exit: (code: number) => never;
@@ -83,8 +83,12 @@ function userName(sudoUser: string | undefined): string {
 }
 
 /** Whether text on `stream` is coloured. */
-export function isColoured(terminal: Terminal, stream: "out" | "err", wish: ColourOption): boolean {
-  if (wish !== "auto") return wish === "always";
+export function isColoured(
+  terminal: Terminal,
+  stream: "out" | "err",
+  option: ColourOption,
+): boolean {
+  if (option !== "auto") return option === "always";
   const isTTY = stream === "out" ? terminal.outIsTerminal : terminal.errIsTerminal;
   return wantsColour({ isTTY }, terminal.environment);
 }

@@ -24,9 +24,9 @@ class Exit extends Error {
 
 /** What `azimuth` with these arguments prints and ends with, in the folder of the site. */
 export async function runVerb(site: Site, ...args: readonly string[]): Promise<Ended> {
-  const told = { out: "", err: "" };
+  const output = { out: "", err: "" };
   const take = (stream: "out" | "err") => (text: string) => {
-    told[stream] += text;
+    output[stream] += text;
   };
   const terminal: Terminal = {
     out: take("out"),
@@ -45,9 +45,9 @@ export async function runVerb(site: Site, ...args: readonly string[]): Promise<E
   const { createActions, runProgram } = await commandLine();
   try {
     const code = await runProgram(createActions(null), args, terminal);
-    return { code, ...told };
+    return { code, ...output };
   } catch (error) {
-    if (error instanceof Exit) return { code: error.code, ...told };
+    if (error instanceof Exit) return { code: error.code, ...output };
     throw error;
   }
 }

@@ -65,7 +65,7 @@ async function refusalOf({ line, inText }: Written): Promise<string> {
     await program.parseAsync(words, { from: "user" });
     return "";
   } catch {
-    return terminal.told.err.split("\n")[0]!;
+    return terminal.output.err.split("\n")[0]!;
   }
 }
 

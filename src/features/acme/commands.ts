@@ -90,7 +90,7 @@ export const commands: Commands = { heading: "Zones", groups: [group], verbs, pr
 
 /**
  * Moves the value of a challenge behind `--` if it begins with a hyphen, as one in 64 does: the
- * parser would take it for an option. It is known by its form, 43 characters of base64url.
+ * parser would take it for an option. It is recognised by its form, 43 characters of base64url.
  */
 function valueLast(words: readonly string[]): readonly string[] {
   if (words[0] !== "acme" || words.includes("--")) return words;

@@ -30,16 +30,19 @@ export async function guardAddresses(
   const { actions, terminal } = context;
   const [old, next] = [configOf(revisions.before), configOf(revisions.after)];
   if (old === undefined || old === next) return true;
-  const tell = (line: string): void => terminal.err(`azimuth: ${printable(line)}\n`);
+  const print = (line: string): void => terminal.err(`azimuth: ${printable(line)}\n`);
   const losses = await actions.lostAddresses({ ...revisions, ...(await presentHealth(context)) });
   if ("error" in losses) {
-    tell(`cannot tell whether names lose addresses: ${losses.error}`);
+    print(`cannot tell whether names lose addresses: ${losses.error}`);
     return keepAddresses === undefined;
   }
-  for (const { text } of losses.slice(0, SHOWN_MAX)) tell(`warning: after this change, ${text}`);
-  if (losses.length > SHOWN_MAX) tell(`warning: and ${losses.length - SHOWN_MAX} more such losses`);
+  for (const { text } of losses.slice(0, SHOWN_MAX)) print(`warning: after this change, ${text}`);
+  if (losses.length > SHOWN_MAX)
+    print(`warning: and ${losses.length - SHOWN_MAX} more such losses`);
   if (losses.length === 0 || force || !(keepAddresses || staged)) return true;
-  tell("nothing was changed, because names would lose addresses. If this is intended, use --force");
+  print(
+    "nothing was changed, because names would lose addresses. If this is intended, use --force",
+  );
   return false;
 }
 
@@ -47,14 +50,14 @@ function configOf(files: RevisionFiles["files"]): string | undefined {
   return files.find(([path]) => path === SHARED_CONFIG_NAME)?.[1];
 }
 
-/** If the server does not say, all endpoints count as healthy. */
+/** If the server does not report their health, all endpoints count as healthy. */
 async function presentHealth(
   context: ServerContext,
 ): Promise<Pick<LossRequest, "endpoints" | "forced">> {
   const readers = await context.actions.readers();
   const get = async (path: string): Promise<unknown> => {
-    const said = await request(context, path);
-    return said.kind === "document" ? said.document : null;
+    const reply = await request(context, path);
+    return reply.kind === "document" ? reply.document : null;
   };
   const endpoints = readers.endpoints(await get("/api/v1/endpoints"));
   const forced = readers.status(await get("/api/v1/status"))?.forced;

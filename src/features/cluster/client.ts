@@ -61,7 +61,7 @@ export function askCluster(
   });
 }
 
-/** Why nobody listens in this state folder. */
+/** Why no cluster listens in this state folder. */
 function absenceIn(folder: string): string {
   const failure = readRegular(join(folder, CLUSTER_FAILURE_NAME));
   return typeof failure === "string" || serverIn(folder) === null

@@ -280,11 +280,11 @@ function stagesRequest({
     const isUseless = (stages ?? stageTime) !== undefined;
     return isUseless ? { misuse: "--stages and --stage-time need --staged" } : undefined;
   }
-  const wish = {
+  const request = {
     ...(stages !== undefined && { stages: parseStages(stages) }),
     ...(stageTime !== undefined && { stageSecs: parseDuration(stageTime)! / 1000 }),
   };
-  return force ? { ...wish, force } : wish;
+  return force ? { ...request, force } : request;
 }
 
 /** `5,30,100`, also with percent signs. */

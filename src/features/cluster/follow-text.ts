@@ -10,14 +10,14 @@ const SHOWN_MAX = 40;
 
 /** Those that lack something first; "" without any. */
 export function followersText(
-  { subscribers = [], revision }: ClusterDocument,
+  { subscribers: followers = [], revision }: ClusterDocument,
   colour: boolean,
   timeText: (iso: string) => string,
 ): string {
-  if (subscribers.length === 0) return "";
+  if (followers.length === 0) return "";
   const isWell = (one: FollowerDocument): boolean =>
     one.revision === revision && one.reasons.length === 0 && (one.differs ?? []).length === 0;
-  const sorted = subscribers.toSorted((a, b) => Number(isWell(a)) - Number(isWell(b)));
+  const sorted = followers.toSorted((a, b) => Number(isWell(a)) - Number(isWell(b)));
   const rows = sorted
     .slice(0, SHOWN_MAX)
     .map((one): Cell[] => [
@@ -36,10 +36,10 @@ export function followersText(
     { heading: "GENERATION" },
     { heading: "" },
   ];
-  const rest = subscribers.length - rows.length;
-  const count = subscribers.filter((one) => progressOf(one, revision) === "serves").length;
+  const rest = followers.length - rows.length;
+  const count = followers.filter((one) => progressOf(one, revision) === "serves").length;
   const more = rest > 0 ? `and ${rest} more; --json lists all\n` : "";
-  const all = `${subscribers.length} servers that follow the cluster`;
+  const all = `${followers.length} servers that follow the cluster`;
   const sum = `${count} of ${all} have revision ${revision}.\n`;
   return `\n${tableText(columns, rows, colour)}${more}${sum}`;
 }

@@ -42,8 +42,8 @@ export async function askClusterRemote(
   const user = "author" in question ? question.author : "";
   const ask: Ask = async (method, path, body, headers) => {
     for (let left = TRIES; ; left -= 1) {
-      const said = await askRemote(server, method, path, user, body, headers);
-      if (said.kind !== "problem" || said.status !== 429 || left === 0) return said;
+      const reply = await askRemote(server, method, path, user, body, headers);
+      if (reply.kind !== "problem" || reply.status !== 429 || left === 0) return reply;
       await pause(AGAIN_MS);
     }
   };
@@ -76,12 +76,12 @@ async function answer(ask: Ask, question: ClusterQuestion, readers: Readers): Pr
       return read(await ask("GET", "/api/v1/rollout"), readers.rollout);
     case "move": {
       const { percent, after, author, reason } = question;
-      const wish = { author, reason, ...(percent && { percent }), ...(after && { after }) };
-      const said =
+      const request = { author, reason, ...(percent && { percent }), ...(after && { after }) };
+      const reply =
         percent === 0
           ? await ask("DELETE", `/api/v1/rollout?${new URLSearchParams({ author, reason })}`)
-          : await ask("POST", "/api/v1/rollout", wish);
-      return read(said, readers.rollout);
+          : await ask("POST", "/api/v1/rollout", request);
+      return read(reply, readers.rollout);
     }
     case "files": {
       const path = `/api/v1/revisions/${question.revision ?? "latest"}`;
@@ -95,10 +95,10 @@ async function answer(ask: Ask, question: ClusterQuestion, readers: Readers): Pr
     case "server": {
       const { name, address, author, removed } = question;
       const path = `/api/v1/fleet/${encodeURIComponent(name)}`;
-      const said = removed
+      const reply = removed
         ? await ask("DELETE", `${path}?${new URLSearchParams({ author })}`)
         : await ask("PUT", path, { address, author });
-      read(said, readers.condition);
+      read(reply, readers.condition);
       return { kind: "done" };
     }
     case "piece":
@@ -107,15 +107,15 @@ async function answer(ask: Ask, question: ClusterQuestion, readers: Readers): Pr
   }
 }
 
-function read<T>(said: ServerReply, reader: (value: unknown) => T | null): T {
-  if (said.kind === "unreachable") {
-    throw new Refused({ kind: "unreachable", detail: `no server answers: ${said.reason}` });
+function read<T>(reply: ServerReply, reader: (value: unknown) => T | null): T {
+  if (reply.kind === "unreachable") {
+    throw new Refused({ kind: "unreachable", detail: `no server answers: ${reply.reason}` });
   }
-  if (said.kind === "problem") {
-    const detail = [said.detail, ...said.reasons].join("\n  ");
+  if (reply.kind === "problem") {
+    const detail = [reply.detail, ...reply.reasons].join("\n  ");
     throw new Refused({ kind: "refused", detail });
   }
-  const document = reader(said.document);
+  const document = reader(reply.document);
   if (document !== null) return document;
   throw new Refused({ kind: "refused", detail: "the server has another version" });
 }
@@ -136,8 +136,8 @@ function filesOf(document: RevisionDocument): RevisionFiles {
 async function fetchFile(ask: Ask, digest: FileDigest, readers: Readers): Promise<Uint8Array> {
   let octets = new Uint8Array(0);
   for (let offset = 0; offset === 0 || offset < octets.length; offset += PART_MAX) {
-    const said = await ask("GET", `/api/v1/revisions/files/${digest}?offset=${offset}`);
-    const { size, data } = read(said, readers.filePart);
+    const reply = await ask("GET", `/api/v1/revisions/files/${digest}?offset=${offset}`);
+    const { size, data } = read(reply, readers.filePart);
     if (offset === 0) octets = new Uint8Array(size);
     octets.set(Buffer.from(data, "base64"), offset);
   }
@@ -160,10 +160,10 @@ async function change(
 ): Promise<ChangeResult> {
   const rows = files.map(([path, digest]) => ({ path, digest }));
   const body = { author, reason, files: rows, ...(staged && { staged }) };
-  const said = await ask("POST", "/api/v1/revisions", body, { "if-match": `"${base}"` });
-  if (said.kind === "problem" && said.status === 412) {
+  const reply = await ask("POST", "/api/v1/revisions", body, { "if-match": `"${base}"` });
+  if (reply.kind === "problem" && reply.status === 412) {
     const latest = read(await ask("GET", "/api/v1/revisions/latest"), readers.revision);
     return { kind: "conflict", current: latest.number };
   }
-  return { kind: "accepted", revision: revisionOf(read(said, readers.revision)) };
+  return { kind: "accepted", revision: revisionOf(read(reply, readers.revision)) };
 }

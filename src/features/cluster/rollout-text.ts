@@ -27,7 +27,7 @@ export function rolloutText(rollout: RolloutDocument, colour: boolean): string {
   return `${lines.map((line) => `${printable(line)}\n`).join("")}${serversText(rollout, colour)}`;
 }
 
-/** A change that is not steering is tried by nobody before it is in force: an operator has to know. */
+/** A change outside steering reaches no client before it is in force, so the operator is warned. */
 function changesText({ policies }: RolloutDocument): readonly string[] {
   if (policies === undefined) return [];
   if (policies.length === 0) return [NOT_STAGED];

@@ -24,7 +24,7 @@ export function runRolloutMove(
 ): Promise<number> {
   return endWith(async () => {
     const author = context.terminal.user();
-    // Two who promote it at the same time mean the same stage.
+    // Two operators who promote at the same time mean the same stage.
     const { next } = await ask(context, { kind: "rollout" });
     const wanted = percent ?? next?.percent ?? null;
     const moved = await ask(context, { kind: "move", percent: wanted, ...seen, author, reason });

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The commands for clusters: apply, rollback, history, diff, fleet.
+ * The handlers of apply, rollback, history, diff, fleet.
  *
  * A change applies only to the revision that was compared and shown. If there is a later one when
  * the change arrives, the servers refuse it.
@@ -96,9 +96,13 @@ export function runHistory(context: ClusterContext): Promise<number> {
 
 export function runClusterStatus(context: ClusterContext): Promise<number> {
   return endWith(async () => {
-    const fleet = await clusterWhen(context, SETTLE_MS, (one) => conditionOf(one) !== "unsettled");
-    printDocument(context, fleet, clusterText);
-    return conditionOf(fleet) === "sound" ? exitCodes.GOOD : exitCodes.NEGATIVE;
+    const cluster = await clusterWhen(
+      context,
+      SETTLE_MS,
+      (one) => conditionOf(one) !== "unsettled",
+    );
+    printDocument(context, cluster, clusterText);
+    return conditionOf(cluster) === "sound" ? exitCodes.GOOD : exitCodes.NEGATIVE;
   });
 }
 
@@ -121,7 +125,7 @@ export function runMembership(
       const progress = member && progressOf(member, revision);
       const isMember = role === "leader" || role === "follower" || role === "member";
       const isDone = removed ? role === null : isMember && progress !== "pending";
-      // Nobody knows when it is started.
+      // An unreachable server may be started much later.
       const waitMs = role === "unreachable" && !removed ? CONNECT_MS : WATCH_MS;
       if (!isDone && Date.now() < since + waitMs) {
         await pause(POLL_MS);
@@ -218,10 +222,12 @@ async function propose(
     else terminal.out(`Revision ${base} is in force for all clients.\n`);
     return watch(context, base);
   }
-  const known = new Set(before.files.map(([, digest]) => digest));
-  const fresh = [...contents].filter(([digest]) => !known.has(digest)).map(([, octets]) => octets);
-  const wish = { kind: "change", base, author, reason, files, contents: fresh, staged } as const;
-  const result = await ask(context, wish);
+  const onServers = new Set(before.files.map(([, digest]) => digest));
+  const fresh = [...contents]
+    .filter(([digest]) => !onServers.has(digest))
+    .map(([, octets]) => octets);
+  const request = { kind: "change", base, author, reason, files, contents: fresh, staged } as const;
+  const result = await ask(context, request);
   if (result.kind === "busy") {
     terminal.err(`azimuth: ${busyText(result.revision, result.percent)}\n`);
     return exitCodes.NEGATIVE;
@@ -252,16 +258,16 @@ async function isWanted({ terminal }: ClusterContext, isStaged: boolean): Promis
  */
 export async function watch(context: ClusterContext, revision: number): Promise<number> {
   const { terminal } = context;
-  const statesOf = ({ members, subscribers = [] }: ClusterDocument) =>
-    new Set([...members, ...subscribers].map((one) => progressOf(one, revision)));
-  const fleet = await clusterWhen(context, SERVED_MS, (one) => !statesOf(one).has("pending"));
+  const statesOf = ({ members, subscribers: followers = [] }: ClusterDocument) =>
+    new Set([...members, ...followers].map((one) => progressOf(one, revision)));
+  const cluster = await clusterWhen(context, SERVED_MS, (one) => !statesOf(one).has("pending"));
   if (!context.json) {
-    for (const line of inForceLines(fleet, revision)) terminal.out(`${printable(line)}\n`);
+    for (const line of inForceLines(cluster, revision)) terminal.out(`${printable(line)}\n`);
   }
-  for (const line of [...obstacleLines(fleet, revision), ...differenceLines(fleet)]) {
+  for (const line of [...obstacleLines(cluster, revision), ...differenceLines(cluster)]) {
     terminal.err(`azimuth: ${printable(line)}\n`);
   }
-  const states = statesOf(fleet);
+  const states = statesOf(cluster);
   return states.has("refuses") || states.has("pending") ? exitCodes.NEGATIVE : exitCodes.GOOD;
 }
 
@@ -269,12 +275,12 @@ export async function watch(context: ClusterContext, revision: number): Promise<
 async function clusterWhen(
   context: ClusterContext,
   waitMs: number,
-  holds: (fleet: ClusterDocument) => boolean,
+  holds: (cluster: ClusterDocument) => boolean,
 ): Promise<ClusterDocument> {
   const until = Date.now() + waitMs;
   for (;;) {
-    const fleet = await ask(context, { kind: "fleet" });
-    if (holds(fleet) || Date.now() >= until) return fleet;
+    const cluster = await ask(context, { kind: "fleet" });
+    if (holds(cluster) || Date.now() >= until) return cluster;
     await pause(POLL_MS);
   }
 }
@@ -290,8 +296,8 @@ async function watchFirstStage(context: ClusterContext, revision: number): Promi
   for (const one of rollout.obstacles) terminal.err(`azimuth: ${printable(one)}\n`);
   if (isAwaited(rollout, revision)) return exitCodes.NEGATIVE;
   // A rollout goes on without servers that cannot be reached or cannot save it.
-  const fleet = await ask(context, { kind: "fleet" });
-  for (const line of obstacleLines(fleet, fleet.revision)) {
+  const cluster = await ask(context, { kind: "fleet" });
+  for (const line of obstacleLines(cluster, cluster.revision)) {
     terminal.err(`azimuth: ${printable(line)}\n`);
   }
   if (!context.json) {

@@ -17,9 +17,12 @@ const PARTS: Readonly<Record<ServedPart, string>> = {
 };
 
 /** One line for each part in which some servers differ. */
-export function differenceLines({ members, subscribers = [] }: ClusterDocument): readonly string[] {
+export function differenceLines({
+  members,
+  subscribers: followers = [],
+}: ClusterDocument): readonly string[] {
   return Object.entries(PARTS).flatMap(([part, text]) => {
-    const odd = [...members, ...subscribers].filter(({ differs }) =>
+    const odd = [...members, ...followers].filter(({ differs }) =>
       differs?.some((one) => one === part),
     );
     if (odd.length === 0) return [];
@@ -31,10 +34,10 @@ export function differenceLines({ members, subscribers = [] }: ClusterDocument):
 export function localForcedLines({
   name,
   members,
-  subscribers = [],
+  subscribers: followers = [],
   following,
 }: ClusterDocument): readonly string[] {
-  const servers = [...members, { name, report: following?.report }, ...subscribers];
+  const servers = [...members, { name, report: following?.report }, ...followers];
   const lines = servers.flatMap((one) => {
     const states = (one.report?.localForced ?? []).map(
       ({ subject, state }) => `${subject} ${state}`,
@@ -45,9 +48,9 @@ export function localForcedLines({
 }
 
 /** What needs attention without being wrong yet. */
-export function warningLines(fleet: ClusterDocument): readonly string[] {
-  const { name, members, subscribers = [], following } = fleet;
-  const servers = [...members, ...subscribers];
+export function warningLines(cluster: ClusterDocument): readonly string[] {
+  const { name, members, subscribers: followers = [], following } = cluster;
+  const servers = [...members, ...followers];
   const warnings = [...servers, { name, report: following?.report }].flatMap((one) =>
     (one.report?.warnings ?? []).map((text) => `${one.name}: ${text}`),
   );
@@ -58,26 +61,26 @@ export function warningLines(fleet: ClusterDocument): readonly string[] {
   );
   const isMixed = version !== undefined && others.length > 0;
   const mixed = `Not compared with ${name}, because of another version: ${namesText(others)}`;
-  return [...firstOf(warnings), ...(isMixed ? [mixed] : []), ...absenceLines(fleet)];
+  return [...firstOf(warnings), ...(isMixed ? [mixed] : []), ...absenceLines(cluster)];
 }
 
 /** Where a revision is in force: the servers of the cluster by name, and a count of the others. */
 export function inForceLines(
-  { members, subscribers = [] }: ClusterDocument,
+  { members, subscribers: followers = [] }: ClusterDocument,
   revision: number,
 ): readonly string[] {
   const there = members.filter((one) => progressOf(one, revision) === "serves");
-  const count = subscribers.filter((one) => progressOf(one, revision) === "serves").length;
+  const count = followers.filter((one) => progressOf(one, revision) === "serves").length;
   const names = there.map(({ name }) => name).join(", ");
-  const all = `${subscribers.length} connected servers that follow the cluster`;
+  const all = `${followers.length} connected servers that follow the cluster`;
   return [
     ...(names === "" ? [] : [`It is in force on ${names}.`]),
-    ...(subscribers.length === 0 ? [] : [`It is in force on ${count} of ${all}.`]),
+    ...(followers.length === 0 ? [] : [`It is in force on ${count} of ${all}.`]),
   ];
 }
 
 /** Where a revision is not in force, and why. */
-export function obstacleLines(fleet: ClusterDocument, revision: number): readonly string[] {
+export function obstacleLines(cluster: ClusterDocument, revision: number): readonly string[] {
   const linesOf = (one: Parameters<typeof progressOf>[0] & { readonly name: string }): string[] => {
     const progress = progressOf(one, revision);
     if (progress === "serves") return [];
@@ -85,11 +88,11 @@ export function obstacleLines(fleet: ClusterDocument, revision: number): readonl
     const late = progress === "pending" ? ["does not serve it yet"] : [];
     return [`${one.name}: ${[...late, ...one.reasons].join("; ")}`];
   };
-  const { members, subscribers = [] } = fleet;
+  const { members, subscribers: followers = [] } = cluster;
   return [
     ...members.flatMap(linesOf),
-    ...firstOf(subscribers.flatMap(linesOf)),
-    ...absenceLines(fleet),
+    ...firstOf(followers.flatMap(linesOf)),
+    ...absenceLines(cluster),
   ];
 }
 

@@ -14,12 +14,12 @@ const ROLES: Readonly<Record<ClusterMember["role"], Style>> = {
   unreachable: "bad",
 };
 
-export function clusterText(fleet: ClusterDocument, colour: boolean): string {
-  const { members, revision, trouble } = fleet;
+export function clusterText(cluster: ClusterDocument, colour: boolean): string {
+  const { members, revision, trouble } = cluster;
   // With an etcd the servers need no addresses of each other.
   const hasAddress = members.some(({ address }) => address !== "");
   const rows = members.map((one): Cell[] => [
-    cell(one.name, one.name === fleet.name ? "bold" : "plain"),
+    cell(one.name, one.name === cluster.name ? "bold" : "plain"),
     ...(hasAddress ? [cell(one.address)] : []),
     cell(one.role, ROLES[one.role]),
     cell(one.since === null ? "" : timeText(one.since)),
@@ -40,20 +40,20 @@ export function clusterText(fleet: ClusterDocument, colour: boolean): string {
   const notes = [
     ...(trouble === "" ? [] : [trouble]),
     ...members.flatMap(({ name, reasons }) => reasons.map((reason) => `${name}: ${reason}`)),
-    ...(fleet.following?.reasons ?? []),
-    ...differenceLines(fleet),
-    ...localForcedLines(fleet),
+    ...(cluster.following?.reasons ?? []),
+    ...differenceLines(cluster),
+    ...localForcedLines(cluster),
   ];
   const lines = [
     ...notes.map((note) => `${paint(note, "bad", colour)}\n`),
-    ...warningLines(fleet).map((note) => `${paint(note, "warn", colour)}\n`),
+    ...warningLines(cluster).map((note) => `${paint(note, "warn", colour)}\n`),
   ].join("");
-  const { following } = fleet;
+  const { following } = cluster;
   const table =
     following === undefined
       ? tableText(columns, rows, colour)
-      : followingText(fleet.name, following, revision);
-  return `${table}${lines}${rolloutLine(fleet)}${followersText(fleet, colour, timeText)}`;
+      : followingText(cluster.name, following, revision);
+  return `${table}${lines}${rolloutLine(cluster)}${followersText(cluster, colour, timeText)}`;
 }
 
 function rolloutLine({ rollout = null }: ClusterDocument): string {

@@ -28,8 +28,8 @@ export async function changeDatabase(
   if ("error" in found) return found;
   const database = found.find((one) => one.id === id);
   if (database === undefined) {
-    const known = found.map((one) => one.id).join(", ");
-    const hint = known === "" ? "node.databases has none" : `there are ${known}`;
+    const ids = found.map((one) => one.id).join(", ");
+    const hint = ids === "" ? "node.databases has none" : `there are ${ids}`;
     return { error: `there is no database ${id}: ${hint}` };
   }
   if (action === "rollback") return rollbackDatabase(database);
@@ -45,7 +45,7 @@ function databasesOf(config: string): readonly DatabaseConfig[] | Refusal {
   return value === null ? { error: `${config} has errors`, faults } : (value.node.databases ?? []);
 }
 
-/** Of standard input for null; a text says why there are none. */
+/** Null reads standard input. A string is the error. */
 export function octetsOf(file: string | null): Uint8Array | string {
   if (file !== null) {
     const octets = readRegular(file);

@@ -33,11 +33,11 @@ export async function runDatabaseList(
 export async function runDatabaseChange(
   context: VerbContext<DatabaseActions>,
   config: string,
-  wish: DatabaseRequest,
+  request: DatabaseRequest,
 ): Promise<number> {
-  const outcome = await context.actions.changeDatabase(config, wish);
+  const outcome = await context.actions.changeDatabase(config, request);
   if ("error" in outcome) return refuse(context, outcome);
-  return tell(context, wish, outcome);
+  return printOutcome(context, request, outcome);
 }
 
 /** The same by a server on another machine, which reads its own configuration. */
@@ -51,24 +51,26 @@ export function listDatabasesOf(server: ServerContext): Promise<number> {
 
 export async function changeDatabaseOf(
   server: ServerContext<DatabaseActions>,
-  wish: DatabaseRequest,
+  request: DatabaseRequest,
 ): Promise<number> {
-  const { id, action, force, dryRun } = wish;
+  const { id, action, force, dryRun } = request;
   const path = `${PATH}/${encodeURIComponent(id)}`;
   const query = new URLSearchParams({ force: String(force), dryRun: String(dryRun) });
-  let said: Awaited<ReturnType<typeof fetchDocument>>;
+  let reply: Awaited<ReturnType<typeof fetchDocument>>;
   if (action === "put") {
-    const octets = await server.actions.readFile(wish.file ?? null);
+    const octets = await server.actions.readFile(request.file ?? null);
     if (typeof octets === "string") return refuse(server, { error: octets });
     query.set("sha256", hash("sha256", octets));
-    said = await fetchDocument(server, `${path}?${query}`, "PUT", octets);
+    reply = await fetchDocument(server, `${path}?${query}`, "PUT", octets);
   } else {
     const rest = action === "update" ? `update?${query}` : "rollback";
-    said = await fetchDocument(server, `${path}/${rest}`, "POST");
+    reply = await fetchDocument(server, `${path}/${rest}`, "POST");
   }
-  if ("code" in said) return said.code;
-  const change = (await server.actions.readers()).databaseChange(said.document);
-  return change === null ? printUnreadable(server) : tell(server, wish, outcomeOf(change));
+  if ("code" in reply) return reply.code;
+  const change = (await server.actions.readers()).databaseChange(reply.document);
+  return change === null
+    ? printUnreadable(server)
+    : printOutcome(server, request, outcomeOf(change));
 }
 
 const PATH = "/api/v1/databases";
@@ -91,14 +93,18 @@ function outcomeOf({ cases, ...change }: DatabaseChange): DatabaseOutcome {
   return { ...change, report: cases.length === 0 ? null : report };
 }
 
-function tell(context: VerbContext, wish: DatabaseRequest, outcome: DatabaseOutcome): number {
+function printOutcome(
+  context: VerbContext,
+  request: DatabaseRequest,
+  outcome: DatabaseOutcome,
+): number {
   const { terminal } = context;
   const isGood = outcome.result !== "refused" && outcome.result !== "failed";
   if (context.json) terminal.out(jsonText(outcome));
   else {
     const colour = isColoured(terminal, "out", context.color);
     if (outcome.report !== null) terminal.out(`${whatIfText(outcome.report, colour)}\n`);
-    const line = `${printable(outcomeText(wish, outcome))}\n`;
+    const line = `${printable(outcomeText(request, outcome))}\n`;
     if (isGood) terminal.out(line);
     else terminal.err(`azimuth: ${line}`);
   }

@@ -199,9 +199,9 @@ async function runEndpoints(
       print: all ? endpointsListText : summaryText,
     });
   const { terminal } = context;
-  const said = await fetchDocument(context, path);
-  if ("code" in said) return said.code;
-  const endpoints = (await context.actions.readers()).endpoints(said.document);
+  const reply = await fetchDocument(context, path);
+  if ("code" in reply) return reply.code;
+  const endpoints = (await context.actions.readers()).endpoints(reply.document);
   if (endpoints === null) return printUnreadable(context);
   const subject = findSubject(name, subjectsOf(endpoints));
   if ("refusal" in subject) {

@@ -47,7 +47,7 @@ function rowOf({ endpoint, load }: EndpointStatus): readonly (readonly Cell[])[]
   ];
 }
 
-/** Three digits or all before the point: nobody compares the rest by eye. */
+/** Three digits, or all before the point: more are hard to compare by eye. */
 function numberText(value: number): string {
   return value >= 100 ? String(Math.round(value)) : String(Number(value.toPrecision(3)));
 }

@@ -37,7 +37,7 @@ export function forcedResultText(result: ForcedResult, colour: boolean): string 
   return `${lines.join("\n")}\n${table}`;
 }
 
-/** What holds now. Of an endpoint that goes by the state of something else, the warnings say it. */
+/** The present state. If an endpoint follows the state of another subject, the warnings report that. */
 function headOf({ subject, done, forced, byProbes }: ForcedResult): readonly string[] {
   const verb = done ? "is" : "would be";
   if (forced !== null) return [`${subject} ${verb} ${forced.state} (${whyText(forced)}).`];
@@ -219,7 +219,7 @@ export function summaryText(endpoints: readonly EndpointStatus[], colour: boolea
   const places = [...Map.groupBy(endpoints, ({ pop, pool }) => `${pop} ${pool}`)]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([, own]) => ({ own, up: own.filter(({ status }) => status === "up").length }));
-  // Nobody up, some, all: in each of these the order of names stays.
+  // None up, some up, all up: within each class the order of names stays.
   const order = ({ own, up }: (typeof places)[number]): number =>
     up === 0 ? 0 : up < own.length ? 1 : 2;
   const rows = places

@@ -102,8 +102,8 @@ export interface Draft {
   readonly remotes: Map<string, { readonly id: string; readonly fields: DraftRemote }>;
   readonly zones: Map<string, DraftZone>;
   readonly notes: ImportNote[];
-  /** Notes that are among `notes`: what zones share is told once. */
-  readonly told: Set<string>;
+  /** Keys of `notes`, so that a setting that zones share gets one note. */
+  readonly noteKeys: Set<string>;
 }
 
 /** Why a text could not be read, and where. */
@@ -129,7 +129,7 @@ export function imported(file: string, fill: (draft: Draft) => void): Imported {
   return { yaml: draftYaml(draft, file), files: draft.files, notes: draft.notes };
 }
 
-/** Without an address to listen on the server would choose; nobody but this machine is the least. */
+/** Without a listen address the server would use its default; loopback allows the least. */
 function listenHere(draft: Draft, file: string): void {
   const text =
     "no listen address could be converted, so only this machine gets answers: set node.listen";
@@ -153,14 +153,14 @@ export function createDraft(): Draft {
     remotes: new Map(),
     zones: new Map(),
     notes: [],
-    told: new Set(),
+    noteKeys: new Set(),
   };
 }
 
 export function note(draft: Draft, { file, line }: Place, text: string): void {
   const key = `${file}:${line}:${text}`;
-  if (draft.told.has(key)) return;
-  draft.told.add(key);
+  if (draft.noteKeys.has(key)) return;
+  draft.noteKeys.add(key);
   draft.notes.push({ file, line, text });
 }
 
@@ -197,7 +197,7 @@ export function keyId(draft: Draft, name: string): string | null {
   return draft.keys.get(wireName(name))?.id ?? null;
 }
 
-/** Id of another server, which is written once; null, with a note, if it cannot be said. */
+/** Id of another server, which is written once; null, with a note, if it cannot be expressed. */
 export function remoteId(
   draft: Draft,
   at: Place,
@@ -259,8 +259,8 @@ export function serverId(
   if (addresses.length === 0) return null;
   const { source } = server;
   const same = `${addresses.join()} ${key} ${source}`;
-  const known = draft.remotes.get(same);
-  if (known !== undefined) return known.id;
+  const existing = draft.remotes.get(same);
+  if (existing !== undefined) return existing.id;
   const id = freeId(draft, server.name);
   const fields = key === null ? { addresses } : { addresses, key };
   draft.remotes.set(same, { id, fields: source === undefined ? fields : { ...fields, source } });
@@ -325,7 +325,7 @@ function addressText({ host, port }: { readonly host: string; readonly port: num
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** A row of an access list; null, with a note, if it cannot be said. */
+/** A row of an access list; null, with a note, if it cannot be expressed. */
 export function accessRow(
   draft: Draft,
   at: Place,

@@ -58,13 +58,13 @@ const readOctets: ReadText = (file) => {
 
 /** Several maps have the same database. */
 function databases(): (file: string) => WalkedDatabase | string {
-  const known = new Map<string, WalkedDatabase | string>();
+  const cache = new Map<string, WalkedDatabase | string>();
   return (file) => {
-    const before = known.get(file);
+    const before = cache.get(file);
     if (before !== undefined) return before;
     const { value, faults } = readMmdb(file);
     const found = value ?? faults[0]!.detail;
-    known.set(file, found);
+    cache.set(file, found);
     return found;
   };
 }

@@ -14,9 +14,9 @@ import { isColoured } from "../../terminal/terminal.ts";
 import { exitCodes, ofServer } from "../../terminal/verb-rows.ts";
 import { type Top, topText } from "./text.ts";
 
-/** From one look to the next. */
-const EVERY_MS = 2000;
-/** Changes that one look asks for; more than there are lines for them. */
+/** Interval between polls. */
+const POLL_MS = 2000;
+/** Changes that one poll requests; more than fit on the screen. */
 const CHANGES = 20;
 
 const verbs: readonly Verb[] = [
@@ -39,7 +39,7 @@ export const commands: Commands = { heading: "Observe", verbs };
 
 async function runTop(context: ServerContext): Promise<number> {
   const { terminal, json, color } = context;
-  const first = await look(context);
+  const first = await poll(context);
   if ("code" in first) return first.code;
   if (json) {
     terminal.out(jsonText(first));
@@ -60,10 +60,10 @@ async function runTop(context: ServerContext): Promise<number> {
       const foot = problem === "" ? "q: quit" : `${problem.split("\n", 1)[0]} (old data; q: quit)`;
       screen.draw(`${topText(top, screen.size().rows - 1, colour)}${foot}\n`);
     };
-    for (draw(); await screen.wait(EVERY_MS); draw()) {
+    for (draw(); await screen.wait(POLL_MS); draw()) {
       problem = "";
       const err = (text: string): void => void (problem += text);
-      const next = await look({ ...context, terminal: { ...terminal, err } });
+      const next = await poll({ ...context, terminal: { ...terminal, err } });
       if (!("code" in next)) top = next;
     }
     return exitCodes.GOOD;
@@ -72,15 +72,15 @@ async function runTop(context: ServerContext): Promise<number> {
   }
 }
 
-/** All that is shown; or, when people have been told what is wrong, the exit code. */
-async function look(context: ServerContext): Promise<Top | { readonly code: number }> {
+/** All data of the screen; or the exit code, after the error has been printed. */
+async function poll(context: ServerContext): Promise<Top | { readonly code: number }> {
   const readers = await context.actions.readers();
   const paths = ["status", "pops", "history", `transitions?limit=${CHANGES}`];
   const documents: unknown[] = [];
   for (const path of paths) {
-    const said = await fetchDocument(context, `/api/v1/${path}`);
-    if ("code" in said) return said;
-    documents.push(said.document);
+    const reply = await fetchDocument(context, `/api/v1/${path}`);
+    if ("code" in reply) return reply;
+    documents.push(reply.document);
   }
   const status = readers.status(documents[0]);
   const pops = readers.pops(documents[1]);

@@ -62,15 +62,15 @@ async function runUpgrade(context: ServerContext, waitSecs: number): Promise<num
     query.set("program", actions.program.script);
     query.set("node", actions.program.node);
   }
-  const said = await request(context, `${PATH}?${query}`, "POST");
-  if (said.kind === "problem" && said.status === 404) {
+  const reply = await request(context, `${PATH}?${query}`, "POST");
+  if (reply.kind === "problem" && reply.status === 404) {
     terminal.err(
       "azimuth: the running server has an older version, which cannot hand over. Restart it, for example with systemctl restart azimuth.\n",
     );
     return exitCodes.UNABLE;
   }
-  if (said.kind !== "document") return printRefusal(context, said);
-  const begun = (await actions.readers()).upgrade(said.document);
+  if (reply.kind !== "document") return printRefusal(context, reply);
+  const begun = (await actions.readers()).upgrade(reply.document);
   if (begun === null) return printUnreadable(context);
   const outcome = await outcomeOf(context, begun.id, waitSecs * 1000 + SPARE_MS);
   if (typeof outcome === "number") return outcome;
@@ -85,15 +85,15 @@ async function runUpgrade(context: ServerContext, waitSecs: number): Promise<num
   return exitCodes.NEGATIVE;
 }
 
-/** What is to be looked after, such as a configuration that the new program has refused. */
+/** Warnings of the new server, such as a configuration that the new program has refused. */
 async function warningsOf(context: ServerContext): Promise<readonly string[]> {
-  const said = await request(context, "/api/v1/status");
-  if (said.kind !== "document") return [];
+  const reply = await request(context, "/api/v1/status");
+  if (reply.kind !== "document") return [];
   const { status } = await context.actions.readers();
-  return status(said.document)?.ready.warnings ?? [];
+  return status(reply.document)?.ready.warnings ?? [];
 }
 
-/** The upgrade of that id when it is over; an exit code if no server says so in time. */
+/** The upgrade of that id when it is over; an exit code if no server reports that in time. */
 async function outcomeOf(
   context: ServerContext,
   id: string,
@@ -102,13 +102,16 @@ async function outcomeOf(
   const deadline = performance.now() + waitMs;
   for (;;) {
     await pause(POLL_MS);
-    const said = await request(context, PATH);
-    if (said.kind === "document") {
-      const status = (await context.actions.readers()).upgrade(said.document);
+    const reply = await request(context, PATH);
+    if (reply.kind === "document") {
+      const status = (await context.actions.readers()).upgrade(reply.document);
       if (status?.id === id && status.state !== "running") return status;
     }
     if (performance.now() < deadline) continue;
     const reason = "the outcome of the upgrade is not known";
-    return printRefusal(context, said.kind === "document" ? { kind: "unreachable", reason } : said);
+    return printRefusal(
+      context,
+      reply.kind === "document" ? { kind: "unreachable", reason } : reply,
+    );
   }
 }

@@ -204,7 +204,7 @@ function spread(networks: readonly (readonly [number, number])[]): readonly Uint
   return addresses;
 }
 
-/** Takes out one POP or endpoint after the other: everybody is served, and nobody else is too full. */
+/** Takes out one POP or endpoint after the other: all clients are served, and no other one is overloaded. */
 async function survive(
   trial: Trial,
   what: "pop" | "endpoint",
@@ -222,10 +222,10 @@ async function survive(
   const broken = await trial.setScene([]);
   if (broken !== null) return [{ what: `without each ${what}`, why: broken.refusal }];
   const usual = load === null ? undefined : loadsOf(trial, asking, load);
-  const known = new Map(trial.compiled.core.desired.policies.map((one) => [one.id, one]));
+  const policiesById = new Map(trial.compiled.core.desired.policies.map((one) => [one.id, one]));
   /** A second name, which has no answer while only the POP of the first one works. */
   const isSecond = ({ policy }: SteeredName): boolean =>
-    [...reachOf(known.get(policy)!, known).policies].some(({ skip = 0 }) => skip > 0);
+    [...reachOf(policiesById.get(policy)!, policiesById).policies].some(({ skip = 0 }) => skip > 0);
   /** Types that somebody gets an answer for while all is well. */
   const given = asking.map(({ name, clients }) => {
     const first = clients.filter(({ part }) => part > 0).slice(0, 1);

@@ -42,9 +42,9 @@ function createCounter() {
   return {
     add(address: Uint8Array, weight: number): void {
       const key = address.join();
-      const known = weights.get(key);
-      if (known === undefined) weights.set(key, { address, weight });
-      else known.weight += weight;
+      const entry = weights.get(key);
+      if (entry === undefined) weights.set(key, { address, weight });
+      else entry.weight += weight;
       total += weight;
     },
     clients: (): readonly SampleClient[] =>

@@ -49,7 +49,7 @@ export function sampleClients(
   walk(maps, (start, size, key, leaves) => {
     const cell = cells.get(key)!;
     if (cell.size > 0 && !leaves.some(isUsed)) return;
-    // Evenly through the cell. One of unused space stands for nobody, but shows where it is sent.
+    // Evenly through the cell. An unused address has no weight, but shows where it is sent.
     const pace = (cell.size || size) / cell.wanted;
     while (cell.picked < cell.wanted && (cell.picked + 0.5) * pace < cell.passed + size) {
       const at = start + Math.floor((cell.picked + 0.5) * pace - cell.passed);

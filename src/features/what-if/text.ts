@@ -19,7 +19,7 @@ export function whatIfText(report: WhatIfReport, colour: boolean): string {
   const lines: string[] = [];
   const shown = new Set<string>();
   for (const one of report.cases.toSorted((a, b) => Number(b.moved > 0) - Number(a.moved > 0))) {
-    // How full a POP gets is worth a table even if nobody moves, but only once.
+    // How full a POP gets is worth a table even if no client moves, but only once.
     const isNew = one.pops.some(({ pop, filled }) => filled !== null && !shown.has(pop));
     for (const { pop } of one.pops) shown.add(pop);
     if (one.moved > 0 || isNew) tables.push(`${headText(one, colour)}${caseText(one, colour)}`);
@@ -93,7 +93,7 @@ export function testText({ results }: TestReport, colour: boolean): string {
   return `${lines.join("")}${all}, ${failed} failed\n`;
 }
 
-/** `12.3 %`; what is not nothing never looks like it. */
+/** `12.3 %`; a share above zero is never printed as 0.0. */
 export function percent(part: number): string {
   const text = (100 * part).toFixed(1);
   return part > 0 && text === "0.0" ? "< 0.1 %" : `${text} %`;

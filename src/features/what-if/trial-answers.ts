@@ -36,11 +36,11 @@ export function answersOf(
     return () => answer;
   }
   const { endpoints, at } = trial.compiled.core.endpoints;
-  const known = new Map<string, AnswerPart>();
+  const partsById = new Map<string, AnswerPart>();
   const partOf = (id: string): AnswerPart => {
     const { pop, endpoint } = endpoints[at.get(id)!]!;
-    const part = known.get(id) ?? { endpoint: id, pop: pop.id, data: dataOf(endpoint, type) };
-    known.set(id, part);
+    const part = partsById.get(id) ?? { endpoint: id, pop: pop.id, data: dataOf(endpoint, type) };
+    partsById.set(id, part);
     return part;
   };
   return (client) => {
@@ -68,9 +68,9 @@ function dataOf({ v4, v6, target, records = [] }: Endpoint, type: string): strin
 
 /** The part of its answer, 0..1, that a client does not get any more. */
 export function changedPart(old: readonly AnswerPart[], next: readonly AnswerPart[]): number {
-  const kept = old.filter((one) => next.some((other) => isSame(one, other))).length;
+  const unchanged = old.filter((one) => next.some((other) => isSame(one, other))).length;
   const most = Math.max(old.length, next.length);
-  return most === 0 ? 0 : 1 - kept / most;
+  return most === 0 ? 0 : 1 - unchanged / most;
 }
 
 /** Endpoints with one address may be at different POPs. */

@@ -25,7 +25,7 @@ import { type MapNetworks, networksOf } from "../../table/map-networks.ts";
 import { currentRoot } from "../../table/publish.ts";
 import type { SampleClient } from "./samples.ts";
 
-/** From one look at the load to the next: longer than the control plane waits. Milliseconds. */
+/** Interval between load checks: longer than the control plane waits. Milliseconds. */
 const STEP_MS = 10_000;
 const DAY_MS = 86_400_000;
 const LOOPBACK = Uint8Array.of(127, 0, 0, 1);
@@ -54,7 +54,7 @@ export interface Trial {
   setScene(down: readonly string[], loads?: ReadonlyMap<string, number>): Promise<Refused | null>;
   /**
    * UNIX time in milliseconds, for rows that are in service for a time only, and where the server is:
-   * `node.location` unless given. A text says why there is no such place.
+   * `node.location` unless given. A string is the error.
    */
   setMoment(atMs: number, location?: string): string | null;
   /** Why there is no such POP, pool or endpoint; null if there is one. */
@@ -75,7 +75,7 @@ export function tryConfig(
   readonly faults: readonly Fault[];
 } {
   const { compiled, faults } = compileAll(config, { atMs, served, databases, allUp: true });
-  // Where databases are compared, nobody asks whether strategies work: as in a server, distance counts then.
+  // A comparison of databases ignores broken strategies: as in a server, distance counts then.
   const isStrict = databases === undefined;
   return { trial: compiled === null ? null : trialOf(compiled, isStrict), faults };
 }
@@ -113,13 +113,13 @@ function trialOf(compiled: Compiled, isStrict: boolean): Trial {
     async setScene(down, loads = new Map()) {
       const states = statesOf(compiled, down);
       if ("refusal" in states) return states;
-      // Whoever was down before is back for a day, and nothing is known of loads.
+      // Endpoints that were down have been back for a day, and no load is reported.
       core.loads = new Map();
       compiled.feed({ kind: "forced", now, unixMs: now, states: [], why: null });
       now += DAY_MS;
       compiled.feed({ kind: "tick", now });
       const first = await score();
-      // Load that nobody reports cannot be shared.
+      // Unreported load cannot be shared.
       const reported = [...loads].filter(([id]) => reports.has(id.split("/")[0]!));
       core.loads = new Map(reported.map(([id, load]) => [id, { load, capacity: 0 }]));
       now += STEP_MS;
@@ -176,10 +176,10 @@ function createRecords({ memory, loaded }: Compiled): Trial["records"] {
 }
 
 function statesOf({ loaded }: Compiled, down: readonly string[]): ForcedState[] | Refused {
-  const known = configuredSubjects(loaded.state);
+  const configured = configuredSubjects(loaded.state);
   const states: ForcedState[] = [];
   for (const text of down) {
-    const found = findSubject(text, known);
+    const found = findSubject(text, configured);
     if ("refusal" in found) return { refusal: found.refusal };
     const by = { source: "verb", author: "", reason: "", since: null, until: null } as const;
     states.push({ ...found, state: "down", ...by });

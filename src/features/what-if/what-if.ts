@@ -30,11 +30,11 @@ export interface WhatIfRequest {
   readonly after: string;
   /** A list of clients; null: networks of the maps stand for them. */
   readonly queries: string | null;
-  /** Of all clients together, in the unit of the capacities; null: not looked at. */
+  /** Of all clients together, in the unit of the capacities; null: load is ignored. */
   readonly load: number | null;
   /** POPs, pools and endpoints that are down in both. */
   readonly down: readonly string[];
-  /** UNIX time in milliseconds at which both are looked at; null: now. */
+  /** UNIX time in milliseconds at which both are evaluated; null: now. */
   readonly atMs: number | null;
   /** Files that stand for databases of `after`, by the path that its maps name. */
   readonly databases?: ReadonlyMap<string, string>;
@@ -47,27 +47,27 @@ const MOVES_MAX = 20;
 /** In the place of a policy where a name is not steered. */
 const NO_POLICY = "(none)";
 
-export async function whatIf(wish: WhatIfRequest): Promise<WhatIfReport | Refusal> {
-  const at = wish.atMs ?? undefined;
-  const { databases } = wish;
-  const before = tryConfig(wish.before, at, true, databases && new Map());
+export async function whatIf(request: WhatIfRequest): Promise<WhatIfReport | Refusal> {
+  const at = request.atMs ?? undefined;
+  const { databases } = request;
+  const before = tryConfig(request.before, at, true, databases && new Map());
   // With other databases it is the same configuration, and in a cluster the same shared sections count.
-  const after = tryConfig(wish.after, at, databases !== undefined, databases);
+  const after = tryConfig(request.after, at, databases !== undefined, databases);
   for (const { trial, faults } of [before, after]) {
-    const file = trial === before.trial ? wish.before : wish.after;
+    const file = trial === before.trial ? request.before : request.after;
     if (trial === null) return { error: `${file} has errors`, faults };
   }
   const trials = [before.trial!, after.trial!] as const;
-  const list = wish.queries === null ? null : readQueryList(wish.queries);
+  const list = request.queries === null ? null : readQueryList(request.queries);
   if (list !== null && "error" in list) return list;
   // A POP may be in one of the two alone.
-  const unknown = wish.down.filter((one) => trials.every((trial) => trial.refuse(one) !== null));
+  const unknown = request.down.filter((one) => trials.every((trial) => trial.refuse(one) !== null));
   if (unknown.length > 0) return { error: after.trial!.refuse(unknown[0]!)! };
   const found = findCases(trials);
   for (const [i, { faults }] of [before, after].entries()) {
     const policies = found.flatMap(({ names }) => names[i]?.policy ?? []);
     const isBuilt = policies.every((policy) => trials[i]!.networks(policy) !== null);
-    const file = [wish.before, wish.after][i]!;
+    const file = [request.before, request.after][i]!;
     if (!isBuilt) return { error: `${file}: a map cannot be built`, faults };
   }
   const compared = found.map((one): Case => {
@@ -78,10 +78,10 @@ export async function whatIf(wish: WhatIfRequest): Promise<WhatIfReport | Refusa
   const loaded = compared.filter(({ names }) => !names.includes(null));
   for (const [i, trial] of trials.entries()) {
     const own = loaded.map(({ names, clients }) => ({ name: names[i]!, clients }));
-    const down = wish.down.filter((one) => trial.refuse(one) === null);
-    const set = await setLoad(trial, own, wish.load, down);
+    const down = request.down.filter((one) => trial.refuse(one) === null);
+    const set = await setLoad(trial, own, request.load, down);
     await trial.close();
-    if ("refusal" in set) return { error: `${[wish.before, wish.after][i]}: ${set.refusal}` };
+    if ("refusal" in set) return { error: `${[request.before, request.after][i]}: ${set.refusal}` };
     full = set.full;
   }
   return {
@@ -112,15 +112,15 @@ function findCases(trials: Pair<Trial>): readonly Names[] {
       JSON.stringify(
         namesOf(type).map((name, i) => name?.policy ?? plainAnswer(trials[i]!, owner, type)),
       );
-    // Nobody had an answer that could be taken away.
+    // No client had an answer that it could lose.
     const isNew = (type: string): boolean =>
       namesOf(type)[0] === null && trials[0].records(owner, type).data.length === 0;
     const types = [...new Set(own.flat().flatMap((one) => one.types))].filter((one) => !isNew(one));
     for (const [source, alike] of Map.groupBy(types, sourceOf)) {
       const key = `${source} ${alike.join()}`;
-      const known = cases.get(key) ?? { names: namesOf(alike[0]!), types: alike, owners: [] };
-      cases.set(key, known);
-      known.owners.push(owner);
+      const entry = cases.get(key) ?? { names: namesOf(alike[0]!), types: alike, owners: [] };
+      cases.set(key, entry);
+      entry.owners.push(owner);
     }
   }
   const isUneven = ({ names }: Names): number => Number(names.includes(null));
@@ -162,7 +162,7 @@ function compare(trials: Pair<Trial>, one: Case, full: ReadonlyMap<string, numbe
   const { names, owners, types, clients } = one;
   const { endpoints } = trials[0].compiled.core.endpoints;
   const hadV6 = names[0] === null || endpoints.some(({ endpoint }) => endpoint.v6 !== null);
-  // Half of the work is saved where nobody can lose an IPv6 address.
+  // Half of the work is saved where no client can lose an IPv6 address.
   const asked = types.filter((type, i) => i === 0 || type !== "AAAA" || hadV6);
   const byType = asked.map((type) => askAll(trials, one, type));
   const { shares, scopes } = byType.find(({ isAnswered }) => isAnswered) ?? byType[0]!;

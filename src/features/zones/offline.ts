@@ -23,7 +23,7 @@ import { diffZones } from "../../zone/diff.ts";
 import { diffLines } from "../../zone/master.ts";
 import { scanZone } from "../../zone/scan.ts";
 
-/** What was found in a master file. */
+/** The result of checking a master file. */
 export interface ZoneReport {
   readonly faults: readonly Fault[];
   /** Null if a server would refuse it. */
@@ -77,7 +77,7 @@ export async function withText<T>(
   run: (text?: string) => T,
 ): Promise<T> {
   const found = isInput ? null : statSync(file, { throwIfNoEntry: false });
-  // Whoever reads it in earnest says what is wrong with a file that is not there.
+  // The zone reader reports a missing file.
   if (found === undefined || found?.isFile() || found?.isDirectory()) return run();
   const folder = mkdtempSync(join(tmpdir(), "azimuth-zone-"));
   try {
@@ -92,10 +92,10 @@ export async function withText<T>(
 }
 
 /** `azimuth zone check`; `text` is where the text of the file lies, if not in it. */
-export function checkZoneFile(wish: CheckRequest, text?: string): ZoneReport | Refusal {
-  const apex = canonical(wish.apex);
-  const { file, strict } = wish;
-  const steered = wish.config === null ? [] : steeredBy(wish.config, apex);
+export function checkZoneFile(request: CheckRequest, text?: string): ZoneReport | Refusal {
+  const apex = canonical(request.apex);
+  const { file, strict } = request;
+  const steered = request.config === null ? [] : steeredBy(request.config, apex);
   if ("error" in steered) return steered;
   const nowSecs = Math.floor(Date.now() / 1000);
   const tableOctets = TABLE_OCTETS;
@@ -118,9 +118,9 @@ function steeredBy(config: string, apex: string): readonly SteeredName[] | Refus
 const textAt = (text: string | undefined) => (text === undefined ? {} : { text });
 
 /** `azimuth zone diff`; `text` as above. */
-export function diffZoneFile(wish: DiffRequest, text?: string): ZoneDiffReport {
-  const { file, served, steered } = wish;
-  const apex = canonical(wish.apex);
+export function diffZoneFile(request: DiffRequest, text?: string): ZoneDiffReport {
+  const { file, served, steered } = request;
+  const apex = canonical(request.apex);
   const { zone, faults } = readZone({ apex, file, ...textAt(text), steered });
   if (zone === null) return { faults, lines: null };
   const before = scanZone(new TextEncoder().encode(served), {

@@ -32,10 +32,10 @@ export type ZoneActions = typeof ownActions;
 
 export async function runZoneCheck(
   context: VerbContext<ZoneActions>,
-  wish: CheckRequest,
+  request: CheckRequest,
 ): Promise<number> {
   const { terminal } = context;
-  const report = await context.actions.checkZone(wish);
+  const report = await context.actions.checkZone(request);
   if ("error" in report) return refuse(context, report);
   const { faults, zone } = report;
   const code = zone === null || hasError(faults) ? exitCodes.NEGATIVE : exitCodes.GOOD;
@@ -58,19 +58,19 @@ export async function runZoneCheck(
 /** `azimuth zone diff`: what the file would remove from what is served, and add to it. */
 export async function runZoneDiff(
   context: ServerContext<ZoneActions>,
-  wish: MasterFile,
+  request: MasterFile,
 ): Promise<number> {
   const { terminal, actions } = context;
-  const said = await fetchDocument(context, zonePath(wish.apex));
-  if ("code" in said) return troubleOf(said.code);
-  const status = (await actions.readers()).zones([said.document])?.[0];
-  const got = await fetchDocument(context, `${zonePath(wish.apex)}/file`);
-  if ("code" in got) return troubleOf(got.code);
-  const served = got.document;
+  const reply = await fetchDocument(context, zonePath(request.apex));
+  if ("code" in reply) return troubleOf(reply.code);
+  const status = (await actions.readers()).zones([reply.document])?.[0];
+  const dump = await fetchDocument(context, `${zonePath(request.apex)}/file`);
+  if ("code" in dump) return troubleOf(dump.code);
+  const served = dump.document;
   if (status === undefined || typeof served !== "string")
     return troubleOf(printUnreadable(context));
   const { steered } = status;
-  const { faults, lines } = await actions.diffZone({ ...wish, served, steered });
+  const { faults, lines } = await actions.diffZone({ ...request, served, steered });
   if (lines === null) {
     printFaults(context, faults);
     return troubleOf(exitCodes.NEGATIVE);
@@ -100,7 +100,7 @@ function diffDocument({ zone, steered }: ZoneStatus, lines: Lines): object {
   return { zone, differences: lines.length, removed: those("-"), added: those("+"), steered };
 }
 
-/** Exit code 1 of `diff` says that there are differences, so nothing else may end with it. */
+/** Exit code 1 of `diff` means that there are differences, so nothing else may end with it. */
 function troubleOf(code: number): number {
   return code === exitCodes.NEGATIVE ? exitCodes.USAGE : code;
 }
@@ -111,7 +111,7 @@ export function runZoneDump(context: ServerContext, zone: string): Promise<numbe
   return ask(context, { path: `${zonePath(zone)}/file`, read: () => read, print: (text) => text });
 }
 
-const SAID: Readonly<Record<ZoneAction, string>> = {
+const CONFIRMATIONS: Readonly<Record<ZoneAction, string>> = {
   reload: "The file is in force.",
   refresh: "The primaries are being asked for their serial.",
   retransfer: "The whole zone is being fetched.",
@@ -128,12 +128,12 @@ export function runZoneAction(
     method: "POST",
     path: `${zonePath(zone)}/${action}`,
     read: ({ condition }) => condition,
-    print: () => `${SAID[action]}\n`,
+    print: () => `${CONFIRMATIONS[action]}\n`,
     code: ({ ok }) => (ok ? exitCodes.GOOD : exitCodes.NEGATIVE),
   });
 }
 
-/** States of a zone that does not serve what its file says. */
+/** States of a zone that does not serve the content of its file. */
 const UNSOUND: readonly ZoneStatus["state"][] = ["stale", "failed", "expired"];
 
 /** All zones, or all about the one that is named; `strict`: an unsound one is a negative answer. */

@@ -114,7 +114,7 @@ function firstFaults({ zone, faults }: ZoneStatus): readonly string[] {
   return [...faults.slice(0, ZONE_FAULTS_SHOWN), `${more} more: azimuth zone status ${zone}`];
 }
 
-/** What of a catalog an operator should look after. */
+/** Problems of a catalog that need an operator. */
 function catalogLines(catalog: ZoneStatus["catalog"]): readonly string[] {
   if (catalog === null) return [];
   const { broken, clashes, withoutPrimaries } = catalog;

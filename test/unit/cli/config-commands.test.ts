@@ -33,14 +33,14 @@ test("findings as JSON", async () => {
   assert.equal(report.faults[0]!.code, "CONFIG_KEY_UNKNOWN");
 });
 
-test("colours by wish", async () => {
+test("--color overrides the terminal", async () => {
   assert.match((await run("check --color=always", checked(error))).out, /\u001b\[31merror/);
   const shown = { outIsTerminal: true };
   assert.match((await run("check", checked(error), shown)).out, /\u001b\[31merror/);
   assert.doesNotMatch((await run("check --color never", checked(error), shown)).out, /\u001b/);
 });
 
-test("compile tells what it wrote; faults go to stderr", async () => {
+test("compile prints what it wrote; faults go to stderr", async () => {
   const good = await run("compile -o t.image");
   assert.deepEqual(good, { code: 0, out: "t.image: 4096 bytes, digest c0ffee\n", err: "" });
   const bad = { compile: async () => ({ faults: [error], written: null }) };

@@ -6,7 +6,7 @@ import { story } from "../api/sample.ts";
 
 const lines = (...list: readonly string[]) => [...list, ""].join("\n");
 
-test("a steered answer is told from question to reply", () => {
+test("a steered answer is explained from question to reply", () => {
   assert.equal(
     explainText(story, false),
     lines(
@@ -49,7 +49,7 @@ test("latencies stand beside the distance if the policy compares them", () => {
   assert.match(text, /12 km +12\.5 ms, by agents +all 3 up/);
 });
 
-test("an answer of the zone's own data says so", () => {
+test("an answer of the zone's own data is marked as such", () => {
   const plain = { ...story, subnet: "", steering: null, synthesized: true };
   const text = explainText(plain, false);
   assert.match(text, /^client {4}198\.51\.100\.7$/m);
@@ -88,7 +88,7 @@ test("no zone, no reply", () => {
   assert.ok(text.endsWith("reply  no answer is sent\n"));
 });
 
-test("the all-down rule and an empty pick are told", () => {
+test("the all-down rule and an empty pick are reported", () => {
   const steering = { ...story.steering!, allDownRule: true, candidates: [], dropped: [] };
   const text = explainText({ ...story, steering }, false);
   assert.match(text, /^plan {6}row 3, normal, all-down rule$/m);

@@ -49,18 +49,18 @@ class Ended extends Error {
 }
 
 export interface FakeTerminal extends Terminal {
-  readonly told: { out: string; err: string; finished: number | null };
+  readonly output: { out: string; err: string; finished: number | null };
 }
 
 export function fakeTerminal(changes: Partial<Terminal> = {}): FakeTerminal {
-  const told = { out: "", err: "", finished: null as number | null };
+  const output = { out: "", err: "", finished: null as number | null };
   return {
-    told,
+    output,
     out: (text) => {
-      told.out += text;
+      output.out += text;
     },
     err: (text) => {
-      told.err += text;
+      output.err += text;
     },
     outIsTerminal: false,
     errIsTerminal: false,
@@ -72,7 +72,7 @@ export function fakeTerminal(changes: Partial<Terminal> = {}): FakeTerminal {
       throw new Ended(code);
     },
     finish: (code) => {
-      told.finished = code;
+      output.finished = code;
     },
     ...changes,
   };
@@ -129,10 +129,10 @@ export async function run(
   const args = line.split(" ").filter((word) => word !== "");
   try {
     const code = await runProgram(fakeActions(actions), args, fake);
-    return { code, out: fake.told.out, err: fake.told.err };
+    return { code, out: fake.output.out, err: fake.output.err };
   } catch (error) {
     if (!(error instanceof Ended)) throw error;
-    return { code: error.code, out: fake.told.out, err: fake.told.err };
+    return { code: error.code, out: fake.output.out, err: fake.output.err };
   }
 }
 

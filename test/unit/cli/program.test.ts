@@ -32,9 +32,9 @@ function noting(): { readonly calls: unknown[][]; readonly actions: Partial<AllA
         calls.push(["explain", config, query]);
         return story;
       },
-      checkZone: (wish) => {
-        calls.push(["zone check", wish]);
-        return fake.checkZone(wish);
+      checkZone: (request) => {
+        calls.push(["zone check", request]);
+        return fake.checkZone(request);
       },
       importConfig: (from, file, zones) => {
         calls.push(["import", from, file, zones]);
@@ -175,7 +175,7 @@ test("no server is 3, whether its socket is not there or not known", async () =>
   }
 });
 
-test("a configuration that does not exist is said to, and not to be wrong", async () => {
+test("a configuration that does not exist is reported as missing, not as wrong", async () => {
   const actions = { controlSocket: async () => null };
   const missing = await run("status -c missing.yaml", actions);
   assert.equal(missing.code, 3);
@@ -237,8 +237,8 @@ test("the exit code of a server is that of the program", async () => {
 test("the program as the entry point calls it", async () => {
   const terminal = fakeTerminal();
   await createProgram(fakeActions(), terminal).parseAsync(["node", "azimuth", "check"]);
-  assert.equal(terminal.told.finished, 0);
-  assert.equal(terminal.told.out, "Read: zones 3, policies 2.\nNo findings.\n");
+  assert.equal(terminal.output.finished, 0);
+  assert.equal(terminal.output.out, "Read: zones 3, policies 2.\nNo findings.\n");
 });
 
 test("help takes all words of a command, and refuses what is none", async () => {

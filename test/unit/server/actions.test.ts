@@ -25,7 +25,7 @@ test("verbs that need no server do their work", async (t) => {
   );
 });
 
-test("a start that fails says why", async (t) => {
+test("a start that fails reports the reason", async (t) => {
   const { folder, write } = createFolder(t);
   const config = write("azimuth.yaml", "zones: [\n");
   await assert.rejects(start(config), /azimuth\.yaml has errors/);

@@ -66,7 +66,7 @@ test("what is not JSON, or no problem document, is a problem by its status", asy
   }
 });
 
-test("nobody there is told in words", async () => {
+test("a missing server is reported in words", async () => {
   const none = await askServer(join(folder, "none.sock"), "GET", "/");
   assert.deepEqual(none, {
     kind: "unreachable",

@@ -16,7 +16,7 @@ test("what is named is meant, whether it is there or not", () => {
   assert.deepEqual(two, { error: "two configurations are given: a.yaml and b.yaml" });
 });
 
-test("standard input is none, and is said so", () => {
+test("standard input is refused as a configuration", () => {
   for (const [argument, option] of [
     ["-", undefined],
     [undefined, "-"],

@@ -14,7 +14,7 @@ test("a document is printed as text, coloured on request, or as JSON", () => {
   const printed = (json: boolean, color: ColourOption): string => {
     const context = contextOf(json, color);
     printDocument(context, { a: 1 }, ({ a }, colour) => `${a} ${colour}`);
-    return context.terminal.told.out;
+    return context.terminal.output.out;
   };
   assert.equal(printed(false, "auto"), "1 false");
   assert.equal(printed(false, "always"), "1 true");
@@ -26,7 +26,7 @@ test("a refusal goes to stderr after its faults, without control characters", ()
   const place = { file: "/etc/here/azimuth.yaml", line: 3, column: 5 };
   const faults = [fault("CONFIG_KEY_UNKNOWN", place, "zonse")];
   assert.equal(refuse(context, { error: "no \u001b[2Jtable", faults }), 1);
-  const { out, err } = context.terminal.told;
+  const { out, err } = context.terminal.output;
   assert.equal(out, "");
   assert.match(err, /^azimuth\.yaml:3:5 error [\s\S]*\nazimuth: no .*table\n$/);
   assert.doesNotMatch(err, /\u001b/);

@@ -29,7 +29,7 @@ test("a finding is a line for compilers and editors, then its rule", () => {
   );
 });
 
-test("without findings there is nothing to say", () => {
+test("without findings the report is empty", () => {
   assert.equal(reportFaults([], { colour: true, closing: "x" }), "");
 });
 

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { isColoured } from "../../../src/terminal/terminal.ts";
 import { fakeTerminal } from "../cli/fake.ts";
 
-test("colours are for terminals, unless NO_COLOR is set; a wish goes before", () => {
+test("colours are for terminals, unless NO_COLOR is set; --color takes precedence", () => {
   const shown = fakeTerminal({ outIsTerminal: true });
   assert.equal(isColoured(shown, "out", "auto"), true);
   assert.equal(isColoured(shown, "err", "auto"), false);

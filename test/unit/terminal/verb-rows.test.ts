@@ -8,7 +8,7 @@ import {
   ofServer,
 } from "../../../src/terminal/verb-rows.ts";
 
-test("the places of a configuration are told wherever one may be named", () => {
+test("the places of a configuration are documented wherever one may be named", () => {
   for (const place of CONFIG_PLACES) {
     assert.ok(config.doc.includes(place));
     assert.ok(configArgument.doc.includes(place));

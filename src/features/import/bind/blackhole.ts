@@ -16,7 +16,7 @@ const prefixOf = (text: string): Prefix => parsePrefix(text) as Prefix;
 const ALL_V4 = prefixOf("0.0.0.0/0");
 const EVERYBODY = [ALL_V4, prefixOf("::/0")];
 
-/** Undefined if it has nobody. */
+/** Undefined if it is empty. */
 export function blackholeOf(
   draft: Draft,
   statement: Statement | null,
@@ -28,14 +28,14 @@ export function blackholeOf(
   if (networks.length === 0 && unknown.length === 0) return undefined;
   const answered = subtractPrefixes(ALL_V4, networks);
   const isPrivate = answered.reduce((part, { length }) => part + 2 ** -length, 0) < 0.5;
-  const tell = (text: string): void => note(draft, statement.at, `options: blackhole: ${text}`);
+  const addNote = (text: string): void => note(draft, statement.at, `options: blackhole: ${text}`);
   if (!isPrivate) {
-    tell(
+    addNote(
       "these networks get no transfers or updates, but Azimuth answers their queries: use a firewall",
     );
   }
   if (unknown.length === 0) return { networks, isPrivate };
-  tell(`the addresses of ${unknown.join(", ")} are not known, so all access rules are left out`);
+  addNote(`the addresses of ${unknown.join(", ")} are not known, so all access rules are left out`);
   return { networks, isPrivate, isVague: true };
 }
 

@@ -24,7 +24,7 @@ import { blackholeOf } from "./blackhole.ts";
 import { CLIENT_KEYS, isNo, queryLimit, viewOf } from "./clients.ts";
 import { fillListen } from "./listen.ts";
 import { type AccessLists, accessOf, type BindLists } from "./lists.ts";
-import { SOURCE_KEYS, serversOf, tellPeers } from "./servers.ts";
+import { notePeers, SOURCE_KEYS, serversOf } from "./servers.ts";
 import { fillSettings, SETTING_KEYS } from "./settings.ts";
 import { bindStatements, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
 
@@ -32,7 +32,7 @@ export function importBind(file: string, read: ReadText): Imported {
   return imported(file, (draft) => fill(draft, bindStatements(file, read), folderOf(file)));
 }
 
-/** Statements at the top that say nothing about answers. */
+/** Statements at the top that do not affect answers. */
 const SERVER_LISTS = ["primaries", "masters", "remote-servers"];
 const SILENT_TOP = new Set(["key", "acl", ...SERVER_LISTS, "server", "options", "zone", "view"]);
 const SILENT_OPTIONS = new Set([
@@ -67,19 +67,19 @@ function fill(draft: Draft, statements: readonly Statement[], folder: string): v
   const peers = [inner, statements].map(peersOf).find((some) => some.length > 0) ?? [];
   const blackhole = blackholeOf(draft, find([options], "blackhole"), { ...common, peers });
   const lists: BindLists = { ...common, peers, blackhole };
-  tellPeers(draft, peers);
+  notePeers(draft, peers);
   for (const one of statements) {
     if (SILENT_TOP.has(keyword(one))) continue;
     note(draft, one.at, `${keyword(one)} is not mapped`);
   }
   for (const one of options) {
     if (SILENT_OPTIONS.has(keyword(one)) || isOurWay(one)) continue;
-    tellUnmapped(draft, "options", one);
+    noteUnmapped(draft, "options", one);
   }
   for (const one of inner) {
     const word = keyword(one);
     if (SILENT_TOP.has(word) || SILENT_OPTIONS.has(word) || isOurWay(one)) continue;
-    tellUnmapped(draft, "view", one);
+    noteUnmapped(draft, "view", one);
   }
   const all = [...statements, ...inner];
   for (const one of all.filter((each) => keyword(each) === "key")) {
@@ -96,16 +96,16 @@ function fill(draft: Draft, statements: readonly Statement[], folder: string): v
   for (const zone of zones) addZone(draft, zone, [blockOf(zone), inner, options], { lists, base });
   const listing = find([inner, options], "catalog-zones");
   if (listing !== null) addCatalogs(draft, listing, [inner, options], lists);
-  tellDefaults(draft, zones, [inner, options]);
+  noteDefaults(draft, zones, [inner, options]);
 }
 
-/** An authoritative server says `recursion no`: that is all there is here. */
+/** An authoritative server has `recursion no`: that is all there is here. */
 const isOurWay = (one: Statement): boolean =>
   keyword(one) === "recursion" && isNo(wordOf(one.parts[1]));
 
 const SIGNING = new Set(["dnssec-policy", "inline-signing", "auto-dnssec"]);
 
-function tellUnmapped(draft: Draft, what: string, one: Statement): void {
+function noteUnmapped(draft: Draft, what: string, one: Statement): void {
   const text = `${what}: ${keyword(one)} is not mapped`;
   if (!SIGNING.has(keyword(one))) note(draft, one.at, text);
   else if (!/^(?:none|off|no|false|0)$/i.test(wordOf(one.parts[1]))) {
@@ -116,7 +116,7 @@ function tellUnmapped(draft: Draft, what: string, one: Statement): void {
 }
 
 /** What BIND does unasked and Azimuth does not. */
-function tellDefaults(
+function noteDefaults(
   draft: Draft,
   zones: readonly Statement[],
   outer: readonly (readonly Statement[])[],
@@ -129,21 +129,21 @@ function tellDefaults(
     const text = "without allow-transfer BIND allows transfers to everybody, Azimuth to nobody";
     note(draft, open.at, text);
   }
-  const telling = served.find((one) => {
+  const notifying = served.find((one) => {
     const scopes = [blockOf(one), ...outer];
-    const said = wordOf(find(scopes, "notify")?.parts[1]).toLowerCase();
-    return said !== "explicit" && !isSilent(scopes, isSecondary(one));
+    const word = wordOf(find(scopes, "notify")?.parts[1]).toLowerCase();
+    return word !== "explicit" && !isSilent(scopes, isSecondary(one));
   });
-  if (telling === undefined) return;
+  if (notifying === undefined) return;
   const text =
     "BIND sends NOTIFY to the servers in the NS records, Azimuth only to those in `notify`";
-  note(draft, telling.at, text);
+  note(draft, notifying.at, text);
 }
 
-/** Whether nobody is told of changes; `primary-only` is about the zones that have a file here. */
+/** Whether no NOTIFY is sent; `primary-only` is about the zones that have a file here. */
 function isSilent(scopes: readonly (readonly Statement[])[], secondary: boolean): boolean {
-  const said = wordOf(find(scopes, "notify")?.parts[1]);
-  return isNo(said) || (secondary && /^(?:primary|master)-only$/i.test(said));
+  const word = wordOf(find(scopes, "notify")?.parts[1]);
+  return isNo(word) || (secondary && /^(?:primary|master)-only$/i.test(word));
 }
 
 /**
@@ -260,7 +260,7 @@ function addZone(
   }
   for (const one of own) {
     if (ZONE_KEYS.has(keyword(one))) continue;
-    tellUnmapped(draft, `zone ${apex}`, one);
+    noteUnmapped(draft, `zone ${apex}`, one);
   }
   const list = (name: string): AccessLists | null => {
     const found = find(scopes, name);
@@ -290,7 +290,7 @@ function addZone(
     leave("it has no file");
     return;
   }
-  // With a policy of its own a zone does not look at the list.
+  // With a policy of its own a zone ignores the list.
   const update = find([own], "update-policy") === null ? find(scopes, "allow-update") : null;
   const keyed = (update === null ? [] : (list("allow-update") ?? [])).filter((row) => {
     if (typeof row !== "string" && row.key !== undefined) return true;

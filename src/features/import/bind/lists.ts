@@ -26,7 +26,7 @@ export interface BindLists {
   readonly primaries: ReadonlyMap<string, Statement>;
   /** Of all listeners and servers for which no other is written. */
   readonly port: string;
-  /** Statements `server`, which may say with what key one is spoken to. */
+  /** Statements `server`, which may name the key for a server. */
   readonly peers: readonly Statement[];
   readonly blackhole?: Blackhole | undefined;
 }
@@ -46,7 +46,7 @@ export interface ListContext {
   readonly draft: Draft;
   readonly lists: BindLists;
   readonly at: Place;
-  /** What the list is for, as notes say it. */
+  /** What the list is for, for notes. */
   readonly what: string;
 }
 
@@ -54,15 +54,15 @@ type Row = { readonly prefix: string | null; readonly key: string | null };
 
 /**
  * The access list of a statement. Words before the list are conditions that all of it has: of
- * `allow-transfer port 853 transport tls { any; };` TLS can be said here, and 853 is its port anyway.
+ * `allow-transfer port 853 transport tls { any; };` TLS can be expressed here, and 853 is its port anyway.
  */
 export function accessOf(context: ListContext, statement: Statement): AccessLists {
   const words = statement.parts.slice(1).filter((part) => typeof part === "string");
   if (words.length === 0) return accessRows(context, blockOf(statement), false);
   const transport = after(statement.parts, "transport")?.toLowerCase();
   const port = after(statement.parts, "port");
-  const known = 2 * (Number(transport !== undefined) + Number(port !== null));
-  if (transport === "tls" && (port ?? "853") === "853" && words.length === known) {
+  const understood = 2 * (Number(transport !== undefined) + Number(port !== null));
+  if (transport === "tls" && (port ?? "853") === "853" && words.length === understood) {
     return accessRows(context, blockOf(statement), true);
   }
   const text = `it is only for ${words.join(" ")}, which Azimuth does not support`;
@@ -99,7 +99,7 @@ function outside(blackhole: Blackhole | undefined, row: Row): readonly Row[] {
   return left.map((one) => ({ prefix: printPrefix(one), key: row.key }));
 }
 
-/** A context for questions about a list, whose notes are no news. */
+/** A context for questions about a list, whose notes are dropped. */
 function quietly(lists: BindLists, { at }: Statement): ListContext {
   return { draft: createDraft(), lists, at, what: "" };
 }
@@ -126,7 +126,7 @@ export function rowsOf(
   for (const { parts } of list) {
     const first = parts[0]!;
     if (typeof first === "string" && first.startsWith("!")) return null;
-    // It means "not any": what follows it lets in nobody.
+    // It means "not any": the entries after it never match.
     if (wordOf(first).toLowerCase() === "none") return out;
     const rows =
       typeof first === "string" ? wordRows(context, parts, around) : rowsOf(context, first, around);

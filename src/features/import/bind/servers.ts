@@ -17,7 +17,7 @@ export const SOURCE_KEYS: readonly string[] = ["transfer-source", "notify-source
 );
 
 export interface ServersContext extends ListContext {
-  /** In which the source address is looked for, the innermost first. */
+  /** Scopes that may have the source address, the innermost first. */
   readonly scopes: readonly (readonly Statement[])[];
 }
 
@@ -100,8 +100,8 @@ function keyOf(peer: readonly Statement[]): string | null {
   return wordOf(keys.parts[1]) || wordOf(blockOf(keys)[0]?.parts[0]) || null;
 }
 
-/** What is said of a server beside its key and the source addresses. */
-export function tellPeers(draft: Draft, peers: readonly Statement[]): void {
+/** Adds notes for the settings of a server other than its key and source addresses. */
+export function notePeers(draft: Draft, peers: readonly Statement[]): void {
   for (const peer of peers) {
     for (const one of blockOf(peer)) {
       if (keyword(one) === "keys" || SOURCE_KEYS.includes(keyword(one))) continue;

@@ -61,10 +61,10 @@ function fill(draft: Draft, file: string, read: ReadText, help: GdnsdHelp): void
     watchOf: watches.watchOf,
     mapOf: maps.mapOf,
     used: new Set(),
-    looks: { count: 0 },
+    lookups: { count: 0 },
   };
   const { clientSubnet } = options;
-  const policies: PolicyContext = { draft, clientSubnet, known: new Map() };
+  const policies: PolicyContext = { draft, clientSubnet, ids: new Map() };
   fillZones({
     draft,
     folder: join(folderOf(file), "zones"),
@@ -85,21 +85,22 @@ function mapsOf(source: Parameters<typeof mapOf>[0], plugins: Hash) {
   const geoip = plugins.entries.get("geoip");
   const all = geoip === undefined ? undefined : hashOf(geoip, "geoip").entries.get("maps");
   const rows = all === undefined ? new Map<string, Value>() : hashOf(all, "maps").entries;
-  const known = new Map<string, GdnsdMap>();
+  const converted = new Map<string, GdnsdMap>();
   return {
     mapOf: (name: string, at: Place): GdnsdMap => {
-      const before = known.get(name);
+      const before = converted.get(name);
       if (before !== undefined) return before;
       const value = rows.get(name);
       if (value === undefined) throw new ImportError(at, `geoip has no map ${name}`);
       const map = mapOf(source, name, value);
-      known.set(name, map);
+      converted.set(name, map);
       return map;
     },
-    used: (): readonly GdnsdMap[] => [...known.values()],
+    used: (): readonly GdnsdMap[] => [...converted.values()],
     noteUnused: (): void => {
       for (const [name, { at }] of rows) {
-        if (!known.has(name)) note(source.draft, at, `map ${name} is left out: no zone uses it`);
+        if (!converted.has(name))
+          note(source.draft, at, `map ${name} is left out: no zone uses it`);
       }
     },
   };
@@ -122,8 +123,8 @@ function steering(
   return ({ at, owner, source, ...ttl }: DynamicRecord): string | object | null => {
     const [ttlMax, ttlMin] = [clamp(ttl.ttlMax), clamp(ttl.ttlMin)];
     const key = `${source} ${ttlMax}/${ttlMin}`;
-    const known = rows.get(key);
-    const row = known === undefined ? rowOf(source, at, ttlMax, ttlMin) : known;
+    const cached = rows.get(key);
+    const row = cached === undefined ? rowOf(source, at, ttlMax, ttlMin) : cached;
     rows.set(key, row);
     if (row === null) {
       const text = "Azimuth does not answer with the address of a client; see `azimuth explain`";

@@ -7,8 +7,7 @@
  * its families is.
  */
 import { type Draft, note } from "../draft.ts";
-import type { Member, Stage } from "./sets.ts";
-import type { Lines } from "./stages.ts";
+import type { Lines, Member, Stage } from "./sets.ts";
 
 /** `source`: the resource, for notes. */
 export function isTogether(
@@ -17,22 +16,24 @@ export function isTogether(
   { at, skip }: Lines,
   stages: readonly Stage[],
 ): boolean {
-  const tell = (text: string): void => note(draft, at, `${source}: ${text}`);
+  const addNote = (text: string): void => note(draft, at, `${source}: ${text}`);
   if (skip) return false;
   if (stages.some(isUneven)) {
-    tell("clients near a datacenter without IPv6 get IPv6 addresses of the next one that has some");
+    addNote(
+      "clients near a datacenter without IPv6 get IPv6 addresses of the next one that has some",
+    );
     return false;
   }
   // Families with other service types are in two pools, and together only the first would serve.
   if (stages.some(({ members }) => familiesOf(members) === "6")) {
     if (stages.some(({ members }) => familiesOf(members).includes("4"))) {
-      tell("IPv4 and IPv6 fail over separately, so they may come from different datacenters");
+      addNote("IPv4 and IPv6 fail over separately, so they may come from different datacenters");
     }
     return false;
   }
   if (stages.some(({ members, probes }) => probes.length > 0 && familiesOf(members) === "46")) {
     const when = "if a datacenter loses one address family and no other is up in both";
-    tell(`${when}, Azimuth answers with the addresses that are up, gdnsd with one datacenter`);
+    addNote(`${when}, Azimuth answers with the addresses that are up, gdnsd with one datacenter`);
   }
   return true;
 }

@@ -40,11 +40,11 @@ export interface GranularityInput {
 
 const GRANULARITIES = ["country", "continent", "country", "subdivision", "city"] as const;
 
-export function granularityOf(wish: GranularityInput): (typeof GRANULARITIES)[number] {
-  const { draft, at, map, database, byDistance, rows } = wish;
+export function granularityOf(request: GranularityInput): (typeof GRANULARITIES)[number] {
+  const { draft, at, map, database, byDistance, rows } = request;
   const cities = new Set(database?.records.map((record) => pathOfRecord(record, "city")));
   const isFew = cities.size <= CITIES_MAX;
-  if (!isFew) citiesAsNetworks(wish);
+  if (!isFew) citiesAsNetworks(request);
   const depth = depthOf(rows);
   if (!byDistance) return GRANULARITIES[depth]!;
   if (isFew && cities.size > 0) return "city";

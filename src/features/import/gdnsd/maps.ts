@@ -99,9 +99,9 @@ export function mapOf(source: MapSource, name: string, value: Value): GdnsdMap {
   const map: GdnsdMap = { id, at, datacenters, rows, points, byResolver };
   const unknown = placeOfUnknown(map);
   const byDistance = points.size > 0;
-  const wish = { draft, at, map: name, database: walked, byDistance, rows, networks };
-  const granularity = granularityOf(wish);
-  const all = { ...networks, ...privateNetworks(wish, granularity) };
+  const request = { draft, at, map: name, database: walked, byDistance, rows, networks };
+  const granularity = granularityOf(request);
+  const all = { ...networks, ...privateNetworks(request, granularity) };
   draft.steering.maps.set(id, {
     ...(file === null ? {} : { [kindOf(file, walked, byDistance)]: file }),
     ...(granularity === "country" ? {} : { granularity }),
@@ -179,7 +179,7 @@ function kindOf(file: string, database: WalkedDatabase | null, auto: boolean): "
 
 /** Where several continents would do, the first of them is written. */
 const LIKELY = ["EU", "NA", "AS", "SA", "OC", "AF", "AN"];
-/** An uninhabited island: a row for it concerns nobody else. */
+/** An uninhabited island: a row for it affects no real client. */
 const NOWHERE = "AN/HM";
 
 /** A location whose clients get what gdnsd gives to those whom no database knows. */

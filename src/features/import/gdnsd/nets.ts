@@ -32,9 +32,9 @@ export function networksOf(
       continue;
     }
     const list = listOf(value);
-    const known = ids.get(list.join());
-    const id = known ?? freeId(list.join("-") || "nobody", networks);
-    if (known === undefined) {
+    const existing = ids.get(list.join());
+    const id = existing ?? freeId(list.join("-") || "nobody", networks);
+    if (existing === undefined) {
       ids.set(list.join(), id);
       rows.set(`net/${id}`, list);
       networks.set(id, { prefixes: [] });

@@ -63,7 +63,7 @@ const SILENT: ReadonlySet<string> = new Set([
   "max_ttl",
 ]);
 
-/** What to do instead; of all others the note says only that they are not mapped. */
+/** Advice by option; for all others the note is only that they are not mapped. */
 const HINTS: Readonly<Record<string, string>> = {
   acme_challenge_ttl: "`azimuth acme` adds such records",
   acme_challenge_dns_ttl: "`azimuth acme` adds such records",

@@ -47,17 +47,17 @@ export function rowsOf(context: PlaceContext, map: Hash, otherwise: readonly str
 
 const upper = (key: string): string => key.replace(/[a-z]+/g, (letters) => letters.toUpperCase());
 
-const known = new WeakMap<Hash, ReadonlyMap<string, Value>>();
+const cache = new WeakMap<Hash, ReadonlyMap<string, Value>>();
 
 /** The entries beside `default`, with keys in upper case. Of equal keys the first one counts. */
 function placesIn(hash: Hash): ReadonlyMap<string, Value> {
-  const before = known.get(hash);
+  const before = cache.get(hash);
   if (before !== undefined) return before;
   const places = new Map<string, Value>();
   for (const [key, value] of hash.entries) {
     if (key !== "default" && !places.has(upper(key))) places.set(upper(key), value);
   }
-  known.set(hash, places);
+  cache.set(hash, places);
   return places;
 }
 

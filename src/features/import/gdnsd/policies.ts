@@ -14,8 +14,8 @@ import { type Draft, note, type Place } from "../draft.ts";
 import { isTogether } from "./families.ts";
 import type { GdnsdMap, Point } from "./maps.ts";
 import { freeId } from "./probes.ts";
-import { type Member, NOBODY, type Stage } from "./sets.ts";
-import { EMPTY, hasChoice, isEmpty, type Lines } from "./stages.ts";
+import { type Lines, type Member, NOBODY, type Stage } from "./sets.ts";
+import { EMPTY, hasChoice, isEmpty } from "./stages.ts";
 
 /** What the records of a zone ask for. */
 export interface SteerRequest {
@@ -31,7 +31,7 @@ export interface PolicyContext {
   /** Whether clients are placed by their client subnet. */
   readonly clientSubnet: boolean;
   /** Ids by content, so that equal rows are one. */
-  readonly known: Map<string, string>;
+  readonly ids: Map<string, string>;
 }
 
 /** A week, the most that a policy takes. */
@@ -41,24 +41,24 @@ const NOWHERE: Point = { latitude: 0, longitude: 0 };
 /** The value of a row of `steer`. */
 export function steerOf(
   context: PolicyContext,
-  wish: SteerRequest,
+  request: SteerRequest,
   lines: Lines,
 ): string | { readonly types: "CNAME"; readonly policy: string } {
   const { draft } = context;
-  const kind = oneKind(draft, wish, lines);
-  noteEmpty(draft, wish.source, lines.at, kind);
-  noteAlone(draft, wish, lines.at, kind.kept);
-  const stages = [...kind.kept.values()].flat();
-  const soon = Math.min(...stages.map(({ ttlSecs }) => ttlSecs), wish.ttlMax);
+  const kind = oneKind(draft, request, lines);
+  noteEmpty(draft, request.source, lines.at, kind);
+  noteAlone(draft, request, lines.at, kind.usable);
+  const stages = [...kind.usable.values()].flat();
+  const soon = Math.min(...stages.map(({ ttlSecs }) => ttlSecs), request.ttlMax);
   const ttl = {
-    ttlSecs: Math.min(Math.max(soon, wish.ttlMin), TTL_SECS_MAX),
-    ttlDegradedSecs: Math.min(wish.ttlMin, TTL_SECS_MAX),
+    ttlSecs: Math.min(Math.max(soon, request.ttlMin), TTL_SECS_MAX),
+    ttlDegradedSecs: Math.min(request.ttlMin, TTL_SECS_MAX),
   };
   const { map } = lines;
   const byResolver = !context.clientSubnet || map?.byResolver === true;
   const fields = { map: map?.id ?? everybody(draft), ttl };
   const client = byResolver ? { client: "resolver" } : {};
-  const policy = policyOf(context, wish, lines, kind, { ...fields, client });
+  const policy = policyOf(context, request, lines, kind, { ...fields, client });
   return kind.names ? { types: "CNAME", policy } : policy;
 }
 
@@ -73,17 +73,17 @@ interface Common {
 /** The id of the policy of a resource; others that it refers to have policies of their own. */
 function policyOf(
   context: PolicyContext,
-  wish: SteerRequest,
+  request: SteerRequest,
   lines: Lines,
-  { kept, names }: Kind,
+  { usable, names }: Kind,
   { client = {}, ...common }: Common,
 ): string {
   const { draft } = context;
   const { map, ttl } = common;
-  const all = [...kept.values()].flat();
-  const isInner = (stage: Stage): boolean => isNamed(stage, lines, kept);
+  const all = [...usable.values()].flat();
+  const isInner = (stage: Stage): boolean => isNamed(stage, lines, usable);
   const stages = all.filter((stage) => !isInner(stage));
-  const options = optionsOf(context, wish, lines, stages);
+  const options = optionsOf(context, request, lines, stages);
   const choice = stages.find(hasChoice)?.choice;
   // Several stages come from the same resource, and so on within it: each is converted once.
   const inner = new Map<Stage["from"], string>();
@@ -91,7 +91,7 @@ function policyOf(
     const { source, lines: own } = from;
     const id =
       inner.get(from) ??
-      policyOf(context, { ...wish, source }, own, { kept: own.rows, names }, common);
+      policyOf(context, { ...request, source }, own, { usable: own.rows, names }, common);
     inner.set(from, id);
     return `policy:${id}`;
   };
@@ -100,11 +100,11 @@ function policyOf(
     const pool = poolOf(context, isEmpty(stage) && names ? NO_NAME : stage);
     if (!hasChoice(stage) || stage.choice === choice) return pool;
     // Another way to choose takes a policy of its own.
-    const fields = { map, pool, ...optionsOf(context, wish, lines, [stage]), ...ttl };
+    const fields = { map, pool, ...optionsOf(context, request, lines, [stage]), ...ttl };
     return `policy:${rowOf(context, draft.steering.policies, stage.name, fields)}`;
   };
   const match = Object.fromEntries(
-    [...kept].map(([location, list]) => {
+    [...usable].map(([location, list]) => {
       const unique = [...new Set(list.map(entryOf))];
       return [location, unique.length === 1 ? unique[0]! : unique];
     }),
@@ -120,8 +120,8 @@ function policyOf(
     ...client,
   };
   const { policies } = draft.steering;
-  const [, name = NOBODY.name] = wish.source.split(/!(.*)/s);
-  const free = policies.has(name) ? `${name}-${wish.ttlMax}` : name;
+  const [, name = NOBODY.name] = request.source.split(/!(.*)/s);
+  const free = policies.has(name) ? `${name}-${request.ttlMax}` : name;
   return rowOf(context, policies, free, fields);
 }
 
@@ -129,9 +129,9 @@ function policyOf(
  * Whether a stage is served by the policy of the resource that it comes from. That must have the same map,
  * and nothing of it may have been left out.
  */
-function isNamed({ from }: Stage, { map }: Lines, kept: Kind["kept"]): boolean {
+function isNamed({ from }: Stage, { map }: Lines, usable: Kind["usable"]): boolean {
   if (from === undefined || (from.lines.map !== null && from.lines.map !== map)) return false;
-  return [...kept].every(([location, list]) => {
+  return [...usable].every(([location, list]) => {
     const own = from.lines.rows.get(location) ?? from.lines.rows.get("default")!;
     const found = list.filter((stage) => stage.from === from);
     return found.length === 0 || found.length === own.length;
@@ -141,24 +141,29 @@ function isNamed({ from }: Stage, { map }: Lines, kept: Kind["kept"]): boolean {
 /** How these stages choose among their endpoints. */
 function optionsOf(
   { draft }: PolicyContext,
-  wish: SteerRequest,
+  request: SteerRequest,
   lines: Lines,
   stages: readonly Stage[],
 ): object {
   const byDistance = stages.some((stage) => stage.members.some(({ place }) => place !== undefined));
-  const isOne = lines.together && isTogether(draft, wish.source, lines, stages);
+  const isOne = lines.together && isTogether(draft, request.source, lines, stages);
   return {
     order: byDistance ? "nearest" : "weight",
     ...(byDistance ? { toleranceRatio: 0 } : {}),
     ...(lines.skip ? { skip: 1 } : {}),
-    ...pickerOf(draft, wish.source, lines.at, stages),
+    ...pickerOf(draft, request.source, lines.at, stages),
     ...(isOne ? { families: "together" } : {}),
   };
 }
 
 /** A threshold decides when the next datacenter serves; if there is none, gdnsd has another use for it. */
-function noteAlone(draft: Draft, { source }: SteerRequest, at: Place, kept: Kind["kept"]): void {
-  const isAlone = [...kept.values()].some(
+function noteAlone(
+  draft: Draft,
+  { source }: SteerRequest,
+  at: Place,
+  usable: Kind["usable"],
+): void {
+  const isAlone = [...usable.values()].some(
     (list) => list.length === 1 && list[0]!.minUpRatio !== undefined,
   );
   const text = "with fewer addresses up than up_thresh asks for, gdnsd answers with all of them";
@@ -170,17 +175,17 @@ const poolField = (pools: string | readonly string[]): object =>
 
 /** The id of a row with these fields, which is written once. */
 function rowOf(
-  { known }: PolicyContext,
+  { ids }: PolicyContext,
   rows: Map<string, object>,
   name: string,
   fields: object,
 ): string {
   const content = JSON.stringify(fields);
-  const before = known.get(content);
+  const before = ids.get(content);
   if (before !== undefined) return before;
   const id = freeId(name, rows);
   rows.set(id, fields);
-  known.set(content, id);
+  ids.set(content, id);
   return id;
 }
 
@@ -192,36 +197,36 @@ function everybody({ steering }: Draft): string {
 }
 
 interface Kind {
-  readonly kept: ReadonlyMap<string, readonly Stage[]>;
+  readonly usable: ReadonlyMap<string, readonly Stage[]>;
   /** Answers are names, and not addresses. */
   readonly names: boolean;
 }
 
 /** G2. */
-function oneKind(draft: Draft, wish: SteerRequest, lines: Lines): Kind {
+function oneKind(draft: Draft, request: SteerRequest, lines: Lines): Kind {
   const { rows } = lines;
   const isName = ({ members }: Stage): boolean => members.some((one) => one.target !== undefined);
   const first = [...rows.values()].flatMap((list) => list.find((one) => !isEmpty(one)) ?? []);
   const names = first.filter(isName).length * 2 > first.length;
   const fits = (stage: Stage): boolean => isEmpty(stage) || isName(stage) === names;
   const lost = [...rows.values()].flat().filter((stage) => !fits(stage));
-  if (lost.length === 0) return { kept: rows, names };
+  if (lost.length === 0) return { usable: rows, names };
   const left = lost.flatMap(({ members }) =>
     members.flatMap(({ v4, v6, target }) => target ?? v4 ?? v6 ?? []),
   );
   const text = "a steered name has addresses or a CNAME, not both";
-  note(draft, lines.at, `${wish.source}: ${[...new Set(left)].join(", ")} left out: ${text}`);
-  const kept = [...rows].map(([location, list]): [string, readonly Stage[]] => [
+  note(draft, lines.at, `${request.source}: ${[...new Set(left)].join(", ")} left out: ${text}`);
+  const usable = [...rows].map(([location, list]): [string, readonly Stage[]] => [
     location,
     list.filter(fits),
   ]);
   // A row that had nothing else is served as the one around it.
-  const full = kept.filter(
+  const full = usable.filter(
     ([location, list]) => list.length > 0 || rows.get(location)!.length === 0,
   );
   const usual = full.some(([location]) => location === "default");
   if (!usual) full.unshift(["default", full.find(([, list]) => list.length > 0)![1]]);
-  return { kept: new Map(full), names };
+  return { usable: new Map(full), names };
 }
 
 /** What stands for EMPTY where answers are names. */
@@ -232,8 +237,8 @@ const NO_NAME: Stage = {
 };
 
 /** G3: a row must name a pool, so there is one that leads nowhere. */
-function noteEmpty(draft: Draft, source: string, at: Place, { kept, names }: Kind): void {
-  const rows = [...kept].filter(([, list]) => list.some(isEmpty)).map(([location]) => location);
+function noteEmpty(draft: Draft, source: string, at: Place, { usable, names }: Kind): void {
+  const rows = [...usable].filter(([, list]) => list.some(isEmpty)).map(([location]) => location);
   if (rows.length === 0) return;
   const given = names ? "the CNAME invalid." : "0.0.0.0 and ::";
   const text = `clients of ${rows.join(", ")} get no answer in gdnsd, and ${given} here`;
@@ -265,22 +270,22 @@ function poolOf(context: PolicyContext, stage: Stage): string {
 }
 
 /** A datacenter is a POP of its name, so that it can be drained as a whole. */
-function popOf({ draft, known }: PolicyContext, place: string | null): string {
+function popOf({ draft, ids }: PolicyContext, place: string | null): string {
   const key = `pop ${place}`;
-  const before = known.get(key);
+  const before = ids.get(key);
   if (before !== undefined) return before;
   const id = freeId(place ?? "anywhere", draft.steering.pops);
   draft.steering.pops.set(id, { ...NOWHERE });
-  known.set(key, id);
+  ids.set(key, id);
   return id;
 }
 
 /** Gives the POPs the coordinates that maps have for their datacenters. */
-export function placePops({ draft, known }: PolicyContext, maps: readonly GdnsdMap[]): void {
+export function placePops({ draft, ids }: PolicyContext, maps: readonly GdnsdMap[]): void {
   const { pops } = draft.steering;
   for (const { at, points } of maps) {
     for (const [place, point] of points) {
-      const id = known.get(`pop ${place}`);
+      const id = ids.get(`pop ${place}`);
       if (id === undefined) continue;
       const { latitude, longitude } = pops.get(id) as Point;
       const isNew = latitude === NOWHERE.latitude && longitude === NOWHERE.longitude;

@@ -18,7 +18,7 @@ const prefixOf = (text: string): Prefix => parsePrefix(text) as Prefix;
 const AS_IPV4 = [...embeddedPrefixes, "::/64", "64:ff9b::/64"];
 const BLOCKS = privatePrefixes.filter((text) => !AS_IPV4.includes(text)).map(prefixOf);
 
-/** Rows of `networks` by id. They leave out the networks of the wish, which go before the database. */
+/** Rows of `networks` by id. They leave out the networks of the input, which go before the database. */
 export function privateNetworks(
   { draft, at, map, database, networks }: GranularityInput,
   granularity: MapRules["granularity"],

@@ -9,7 +9,7 @@ import type { Draft, Place } from "../draft.ts";
 import { ImportError, note } from "../draft.ts";
 import { type Hash, hashOf, integerOf, textOf, textsOf, type Value } from "./text.ts";
 
-/** What several service types together say of an address. */
+/** The combined effect of several service types on an address. */
 export interface Watch {
   /** Ids of probes that have to pass. */
   readonly probes: readonly string[];
@@ -32,7 +32,7 @@ export function watchesOf(
   draft: Draft,
   types: Hash,
 ): { readonly watchOf: WatchOf; readonly noteUnused: () => void } {
-  const known = new Map<string, Watch>([
+  const watchesByName = new Map<string, Watch>([
     ["up", ALWAYS_UP],
     ["down", ALWAYS_DOWN],
     // Earlier versions had these.
@@ -42,12 +42,12 @@ export function watchesOf(
   const used = new Set<string>();
   const one = (name: string, at: Place): Watch => {
     const type = types.entries.get(name);
-    const before = type === undefined || used.has(name) ? known.get(name) : undefined;
+    const before = type === undefined || used.has(name) ? watchesByName.get(name) : undefined;
     if (before !== undefined) return before;
     if (type === undefined) throw new ImportError(at, `service type ${name} does not exist`);
     used.add(name);
     const watch = watchOfType(draft, name, hashOf(type, `service type ${name}`));
-    known.set(name, watch);
+    watchesByName.set(name, watch);
     return watch;
   };
   return {

@@ -11,13 +11,14 @@ import { ImportError, note, type Place } from "../draft.ts";
 import { type GdnsdMap, isAuto } from "./maps.ts";
 import {
   addressOf,
+  type Lines,
   SET_PLUGINS,
   type SetContext,
   type SetSource,
   type Stage,
   stagesOf,
 } from "./sets.ts";
-import { EMPTY, joined, type Lines, linesFrom, nearStages, rowAt } from "./stages.ts";
+import { EMPTY, joined, linesFrom, nearStages, rowAt } from "./stages.ts";
 import { emptyHash, flagOf, type Hash, hashOf, textOf, textsOf, type Value } from "./text.ts";
 
 export interface ResourceContext extends SetContext {
@@ -27,14 +28,14 @@ export interface ResourceContext extends SetContext {
   /** Resources that were looked up, as `plugin!resource`. */
   readonly used: Set<string>;
   /** How often for one record, since a few resources that name each other twice unfold to millions. */
-  readonly looks: { count: number };
+  readonly lookups: { count: number };
 }
 
-const LOOKS_MAX = 2000;
+const LOOKUPS_MAX = 2000;
 /** Policies may lead through eight others (check-chains.ts); what is deeper is written into the last one. */
 const NAMED_DEPTH_MAX = 7;
 
-interface Wish {
+interface ResourceRequest {
   readonly plugin: string;
   readonly resource: string;
   /** Where it is named. */
@@ -47,8 +48,8 @@ interface Wish {
 /** What `plugin!resource` answers; null if there is nothing like it here. */
 export function linesOf(context: ResourceContext, plugin: string, resource: string, at: Place) {
   if (plugin === "reflect") return null;
-  context.looks.count = 0;
-  const lines = look(context, { plugin, resource, at, place: null, around: [] });
+  context.lookups.count = 0;
+  const lines = resolveResource(context, { plugin, resource, at, place: null, around: [] });
   const rows = [...lines.rows].map(([row, list]): [string, readonly Stage[]] => [
     row,
     list.length === 0 ? [EMPTY] : list,
@@ -56,14 +57,14 @@ export function linesOf(context: ResourceContext, plugin: string, resource: stri
   return { ...lines, rows: new Map(rows) };
 }
 
-function look(context: ResourceContext, wish: Wish): Lines {
-  const { plugin, resource, at, around, place } = wish;
+function resolveResource(context: ResourceContext, request: ResourceRequest): Lines {
+  const { plugin, resource, at, around, place } = request;
   const name = `${plugin}!${resource}`;
   if (around.includes(name)) {
     throw new ImportError(at, `${name} refers to itself: ${[...around, name].join(" -> ")}`);
   }
-  context.looks.count += 1;
-  if (context.looks.count > LOOKS_MAX)
+  context.lookups.count += 1;
+  if (context.lookups.count > LOOKUPS_MAX)
     throw new ImportError(at, `${name} refers to too many others`);
   context.used.add(name);
   const config = context.plugins.entries.get(plugin);
@@ -75,11 +76,11 @@ function look(context: ResourceContext, wish: Wish): Lines {
   if (!isMeta && !SET_PLUGINS.has(plugin))
     throw new ImportError(at, `there is no plugin ${plugin}`);
   const scope = config === undefined ? emptyHash(at) : hashOf(config, plugin);
-  if (plugin === "null") return simple(at, stagesOf(context, setOf(wish, scope, emptyHash(at))));
+  if (plugin === "null") return simple(at, stagesOf(context, setOf(request, scope, emptyHash(at))));
   if (!isMeta) {
     const value = scope.entries.get(resource);
     if (value === undefined) throw new ImportError(at, `${plugin} has no resource ${resource}`);
-    return simple(value.at, stagesOf(context, setOf(wish, scope, value)));
+    return simple(value.at, stagesOf(context, setOf(request, scope, value)));
   }
   const resources = hashOf(scope.entries.get("resources") ?? emptyHash(scope.at), "resources");
   const [whole = "", datacenter] = resource.split("/");
@@ -109,7 +110,7 @@ const simple = (at: Place, stages: readonly Stage[]): Lines => ({
   together: false,
 });
 
-function setOf({ plugin, resource, place }: Wish, scope: Hash, value: Value): SetSource {
+function setOf({ plugin, resource, place }: ResourceRequest, scope: Hash, value: Value): SetSource {
   return { plugin, name: resource, place, value, scopes: [scope] };
 }
 
@@ -138,8 +139,8 @@ function metaLines(context: ResourceContext, meta: Meta): Lines {
   const whole = { draft: context.draft, name, at: hash.at };
   const parts = new Map<string, Lines | null>();
   const part = (datacenter: string): Lines | null => {
-    const known = parts.get(datacenter);
-    if (known !== undefined) return known;
+    const existing = parts.get(datacenter);
+    if (existing !== undefined) return existing;
     const made = partOf(context, meta, datacenter);
     parts.set(datacenter, made);
     return made;
@@ -195,13 +196,13 @@ function partOf(context: ResourceContext, meta: Meta, datacenter: string): Lines
   const usual =
     written === undefined ? "multifo" : textOf(written.entries.get("plugin")!, "plugin");
   const at = value.at;
-  const wish = { at, place: datacenter, around, resource: `${name}-${datacenter}` };
+  const request = { at, place: datacenter, around, resource: `${name}-${datacenter}` };
   if (value.kind === "text") {
     const [, plugin = usual, resource] = /^(?:%([^!]*))?!(.+)$/.exec(value.text) ?? [];
     if (resource !== undefined)
-      return look(context, { ...wish, plugin: plugin || usual, resource });
+      return resolveResource(context, { ...request, plugin: plugin || usual, resource });
     if (addressOf(value, value.text).target !== undefined) {
-      return simple(at, stagesOf(context, setOf({ ...wish, plugin: "static" }, scope, value)));
+      return simple(at, stagesOf(context, setOf({ ...request, plugin: "static" }, scope, value)));
     }
   }
   // An address or a list of them is one of multifo, whatever else the resource uses.
@@ -211,7 +212,7 @@ function partOf(context: ResourceContext, meta: Meta, datacenter: string): Lines
     return metaLines(context, {
       ...meta,
       plugin,
-      name: wish.resource,
+      name: request.resource,
       hash: whole,
       place: datacenter,
     });
@@ -220,7 +221,7 @@ function partOf(context: ResourceContext, meta: Meta, datacenter: string): Lines
     throw new ImportError(at, `there is no plugin ${plugin} for addresses`);
   const settings = context.plugins.entries.get(plugin);
   const outer = settings?.kind === "hash" ? settings : emptyHash(at);
-  return simple(at, stagesOf(context, setOf({ ...wish, plugin }, outer, whole)));
+  return simple(at, stagesOf(context, setOf({ ...request, plugin }, outer, whole)));
 }
 
 /** What only metafo and geoip themselves read. */

@@ -9,9 +9,9 @@
 import { addressText } from "../../../base/address.ts";
 import { parseAddress } from "../../../geo/prefix.ts";
 import { WEIGHT_MAX } from "../../../layout/limits.ts";
-import { type Draft, ImportError, note } from "../draft.ts";
+import { type Draft, ImportError, note, type Place } from "../draft.ts";
+import type { GdnsdMap } from "./maps.ts";
 import type { WatchOf } from "./probes.ts";
-import type { Lines } from "./stages.ts";
 import { flagOf, type Hash, integerOf, type List, textOf, textsOf, type Value } from "./text.ts";
 
 /** An address, one of each family, or a name. */
@@ -52,6 +52,20 @@ export interface Inner {
   readonly source: string;
   /** Its own stages, by row of its map. */
   readonly lines: Lines;
+}
+
+/** The stages of a resource in failover order, for each row of its map. */
+export interface Lines {
+  /** Null: the same for everybody. */
+  readonly map: GdnsdMap | null;
+  /** By row of the map; with `default` alone if there is no map. */
+  readonly rows: ReadonlyMap<string, readonly Stage[]>;
+  /** Both address families come from one datacenter. */
+  readonly together: boolean;
+  /** The nearest datacenter is left out. */
+  readonly skip?: true;
+  /** Where the resource is written. */
+  readonly at: Place;
 }
 
 export interface SetContext {

@@ -5,20 +5,7 @@
  */
 import { type Draft, note, type Place } from "../draft.ts";
 import type { GdnsdMap } from "./maps.ts";
-import { type Choice, type Member, NOBODY, type Stage } from "./sets.ts";
-
-export interface Lines {
-  /** Null: the same for everybody. */
-  readonly map: GdnsdMap | null;
-  /** By row of the map; with `default` alone if there is no map. */
-  readonly rows: ReadonlyMap<string, readonly Stage[]>;
-  /** Both address families come from one datacenter. */
-  readonly together: boolean;
-  /** The nearest datacenter is left out. */
-  readonly skip?: true;
-  /** Where the resource is written. */
-  readonly at: Place;
-}
+import { type Choice, type Lines, type Member, NOBODY, type Stage } from "./sets.ts";
 
 /** The resource that they belong to, for notes. */
 export interface Whole {

@@ -138,13 +138,13 @@ function wholeFile(source: Source): Value {
   const isArray = isMark(cursor, "[");
   const value = isArray ? nextValue(cursor, 0) : hashUntil(cursor, null, at, 0);
   if (cursor.token.kind === "end") return value;
-  throw new ImportError(placeOf(cursor), `${told(cursor.token)} is not expected here`);
+  throw new ImportError(placeOf(cursor), `${tokenText(cursor.token)} is not expected here`);
 }
 
 const placeOf = ({ source, token }: Cursor): Place => ({ file: source.file, line: token.line });
 const isMark = ({ token }: Cursor, text: string): boolean =>
   token.kind === "mark" && token.text === text;
-const told = ({ kind, text }: Token): string =>
+const tokenText = ({ kind, text }: Token): string =>
   kind === "end" ? "the end of the file" : kind === "include" ? "$include" : JSON.stringify(text);
 
 function advance(cursor: Cursor): void {

@@ -57,7 +57,7 @@ interface State {
   readonly records: DynamicRecord[];
   readonly notes: { readonly at: Place; readonly text: string }[];
   readonly out: string[];
-  /** The old text does not say the same to us. */
+  /** Azimuth would read the old text differently. */
   changed: boolean;
   /** A record has a TTL neither of its own nor from a $TTL. */
   usesDefault: boolean;
@@ -66,7 +66,7 @@ interface State {
   /** Owner of the last record; "" before the first. */
   owner: string;
   /** Whether the new text has that owner in its last record. */
-  ownerTold: boolean;
+  isOwnerWritten: boolean;
 }
 
 /** A file while it is read. */
@@ -91,7 +91,7 @@ export function gdnsdZone(file: string, options: ZoneOptions): GdnsdZone {
     usesDefault: false,
     ttl: null,
     owner: "",
-    ownerTold: true,
+    isOwnerWritten: true,
   };
   scanFile(state, { file, depth: 0, first: apex, origin: apex }, { file, line: 0 });
   const { records, notes, out, usesDefault } = state;
@@ -108,7 +108,7 @@ function scanFile(state: State, source: Source, from: Place): void {
     const got = nextEntry(t, octets, octets.length, true);
     if (got === Entry.END) return;
     const raw = rawOf(t, t.start, t.at);
-    // What is broken stays, for `azimuth check` to say where.
+    // Broken entries stay, so that `azimuth check` reports their place.
     if (got !== Entry.READY || t.list.count === 0) state.out.push(raw);
     else if (isDirective(t)) directive(state, source, t, raw);
     else record(state, source, t, raw);
@@ -157,7 +157,7 @@ function include(state: State, source: Source, t: Tokeniser, at: Place): void {
   state.out.push(`$ORIGIN ${source.origin}\n$TTL ${ttl ?? state.options.ttlDefault}\n`);
   state.ttl = ttl;
   state.owner = owner;
-  state.ownerTold = false;
+  state.isOwnerWritten = false;
 }
 
 /** Whether a name ends in @Z, the zone, or @F, the origin that the file began with. */
@@ -198,7 +198,7 @@ function record(state: State, source: Source, t: Tokeniser, raw: string): void {
   const { typeAt, ttl } = headOf(t);
   if (!blank) {
     state.owner = absolute(state, source, tokenText(list, 0));
-    state.ownerTold = false;
+    state.isOwnerWritten = false;
   }
   const type = typeAt < list.count ? tokenText(list, typeAt).toUpperCase() : "";
   if (type === "DYNA" || type === "DYNC") {
@@ -214,8 +214,8 @@ function record(state: State, source: Source, t: Tokeniser, raw: string): void {
   }
   if (ttl === null && state.ttl === null) state.usesDefault = true;
   const text = withoutSpecial(state, source, t, raw, typeAt);
-  state.out.push(blank && !state.ownerTold ? `${state.owner}${text}` : text);
-  state.ownerTold = true;
+  state.out.push(blank && !state.isOwnerWritten ? `${state.owner}${text}` : text);
+  state.isOwnerWritten = true;
 }
 
 /** `max`, or `max/min`; without a minimum it is half of the maximum. */

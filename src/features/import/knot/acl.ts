@@ -20,7 +20,7 @@ export interface KnotNames {
   readonly groups: ReadonlyMap<string, Block>;
   readonly acls: ReadonlyMap<string, Block>;
   /** Rules that were read before: zones share them, and each is noted once. */
-  readonly known: Map<string, Rule>;
+  readonly cachedRules: Map<string, Rule>;
   readonly ids: Map<string, readonly string[]>;
 }
 
@@ -85,11 +85,15 @@ const PEER_CONDITIONS = ["cert-key", "cert-hostname", "quic"];
 
 /** The rows that a remote of its own is: its addresses, with its key. */
 export function rowsOfRemote(draft: Draft, id: string, block: Block): AccessLists {
-  const unsaid = PEER_CONDITIONS.find((key) =>
+  const unsupported = PEER_CONDITIONS.find((key) =>
     key === "quic" ? isOn(lastOf(block, key)) : block.items.has(key),
   );
-  if (unsaid !== undefined) {
-    note(draft, block.at, `remote ${id} gets no access: ${unsaid} cannot be required of a client`);
+  if (unsupported !== undefined) {
+    note(
+      draft,
+      block.at,
+      `remote ${id} gets no access: ${unsupported} cannot be required of a client`,
+    );
     return [];
   }
   const hosts = wordsOf(block, "address").map((text) => text.split("@")[0]!);
@@ -115,12 +119,12 @@ export function accessOf(
 
 function ruleOf(names: KnotNames, acl: Item, id: string, action: KnotAction): Rule {
   const key = `${action} ${id}`;
-  const known = names.known.get(key);
-  if (known !== undefined) return known;
+  const cached = names.cachedRules.get(key);
+  if (cached !== undefined) return cached;
   const block = names.acls.get(id);
   if (block === undefined) note(names.draft, acl.at, `acl ${id} does not exist`);
   const rule = block === undefined ? [] : readRule(names, id, block, action);
-  names.known.set(key, rule);
+  names.cachedRules.set(key, rule);
   return rule;
 }
 
@@ -153,12 +157,12 @@ function readRule(names: KnotNames, id: string, block: Block, action: KnotAction
     );
     return [];
   }
-  const unsaid = [...block.items.keys()].find((key) => !ACL_KEYS.has(key));
+  const unsupported = [...block.items.keys()].find((key) => !ACL_KEYS.has(key));
   const protocols = wordsOf(block, "protocol").map((one) => one.toLowerCase());
   const isPlain = protocols.includes("udp") && protocols.includes("tcp");
   const isSecure = protocols.includes("tls") && !protocols.some((one) => /^(?:udp|tcp)$/.test(one));
-  if (unsaid !== undefined || !(protocols.length === 0 || isPlain || isSecure)) {
-    const what = unsaid ?? `protocol ${protocols.join(" ")}`;
+  if (unsupported !== undefined || !(protocols.length === 0 || isPlain || isSecure)) {
+    const what = unsupported ?? `protocol ${protocols.join(" ")}`;
     note(draft, block.at, `acl ${id} is left out: ${what} cannot be required of a client`);
     return [];
   }

@@ -61,7 +61,7 @@ function fill(draft: Draft, sections: readonly Section[]): void {
     acls: byId("acl"),
     templates: byId("template"),
     automatic: servers.some((one) => isOn(lastOf(one, "automatic-acl"))),
-    known: new Map(),
+    cachedRules: new Map(),
     ids: new Map(),
   };
   for (const [id, acl] of knot.acls) {
@@ -70,7 +70,7 @@ function fill(draft: Draft, sections: readonly Section[]): void {
       note(draft, acl.at, `acl ${id}: queries cannot be denied, Azimuth answers everybody`);
     }
   }
-  for (const [id, one] of knot.templates) tellUnmapped(draft, `template ${id}`, one);
+  for (const [id, one] of knot.templates) noteUnmapped(draft, `template ${id}`, one);
   for (const one of blocks("zone")) addZone(knot, one);
 }
 
@@ -103,7 +103,7 @@ const ZONE_KEYS = new Set([
   "catalog-template",
 ]);
 
-function tellUnmapped(draft: Draft, what: string, { items }: Block): void {
+function noteUnmapped(draft: Draft, what: string, { items }: Block): void {
   for (const { at, key, values } of items.values()) {
     if (ZONE_KEYS.has(key)) continue;
     if (key === "module" || key === "global-module") {
@@ -130,7 +130,7 @@ function addZone(knot: Knot, zone: Block): void {
     note(draft, zone.at, `zone ${JSON.stringify(apex)} is left out: it is not a domain name`);
     return;
   }
-  tellUnmapped(draft, `zone ${apex}`, zone);
+  noteUnmapped(draft, `zone ${apex}`, zone);
   const named = lastOf(zone, "template");
   const template = templates.get(named || "default");
   if (template === undefined && named !== "") {
@@ -187,7 +187,7 @@ function zoneOf(knot: Knot, apex: string, items: Items): DraftZone | null {
   return { primaries, ...rules, ...zoneRules({ allowNotify }) };
 }
 
-/** Who is notified may fetch, unless the remote says otherwise. */
+/** A server that is notified may transfer, unless its remote forbids that. */
 function automaticRows(knot: Knot, notify: Item | undefined) {
   return remotesOf(knot, notify)
     .filter(([, one]) => !/^(?:off|false)$/i.test(lastOf(one, "automatic-acl")))
@@ -195,7 +195,7 @@ function automaticRows(knot: Knot, notify: Item | undefined) {
 }
 
 /**
- * Members have what `catalog-template` says: the first of the templates, or that which has the name of
+ * Members get the settings of `catalog-template`: the first of the templates, or that which has the name of
  * the member's group. A catalog whose templates have no primaries is served as any other zone.
  */
 function catalogField(knot: Knot, apex: string, zone: Block, items: Items): CatalogField {

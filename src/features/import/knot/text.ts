@@ -111,8 +111,8 @@ function putItem(section: DraftSection | undefined, item: Item, begins: boolean)
   if (section === undefined) throw new ImportError(item.at, `${item.key} is outside any section`);
   if (begins || section.blocks.length === 0) section.blocks.push({ at: item.at, items: new Map() });
   const { items } = section.blocks.at(-1)!;
-  const known = items.get(item.key);
-  const values = [...(known?.values ?? []), ...item.values];
+  const existing = items.get(item.key);
+  const values = [...(existing?.values ?? []), ...item.values];
   items.set(item.key, { ...item, values });
 }
 

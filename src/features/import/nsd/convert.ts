@@ -249,7 +249,7 @@ function limitsQueries(attributes: readonly Attribute[]): boolean {
   return rules.length > 0 && (isBlocked || !isOpen(/^0\.0\.0\.0\/0$/) || !isOpen(/^::0?\/0$/));
 }
 
-/** Whom a zone, or the zones of a pattern, come from, go to and hear. */
+/** The primaries, secondaries and senders of NOTIFY of a zone, or of the zones of a pattern. */
 function settingsOf(draft: Draft, what: string, attributes: readonly Attribute[]) {
   const all = (key: string) => attributes.filter((one) => one.key === key);
   const sources = all("outgoing-interface");
@@ -355,7 +355,7 @@ function serverOf(
   });
 }
 
-/** A list with BLOCKED gives nothing: an access list here cannot say what it excepts. */
+/** A list with BLOCKED gives nothing: an access list here cannot express exceptions. */
 function accessOf(
   draft: Draft,
   apex: string,

@@ -42,7 +42,7 @@ test("what other servers would not find is refused, with what to do", (t) => {
   assert.match(refusalOf("zones: ["), /has errors/);
 });
 
-test("without a cluster the reason says so", async (t) => {
+test("without a cluster the reason names that", async (t) => {
   const { folder } = createFolder(t);
   const reply = await askCluster(join(folder, "control.sock"), { kind: "history" });
   assert.equal(reply.kind, "unreachable");

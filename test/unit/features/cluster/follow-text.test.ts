@@ -27,7 +27,7 @@ test("servers that lack something come first, and many are counted", () => {
   assert.ok(lines.includes("60 of 61 servers that follow the cluster have revision 12."));
 });
 
-test("a server that follows says whom it follows, and how old its health is", () => {
+test("a follower shows its source, and how old its health is", () => {
   const following = { server: "ns2", generation: "12.3.456", ageSecs: 1, doubted: 2 };
   const text = clusterText(
     { ...FLEET, name: "edge1", following: { ...following, refused: 0, refusal: "" } },

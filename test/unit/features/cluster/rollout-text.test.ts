@@ -44,7 +44,7 @@ ns2         0 %
   );
 });
 
-test("it says which policies differ, and that other changes wait", () => {
+test("it shows which policies differ, and that other changes wait", () => {
   const second = (...policies: readonly string[]): string | undefined =>
     rolloutText({ ...rollout, policies }, false).split("\n")[1];
   assert.equal(second("video", "www"), "Policies that it changes: video, www.");

@@ -11,7 +11,7 @@ import { logOf, view } from "../../api/sample.ts";
 import { type AllActions, run } from "../../cli/fake.ts";
 import { clusterOf, NO_HEALTH } from "../../cli/fake-cluster.ts";
 
-test("apply shows the change, asks, and says where it is in force", async () => {
+test("apply shows the change, asks, and prints where it is in force", async () => {
   const cluster = clusterOf(["a\nb\n"], "a\nc\n");
   const questions: string[] = [];
   const ask = (reply: string) => async (question: string) => {
@@ -30,7 +30,7 @@ test("apply shows the change, asks, and says where it is in force", async () => 
   assert.match((await run(`${words} --yes`, cluster.actions)).out, /^Nothing changes: revision 2/);
 });
 
-test("a script that cannot be asked has to say yes, and --dry-run changes nothing", async () => {
+test("a script that cannot be asked needs --yes, and --dry-run changes nothing", async () => {
   const cluster = clusterOf(["a"], "b");
   const { code, err } = await run("apply --socket s", cluster.actions);
   assert.deepEqual(
@@ -67,13 +67,13 @@ test("rollback, diff, history and fleet", async () => {
   assert.deepEqual([none.code, none.err], [3, "azimuth: no cluster\n"]);
 });
 
-test("fleet add and fleet remove say when it is done", async () => {
+test("fleet add and fleet remove report when they are done", async () => {
   const cluster = clusterOf(["a"]);
   const { actions } = cluster;
   const added = await run("fleet add ns4 192.0.2.4:5301 --socket s", actions);
   assert.deepEqual([added.code, added.out], [0, "ns4 has joined and is up to date.\n"]);
-  const [wish] = cluster.asked;
-  assert.deepEqual(wish, {
+  const [request] = cluster.asked;
+  assert.deepEqual(request, {
     kind: "server",
     name: "ns4",
     address: "192.0.2.4:5301",

@@ -17,14 +17,14 @@ test("the verbs know what the configuration keeps fresh", async (t) => {
       ["city", undefined, "none"],
     ],
   );
-  const wish = { action: "rollback", force: false, dryRun: false } as const;
-  assert.deepEqual(await changeDatabase(config, { ...wish, id: "town" }), {
+  const request = { action: "rollback", force: false, dryRun: false } as const;
+  assert.deepEqual(await changeDatabase(config, { ...request, id: "town" }), {
     error: "there is no database town: there are country, city",
   });
-  const [none] = [await changeDatabase(config, { ...wish, id: "city" })];
+  const [none] = [await changeDatabase(config, { ...request, id: "city" })];
   assert.equal("detail" in none! && none.detail, "there is no previous version");
   const file = write("new.mmdb", "text");
-  const put = await changeDatabase(config, { ...wish, action: "put", id: "city", file });
+  const put = await changeDatabase(config, { ...request, action: "put", id: "city", file });
   assert.match("detail" in put ? put.detail : "", /^it is not a MaxMind database/);
   assert.ok("error" in (await listDatabases(write("broken.yaml", "zones: ["))));
 });

@@ -20,7 +20,7 @@ const city: DatabaseStatus = {
   hasPrevious: true,
 } as const;
 
-test("the list has age, last look and last version of each database", async () => {
+test("the list has age, last poll and last version of each database", async () => {
   const databases = async () => [
     city,
     { ...city, id: "asn", builtAt: null, error: "status 503", hasPrevious: false },
@@ -32,14 +32,14 @@ test("the list has age, last look and last version of each database", async () =
   assert.match((await run("database list", {}, here)).out, /has no node\.databases/);
 });
 
-test("another version: what is asked for, and what is told of it", async () => {
-  const wishes: DatabaseRequest[] = [];
+test("another version: the request, and the printed outcome", async () => {
+  const requests: DatabaseRequest[] = [];
   const go = (line: string, result: "updated" | "refused") =>
     run(
       line,
       {
-        changeDatabase: async (_, wish) => {
-          wishes.push(wish);
+        changeDatabase: async (_, request) => {
+          requests.push(request);
           return { result, detail: "so it is", report: null };
         },
       },
@@ -56,7 +56,7 @@ test("another version: what is asked for, and what is told of it", async () => {
   await go("database put city -", "updated");
   await go("database rollback city", "updated");
   assert.deepEqual(
-    wishes.map(({ action, file, force, dryRun }) => [action, file, force, dryRun]),
+    requests.map(({ action, file, force, dryRun }) => [action, file, force, dryRun]),
     [
       ["put", "/here/new.mmdb", true, false],
       ["update", null, false, true],
@@ -87,8 +87,8 @@ test("a server on another machine is sent the file, and shows what moves", async
     ],
   } as const;
   const asked: object[] = [];
-  const answer = async ({ id, ...wish }: { id: string }): Promise<DatabaseReply> => {
-    asked.push({ ...wish, content: undefined });
+  const answer = async ({ id, ...request }: { id: string }): Promise<DatabaseReply> => {
+    asked.push({ ...request, content: undefined });
     return id === "city" ? { result: "new", detail: "25 % move", report } : { result: "unknown" };
   };
   const api = await startApi({

@@ -12,9 +12,9 @@ let asked: ForcedRequest | null = null;
 let reply: ForcedReply | null = null;
 const sample = view();
 const v = view({
-  force: (wish) => {
-    asked = wish;
-    return reply ?? sample.force(wish);
+  force: (request) => {
+    asked = request;
+    return reply ?? sample.force(request);
   },
 });
 let server: Awaited<ReturnType<typeof serveView>>;
@@ -56,7 +56,7 @@ test("the words of an order arrive, with the user that gave it", async () => {
   assert.equal(document.forced.author, "ops");
 });
 
-test("the exit code says whether it is as it was wished", async () => {
+test("the exit code is 0 only if the requested state applies", async () => {
   const { result } = sample.force({ subject: "fra" } as ForcedRequest) as { result: object };
   const code = async (line: string, changes: object) => {
     reply = { result: { ...result, ...changes } } as ForcedReply;

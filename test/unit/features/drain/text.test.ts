@@ -69,7 +69,7 @@ test("hundreds of endpoints are a line for each place, and one for each trouble"
   assert.match(endpointsListText(all, false), /^pop:fra +draining +- +12 +kernel update, by ops$/m);
 });
 
-test("an endpoint that some regions do not get is shown with them, and with who says so", () => {
+test("an endpoint that some regions do not get is shown with them, and with the servers that report it", () => {
   const downFor = [
     { region: "NA", servers: ["ns3", "ns4"] },
     { region: "default", servers: [] },
@@ -214,7 +214,7 @@ test("the result of an order, with what moves", () => {
   );
 });
 
-test("where another state decides, nothing is said of the probes", () => {
+test("where another state decides, the probes are not mentioned", () => {
   const result = {
     done: true,
     forced: null,

@@ -33,7 +33,7 @@ test("an edited file stays, and then nothing is written", (t) => {
   assert.ok(!existsSync(other));
 });
 
-test("where nothing can be written it says why", (t) => {
+test("where nothing can be written the reason is reported", (t) => {
   const path = `${createFolder(t).write("file", "x")}/zone`;
   assert.match(writeImported([{ path, text: "" }])[0]!.text, /^it cannot be written: /);
 });

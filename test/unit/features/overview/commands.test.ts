@@ -51,7 +51,7 @@ test("on a terminal it goes on until somebody quits, also without the server", a
   const terminal = fakeTerminal({ outIsTerminal: true, openScreen: () => screen });
   assert.equal(await runProgram(fakeActions({ controlSocket }), ["top"], terminal), 0);
   assert.equal(isClosed, true);
-  assert.equal(terminal.told.err, "");
+  assert.equal(terminal.output.err, "");
   assert.match(drawn[1]!, /ready[\s\S]*\nq: quit\n$/);
   assert.match(drawn[2]!, /ready[\s\S]*\nazimuth: no server answers .* \(old data; q: quit\)\n$/);
   for (const text of drawn) assert.ok(text.trimEnd().split("\n").length <= 12);

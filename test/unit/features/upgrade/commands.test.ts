@@ -16,8 +16,8 @@ let said: UpgradeStatus[] = [];
 let warnings: readonly string[] = [];
 const v = view({
   ready: () => ({ ok: true, reasons: [], warnings }),
-  beginUpgrade: (wish) => {
-    asked.push(wish);
+  beginUpgrade: (request) => {
+    asked.push(request);
     return said.length === 0 ? null : running;
   },
   upgrade: () => (said.length > 1 ? said.shift()! : said[0]!),
@@ -53,7 +53,7 @@ test("upgrade names its own program, waits for the outcome and prints it", async
   assert.equal((await run("upgrade --wait 0")).code, 2);
 });
 
-test("a released server that knows no upgrade is told from one that refuses", async (t) => {
+test("a released server that knows no upgrade is distinguished from one that refuses", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-old-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const old = createServer((_, reply) => {

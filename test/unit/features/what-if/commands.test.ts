@@ -29,8 +29,8 @@ const here = { folder: "/here", exists: () => true };
 
 test("what-if prints shares, moves and full POPs, and can refuse a large change", async () => {
   const asked: unknown[] = [];
-  const whatIf = async (wish: unknown) => {
-    asked.push(wish);
+  const whatIf = async (request: unknown) => {
+    asked.push(request);
     return report;
   };
   const words = "what-if new.yaml --config old.yaml --load 500 --down fra,web/x1 --max-moved";

@@ -110,7 +110,7 @@ test("a file that is wrong is refused with the place", async (t) => {
   assert.match(`${await run(t, "expect: [\n")}`, /has errors/);
 });
 
-test("all clients of a region are looked at, each address family counts, and names must exist", async (t) => {
+test("all clients of a region are checked, each address family counts, and names must exist", async (t) => {
   const { write, folder } = trialFolder(t);
   const run = async (config: string, text: string) => {
     write("azimuth.yaml", config);

@@ -6,7 +6,7 @@ import { createExplainer } from "../../../../src/reload/explainer.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
 import { trialFolder } from "../../../support/trial.ts";
 
-test("what a trial selects is what explain says and select gives, for any client and any outage", async (t) => {
+test("what a trial selects is the result of explain and select, for any client and any outage", async (t) => {
   const { write, folder } = trialFolder(t);
   void write;
   const { trial, faults } = tryConfig(`${folder}/azimuth.yaml`);
@@ -49,7 +49,7 @@ test("what a trial selects is what explain says and select gives, for any client
   }
 });
 
-test("explain says that load has moved clients, and where to", async (t) => {
+test("explain shows that load has moved clients, and where to", async (t) => {
   const { folder } = trialFolder(t);
   const { trial } = tryConfig(`${folder}/azimuth.yaml`);
   const { memory, core } = trial!.compiled;

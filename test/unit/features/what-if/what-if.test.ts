@@ -12,7 +12,7 @@ const near = (a: number, b: number): boolean => Math.abs(a - b) < 0.02;
 function comparer(t: Parameters<typeof trialFolder>[0]) {
   const { write } = trialFolder(t);
   const before = write("azimuth.yaml", TRIAL_CONFIG);
-  return async (change: (text: string) => string, wish: Partial<WhatIfRequest> = {}) => {
+  return async (change: (text: string) => string, request: Partial<WhatIfRequest> = {}) => {
     const after = write("new.yaml", change(TRIAL_CONFIG));
     const report = await whatIf({
       before,
@@ -21,14 +21,14 @@ function comparer(t: Parameters<typeof trialFolder>[0]) {
       load: null,
       down: [],
       atMs: null,
-      ...wish,
+      ...request,
     });
     assert.ok(!("error" in report), JSON.stringify(report));
     return report;
   };
 }
 
-test("the same configuration moves nobody; names of one policy are one case", async (t) => {
+test("the same configuration moves no client; names of one policy are one case", async (t) => {
   const report = await comparer(t)((text) => text);
   assert.deepEqual(
     report.cases.map(({ names, moved }) => [names, moved]),
@@ -36,7 +36,7 @@ test("the same configuration moves nobody; names of one policy are one case", as
   );
 });
 
-test("shares by POP, who moves and where, and what is newly steered", async (t) => {
+test("shares by POP, the clients that move, and what is newly steered", async (t) => {
   const compare = comparer(t);
   const report = await compare((text) =>
     text.replace("      iad1:", "      #iad1:").replace("api: nearest", "new: nearest"),
@@ -145,12 +145,17 @@ test("a list of clients counts instead of networks", async (t) => {
   assert.ok(report.cases[0]!.pops.some(({ pop, before }) => pop === "iad" && near(before, 0.75)));
 });
 
-test("what is wrong is said: an error in a file, an unknown POP", async (t) => {
+test("errors are reported: an error in a file, an unknown POP", async (t) => {
   const { write } = trialFolder(t);
-  const wish = { before: write("azimuth.yaml", TRIAL_CONFIG), queries: null, load: null, down: [] };
-  const broken = await whatIf({ ...wish, after: write("new.yaml", "zones: [") });
+  const request = {
+    before: write("azimuth.yaml", TRIAL_CONFIG),
+    queries: null,
+    load: null,
+    down: [],
+  };
+  const broken = await whatIf({ ...request, after: write("new.yaml", "zones: [") });
   assert.ok("error" in broken && broken.faults!.length > 0);
-  const unknown = await whatIf({ ...wish, after: wish.before, down: ["far"] });
+  const unknown = await whatIf({ ...request, after: request.before, down: ["far"] });
   assert.match("error" in unknown ? unknown.error : "", /far/);
 });
 

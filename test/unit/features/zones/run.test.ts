@@ -49,14 +49,14 @@ test("check: findings, then what was read; a warning alone is good", async () =>
 });
 
 test("diff: lines, colours, JSON, and the exit codes of diff(1)", async () => {
-  const wishes: unknown[] = [];
+  const requests: unknown[] = [];
   const lines = [
     { sign: "-", text: "a. 1 IN A 192.0.2.1" },
     { sign: "+", text: "a. 1 IN A 192.0.2.2" },
   ] as const;
   const differing: Partial<AllActions> = {
-    diffZone: async (wish) => {
-      wishes.push(wish);
+    diffZone: async (request) => {
+      requests.push(request);
       return { faults: [warning], lines };
     },
   };
@@ -69,7 +69,7 @@ test("diff: lines, colours, JSON, and the exit codes of diff(1)", async () => {
     err: told,
   });
   const served = "example.org. 60 IN A 192.0.2.1\n";
-  assert.deepEqual(wishes, [{ apex: "Example.org", file: "/etc/here/z", served, steered }]);
+  assert.deepEqual(requests, [{ apex: "Example.org", file: "/etc/here/z", served, steered }]);
   const coloured = await run("zone diff example.org z --color always", differing);
   assert.match(coloured.out, /^\u001b\[31m- a\..*\n\u001b\[32m\+ a\./);
   const json = await run("zone diff example.org z --json", differing);
@@ -114,7 +114,7 @@ test("dump and the orders to the server", async () => {
   assert.equal((await run("zone reload example.com")).code, 1);
 });
 
-test("zone status is bad if a zone does not serve what its file says", async (t) => {
+test("zone status is bad if a zone does not serve the content of its file", async (t) => {
   const v = view();
   const run = await runnerFor(t, v);
   const { zones } = v;

@@ -26,7 +26,7 @@ test("a zone of a file, with its age, its steering and its faults", () => {
   ]);
 });
 
-test("a secondary: whom it asks, when, and until when it lasts", () => {
+test("a secondary: its primary, when, and until when it lasts", () => {
   const secondary = {
     primary: "hidden",
     busy: "nothing",

@@ -15,7 +15,7 @@ function imported(t: TestContext, text: string) {
 const zone = (name: string, more = ""): string =>
   `zone "${name}.example" { type primary; file "x"; notify no; ${more} };\n`;
 
-test("a zone for some clients is left out, whoever says so", (t) => {
+test("a zone for some clients is left out, whichever statement restricts it", (t) => {
   const open = zone("open", "allow-query { ANY; };");
   const shut = zone("shut", "allow-query { 10/8; };") + zone("on", "allow-query-on { 10.0.0.1; };");
   const single = imported(t, `${zone("plain")}${open}${shut}`);

@@ -163,7 +163,7 @@ test("of several views the first is taken", (t) => {
   assert.ok(notes.some(({ line, text }) => line === 2 && /view out is not mapped/.test(text)));
 });
 
-test("what is no named.conf is told with its line, and gives nothing", (t) => {
+test("a file that is no named.conf is reported with its line, and gives nothing", (t) => {
   const { write: put } = createFolder(t);
   const cases: readonly (readonly [string, number, RegExp])[] = [
     ["options {\n", 1, /\{ without \}/],
@@ -191,7 +191,7 @@ test("the named.conf of Debian", {
   assert.ok(notes.some(({ text }) => text === "zone . is left out: type hint"));
 });
 
-test("who is told of changes: the words of notify, in any case", (t) => {
+test("the targets of NOTIFY: the words of notify, in any case", (t) => {
   const { write: put } = createFolder(t);
   const rest = "also-notify { 192.0.2.1; };";
   const cases: readonly (readonly [string, readonly string[]])[] = [

@@ -34,7 +34,7 @@ test("addresses, names of lists and what holds without a word", (t) => {
   }
 });
 
-test("what cannot be said is left out with a note, and never becomes every address", (t) => {
+test("a setting that cannot be expressed is left out with a note, and never becomes every address", (t) => {
   const off = "listen-on-v6 { none; };";
   const cases: readonly (readonly [string, readonly string[], RegExp])[] = [
     [

@@ -46,7 +46,7 @@ test("access lists are flattened, and exceptions at any depth empty them", () =>
   }
 });
 
-test("names stand in any case, and behind none there is nobody", () => {
+test("names stand in any case, and no entry after none matches", () => {
   const context = contextOf("acl inner { 10/8; };");
   const rows = accessRows(context, parse("INNER; Key K; NONE; 192.0.2.1;"), false);
   assert.deepEqual(rows, ["10.0.0.0/8", { key: "k" }]);
@@ -54,7 +54,7 @@ test("names stand in any case, and behind none there is nobody", () => {
   assert.deepEqual(context.draft.notes, []);
 });
 
-test("a transport is kept where it can be said, and shuts the list elsewhere", () => {
+test("a transport is kept where it can be expressed, and shuts the list elsewhere", () => {
   const cases: readonly (readonly [string, unknown, number])[] = [
     ["x { any; };", ["any"], 0],
     ["x port 853 transport tls { any; };", [{ tls: true }], 0],

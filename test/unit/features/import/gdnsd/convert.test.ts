@@ -54,7 +54,7 @@ test("the sample is one that gdnsd takes", {
   assert.equal(status, 0, stderr);
 });
 
-test("what no zone uses is left out and told", (t) => {
+test("a definition that no zone uses is left out and reported", (t) => {
   const config = `plugins => { extmon => { helper_path => /x }
 multifo => { up_thresh => 1
   used => 192.0.2.1
@@ -72,7 +72,7 @@ geoip => { maps => {
   ]);
 });
 
-test("states that an operator has forced are told", (t) => {
+test("states that an operator has forced are reported", (t) => {
   const { notes } = convertGdnsd(t, "", "", {
     "state/admin_state": "192.0.2.1/* => DOWN # broken\n*/fra => UP/30\n",
   });

@@ -35,15 +35,15 @@ function served(t: TestContext, x: string, down: readonly string[] = []) {
     const [id] = select("r.a.example.", type, null)!.endpoints;
     return id === undefined ? null : core.endpoints.endpoints[core.endpoints.at.get(id)!]!.pop.id;
   });
-  return { places, told: notes.join("\n") };
+  return { places, output: notes.join("\n") };
 }
 
 test("a datacenter that fails in one family gives both to the next", (t) => {
   const x = "addrs_v4 => [ 192.0.2.1 ], addrs_v6 => [ 2001:db8::1 ]";
   assert.deepEqual(served(t, x).places, ["x", "x"]);
-  const { places, told } = served(t, x, ["2001:db8::1"]);
+  const { places, output } = served(t, x, ["2001:db8::1"]);
   assert.deepEqual(places, ["y", "y"]);
-  assert.match(told, /no other is up in both, Azimuth answers with the addresses that are up/);
+  assert.match(output, /no other is up in both, Azimuth answers with the addresses that are up/);
 });
 
 test("a datacenter without IPv6 gives none", (t) => {
@@ -52,12 +52,12 @@ test("a datacenter without IPv6 gives none", (t) => {
 
 test("families with different service types both have addresses, and a note", (t) => {
   const x = "addrs_v4 => [ 192.0.2.1 ], addrs_v6 => { service_types => other, a => 2001:db8::1 }";
-  const { places, told } = served(t, x);
+  const { places, output } = served(t, x);
   assert.deepEqual(places, ["x", "x"]);
-  assert.match(told, /IPv4 and IPv6 fail over separately/);
+  assert.match(output, /IPv4 and IPv6 fail over separately/);
 });
 
 test("a threshold for each family gets a note", (t) => {
   const x = "addrs_v4 => [ 192.0.2.1 ], addrs_v6 => [ 2001:db8::1, 2001:db8::3, 2001:db8::4 ]";
-  assert.match(served(t, x).told, /gdnsd applies up_thresh of r-x to each address family/);
+  assert.match(served(t, x).output, /gdnsd applies up_thresh of r-x to each address family/);
 });

@@ -14,8 +14,8 @@ function grain(known: WalkedDatabase | null, rows: readonly string[], byDistance
     own: { prefixes: ["11.0.1.0/24"] },
   };
   const at = { file: "/c", line: 1 };
-  const wish = { draft, at, map: "m", database: known, byDistance, rows: all, networks };
-  const granularity = granularityOf(wish);
+  const request = { draft, at, map: "m", database: known, byDistance, rows: all, networks };
+  const granularity = granularityOf(request);
   return {
     granularity,
     rows: [...all.keys()],

@@ -29,7 +29,7 @@ test("the kind of a database, and how fine the map must be", (t) => {
   );
 });
 
-test("clients that nobody knows get the map's default", (t) => {
+test("clients of unknown location get the map's default", (t) => {
   const inside = (text: string) => map(t, `map => { ${text} }`);
   assert.equal(inside("AF => b").row.default, "EU");
   assert.equal(inside("EU => b").row.default, "NA");
@@ -39,7 +39,7 @@ test("clients that nobody knows get the map's default", (t) => {
   assert.deepEqual(policy.match["AN/HM"], ["r-a", "r-b"]);
 });
 
-test("by distance: coordinates, and the first datacenter for clients that nobody knows", (t) => {
+test("by distance: coordinates, and the first datacenter for clients of unknown location", (t) => {
   const text = "auto_dc_coords => { a => [ 1.3, 103.9 ], b => [ 50, 8 ] }, map => { AF => b }";
   const { row, policy, pops, notes } = map(t, text);
   assert.equal(row.default, "AS/SG");
@@ -61,7 +61,7 @@ test("nets may stand in a file; ignore_ecs places clients by their resolver", (t
   assert.equal(policy.client, "resolver");
 });
 
-test("what is wrong or unknown is told with its line", (t) => {
+test("a wrong or unknown entry is reported with its line", (t) => {
   assert.deepEqual(map(t, "geoip_db => GeoIP.dat").notes, [
     "config:2: map m: geoip_db is not mapped: databases of GeoIP1 cannot be read",
   ]);

@@ -32,7 +32,7 @@ test("IPv4 written as IPv6, and bits beyond the length", () => {
   assert.deepEqual(networks["a"]!.prefixes, ["192.0.2.0/24", "10.0.0.0/8", "2001:db8::/32"]);
 });
 
-test("what is no network, or too long, is told", () => {
+test("an invalid or too long network is reported", () => {
   const { networks, notes } = nets("10.0.0.0 => a, 10.0.0.0/33 => a, x/8 => a, 2001:db8::/96 => a");
   assert.deepEqual(networks, {});
   assert.deepEqual(notes, [

@@ -64,7 +64,7 @@ test("options with a twin, and those without", (t) => {
   );
 });
 
-test("wrong values are told with their line", (t) => {
+test("wrong values are reported with their line", (t) => {
   for (const [text, message] of [
     ["dns_port => 0", 'dns_port must be an integer from 1 to 65535, not "0"'],
     ["listen => { a => 1 }", "listen: a must be a hash"],

@@ -69,7 +69,7 @@ test("a country that the database has on another continent keeps its datacenters
   });
 });
 
-test("without records a short key is a region, and others are told", () => {
+test("without records a short key is a region, and others are reported", () => {
   const { rows, notes } = places(
     "NA => { US => { TX => { default => a, Dallas => b }, Boston => b } }",
   );
@@ -84,7 +84,7 @@ test("a city is written as a location may be, whatever spaces it had", () => {
   assert.deepEqual(rows, { default: ["a", "b"], "NA/US/CA/San Jose": ["b"] });
 });
 
-test("what is no continent and no country is told", () => {
+test("an unknown continent or country is reported", () => {
   const { rows, notes } = places("XX => a, EU => { UK => b }");
   assert.deepEqual(rows, { default: ["a", "b"] });
   assert.match(notes[0]!, /^map: XX is left out: it is not a continent \(AF, /);

@@ -45,7 +45,7 @@ test("G2: addresses or names, whichever more rows begin with", (t) => {
   assert.match(names.notes.join(), /geoip!r: 192\.0\.2\.2 left out/);
 });
 
-test("G3: clients without an answer there get nobody's address here", (t) => {
+test("G3: clients without an answer there get an address that serves no one here", (t) => {
   const { made, notes } = geo(t, PLAIN, "r DYNA geoip!r\n", "map => { AF => [], AN => [] }");
   assert.equal(made.policies.r.match.AF, "no-address");
   assert.deepEqual(made.pools["no-address"].endpoints.none, {
@@ -82,7 +82,7 @@ test("datacenters that choose in different ways have policies of their own", (t)
   assert.deepEqual(single.notes, []);
 });
 
-test("near datacenters that differ in their families are told", (t) => {
+test("near datacenters that differ in their families are reported", (t) => {
   const map = "auto_dc_coords => { a => [ 50, 8 ], b => [ 39, -77 ] }";
   const dcmap = "a => 192.0.2.1, b => { addrs_v4 => 192.0.2.2, addrs_v6 => 2001:db8::2 }";
   const { made, notes } = geo(t, dcmap, "r DYNA geoip!r\n", map);
@@ -99,7 +99,7 @@ test("without client subnets the resolver decides", (t) => {
   assert.equal(convertGdnsd(t, config, "r DYNA multifo!r\n").made.policies.r.client, "resolver");
 });
 
-test("maps that place one datacenter differently are told", (t) => {
+test("maps that place one datacenter differently are reported", (t) => {
   const maps = ["m => 1", "n => 2"].map((one) => {
     const [id, latitude] = one.split(" => ");
     return `${id} => { datacenters => a, auto_dc_coords => { a => [ ${latitude}, 8 ] } }`;

@@ -55,7 +55,7 @@ test("what is always up has no probe, and what is always down no new clients", (
   assert.equal(made.probes, undefined);
 });
 
-test("programs, files and thresholds that Azimuth does not have are told", (t) => {
+test("programs, files and thresholds that Azimuth does not have are reported", (t) => {
   const types = `cmd => { plugin => extmon, cmd => [ "/bin/true" ] }
 file => { plugin => extfile, file => x }
 tcp => { plugin => tcp_connect, port => 25, up_thresh => 200

@@ -69,7 +69,7 @@ test("keys around a datacenter are its own, addresses too", (t) => {
   assert.deepEqual(addresses(made, "r-a"), ["192.0.2.9", "192.0.2.1"]);
 });
 
-test("a resource that refers to itself is told at once", (t) => {
+test("a resource that refers to itself is reported at once", (t) => {
   const self = "r => { datacenters => a, dcmap => { a => %metafo!s } }";
   const circle = `${self}\ns => { datacenters => a, dcmap => { a => %metafo!r } }`;
   assert.deepEqual(meta(t, circle).notes, [
@@ -86,7 +86,7 @@ test("a resource that refers to itself is told at once", (t) => {
   );
 });
 
-test("what is missing is told with its line", (t) => {
+test("a missing entry is reported with its line", (t) => {
   for (const [resources, message] of [
     ["s => {}", "zones/a.example:5: metafo has no resource r"],
     ["r => {}", "config:3: resource r has no datacenters"],

@@ -67,7 +67,7 @@ test("weights beyond the largest keep their proportions", (t) => {
   assert.deepEqual([endpoints.a.weight, endpoints.b.weight], [65_535, 13_107]);
 });
 
-test("groups, thresholds and ignored health are told", (t) => {
+test("groups, thresholds and ignored health are reported", (t) => {
   const groups =
     "{ x => { a => [ 192.0.2.1, 1 ] }, y => { a => [ 192.0.2.2, 1 ], b => [ 192.0.2.3, 1 ] } }";
   const grouped = one(t, "weighted", groups);
@@ -104,12 +104,12 @@ test("static and null", (t) => {
   assert.deepEqual(pool!.endpoints, { none: { pop: "anywhere", v4: "0.0.0.0", v6: "::" } });
 });
 
-test("more addresses than an answer holds are told", (t) => {
+test("more addresses than an answer holds are reported", (t) => {
   const many = Array.from({ length: 9 }, (_, i) => `192.0.2.${i}`).join(" ");
   assert.match(one(t, "multifo", `[ ${many} ]`).notes.join(), /answers have at most 8 of its 9/);
 });
 
-test("wrong types are told with their line", (t) => {
+test("wrong types are reported with their line", (t) => {
   for (const [plugin, resource, message] of [
     ["multifo", "{}", "r has no address"],
     ["multifo", "{ a => { b => 1 } }", "r: a must be a single value, not a hash"],

@@ -4,12 +4,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createDraft } from "../../../../../src/features/import/draft.ts";
 import type { GdnsdMap } from "../../../../../src/features/import/gdnsd/maps.ts";
-import type { Stage } from "../../../../../src/features/import/gdnsd/sets.ts";
+import type { Lines, Stage } from "../../../../../src/features/import/gdnsd/sets.ts";
 import {
   choiceOf,
   hasChoice,
   joined,
-  type Lines,
   nearStages,
   rowAt,
 } from "../../../../../src/features/import/gdnsd/stages.ts";

@@ -72,7 +72,7 @@ const BROKEN: readonly (readonly [string, number, RegExp])[] = [
   ["[ 1 ]", 1, /keys with values, not an array/],
 ];
 
-test("what is wrong is told with its line", () => {
+test("an error is reported with its line", () => {
   for (const [text, line, message] of BROKEN) {
     assert.throws(
       () => read(text),

@@ -28,7 +28,7 @@ function records(text: string): readonly string[] {
   });
 }
 
-test("a zone that says the same everywhere is served as it is", () => {
+test("a zone that both servers read alike is served as it is", () => {
   for (const text of [
     `$TTL 60\n${HEAD}a A 192.0.2.1 ; DYNA x!y\nt TXT "a DYNA b" "@Z"\n`,
     "@ 60 SOA ns1 mail 1 2 3 4 5\n@ 60 IN NS ns1\n@ IN 1H NS ns2\n",
@@ -96,14 +96,14 @@ $ORIGIN quux.@Z\nasdf A 192.0.2.3\n$include "deeper"\n`,
   assert.match(text!, /x MX 1 m\.a\.example\.\n/);
 });
 
-test("limits of addresses, which earlier versions had, are told", () => {
+test("limits of addresses, which earlier versions had, are reported", () => {
   const { notes, text } = zone(`$TTL 60\n${HEAD}$ADDR_LIMIT_V4 2\n`);
   assert.match(notes[0]!.text, /^\$ADDR_LIMIT_V4 2 is not mapped/);
   assert.equal(notes[0]!.at.line, 4);
   assert.doesNotMatch(text!, /ADDR_LIMIT/);
 });
 
-test("what cannot be read is told with its line, and a circle ends", () => {
+test("an unreadable entry is reported with its line, and a circle ends", () => {
   for (const [text, message] of [
     ["$INCLUDE none\n", "/z/none: no such file or folder"],
     ["$INCLUDE\n", "$INCLUDE needs a file"],
@@ -115,6 +115,6 @@ test("what cannot be read is told with its line, and a circle ends", () => {
   }
 });
 
-test("broken entries stay, for a check to say where", () => {
+test("broken entries stay, so that a check reports their place", () => {
   assert.match(zone(`${HEAD}a ( A 192.0.2.1\n`).text!, /a \( A 192\.0\.2\.1\n$/);
 });

@@ -6,7 +6,7 @@ import { convertGdnsd } from "../../../../support/gdnsd.ts";
 
 const ZONE = "$TTL 60\n@ SOA ns1 mail 1 2 3 4 5\n@ NS ns1\nns1 A 127.0.0.1\n";
 
-test("names of files, folders among them, and what is no zone", (t) => {
+test("names of files, folders among them, and a file that is no zone", (t) => {
   const { made, notes } = convertGdnsd(t, "", "", {
     "zones/Example.ORG.": ZONE,
     "zones/0@26.2.0.192.in-addr.arpa": ZONE,
@@ -48,7 +48,7 @@ test("owners are short where they cannot be mistaken, and new texts stand beside
   );
 });
 
-test("a folder without zones is told", (t) => {
+test("a folder without zones is reported", (t) => {
   const { notes } = convertGdnsd(t, "", "", { "zones/a.example": ZONE });
   assert.deepEqual(notes, []);
 });

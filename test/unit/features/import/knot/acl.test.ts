@@ -42,7 +42,7 @@ function namesOf(acls: string): KnotNames {
     remotes: byId("remote"),
     groups: byId("remotes"),
     acls: byId("acl"),
-    known: new Map(),
+    cachedRules: new Map(),
     ids: new Map(),
   };
 }
@@ -75,7 +75,7 @@ test("each address with each key; without addresses the keys, without both anybo
   assert.deepEqual(access("transfer", rule("address: 10.0.0.1")).rows, [], "it is for queries");
 });
 
-test("never wider: what cannot be said gives nothing, and a note", () => {
+test("never wider: a setting that cannot be expressed gives nothing, and a note", () => {
   const transfer = "action: transfer";
   const range = access("transfer", rule("address: 10.0.0.1-10.0.0.9", transfer));
   assert.deepEqual(range.rows, [], "a rule for a range is not one for anybody");

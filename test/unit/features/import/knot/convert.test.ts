@@ -189,7 +189,7 @@ test("the sample is one that Knot takes", { skip: noKnotc }, (t) => {
   assert.equal(status, 0, stderr);
 });
 
-test("what is no knot.conf is told with its line, and gives nothing", (t) => {
+test("a file that is no knot.conf is reported with its line, and gives nothing", (t) => {
   const { write } = createFolder(t);
   const { yaml, notes } = importConfig("knot", write("x.conf", "zone:\n  - domain a\n"));
   assert.equal(yaml, null);

@@ -81,7 +81,7 @@ test("an include stands where it is written", () => {
   );
 });
 
-test("what is no knot.conf is told with its line", () => {
+test("a file that is no knot.conf is reported with its line", () => {
   for (const [text, line, reason] of [
     ['server:\n  version: "x\n', 2, /quote/],
     ["server:\n  listen: [ a\n", 2, /\[ without \]/],

@@ -118,7 +118,7 @@ test("the sample is one that NSD takes", { skip: noCheckconf }, (t) => {
   assert.equal(status, 0, stderr);
 });
 
-test("what is no nsd.conf is told with its line, and gives nothing", (t) => {
+test("a file that is no nsd.conf is reported with its line, and gives nothing", (t) => {
   const { write } = createFolder(t);
   const cases: readonly (readonly [string, number, RegExp])[] = [
     ['server:\n  zonesdir: "x\n', 2, /quote/],
@@ -262,7 +262,7 @@ test("a family that NSD does not serve is not listened on", (t) => {
   assert.deepEqual(listen("  do-ip4: no\n  do-ip6: no\n"), ["127.0.0.1:53"]);
 });
 
-test("a rule without a word on its key lets nobody in", (t) => {
+test("a rule without a word on its key allows no client", (t) => {
   const text = "zone:\n  name: a.example\n  zonefile: x\n  provide-xfr: 10.0.0.1\n";
   const { zones, told } = imported(t, text);
   assert.equal(zones["a.example"].allowTransfer, undefined);
