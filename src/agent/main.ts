@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** `azimuth agent`: runs until it is told to stop. SIGHUP makes it read its configuration again. */
+/** `azimuth agent`: runs until it is stopped. SIGHUP makes it read its configuration again. */
 import { existsSync, readFileSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
 import { reasonOf } from "../base/reason.ts";

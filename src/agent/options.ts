@@ -296,7 +296,7 @@ function latenciesOf(
   return null;
 }
 
-/** A text says what is wrong. */
+/** A returned string is the error message. */
 function parseSource(text: string, resolve: (path: string) => string): Source | string {
   const [kind = "", ...rest] = words(text);
   const argument = text.slice(kind.length).trim();

@@ -40,7 +40,7 @@ export interface Sampler {
 
 export interface SamplerOptions {
   readonly options: Omit<AgentOptions, "listen" | "fetch">;
-  /** Hears of what cannot be read, and null when it can again. */
+  /** Called with the error when a source cannot be read, and with null when it recovers. */
   readonly trouble: (what: string, reason: string | null) => void;
   /** Where /proc and /sys are; another place in tests. */
   readonly root?: string;
@@ -165,7 +165,7 @@ function trafficOf(names: readonly string[], dev: string): Counters["traffic"] {
   return { received: sum("received"), sent: sum("sent") };
 }
 
-/** Bits per second of those with a link; null if one does not say, as in a virtual machine. */
+/** Bits per second of those with a link; null if one has no speed, as in a virtual machine. */
 function speedOf(
   names: readonly string[],
   root: string,

@@ -31,7 +31,7 @@ function wireOf(labels: readonly string[]): Uint8Array {
   return Uint8Array.from([...octets, 0]);
 }
 
-/** Answers a question of class CH; false if there is nothing that we tell. */
+/** Answers a question of class CH; false if the name is unknown or switched off. */
 export function answerChaos(k: Kernel): boolean {
   const { out, name, question: q, settings, counters: c } = k;
   if (q.type !== TYPE_TXT && q.type !== TYPE_ANY) return false;

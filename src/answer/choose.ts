@@ -130,7 +130,7 @@ function independent(k: Kernel, count: number, endpoints: number, key: number): 
   }
 }
 
-/** In proportion to the weights, without replacement; `point` says where on a line of 2^32. */
+/** In proportion to the weights, without replacement; `point` is a position on a line of 2^32. */
 function byShare(
   k: Kernel,
   answers: number,

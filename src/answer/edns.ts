@@ -204,7 +204,7 @@ function appendPadding(out: Writer): void {
   out.packet.fill(0, at, at + size);
 }
 
-/** Why the answer is as it is; 0 to say nothing. Data of the saved table are stale. */
+/** The extended error of the answer; 0 for none. Data of the saved table are stale. */
 function errorOf({ out, opt, settings }: Kernel): number {
   if ((settings.i32[SETTINGS_FLAGS >> 2]! & SETTINGS_FLAG_EXTENDED_ERRORS) === 0) return 0;
   if (opt.error !== 0) return opt.error;

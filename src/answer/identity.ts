@@ -52,7 +52,7 @@ function isMark(octet: number): boolean {
   return octet === IDENTITY_MARK_WORKER || octet === IDENTITY_MARK_REVISION;
 }
 
-/** The low half of the revision is enough: who compares two servers does not wait for 2^32 changes. */
+/** The low half of the revision is enough: servers under comparison are never 2^32 changes apart. */
 function numberOf({ worker, root, table }: Kernel, mark: number): number {
   if (mark === IDENTITY_MARK_WORKER) return worker;
   return root === 0 ? 0 : table.u32[(root + SEGMENT_SIZE + DIRECTORY_REVISION_LOW) >> 2]!;

@@ -62,7 +62,7 @@ export const OVER = 1;
 /** How far the clocks of two readers' batches may lie apart when they look at one bucket. */
 const SKEW_MICROS = 1_000_000;
 
-/** 2^32 over the golden ratio: tells prefix lengths apart in bits where prefixes themselves differ. */
+/** 2^32 over the golden ratio: separates prefix lengths in bits where prefixes themselves differ. */
 const LEVEL_SPREAD = 0x9e3779b9 | 0;
 
 /** Words of a set. */

@@ -77,7 +77,7 @@ const DIRECTORY = SEGMENT_SIZE;
 const SLOTS_OF_INDEX = SEGMENT_SIZE + INDEX_SHARD_SIZE;
 const SLOTS_OF_ZONE = SEGMENT_SIZE + ZONE_SHARD_SIZE;
 
-/** Looks `name` up for `type`; the constants above say what came of it. */
+/** Looks `name` up for `type`, and returns one of the constants above. */
 export function lookup(
   table: TableViews,
   root: number,

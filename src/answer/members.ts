@@ -22,7 +22,7 @@ import type { Kernel } from "./scratch.ts";
 /** 2^32 divided by the golden ratio, made odd. */
 export const GOLDEN = 0x9e3779b9;
 export const ROW_MASK = 2 ** PLAN_ROW_BITS - 1;
-/** Where an entry says which part of the group's weight counts. */
+/** Where an entry stores the part of the group's weight that counts. */
 export const PART_SHIFT = 25;
 /** Parts of a member's share: its weight, the families it answers, those it has. */
 export const WEIGHT_MASK = 0x1fffff;

@@ -33,7 +33,7 @@ export const HAS_COOKIE = 2;
 /** A cookie of a length that no cookie has. */
 export const BAD_COOKIE = 4;
 export const HAS_KEEPALIVE = 8;
-/** A timeout that a client has no business to say. */
+/** A timeout, which a client must not send. */
 export const BAD_KEEPALIVE = 16;
 export const HAS_PADDING = 32;
 export const HAS_ZONEVERSION = 64;
@@ -57,7 +57,7 @@ export function parseOptions(packet: Uint8Array, from: number, end: number, q: Q
   return VERDICT_OK;
 }
 
-/** False if the option is malformed, whoever sent it. */
+/** False if the option is malformed, regardless of the sender. */
 function parseOption(
   packet: Uint8Array,
   at: number,
@@ -75,7 +75,7 @@ function parseOption(
   return true;
 }
 
-/** An option that asks, and so has nothing to say. */
+/** An option that is a request, and so has no data. */
 function parseEmpty(size: number, bit: number, q: Question): boolean {
   if (size !== 0) return false;
   q.options |= bit;

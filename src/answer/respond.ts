@@ -212,7 +212,7 @@ function capTtl(k: Kernel, at: number, policy: number): void {
   p[at + 9] = cap & 0xff;
 }
 
-/** NS of a cut with its glue; false if the NS or glue that the asker cannot do without is lost. */
+/** NS of a cut with its glue; false if the NS or required glue does not fit. */
 export function authorityReferral(k: Kernel): boolean {
   const { out, found, name, table } = k;
   const ns = findRRset(table, found.node, TYPE_NS);

@@ -86,7 +86,7 @@ export interface Question {
   readonly cookie: Uint8Array;
 }
 
-/** What OPT of the answer will say beside the client subnet. */
+/** The content of the answer's OPT record, beside the client subnet. */
 export interface Opt {
   /** 1 if a cookie is written. */
   cookie: number;
@@ -234,7 +234,7 @@ export interface Hints {
   /** Plan rows that `wrr` has stepped on. */
   rowCount: number;
   readonly rows: Int32Array;
-  /** 1 if an all-down rule had a say. */
+  /** 1 if an all-down rule was applied. */
   allDown: number;
   /** ECS scope of all picks. */
   scope: number;
@@ -258,7 +258,7 @@ function createHints(): Hints {
   };
 }
 
-/** Stages that a kernel tells of. */
+/** Stages that a kernel reports. */
 export const STAGE_FOUND = 0;
 export const STAGE_PICKED = 1;
 export const STAGES = 2;
@@ -271,7 +271,7 @@ export interface Client {
   high: number;
   /** Bits 32..63 of IPv6; 0 for IPv4. Signed. */
   low: number;
-  /** Added to a leaf's prefix length to give the scope in the asker's own family. */
+  /** Added to a leaf's prefix length to give the scope in the client's own family. */
   scopeBase: number;
 }
 
@@ -292,7 +292,7 @@ export interface Kernel {
   /** What this node is set to. */
   readonly settings: Settings;
   readonly limiter: Limiter;
-  /** Number of this worker, to tell who answers. */
+  /** Number of this worker, for the identity in answers. */
   readonly worker: number;
   /** Largest UDP answer, octets. */
   udpSizeMax: number;
@@ -305,9 +305,9 @@ export interface Kernel {
   readonly proof: Proof;
   readonly picked: Picked;
   readonly hints: Hints;
-  /** Hears of each pick for a hint, its type and outcome; for explanations only, else null. */
+  /** Called with each pick for a hint, its type and outcome; for explanations only, else null. */
   trace: ((type: number, outcome: number) => void) | null;
-  /** Hears that the first look-up or choice of a request is over; for samples only, else null. */
+  /** Called when the first lookup or choice of a request is done; for samples only, else null. */
   mark: ((stage: number) => void) | null;
   readonly client: Client;
   readonly opt: Opt;
@@ -363,7 +363,7 @@ export interface KernelMemory {
 export interface KernelOptions {
   /** Largest UDP answer, octets. */
   readonly udpSizeMax: number;
-  /** Number of the worker, which an identity may tell; 0 unless given. */
+  /** Number of the worker, which an identity may include; 0 unless given. */
   readonly worker?: number;
 }
 

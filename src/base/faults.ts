@@ -889,7 +889,7 @@ export interface Place {
   readonly column: number;
 }
 
-/** One finding. `detail` says what was found, in words that name the operator's own things. */
+/** One finding. `detail` describes it with the names that the operator uses. */
 export interface Fault {
   readonly key: FaultKey;
   readonly place: Place;

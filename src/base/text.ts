@@ -6,7 +6,7 @@
 
 export type Encoding = "utf-8" | "utf-16le" | "utf-16be";
 
-/** By the byte-order mark; without one, two characters of ASCII at the beginning tell it by their zeros. */
+/** By the byte-order mark; without one, by the zeros in two ASCII characters at the beginning. */
 export function encodingOf(octets: Uint8Array): Encoding {
   const [a = 0, b = 0, c = a, d = b] = octets;
   if (octets.length < 2) return "utf-8";

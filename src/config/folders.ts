@@ -131,7 +131,7 @@ export function updateFiles(
   return matchers.every((matches) => next.some(matches)) ? next : null;
 }
 
-/** Says whether a row of the section has a file of this path. */
+/** Whether a row of the section has a file of this path. */
 function matcherOf(
   row: unknown,
   resolvePath: (path: string) => string,

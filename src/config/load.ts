@@ -53,7 +53,7 @@ export interface Loaded {
   readonly awaitsRevision?: true;
   /** Of the cluster's configuration that it was read from; not given without one. */
   readonly revision?: number;
-  /** Of the text that it was read from: an equal one says the same, unless it names folders. */
+  /** Of the text that it was read from: an equal text gives the same result, unless it names folders. */
   readonly digest: string;
   /** Of that text, for the limit of yaml.ts. Not given: unknown. */
   readonly nodes?: number;
@@ -61,7 +61,7 @@ export interface Loaded {
 }
 
 export interface LoadOptions {
-  /** What `country: default` stands for: an absolute path. Read only where a map says so. */
+  /** The absolute path for `country: default`. Read only if a map uses it. */
   readonly defaultCountryFile: string;
   /** As a server reads it: with `node.cluster` the shared sections count, and not those of the file. */
   readonly served?: boolean;
@@ -96,7 +96,7 @@ export function readConfigFile(file: string, spare?: Uint8Array): Result<Uint8Ar
   return good(octets);
 }
 
-/** `loadConfig` from octets; `file` is what places say, and its folder is where paths count from. */
+/** `loadConfig` from octets; `file` appears in places, and relative paths start at its folder. */
 export function loadConfigText(
   file: string,
   octets: Uint8Array,

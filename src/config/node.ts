@@ -32,7 +32,7 @@ import { type NodeFields, nodeFields } from "./schema.ts";
 /** Plain data: passes between threads. */
 export interface NodeConfig {
   readonly name: string;
-  /** A POP or a location path; null if not said, missing in what a version without it has kept. */
+  /** A POP or a location path; null if not set, and absent in files saved by older versions. */
   readonly location?: string | null;
   /** Each address once. */
   readonly listen: readonly ListenAddress[];
@@ -75,9 +75,9 @@ export interface NodeConfig {
   readonly anycast?: AnycastConfig | null;
 }
 
-/** What kernels are told: the one part that a reload brings into force. */
+/** Settings of the kernels: the one part that a reload brings into force. */
 export interface EdnsConfig {
-  /** "" tells nothing; so for the next two. */
+  /** "" disables it, as with the next two. */
   readonly nsid: string;
   readonly serverId: string;
   readonly version: string;
@@ -108,7 +108,7 @@ export interface NodeProxy {
   readonly allow: readonly Prefix[];
 }
 
-/** What the machine says. */
+/** Facts about the machine. */
 export interface Machine {
   readonly hostName: string;
   readonly cpuCount: number;
@@ -220,7 +220,7 @@ type ListenAt = (
   path: readonly (string | number)[],
 ) => readonly ListenAddress[];
 
-/** Who listens needs both files. What is in them is looked at by who opens them. */
+/** A listener needs both files. Their content is checked when they are opened. */
 function decodeTls(
   fields: NodeFields["tls"],
   listenAt: ListenAt,

@@ -24,7 +24,7 @@ type Options = Readonly<Record<string, unknown>>;
 /** Options without which a saved table cannot be served as it was. */
 const ESSENTIAL: readonly string[] = ["name", "listen", "state", "api", "log", "limits"];
 
-/** The whole section, whatever is wrong with the others; a text says what is wrong with it. */
+/** The whole section, despite errors in others; a returned string is its own error. */
 export function readNode(file: string, machine = thisMachine()): NodeConfig | string {
   const path = resolve(file);
   const { octets, reason } = octetsOf(path);
@@ -39,7 +39,7 @@ export function readNode(file: string, machine = thisMachine()): NodeConfig | st
   return `${file}:${line}:${column}: ${found?.detail ?? "section node is missing or cannot be read"}`;
 }
 
-/** Null if the file does not say where to listen, or cannot be read. */
+/** Null if the file has no listen addresses, or cannot be read. */
 export function salvageNode(file: string, machine = thisMachine()): NodeConfig | null {
   const path = resolve(file);
   const { octets } = octetsOf(path);

@@ -14,7 +14,7 @@ import { suggestionText } from "../resource/suggest.ts";
 import type { DesiredState, Pop, ServerPlace } from "../resource/types.ts";
 import type { NodeConfig } from "./node.ts";
 
-/** A server that was not told its place is refused by policies that need it. */
+/** A server without a location is refused by policies that need one. */
 export function placeSite(
   { state, broken }: Pick<Decoded, "state" | "broken">,
   { location = null, cluster = null }: Pick<NodeConfig, "location" | "cluster">,
@@ -45,7 +45,7 @@ export function atSite(state: DesiredState, site: ServerPlace): DesiredState {
   return { ...state, policies };
 }
 
-/** Where a POP or a location path is; a text says what is wrong. */
+/** The place of a POP or a location path; a returned string is the error message. */
 export function serverPlace(location: string, pops: readonly Pop[]): ServerPlace | string {
   const pop = pops.find(({ id }) => id === location);
   if (pop !== undefined) {

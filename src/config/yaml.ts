@@ -260,7 +260,7 @@ function plain(node: Node, depth: number, isCopy: boolean, walk: Walk): unknown 
   return isMap(node) ? mappingOf(node, depth, isCopy, walk) : null;
 }
 
-/** Said once: after it every further node would say it again. */
+/** Reported once, since every further node would repeat it. */
 function tooLarge(node: Node, depth: number, walk: Walk): void {
   if (walk.faults.some((f) => f.key === "CONFIG_TOO_LARGE")) return;
   const detail =

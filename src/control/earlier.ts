@@ -82,7 +82,7 @@ export function agreedBefore(
   return before;
 }
 
-/** To be called when this server hears enough others: from its first outcome on, the new beliefs count. */
+/** Call when enough other servers report: from the first outcome on, the new beliefs count. */
 export function forgetEarlierPlaces(core: ControlCore): void {
   if (core.earlierPlaces.size === 0) return;
   core.earlierPlaces = new Map(

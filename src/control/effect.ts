@@ -13,7 +13,7 @@ import type { BuiltZone } from "../table/build-zone.ts";
 import type { GroupMember } from "../table/groups.ts";
 import type { PlanRule } from "../table/plans.ts";
 
-/** What one region's row says at the moment. */
+/** The current row of one region. */
 export interface RowContent {
   readonly ttlSecs: number;
   readonly state: number;
@@ -36,13 +36,13 @@ export interface RowChange {
   readonly content: RowContent;
 }
 
-/** One group: who is in it, and what each takes at the moment. */
+/** One group: its members, and their current weights. */
 export interface GroupContent {
   readonly members: readonly Omit<GroupMember, "seed">[];
   readonly shares: readonly MemberShare[];
 }
 
-/** One group in which somebody takes more or less than before. */
+/** One group in which the weight of a member has changed. */
 export interface GroupChange {
   readonly group: number;
   readonly shares: readonly MemberShare[];

@@ -2,11 +2,11 @@
 /** Endpoints as the API and the command line show them. */
 import { ELSEWHERE } from "../health/speakers.ts";
 
-/** Where an endpoint is down, and who says so. */
+/** Where an endpoint is down, and which servers report that. */
 export interface DownFor {
   /** Location path; `default` for all regions that no server names. */
   readonly region: string;
-  /** Names of servers; none if the majority of all says so. */
+  /** Names of servers; none if the majority of all decided. */
   readonly servers: readonly string[];
 }
 

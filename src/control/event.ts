@@ -37,7 +37,7 @@ export interface Configured {
   readonly recalled?: Recalled | null;
 }
 
-/** A zone was compiled, or could not be (`built` null: faults say why). */
+/** A zone was compiled, or could not be (`built` null: faults give the reason). */
 export interface ZoneCompiled {
   readonly kind: "zone-compiled";
   readonly now: number;

@@ -21,7 +21,7 @@ export type ForcedAction = (typeof forcedActions)[number];
 /** Characters of a reason and of an author: a line of a log, and the longest name of a user. */
 export const REASON_MAX = 200;
 export const AUTHOR_MAX = 64;
-/** Who needs more forces a pool or a POP. Each state has about 300 octets in the file. */
+/** For more, force a pool or a POP. Each state has about 300 octets in the file. */
 export const FORCED_MAX = 4096;
 /** A year: what is out of service for longer belongs into the configuration. */
 const FORCED_MS_MAX = 366 * 86_400_000;
@@ -62,7 +62,7 @@ export function isPlainText(text: string): boolean {
 
 const UNIT_MS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 } as const;
 
-/** What is said of a text that `parseDuration` refuses. */
+/** The message for a text that `parseDuration` refuses. */
 export const DURATION_WORDS = `such as 90s, 15m, 2h, 1d or 1h30m, at most ${FORCED_MS_MAX / UNIT_MS.d} days`;
 
 /** Milliseconds of `90s`, `15m`, `2h`, `1d`, `1h30m`; null for anything else, and for none or too many. */
@@ -76,7 +76,7 @@ export function parseDuration(text: string): number | null {
   return ms > 0 && ms <= FORCED_MS_MAX ? ms : null;
 }
 
-/** What is said of a text that `parseRate` refuses. */
+/** The message for a text that `parseRate` refuses. */
 export const RATE_WORDS = "such as 5%/min or 20%/h, at least 0.1%/min and at most 100%";
 const LEAVE_MS_MAX = 1000 * UNIT_MS.m;
 
@@ -154,7 +154,7 @@ export function configuredSubjects({
   return [...new Map(plain.map((one) => [subjectText(one), one])).values()];
 }
 
-/** Who is draining goes on where it is: a new rate must not bring clients back. */
+/** A running drain continues from its position: a new rate must not bring clients back. */
 function leavingOf(
   { leaveMs }: ForcedOrder,
   old: ForcedState | undefined,
@@ -167,7 +167,7 @@ function leavingOf(
   return { from: Math.round(unixMs - gone * leaveMs), ms: leaveMs };
 }
 
-/** Whoever repeats an order to change a part of it has not taken back the rest. */
+/** A repeated order keeps the parts of the earlier one that it does not set. */
 function inheritedOf(
   { forMs, reason }: ForcedOrder,
   old: ForcedState | undefined,

@@ -220,7 +220,7 @@ function leftLongAgo({ leaving }: ForcedState): Leaving | undefined {
   return leaving && { ...leaving, from: Number.NEGATIVE_INFINITY };
 }
 
-/** Who has not left yet need not come back: so much of the return is over when it begins. */
+/** Clients that have not left need not return: this part of the return is done at its start. */
 function stayedMs(leaving: Leaving | undefined, now: number): number {
   return leaving === undefined ? 0 : Math.max(0, leaving.ms - Math.max(0, now - leaving.from));
 }
@@ -282,7 +282,7 @@ export function forcedText({ source, author, reason, until, leaving }: ForcedSta
   return parts.join(", ");
 }
 
-/** Who forced it. */
+/** The author of the forced state. */
 export function sourceText(source: ForcedState["source"], author: string): string {
   return { verb: author, configuration: "the configuration", agent: "its agent" }[source];
 }
@@ -299,7 +299,7 @@ function momentText(unixMs: number): string {
 const sameButShared = (one: ForcedState | undefined): string =>
   JSON.stringify({ ...one, shared: undefined });
 
-/** What operators forced and ended from one table to the next; `why` is said of those that ended. */
+/** Notes on states that began or ended between two tables; `why` is the reason for the ended ones. */
 export function noteForced(
   before: ForcedTable,
   after: ForcedTable,

@@ -194,7 +194,7 @@ export function settleLatencies(
   return isOther;
 }
 
-/** Every pair that somebody has measured. */
+/** Every pair that was measured. */
 export function measuredPairs({ pairs }: LatencyTable, now: number): readonly LatencyDocument[] {
   return Array.from(pairs.values(), ({ map, region, pop, source, ms, times }) => {
     const networks = times.filter((at) => at > now - LATENCY_MAX_AGE_MS).length;

@@ -162,7 +162,7 @@ function statusText(verdict: EndpointVerdict): string {
   return regions.length === 0 ? verdict.status : `down for ${regions.join(", ")}`;
 }
 
-/** Says of each endpoint in service when its schedule ends. */
+/** Sets the end of the schedule for each endpoint in service. */
 function withEnds(
   { endpoints, ends }: Judged,
   verdicts: readonly EndpointVerdict[],
@@ -337,7 +337,7 @@ function sameVerdict(a: EndpointVerdict | undefined, b: EndpointVerdict): boolea
 const CHANGED = 1;
 const LIVES_OTHERWISE = 2;
 
-/** Brings the strengths up to date, and says of each group what changed. */
+/** Brings the strengths up to date, and returns the changes of each group. */
 function restrengthen(
   core: ControlCore,
   now: number,

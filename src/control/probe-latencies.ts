@@ -7,7 +7,7 @@ import type { PlacedLatencies } from "../health/types.ts";
 import type { LatencyDocument } from "./documents.ts";
 import type { ControlCore } from "./state.ts";
 
-/** What this server has measured. Whole milliseconds, because every change is told to others. */
+/** What this server has measured. Whole milliseconds, because every change is sent to others. */
 export function probeLatencies(
   { desired, targets, tracks }: Pick<ControlCore, "desired" | "targets" | "tracks">,
   location: string,

@@ -44,7 +44,7 @@ export function massRemoval(gone: readonly string[], total: number): string | nu
   return `${gone.length} of ${total} zones would be removed: ${naming(gone)}. If this is intended, run \`azimuth reload\` or send SIGHUP`;
 }
 
-/** One note for all zones that go; none if all stay. Nothing else says why their names are refused. */
+/** One note for all removed zones; none if all stay. It is the only trace of why they are refused. */
 export function noteRemovals(before: Zones, after: Zones): readonly TransitionNote[] {
   const gone = removedZones(before, after);
   if (gone.length === 0) return [];

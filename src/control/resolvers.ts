@@ -32,7 +32,7 @@ export interface ResolverPlace {
 interface Resolver {
   readonly map: string;
   readonly network: string;
-  /** By place, which the checksum of the user's network says. */
+  /** By slot, which is chosen by the checksum of the user's network. */
   readonly users: Map<number, { readonly path: string; readonly at: number }>;
 }
 

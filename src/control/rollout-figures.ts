@@ -34,7 +34,7 @@ const SLICE_MS = 30_000;
 const TIMES_MAX = 500;
 const TIMES_MIN = 20;
 
-/** Who asks a target: an endpoint that only the staged revision has, or another one too. */
+/** The users of a target: only endpoints of the staged revision, or others too. */
 interface Role {
   readonly isNew: boolean;
   readonly pops: ReadonlySet<string>;
@@ -211,7 +211,7 @@ function growthOf(samples: readonly Sample[]): readonly [answers: number, servfa
   return [last.answers - first.answers, last.servfail - first.servfail];
 }
 
-/** Of those that say how much they can take. */
+/** Of those that report their capacity. */
 function highestLoad(loads: ReadonlyMap<string, LoadFact>): Load | null {
   let highest: Load | null = null;
   for (const [endpoint, { load, capacity }] of loads) {

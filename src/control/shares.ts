@@ -51,7 +51,7 @@ const DIFFERENCE_MIN = 0.15;
 /** Standard deviations: chance reaches them once in three million times. */
 const DEVIATIONS_MIN = 5;
 
-/** A policy with the sums of its last answers. All lists by POP, if not said otherwise. */
+/** A policy with the sums of its last answers. Lists are by POP, unless noted otherwise. */
 interface Watched {
   readonly rows: PolicyRecord["rows"];
   readonly strengths: ControlCore["planned"]["strengths"];

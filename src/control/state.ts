@@ -122,7 +122,7 @@ export interface Judged {
   desired: DesiredState;
   endpoints: EndpointIndex;
   targets: TargetPlan;
-  /** By endpoint index: what the probes say, with the delays of pools, and forced states on top. */
+  /** By endpoint index: verdicts of the probes, then with the delays of pools, then with forced states. */
   byProbes: readonly EndpointVerdict[];
   judged: readonly EndpointVerdict[];
   verdicts: readonly EndpointVerdict[];
@@ -162,7 +162,7 @@ export interface ControlCore extends Judged {
   agreed: ReadonlyMap<string, AgreedTrack>;
   /** For which servers speak, `default` too; none if all speak for all (src/health/speakers.ts). */
   places: readonly string[];
-  /** What they believed before the start, by target, until this server can tell (earlier.ts). */
+  /** Their statuses before the start, by target, until this server has its own (earlier.ts). */
   earlierPlaces: ReadonlyMap<string, PlaceStatuses>;
   /** How clients were shared before the start, until this server shares them (learned.ts). */
   earlierBalance: { readonly balance: LearnedBalance; readonly until: number } | null;
@@ -237,7 +237,7 @@ export interface AnswerCounts {
   readonly isAsked: boolean;
 }
 
-/** By apex. Changed by putZone and dropZone alone, and so a read-only map for everybody else. */
+/** By apex. Only putZone and dropZone of zone-table.ts change it. */
 export interface ZoneTable extends ReadonlyMap<string, ZoneRecord> {
   readonly compiling: ReadonlyMap<string, ZoneRecord>;
   /** Compiled and not yet published. */

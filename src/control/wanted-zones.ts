@@ -14,7 +14,7 @@ import { callAgain } from "./publication.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
 import { dropZone, isSameZone, putForwarded, putZone } from "./zone-table.ts";
 
-/** Zones that are new or steered otherwise. What its file says is the shell's to notice. */
+/** Compiles zones that are new or steered differently. The caller watches their files. */
 export function wantZones(
   core: ControlCore,
   { removed, put }: ListChanges<Zone>,

@@ -12,7 +12,7 @@ import { typeNumber, typeText } from "./iana.ts";
 import { put8, put16, put32, refuse } from "./sink.ts";
 import type { TokenList } from "./tokens.ts";
 
-/** A number for which a mnemonic may be written. Printed as the number, which everybody reads. */
+/** A number for which a mnemonic may be written. Printed as the number, which all parsers accept. */
 function mnemonic(base: Field, width: 1 | 2, rows: Readonly<Record<string, number>>): Field {
   const max = width === 1 ? 0xff : 0xffff;
   return {
@@ -68,7 +68,7 @@ const CERTIFICATES = {
 export const algorithm = mnemonic(u8, 1, ALGORITHMS);
 export const certificate = mnemonic(u16, 2, CERTIFICATES);
 
-/** How a child tells of new data (RFC 9859 §2.1). */
+/** How a child announces new data (RFC 9859 §2.1). */
 export const scheme = mnemonic(u8, 1, { NOTIFY: 1 });
 
 /** An RR type by mnemonic or TYPEnnn. */

@@ -34,7 +34,7 @@ export interface Field {
   text(octets: Uint8Array, at: number, size: number, rdata: number): string;
 }
 
-/** Whether there is a token at `index`; if not, says so. */
+/** Whether there is a token at `index`; if not, reports an error. */
 export function present(tokens: TokenList, index: number, sink: Sink, what: string): boolean {
   if (index < tokens.count) return true;
   refuse(sink, index, `${what} is missing`);

@@ -264,7 +264,7 @@ export function isMetaType(type: number): boolean {
   return type === 0 || type === 41 || (type >= 128 && type <= 255);
 }
 
-/** Types that say how zones hang together or are signed: a server follows them itself. */
+/** Types for the structure and signing of zones, which a server interprets itself. */
 const STRUCTURE_TYPES: ReadonlySet<number> = new Set([
   Type.NS,
   Type.SOA,

@@ -133,12 +133,12 @@ export function escapedOctet(text: Uint8Array, at: number, end: number): number 
   return value > 255 ? -1 : value;
 }
 
-/** How many octets an escape takes after its backslash, told by the first of them. */
+/** How many octets an escape takes after its backslash, by the first of them. */
 export function escapeSize(first: number): number {
   return isDigit(first) ? 3 : 1;
 }
 
-/** Whether a text is a name. Most are told by their letters, without writing them. */
+/** Whether a text is a name. Most are recognised by their letters, without encoding them. */
 export function isNameText(text: string): boolean {
   return (text.length < NAME_SIZE_MAX - 1 && PLAIN_NAME.test(text)) || nameFromText(text) !== null;
 }

@@ -27,7 +27,7 @@ export const rdataForms: ReadonlyMap<number, readonly [parts: string, example: s
   ],
 ]);
 
-/** What to write instead, as the end of a sentence; "" if there is nothing to say of the type. */
+/** What to write instead, as the end of a sentence; "" if the type has no such hint. */
 export function formText(type: number): string {
   const form = rdataForms.get(type);
   return form === undefined ? "" : `; write ${form[0]}, such as \`${form[1]}\``;

@@ -362,7 +362,7 @@ export function lowersNames(type: number): boolean {
   return row?.lowered === true && row.fields.includes(name);
 }
 
-/** A copy with names lower-cased where RFC 4034 §6.2 and RFC 6840 §5.1 say so. */
+/** A copy with names lower-cased as RFC 4034 §6.2 and RFC 6840 §5.1 require. */
 export function canonicalRdata(type: number, rdata: Uint8Array): Uint8Array {
   const copy = rdata.slice();
   if (lowersNames(type)) {

@@ -69,7 +69,7 @@ export interface Tokeniser {
   mode: Mode;
   tokenAt: number;
   tokenFlags: number;
-  /** End of the token or quote before, to tell what adjoins. */
+  /** End of the previous token or quote, to detect adjoining ones. */
   lastEnd: number;
   error: Entry;
   /** Where the error lies, if there is one. */
@@ -322,7 +322,7 @@ function growTokenList(list: TokenList): void {
   list.flags = next.flags;
 }
 
-/** Tells the tokeniser that its text moved to another place: all offsets change by `delta`. */
+/** The text of the tokeniser has moved: all offsets change by `delta`. */
 export function shiftTokens(t: Tokeniser, delta: number): void {
   t.at += delta;
   t.start += delta;

@@ -45,7 +45,7 @@ export function noteFailure(breaker: Breaker, now: number): void {
   breaker.openedAt = now;
 }
 
-/** Whom to ask: the first, and the next ones if it fails. */
+/** The upstreams to ask: the first, and the next ones if it fails. */
 export interface Choice<T> {
   readonly order: readonly T[];
   /** To be asked at the same time as the first, because its breaker is half-open now; null for none. */

@@ -137,7 +137,7 @@ function slotsOfGeo(input: FoldInput, slots: Slot[], findings: Findings): Uint32
   });
 }
 
-/** The networks of resolvers with slots for where their users are, as finely as the map tells places apart. */
+/** The networks of resolvers, with slots for the places of their users at the map's granularity. */
 function slotsOfResolvers({ map, geo, resolvers }: FoldInput, slots: Slot[]): PrefixValue[] {
   if (resolvers === undefined) return [];
   const byPath = new Map<string, number>();
@@ -210,7 +210,7 @@ function foldFamily(
   return { geo, folded };
 }
 
-/** `otherwise` is said where the database or `slots` says nothing. */
+/** `otherwise` applies where the database or `slots` has no value. */
 function stepsOfDatabase(
   database: WalkedDatabase | null,
   family: 4 | 6,

@@ -32,7 +32,7 @@ export const fieldPaths = {
 
 type FieldName = keyof typeof fieldPaths;
 
-/** Finds what no record of the database for places says, though the map asks for it. */
+/** Finds fields that the map needs and no record of the database for places has. */
 export function findLacks(
   database: WalkedDatabase,
   granularity: MapRules["granularity"],
@@ -52,7 +52,7 @@ export function findLacks(
   }
 }
 
-/** Says that no record has these fields, where they were looked for, and what there is instead. */
+/** Reports that no record has these fields, with the paths tried and the fields present. */
 export function findLack(
   database: WalkedDatabase,
   names: readonly FieldName[],

@@ -65,7 +65,7 @@ export function readLatencies(
   return { rows, ...seen };
 }
 
-/** Fields in any order, since each has a form of its own; a semicolon allows decimal commas. A text says what is missing. */
+/** Fields in any order, as each has its own form; a semicolon allows decimal commas. A string is an error. */
 function readLine(line: string, pops: ReadonlySet<string>) {
   const isDecimalComma = line.includes(";");
   const words = line.split(isDecimalComma ? /[;\t"]+/ : /[\s,"]+/).map((word) => word.trim());

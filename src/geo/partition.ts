@@ -24,7 +24,7 @@
 import { assert } from "../base/assert.ts";
 import { createList, push, toArray, type U32List } from "./list.ts";
 
-/** The value of an address of which a layer says nothing. */
+/** The value of an address that a layer does not cover. */
 export const NONE = 0xffffffff;
 
 /** Values are u32 of the caller's choice. */
@@ -191,7 +191,7 @@ function createSteps(capacity = 1024): Steps {
   return { high: createList(capacity), low: createList(capacity), values: createList(capacity) };
 }
 
-/** Says that `value` holds from here on. Starts come in order; a repeated start overrides. */
+/** Sets `value` from here on. Starts come in order; a repeated start overrides. */
 function append(steps: Steps, high: number, low: number, value: number): void {
   const { values } = steps;
   let last = values.size - 1;

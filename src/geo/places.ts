@@ -23,7 +23,7 @@ export interface PlaceInput {
   readonly map: MapRules;
   readonly pops: readonly PlacedPop[];
   readonly means: Means;
-  /** Geography alone, and with everything over it; both say slots. */
+  /** Geography alone, and with all layers over it; the values of both are slots. */
   readonly v4: { readonly geo: Steps; readonly folded: Steps };
   readonly v6: { readonly geo: Steps; readonly folded: Steps };
   /** By slot: the region's name, which for geography is a path; "" for `default`. */

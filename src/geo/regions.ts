@@ -60,7 +60,7 @@ export function pathOfRecord(record: GeoRecord, granularity: Granularity): strin
   return depth >= 3 && subdivision !== "" ? `${country}/${subdivision}` : country;
 }
 
-/** A location path, as finely as a map tells places apart. */
+/** A location path at the granularity of a map. */
 export function pathAt(path: string, granularity: Granularity): string {
   const parts = path.split("/").slice(0, depths[granularity]);
   return ancestors(parts.join("/"))[0]!;
@@ -129,7 +129,7 @@ export function pointOfPath(path: string, means: Means): Point | null {
   return null;
 }
 
-/** Whether some record tells places as finely as the granularity asks. */
+/** Whether some record has places as fine as the granularity. */
 export function isFineEnough(database: WalkedDatabase, granularity: Granularity): boolean {
   const layer = layersByDepth[depths[granularity]]!;
   return database.records.some((r) => layerOfPath(pathOfRecord(r, granularity)) >= layer);

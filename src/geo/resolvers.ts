@@ -36,7 +36,7 @@ export interface ResolverNetwork {
   readonly path: string;
 }
 
-/** Somebody was seen to use a resolver: both as networks of a provider's customers or servers. */
+/** A client was seen to use a resolver: both as networks of a provider's customers or servers. */
 interface Use {
   readonly resolver: Prefix;
   readonly user: Prefix;
@@ -111,7 +111,7 @@ function fieldsOf(line: string): readonly string[] {
   return address === undefined ? fields : [address, rest!, ...fields.slice(1)];
 }
 
-/** What a title says: `resolver,user` or `client;DNS server`. Null if it does not name both. */
+/** Parses a title such as `resolver,user` or `client;DNS server`. Null if it does not name both. */
 function columnsOf(fields: readonly string[]): Columns | null {
   const resolver = fields.findIndex((field) => /resolver|dns/i.test(field));
   const other = fields.findIndex(
@@ -120,7 +120,7 @@ function columnsOf(fields: readonly string[]): Columns | null {
   return resolver < 0 || other < 0 ? null : { resolver, other };
 }
 
-/** What a line says, or what is wrong with it. `paths`: of the networks before it, which it adds itself to. */
+/** Parses a line, or returns its error. `paths`: of the networks before it; this one is added. */
 function readLine(
   fields: readonly string[],
   columns: Columns | null,
@@ -227,7 +227,7 @@ function orderOf(uses: readonly Use[]): ColumnOrder {
   return busy[0] === 0 ? "few" : "unknown";
 }
 
-/** All networks of resolvers with a place. What the list says of one goes before what was seen. */
+/** All networks of resolvers with a place. The list takes precedence over observations. */
 export function placeResolvers(
   { rows, uses }: Pick<ResolverList, "rows" | "uses">,
   geo: WalkedDatabase | null,

@@ -16,7 +16,7 @@ export interface PrefixValue {
   readonly value: number;
 }
 
-/** Gathers faults of one map: all say which map, and all stand at its place. */
+/** Gathers the faults of one map: all name the map, and have its place. */
 export interface Findings {
   readonly faults: Fault[];
   readonly place: Place;

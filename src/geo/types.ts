@@ -7,13 +7,13 @@
  * networks, and arrays pass between threads without copying each one.
  */
 
-/** Clients that one map does not tell apart. */
+/** Clients that one map does not distinguish. */
 export interface Region {
   /** `EU/DE/BE`, `net/office`, `asn/cdn`; `default` for what no layer knows. */
   readonly name: string;
   /** Location path for policy matching; for net/asn regions that of their place, "" if unknown. */
   readonly location: string;
-  /** The same path with the name of the subdivision instead of its code: rows may say either. */
+  /** The same path with the name of the subdivision instead of its code: rows may use either. */
   readonly alias?: string;
   /** Degrees, or null if unknown. */
   readonly latitude: number | null;
@@ -39,7 +39,7 @@ export interface FoldedMap {
   readonly v6Leaves: Uint32Array;
 }
 
-/** What a geographic database says of some networks. Empty strings, nulls and 0: it does not say. */
+/** A record of a geographic database. Empty strings, nulls and 0 mean unknown. */
 export interface GeoRecord {
   /** AF AN AS EU NA OC SA. */
   readonly continent: string;
@@ -63,7 +63,7 @@ export interface GeoRecord {
  */
 export interface WalkedDatabase {
   readonly databaseType: string;
-  /** Seconds since 1970 of the file's own build, 0 if it does not say. */
+  /** Seconds since 1970 of the file's own build, 0 if unknown. */
   readonly buildEpochSecs: number;
   /** Names of the outermost fields of its records, for findings: some at least. */
   readonly fields?: readonly string[];
@@ -85,7 +85,7 @@ export interface PlacedPop {
   readonly id: string;
   readonly latitude: number;
   readonly longitude: number;
-  /** ISO 3166-1 alpha-2, "" if not said. */
+  /** ISO 3166-1 alpha-2, "" if not set. */
   readonly country?: string;
 }
 

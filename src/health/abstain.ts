@@ -59,7 +59,7 @@ export function newWays(): Ways {
   return { 4: way(), 6: way() };
 }
 
-/** Replaces the target set. `isOwn` says whether an address is one of this machine. */
+/** Replaces the target set. `isOwn`: whether an address belongs to this machine. */
 export function setWayTargets(
   ways: Ways,
   targets: readonly ProbeTarget[],

@@ -36,7 +36,7 @@ export interface AgreedTrack {
   /** The own belief, which is one of them. */
   readonly own: Track;
   readonly track: Track;
-  /** What enough servers have said last; null if they never did. */
+  /** The last status that enough servers agreed on; null if they never did. */
   readonly common: "up" | "down" | null;
   /** Places that believe otherwise; not given: none. */
   readonly places?: PlaceStatuses;
@@ -75,13 +75,13 @@ function voteOf(track: Track | undefined): "u" | "d" | "-" {
   return track.status === "up" ? "u" : "d";
 }
 
-/** Who speaks for which place; null if this server hears too few others to know (G4). */
+/** The servers of each place; null if this server has reports from too few others (G4). */
 export function speakersOf({ digest }: TargetList, vantages: Vantages): readonly Speakers[] | null {
   const reports = vantages.reports.filter((one) => one.digest === digest);
   return isCutOff({ ...vantages, reports }) ? null : listSpeakers(vantages);
 }
 
-/** This server hears half of the others or fewer. */
+/** This server has reports from half of the others or fewer. */
 export function isCutOff({ servers, reports }: Vantages): boolean {
   return (reports.length + 1) * 2 <= servers;
 }

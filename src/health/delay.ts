@@ -68,7 +68,7 @@ export function delayVerdict(
   return { verdict: changed, delays: isSame ? before : delays };
 }
 
-/** The endpoint may serve again: an operator says so. */
+/** An operator allows the endpoint to serve again. */
 export function resumeDelays(delays: EndpointDelays, now: number): EndpointDelays {
   const resumed = Object.entries(delays).map(([way, delay]) => [
     way,

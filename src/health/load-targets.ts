@@ -24,7 +24,7 @@ import type {
 export interface LoadUse {
   /** Key of the target; null if it has no address that could be asked. */
   readonly key: string | null;
-  /** What it can take according to the configuration; 0 if that does not say. */
+  /** Its capacity according to the configuration; 0 if not set. */
   readonly capacity: number;
 }
 
@@ -78,7 +78,7 @@ function targetOf(source: LoadSettings, endpoint: ProbedEndpoint): ProbeTarget |
   return { key, probe, address, port, family: octets.length === 4 ? 4 : 6, load: query };
 }
 
-/** Requests on one connection: the load says nothing of whether new clients get in. */
+/** Requests on one connection: a load report need not prove that new clients can connect. */
 const REQUESTS_PER_CONNECTION = 1000;
 
 function probeOf(source: LoadSettings): ProbeSettings {

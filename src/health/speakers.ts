@@ -34,7 +34,7 @@ export interface Speakers {
 /** What the servers of a place believe of a target. */
 export interface PlaceStatus {
   readonly status: "up" | "down";
-  /** Names of the servers that say so, sorted. */
+  /** Names of the servers that report this status, sorted. */
   readonly servers: readonly string[];
 }
 

@@ -51,7 +51,7 @@ export interface ProbeSettings extends Thresholds {
   readonly retries: number;
 }
 
-/** One thing in the world that is asked, whoever and however many depend on it. */
+/** One thing that is probed, however many endpoints depend on it. */
 export interface ProbeTarget {
   /** Normalised address, port and settings: equal keys are equal questions. */
   readonly key: string;
@@ -84,7 +84,7 @@ export interface LoadQuery {
   readonly load: string;
   /** It is a counter: its growth per second is the load. */
   readonly rate: boolean;
-  /** The same kind of name; "" if the endpoint does not say what it can take. */
+  /** The same kind of name; "" if the endpoint does not report its capacity. */
   readonly capacity: string;
   /** Path of the bearer token; "" for none. */
   readonly tokenFile: string;
@@ -99,7 +99,7 @@ export type Figure = number | string | null;
 export interface LoadFigures {
   readonly load: Figure;
   readonly capacity: Figure;
-  /** How old they are according to the endpoint, milliseconds; null if it does not say. */
+  /** Their age according to the endpoint, milliseconds; null if it gives none. */
   readonly ageMs: number | null;
   /** The endpoint wants no new clients. */
   readonly draining: boolean;
@@ -118,7 +118,7 @@ export interface ClientLatencies {
 export interface LoadReading {
   readonly key: string;
   readonly at: number;
-  /** Null: there was no answer that could be read, and `reason` says why. */
+  /** Null: there was no readable answer, see `reason`. */
   readonly figures: LoadFigures | null;
   readonly reason: string;
 }
@@ -138,7 +138,7 @@ export interface Outcome {
   /** For people: "200", "connection refused", "no answer within 500 ms". */
   readonly reason: string;
   readonly at: number;
-  /** The prober could not ask: `reason` says why, and `passed` nothing. */
+  /** The prober could not probe: see `reason`; `passed` has no meaning. */
   readonly abstained?: boolean;
   /** Then the last status holds until the prober can judge again; not given: it expires. */
   readonly holds?: boolean;
@@ -146,7 +146,7 @@ export interface Outcome {
   readonly certificate?: CertificateDates | null;
 }
 
-/** What a prober says of itself: gauges, and totals since its start. */
+/** The prober's own statistics: gauges, and totals since its start. */
 export interface ProberStats {
   readonly inFlight: number;
   /** Rounds skipped because they could not start in time. */
@@ -154,7 +154,7 @@ export interface ProberStats {
   /** Attempts made, retries included. */
   readonly probes: number;
   readonly failures: number;
-  /** Attempts that say nothing of the target, because the prober itself could not ask. */
+  /** Attempts without a result for the target, because the prober itself failed. */
   readonly abstained: number;
   /** Address families that it judges no endpoint of (abstain.ts, src/features/probes/controls.ts). */
   readonly cutFamilies: readonly ProbeTarget["family"][];
@@ -205,7 +205,7 @@ export interface ProbedEndpoint {
   readonly probePort: number;
   /** Port of load requests instead of that of the source; 0 or not given for that. */
   readonly loadPort?: number;
-  /** What it can take; 0 if not said. */
+  /** Its capacity; 0 if not reported. */
   readonly capacity?: number;
 }
 
@@ -219,7 +219,7 @@ export interface VantageReport {
   readonly latencies?: PlacedLatencies;
   /** Location paths of the regions that it speaks for; not given: all. */
   readonly speaksFor?: readonly string[];
-  /** Who reports. Added by the server that receives it. */
+  /** The reporting server. Added by the receiver. */
   readonly name?: string;
 }
 

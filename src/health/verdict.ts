@@ -18,7 +18,7 @@ import type { HealthStatus } from "./types.ts";
 
 export type JudgedStatus = "unknown" | "up" | "down";
 
-/** What an operator wants of endpoints, whatever probes say. src/control/forced.ts applies it. */
+/** An operator's override of the probes. src/control/forced.ts applies it. */
 export interface ForcedState {
   readonly scope: "endpoint" | "pool" | "pop" | "server";
   /** `pool/endpoint`, or the id of the pool or POP; `server` for this server and its anycast prefixes. */
@@ -55,7 +55,7 @@ export interface Leaving {
 export interface PlaceDown {
   /** endpointFlags in which it is down there, though it serves others. */
   readonly families: number;
-  /** Those that say so; none: it is down by the common status. */
+  /** The servers that report it; none: it is down by the common status. */
   readonly servers: readonly string[];
 }
 

@@ -20,7 +20,7 @@ export const pickers = {
   RENDEZVOUS: 0,
   /** In exact proportion to the weights over time; each worker walks a low-discrepancy sequence. */
   WRR: 1,
-  /** By chance, in proportion to the weights. */
+  /** At random, in proportion to the weights. */
   RANDOM: 2,
   /** Each endpoint by itself with P = weight / greatest weight; the heaviest always. */
   INDEPENDENT: 3,

@@ -41,7 +41,7 @@ export const u8 = (name: string, doc: string): Field => row("u8", 1, name, doc);
 export const u16 = (name: string, doc: string): Field => row("u16", 2, name, doc);
 export const u32 = (name: string, doc: string): Field => row("u32", 4, name, doc);
 export const f64 = (name: string, doc: string): Field => row("f64", 8, name, doc);
-/** A u32 octet offset, multiple of 4, zero for none; relative to the segment unless `doc` says so. */
+/** A u32 octet offset, multiple of 4, zero for none; relative to the segment unless noted in `doc`. */
 export const ref = (name: string, doc: string): Field => row("ref", 4, name, doc);
 export const bytes = (name: string, count: number, doc: string): Field =>
   row("bytes", 1, name, doc, count);

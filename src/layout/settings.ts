@@ -18,9 +18,9 @@ import {
 import { bytes, struct, u8, u16, u32 } from "./schema.ts";
 
 export const settingsFlags = {
-  /** A request without a valid server cookie is told so: BADCOOKIE (RFC 7873 §5.2.3). UDP only. */
+  /** A request without a valid server cookie gets BADCOOKIE (RFC 7873 §5.2.3). UDP only. */
   DEMAND_COOKIE: 1,
-  /** Say why in the answer (RFC 8914). */
+  /** Add extended errors to answers (RFC 8914). */
   EXTENDED_ERRORS: 2,
   /**
    * Some zones are secondaries: how long they are good for is not in the table, and SOA queries with
@@ -40,7 +40,7 @@ export const identityMarks = { WORKER: 1, REVISION: 2 } as const;
 /** What the limiter does with what is over its limit. */
 export const limitModes = { OFF: 0, DRY: 1, ON: 2 } as const;
 
-/** What is said to a request that is over the limit of its address or network. */
+/** The response to a request that is over the limit of its address or network. */
 export const requestActions = { TRUNCATE: 0, REFUSE: 1, SERVFAIL: 2 } as const;
 
 export const allowRow = struct({

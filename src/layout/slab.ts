@@ -34,7 +34,7 @@ export const packetSlot = struct({
   ],
 });
 
-/** What the kernel says of one request. */
+/** The kernel's verdict on one request. */
 export const verdicts = {
   OK: 0,
   /** No answer may be sent, not even an error. */
@@ -42,11 +42,11 @@ export const verdicts = {
   FORMERR: 2,
   NOTIMP: 3,
   REFUSED: 4,
-  /** The table cannot say: the request lies in its slot as it came, for the slow path. */
+  /** The table is not enough: the request stays unchanged in its slot, for the slow path. */
   SLOW: 5,
   BADVERS: 6,
   SERVFAIL: 7,
-  /** No question, but a cookie to be told (RFC 7873 §5.4). */
+  /** No question, only a request for a cookie (RFC 7873 §5.4). */
   PROBE: 8,
   BADCOOKIE: 9,
 } as const;

@@ -116,7 +116,7 @@ export const zoneFlags = {
   NSEC: 4,
   /** Absence is proved by NSEC3: `denials` has the hashes and the records. */
   NSEC3: 8,
-  /** Some RRset has hints (T6): what an answer says of it may change with no change of its shard. */
+  /** Some RRset has hints (T6): its answer may change without a change of its shard. */
   HINTS: 16,
 } as const;
 
@@ -319,7 +319,7 @@ export const policy = struct({
   ],
 });
 
-/** The first three are also the kinds of answers that plans tell apart. */
+/** The first three are also the kinds of answers that plans distinguish. */
 export const endpointFlags = {
   V4: 1,
   V6: 2,

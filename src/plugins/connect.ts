@@ -74,7 +74,7 @@ export function openConnection(
   return drop;
 }
 
-/** Whom the certificate must be for: the probe's host without its port, else the address. */
+/** The name that the certificate must match: the probe's host without its port, else the address. */
 export function certificateName({ address, probe: { host } }: ProbeTarget): string {
   if (host === "") return address;
   if (isIP(host) !== 0) return host;

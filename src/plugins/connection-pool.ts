@@ -37,7 +37,7 @@ export interface ReusedConnection {
 export interface ReusableProtocol<L extends ReusedConnection> {
   /** Its name in ALPN (RFC 7301). */
   readonly alpn: string;
-  /** Makes a connection ready for requests; a text says why it is none of this protocol. */
+  /** Prepares a connection for requests; a returned string explains why its protocol is wrong. */
   begin(target: ProbeTarget, connection: Connection): L | string;
   /**
    * Makes one request and settles the attempt. `closed` is called instead if the connection was

@@ -24,7 +24,7 @@ export interface ProbeResult {
   readonly reason: string;
   /** The prober could not ask. `passed` is false. */
   readonly abstained: boolean;
-  /** The error says that there is no way to the target. */
+  /** Whether the error means that the target is unreachable. */
   readonly noWayOut: boolean;
   /** It was asked over the connection of an earlier round. */
   readonly reused: boolean;
@@ -59,7 +59,7 @@ export interface ProbeTools {
     certificate?: string,
     key?: string,
   ) => SecureContext | string;
-  /** The token that a file has; an error says why there is none. */
+  /** The token in a file, or the error why there is none. */
   readonly tokenOf: (file: string) => string | Error;
 }
 
@@ -142,7 +142,7 @@ export function dropSocket(socket: Socket): void {
   resetSocket(socket);
 }
 
-/** Said by the peer, or found by us (RFC 7301 §3.2). */
+/** Reported by the peer, or detected by us (RFC 7301 §3.2). */
 export const NOT_THIS_PROTOCOL = "the port speaks TLS, but not this protocol";
 
 const REASONS: Readonly<Record<string, string>> = {

@@ -22,7 +22,7 @@ export interface Log {
   stable: number;
   /** Members by the entries that name them, the latest last. */
   changes: { readonly index: number; readonly members: Members }[];
-  /** Changes whenever entries are replaced: what the disk says of older ones counts no more. */
+  /** Changes whenever entries are replaced, so that late confirmations of the disk are ignored. */
   epoch: number;
 }
 

@@ -50,7 +50,7 @@ export function innerPolicies({
   return inner;
 }
 
-/** Pools that may serve anybody: those of the default row first. */
+/** Pools that may serve any client: those of the default row first. */
 export function sharedPools(match: readonly GeoMatch[]): string[] {
   const rows = match.filter(({ location }) => !/^(net|asn)\//.test(location));
   const isDefault = ({ location }: GeoMatch): boolean => location === "default";

@@ -15,10 +15,10 @@ import type { Endpoint, GeoMap, Policy, Pool } from "./types.ts";
 
 export interface CheckContext {
   readonly decoded: Decoded;
-  /** The document as written: tells short forms from long ones. */
+  /** The document as written, to distinguish short forms from long ones. */
   readonly raw: unknown;
   readonly placeOf: PlaceOf;
-  /** What may be referred to, broken resources included: who wrote them meant to have them. */
+  /** Valid targets of references. Broken resources are included, to avoid follow-up faults. */
   readonly ids: Readonly<Record<SectionName, ReadonlySet<string>>>;
   readonly pools: ReadonlyMap<string, Pool>;
   readonly maps: ReadonlyMap<string, GeoMap>;

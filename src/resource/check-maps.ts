@@ -23,7 +23,7 @@ export function checkPop(pop: Pop, context: CheckContext): void {
   addAtKey(context, "CONFIG_VALUE", ["pops", pop.id], detail);
 }
 
-/** A warning, for servers that were started with the code before anybody looked at it. */
+/** Only a warning, because servers were started with such codes before they were checked. */
 function checkCountry(pop: Pop, context: CheckContext): void {
   const path = ["pops", pop.id, "country"];
   const written = valueAt(context.raw, path);
@@ -74,7 +74,7 @@ function claim(
   add(context, "CONFIG_NETWORK_TWICE", path(), `${thing} already belongs to ${owner}`);
 }
 
-/** A map tells IPv6 clients apart by the first 64 bits of their address (src/layout/table.ts). */
+/** A map distinguishes IPv6 clients by the first 64 bits of their address (src/layout/table.ts). */
 function checkLength(prefix: string, path: () => Path, context: CheckContext): void {
   const length = Number(prefix.slice(prefix.indexOf("/") + 1));
   if (length <= V6_LENGTH_MAX) return;

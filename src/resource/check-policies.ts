@@ -160,7 +160,7 @@ export function checkSteer(steer: WrittenSteer, context: CheckContext): void {
   if (addresses.length > 0) checkFamilies(steer, addresses, endpoints, context);
 }
 
-/** Another finding tells of it. */
+/** Another finding reports it. */
 function isEmpty({ v4, v6, target, records }: Endpoint): boolean {
   return v4 === null && v6 === null && target === null && records === undefined;
 }

@@ -21,7 +21,7 @@ import type { Period, Policy, Pool, Probe } from "./types.ts";
 
 /** Indices of POPs and maps are 16 bits wide in the table (src/layout/table.ts). */
 const INDEX_COUNT_MAX = 65_535;
-/** From this part of a limit on, a configuration is told that it comes near. */
+/** From this part of a limit on, a configuration gets a warning. */
 const NEAR_RATIO = 0.9;
 
 /** Everything that is wrong with a state whose shapes are right. Pure. */

@@ -12,7 +12,7 @@ import type { Path } from "./place.ts";
 import type { CatalogFields } from "./schema-transfer.ts";
 import type { CatalogTemplates, MemberTemplate } from "./types.ts";
 
-/** Null for a zone that is no catalog. `own` is what the catalog's row says of the catalog itself. */
+/** Null for a zone that is no catalog. `own`: the settings of the catalog zone itself. */
 export function decodeCatalog(
   fields: boolean | CatalogFields,
   own: MemberTemplate,

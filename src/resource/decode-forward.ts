@@ -7,7 +7,7 @@ import type { ZoneFields } from "./schema.ts";
 import { parseServer, type ServerAddress } from "./server-address.ts";
 import type { AccessRule, Zone, ZoneTransfer } from "./types.ts";
 
-/** An open forwarder would let anybody send large answers to forged addresses. */
+/** An open forwarder would let attackers send large answers to forged addresses. */
 const ALLOWED_PREFIXES = [
   "127.0.0.0/8",
   "10.0.0.0/8",

@@ -100,7 +100,7 @@ export function decodeRemote(
   };
 }
 
-/** Who may, unless a zone says otherwise. */
+/** The default permissions of zones. */
 export type AccessDefaults = Pick<ZoneTransfer, "allowTransfer" | "allowNotify" | "allowUpdate">;
 
 /**

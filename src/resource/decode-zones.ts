@@ -40,7 +40,7 @@ export interface WrittenSteer {
 }
 
 export interface ZoneOptions {
-  /** The document: tells a written list of types from the default. */
+  /** The document, to distinguish a written list of types from the default. */
   readonly raw: unknown;
   readonly placeOf: PlaceOf;
   readonly resolvePath: (path: string) => string;
@@ -57,7 +57,7 @@ export interface ZonesDecoded {
   readonly faults: readonly Fault[];
 }
 
-/** What a row says of transfers beside its catalog. */
+/** The transfer settings of a row, beside its catalog. */
 const TRANSFER_KEYS = [
   ...(["primaries", "notify", "transferSteered"] as const),
   ...(["allowTransfer", "allowNotify", "allowUpdate"] as const),

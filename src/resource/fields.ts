@@ -31,7 +31,7 @@ z.config({ memoizer: { attach() {}, guard() {}, alloc: (_schema, _payload, empty
 const ID_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 const ID_WANTED = "use letters, digits, dot, hyphen and underscore";
 
-/** Text of a form that a pattern says. `wanted` tells people what to write. */
+/** Text that matches a pattern. `wanted` describes the form in error messages. */
 export function pattern(form: RegExp, wanted: string) {
   return z.string().regex(form, wanted);
 }
@@ -76,7 +76,7 @@ export function text(row: { max: number; doc: string }) {
     .register(z.globalRegistry, { description: row.doc, "x-type": "text" });
 }
 
-/** Text that may be empty: empty stands for "not said". */
+/** Text that may be empty, which means "not set". */
 export function optionalText(row: { max: number; doc: string }) {
   return z
     .string()
@@ -207,7 +207,7 @@ export const networkField = z
     "x-type": "prefix",
   });
 
-/** A domain name in text form; absolute unless `origin` says otherwise. */
+/** A domain name in text form; absolute unless `origin` is given. */
 export function nameField(doc: string) {
   return z
     .string()

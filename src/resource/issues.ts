@@ -98,7 +98,7 @@ function parse<S extends z.ZodType>(
   return { result: schema.safeParse(read), read };
 }
 
-/** Where a finding says that a list is missing. Of a union only what lies inside of its value. */
+/** The places of findings about a missing list. Of a union only those inside its value. */
 function listsAt(issue: Issue, base: Path): Path[] {
   const path = [...base, ...(issue.path as Path)];
   if (issue.code === "invalid_type") {
@@ -159,7 +159,7 @@ export function faultsOfIssue(issue: Issue, context: IssueContext): Fault[] {
   }
 }
 
-/** Quotes are no advice for a value that would be refused in them: then the hint says why. */
+/** Quotes are no advice for a value that would be refused in them: then the hint gives the reason. */
 function hintOf(value: unknown, expected: string, schema: z.ZodType | null): string {
   const isScalar = typeof value === "number" || typeof value === "boolean";
   const asText = expected === "string" && isScalar ? schema?.safeParse(`${value}`) : undefined;

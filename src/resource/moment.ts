@@ -12,7 +12,7 @@ const MOMENT =
 
 const MONTH_DAYS = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
 
-/** UNIX time in milliseconds; null if it is no such time. `timeZone`: where it is, if the text does not say. */
+/** UNIX time in milliseconds; null if it is no such time. `timeZone` applies if the text has none. */
 export function parseMoment(text: string, timeZone = "UTC"): number | null {
   const found = MOMENT.exec(text.trim());
   if (found === null) return null;

@@ -37,9 +37,9 @@ export interface Pop {
   readonly latitude: number;
   /** Degrees, −180..180. */
   readonly longitude: number;
-  /** ISO 3166-1 alpha-2, upper case; "" if not said. */
+  /** ISO 3166-1 alpha-2, upper case; "" if not set. */
   readonly country: string;
-  /** Requests per second or whatever unit the operator counts in; 0 if not said. */
+  /** Requests per second or whatever unit the operator counts in; 0 if not set. */
   readonly capacity: number;
   /** -99..99: how much of the distance does not count; not given: 0. */
   readonly bias?: number;
@@ -95,7 +95,7 @@ export interface Pool {
   readonly failoverDelaySecs?: number;
   /** How long an endpoint is up before clients return; not given: 0. */
   readonly failbackDelaySecs?: number;
-  /** Clients return when an operator says so. */
+  /** Clients return only on an operator's command. */
   readonly manualResume?: boolean;
   /** Ids of probes; an endpoint is up if all of them are. */
   readonly probes: readonly string[];
@@ -144,7 +144,7 @@ export interface LoadSource {
   readonly load: string;
   /** It is a counter: its growth per second is the load. */
   readonly rate: boolean;
-  /** The same kind of name; "" if the endpoint does not say what it can take. */
+  /** The same kind of name; "" if the endpoint does not report its capacity. */
   readonly capacity: string;
   readonly port: number;
   readonly path: string;
@@ -169,7 +169,7 @@ export interface NetworkRule {
   /** Names the region `net/<name>`. */
   readonly name: string;
   readonly prefixes: readonly string[];
-  /** Where these clients are, for distances: a location path, a POP's id, or null for what geography says. */
+  /** Where these clients are, for distances: a location path, a POP's id, or null to use the database. */
   readonly location: string | null;
   /** Own coordinates win over `location`. */
   readonly latitude: number | null;
@@ -332,7 +332,7 @@ export interface AccessRule {
 export interface ZoneTransfer {
   /** Ids of remotes; not empty makes a secondary. */
   readonly primaries: readonly string[];
-  /** Ids of remotes that are told of changes. */
+  /** Ids of remotes that are notified of changes. */
   readonly notify: readonly string[];
   readonly allowTransfer: readonly AccessRule[];
   /** Beside the primaries. */

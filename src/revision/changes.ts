@@ -76,7 +76,7 @@ export interface ChangeMark {
   readonly subject?: string | null;
 }
 
-/** What was decided last about a server, beside what the configurations of the machines say. */
+/** The last decision about a server, beside the configurations of the machines. */
 export interface ServerChange {
   readonly name: string;
   /** Where the others reach it, `192.0.2.1:5301`. */

@@ -13,7 +13,7 @@ export interface Revision {
   readonly atMs: number;
   readonly author: string;
   readonly reason: string;
-  /** Made by chance for each change: a change that is sent twice is made once. */
+  /** Random id of each change, so that a change that is sent twice is applied once. */
   readonly request: string;
   /** Of the list of its files. */
   readonly tree: FileDigest;
@@ -40,7 +40,7 @@ export const STAGED_FOLDER = "cluster/staged";
 export const STAGED_LOADED = "cluster/staged-loaded";
 /** Which staged revision a part of the clients gets. */
 export const STAGE_FILE = "cluster/stage";
-/** Says that a revision was served. It is outside of `cluster`, which operators may remove. */
+/** Marks that a revision was served. It is outside of `cluster`, which operators may remove. */
 export const JOINED_FILE = "cluster.joined";
 
 /** The number of a revision, and its list of files. */

@@ -17,7 +17,7 @@ export interface GuardLimits {
   readonly servfailMaxRatio: number;
   /** Load of any endpoint by its capacity. */
   readonly loadMaxRatio: number;
-  /** Steered names may lose addresses: the author of the revision has said so. */
+  /** Steered names may lose addresses: the author of the revision has allowed it. */
   readonly allowsLoss?: true;
 }
 

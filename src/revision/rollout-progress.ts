@@ -18,13 +18,13 @@ import {
   type StageFigures,
 } from "./rollout-guard.ts";
 
-/** What a server says of the revision that is rolled out. */
+/** A server's report on the revision that is rolled out. */
 export interface StageStatus {
   readonly revision: number;
   /** Percent of the clients that get it on this server; 0 as long as it is not loaded. */
   readonly percent: number;
   readonly isRefused: boolean;
-  /** That it changes. A server of an older release does not say. */
+  /** That it changes. A server of an older release omits it. */
   readonly policies?: readonly string[] | undefined;
   /** Why it is. */
   readonly reasons: readonly string[];
@@ -36,7 +36,7 @@ export interface StageStatus {
 
 export interface StageServer {
   readonly name: string;
-  /** Null if it has said nothing yet. */
+  /** Null if it has not reported yet. */
   readonly stage: StageStatus | null;
 }
 
@@ -57,7 +57,7 @@ export interface StageDecision {
 
 /** A guard that fails for so long ends the rollout; never longer than a stage. */
 export const FAILING_MS = 30_000;
-/** A server that begins to decide hears of the others first; never longer than a stage. */
+/** A server that begins to decide first waits for reports of the others; never longer than a stage. */
 const SETTLE_MS = 10_000;
 
 /** `servers` are those that can be reached; `elapsedMs` is the time since the last look. */

@@ -29,7 +29,7 @@ export interface Rollout extends RolloutPlan {
   readonly step: number;
   /** Of the last move. Milliseconds of UNIX time. */
   readonly movedAtMs: number;
-  /** Who moved it; "" for a server, because the stage was over or a guard did not hold. */
+  /** The user that moved it; "" for a server, because the stage was over or a guard failed. */
   readonly movedBy: string;
   readonly why: string;
   /** Of the command that moved it: one that arrives twice counts once. */
@@ -75,7 +75,7 @@ export function busyText(revision: number, percent: number): string {
   return `revision ${revision} is being rolled out, and ${percent} % of the clients have it. End that with \`azimuth rollout promote --to 100\` or \`azimuth rollout abort\`, and repeat the change`;
 }
 
-/** Where the last rollout is, for somebody whose request came too late. */
+/** The state of the last rollout, for a request that came too late. */
 export function placeText(revision: number, percent: number): string {
   if (percent === 0) return `revision ${revision} was withdrawn`;
   const clients = percent === 100 ? "all clients" : `${percent} % of the clients`;

@@ -47,7 +47,7 @@ export interface Standing {
   readonly differs?: readonly ServedPart[] | undefined;
 }
 
-/** Gives the function that tells in which parts a server differs. */
+/** Returns a function that lists the parts in which a server differs. */
 export function compareServers(
   members: readonly Standing[],
   followers: readonly Standing[],

@@ -152,7 +152,7 @@ export function planWithout(
 
 const NOTHING: Absent = new Map();
 
-/** With the TTL of trouble, whatever the groups that serve say of themselves. */
+/** With the degraded TTL, even if the serving groups are healthy. */
 export function inTrouble<T extends Lease & Pick<RegionPlan, "asked">>(policy: Policy, plan: T): T {
   const ttlSecs = Math.min(plan.ttlSecs, ...(plan.asked ?? [policy]).map(degradedTtl));
   return { ...plan, ttlSecs, state: planStates.DEGRADED };

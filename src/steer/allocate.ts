@@ -37,7 +37,7 @@ export const allocators = {
   (all: readonly Scored[]) => readonly Share[]
 >;
 
-/** Who does not report is taken to be half full: neither a magnet nor shunned. */
+/** A site without reports counts as half full, so it is neither favoured nor avoided. */
 function busy({ utilisation }: Scored): number {
   return utilisation ?? 0.5;
 }

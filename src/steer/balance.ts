@@ -77,7 +77,7 @@ export interface Balance {
   readonly rowCount: number;
   /** By row: the shares in force, by site. */
   readonly shares: readonly (readonly Share[])[];
-  /** By policy and region: how clients are shared, where the plan alone does not say it. */
+  /** By policy and region: how clients are shared, where that differs from the plan. */
   readonly moved: ReadonlyMap<string, ReadonlyMap<number, Sharing>>;
   /** Those that it was computed with. */
   readonly strengths: readonly Strength[];
@@ -172,7 +172,7 @@ function isSame({ structures, rows }: Balance, { policies, groups }: BalanceInpu
   );
 }
 
-/** Who has to go elsewhere, of the policies whose allocator looks at room. */
+/** The clients that must move, for policies whose allocator considers capacity. */
 function fill(
   input: BalanceInput,
   rows: Rows,

@@ -104,7 +104,7 @@ export function unprobedFaults(
   );
 }
 
-/** The location path of a POP's country; "" if it is not said. */
+/** The location path of a POP's country; "" if it is not set. */
 function homeOf({ country }: Pop): string {
   const continent = continentOf(country);
   return continent === null ? "" : `${continent}/${country}`;

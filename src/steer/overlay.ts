@@ -19,7 +19,7 @@ export interface Sharing {
   readonly missed: readonly number[];
   /** Groups of the plan that must not serve, since their scores are the best and the policy skips them. */
   readonly left: readonly number[];
-  /** By scores: who serves the address families that none of `shares` has. */
+  /** By scores: the groups that serve the address families that none of `shares` has. */
   readonly instead: readonly RegionEntry[];
   /** By scores: where the plan would send clients is of no importance. */
   readonly scored: boolean;

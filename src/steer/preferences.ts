@@ -27,7 +27,7 @@ export function isScored({ scorer, allocator, strategy }: Policy): boolean {
   );
 }
 
-/** Its plans are not the last word, whether anybody reports or not. */
+/** Its plans may be overridden, with or without load reports. */
 export function isBalanced(policy: Policy): boolean {
   return isScored(policy) || policy.moveMaxRatio !== undefined;
 }
@@ -122,7 +122,7 @@ function byScore(input: BalanceInput, rows: Rows, loads: SiteLoads, row: Row): r
   return [...parts].map(([group, part]) => ({ group, part }));
 }
 
-/** Tells of a site whether the policies leave it out for a row: the best by the plan, or by score. */
+/** Whether the policies leave a site out for a row: the best by the plan, or by score. */
 export function createIsLeftOut(
   input: BalanceInput,
   rows: Rows,

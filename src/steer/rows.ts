@@ -53,7 +53,7 @@ export interface Rows {
   readonly policyOf: Uint16Array;
   /** By policy and site: the group of that policy; -1 if it has none. */
   readonly groupAt: readonly Int32Array[];
-  /** By row: what its clients lose at the next rank, whoever lives; NaN until it is asked for. */
+  /** By row: what its clients lose at the next rank, regardless of health; NaN until it is needed. */
   readonly harm: Float64Array;
 }
 

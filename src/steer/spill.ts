@@ -83,7 +83,7 @@ function atNearest({ demand, nearest }: Filling, region: number): Map<number, nu
   return new Map(nearest[region]!.map(({ group, part }) => [group, part * demand[region]!]));
 }
 
-/** P2: who leaves the full groups, those who lose least first. */
+/** P2: the clients that leave full groups, first those that lose least. */
 function chooseLeaving(filling: Filling, full: Float64Array): readonly Leaving[] {
   const { demand, nearest } = filling;
   const clients: Leaving[] = [];

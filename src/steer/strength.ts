@@ -39,7 +39,7 @@ export interface EndpointFact {
   readonly endsAt?: number;
   /** It serves less and less from then on, for so long. */
   readonly leaving?: { readonly from: number; readonly ms: number };
-  /** How long its slow start takes; not given: as the policy says. */
+  /** How long its slow start takes; not given: that of the policy. */
   readonly returnMs?: number;
   /** endpointFlags in which it is down and has clients yet, as long as its POP has no one better. */
   readonly lingers?: number;
@@ -58,7 +58,7 @@ export const ways = {
   down: 3,
 } as const satisfies Record<HealthStatus, number>;
 const WAYS = 4;
-/** Between up and unknown: who lingers serves as if it were up, if nobody of the group is. */
+/** Between up and unknown: a lingering endpoint serves as if it were up, if none of the group is. */
 const LINGERING = 0.5;
 /** After down: it is up in no other family either. */
 const DEAD = 3.5;

@@ -47,7 +47,7 @@ import {
   type Writer,
 } from "./writer.ts";
 
-/** How a zone proves absence, as its header and its denial segments say it. */
+/** How a zone proves absence, as stored in its header and its denial segments. */
 export interface BuiltDenial {
   /** ZONE_FLAG_NSEC, ZONE_FLAG_NSEC3 or 0. */
   readonly flag: number;

@@ -165,7 +165,7 @@ export function buildIndexShard(zones: readonly IndexEntry[], digest: Digest): B
   return sealInner(w, masked, joinDigests(children), digest);
 }
 
-/** The order before hashing: what has an equal hash is told apart by its octets. */
+/** The order before hashing: entries with an equal hash are ordered by their octets. */
 function compareEntries(a: IndexEntry, b: IndexEntry): number {
   const size = Math.min(a.apex.length, b.apex.length);
   for (let i = 0; i < size; i += 1) {

@@ -65,7 +65,7 @@ export interface BuiltSteering extends BuiltSegment {
   readonly policyRows: readonly number[];
 }
 
-/** What a map must tell of itself: its id and how many regions it has. */
+/** What steering needs of a map: its id and its number of regions. */
 export type MapSize = Readonly<{ id: string; regionCount: number }>;
 
 /**

@@ -16,7 +16,7 @@ const PARAM_HEAD_SIZE = 4;
 /** Octets of the priority in front of the target. */
 const PRIORITY_SIZE = 2;
 
-/** Verifies the sound RRset at `at`, which a reference says has hints. */
+/** Verifies the sound RRset at `at`, whose reference is flagged as having hints. */
 export function checkHints(part: Part, at: number, type: number): Fault | null {
   const bad = (detail: string): Fault => found("TABLE_RRSET", part, at, detail);
   if (type !== Type.SVCB && type !== Type.HTTPS) return bad("hints are of SVCB and HTTPS");

@@ -50,7 +50,7 @@ import {
 } from "./table-image.ts";
 import { type BuiltSegment, bitsFor } from "./writer.ts";
 
-/** Who has which counter (`Zone.tally`). */
+/** The counter of each zone (`Zone.tally`). */
 export interface TallySource {
   /** One for a zone that has none; 0 if none is left. */
   take(apex: Uint8Array): number;

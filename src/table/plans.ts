@@ -54,7 +54,7 @@ export interface RowRun {
   readonly count: number;
 }
 
-/** What a policy says of all its rows. */
+/** The values that all rows of a policy share. */
 export interface PlanRule {
   /** One of pickers. */
   readonly picker: number;
@@ -86,7 +86,7 @@ export interface PlanEntry {
   readonly part: number;
 }
 
-/** What one row says now. */
+/** The current values of one row. */
 export interface PlanContent {
   readonly ttlSecs: number;
   /** One of planStates. */

@@ -55,7 +55,7 @@ export function publishRoot(block: Int32Array, root: Ref): Epoch {
   return epoch as Epoch;
 }
 
-/** Takes the root for one batch, and says so. Reader `worker` only, between batches. */
+/** Takes the root for one batch, and announces its epoch. Reader `worker` only, between batches. */
 export function observeRoot(block: Int32Array, worker: number): Ref {
   const epoch = Atomics.load(block, EPOCH);
   Atomics.store(block, OBSERVED + worker * READER, epoch);
@@ -70,7 +70,7 @@ export function observeEpoch(block: Int32Array, worker: number, epoch: Epoch): v
   Atomics.store(block, OBSERVED + worker * READER, epoch);
 }
 
-/** Says that the reader holds nothing: before it sleeps, and for it when it has died (P4). */
+/** Announces that the reader holds nothing: before it sleeps, or on its behalf when it has died (P4). */
 export function goOffline(block: Int32Array, worker: number): void {
   Atomics.store(block, OBSERVED + worker * READER, EPOCH_MAX);
 }

@@ -85,7 +85,7 @@ export function takeRun(space: Space, units: number): number {
   return at;
 }
 
-/** Gives a run back at once: one that no reader has ever been told of. */
+/** Frees a run at once: one that was never published to readers. */
 export function giveRun(space: Space, at: number, units: number): void {
   assert(at >= space.first && at + units <= space.end, "a run lies in its space");
   let from = at;

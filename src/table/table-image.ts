@@ -116,7 +116,7 @@ function placedAt(views: TableViews, ref: number): PlacedSegment {
   };
 }
 
-/** What a zone header says, read from the table. */
+/** The fields of a zone header, read from the table. */
 export interface ZoneHeader {
   readonly serial: number;
   readonly ownerCount: number;

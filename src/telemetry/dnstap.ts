@@ -37,7 +37,7 @@ const PROTOCOLS: Readonly<Record<number, number>> = {
   [TRANSPORT_HTTPS]: 4,
 };
 
-/** What the server says of itself in each message. */
+/** The identity of the server in each message. */
 export interface DnstapSource {
   readonly identity: string;
   readonly version: string;

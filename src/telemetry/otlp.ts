@@ -7,7 +7,7 @@
  */
 import { type Family, type Labels, type Sample, withBaseUnits } from "./metrics.ts";
 
-/** Who speaks: attributes of everything that is sent. */
+/** The resource: attributes of everything that is sent. */
 export interface OtlpSource {
   readonly instance: string;
   readonly version: string;
@@ -20,7 +20,7 @@ export interface Span {
   /** "" for the first of a trace. */
   readonly parentSpanId: string;
   readonly name: string;
-  /** Answers a request of somebody else. */
+  /** Answers a request from outside. */
   readonly isServer: boolean;
   /** UNIX time in milliseconds, with fractions. */
   readonly startMs: number;
@@ -131,6 +131,6 @@ export interface OtlpSettings {
   /** One query in so many becomes a span; 0 for none. */
   readonly every: number;
   readonly logLevel?: "trace" | "debug" | "info" | "warn" | "error" | "silent";
-  /** Who speaks: the name of the node, and its version. */
+  /** The resource: the name of the node, and its version. */
   readonly source: { readonly instance: string; readonly version: string };
 }

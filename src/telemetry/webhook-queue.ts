@@ -92,7 +92,7 @@ export function isNotable({ kind, from, to }: Pick<Transition, "kind" | "from" |
 /** Of phases of zones (src/control/state.ts), which begin the text of their transitions. */
 const ZONE_TROUBLE: ReadonlySet<string> = new Set(["stale", "failed", "expired"]);
 
-/** The kinds that a webhook asks for, and of them the news. */
+/** Whether a webhook subscribes to this kind, and the transition is notable. */
 export function isWanted(kinds: readonly string[], transition: Transition): boolean {
   return kinds.includes(transition.kind satisfies TransitionKind) && isNotable(transition);
 }

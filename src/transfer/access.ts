@@ -17,7 +17,7 @@ export interface AccessCheck {
   readonly tls: boolean;
 }
 
-/** Who asks. */
+/** The sender of a request. */
 export interface Client {
   /** 4 or 16 octets, as many as the family has. */
   readonly address: Uint8Array;

@@ -32,7 +32,7 @@ export interface CatalogMember {
   readonly coo: string | null;
 }
 
-/** What a catalog zone says: its members by zone, or why it is broken. */
+/** The members of a catalog zone by zone, or why it is broken. */
 export type Catalog = { readonly members: readonly CatalogMember[] } | { readonly broken: string };
 
 /** The only version there is to be understood (§4.3.1). */

@@ -27,9 +27,9 @@ export interface NotifyTask {
   readonly remote: string;
   serial: number;
   state: NotifyState;
-  /** How often it was said. */
+  /** How often it was sent. */
   tries: number;
-  /** When to say it next, or to give up; milliseconds of the clock that is handed in. */
+  /** When to send it next, or to give up; milliseconds of the clock that is handed in. */
   dueAt: number;
   /** RCODE of the answer; −1 without. */
   rcode: number;
@@ -37,9 +37,9 @@ export interface NotifyTask {
 
 export interface NotifyPlan {
   readonly tasks: ReadonlyMap<string, NotifyTask>;
-  /** The zone has this serial now, and these remotes are to be told. */
+  /** The zone has this serial now, and these remotes are to be notified. */
   announce(apex: string, serial: number, remotes: readonly string[], now: number): void;
-  /** Tasks whose turn it is; each counts as said. */
+  /** Tasks that are due; each counts as sent. */
   take(now: number): readonly NotifyTask[];
   /** An answer came. */
   answered(apex: string, remote: string, rcode: number): void;

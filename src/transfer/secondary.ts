@@ -78,10 +78,10 @@ interface RunningTransfer {
 /** The version that a secondary has; all null for none. */
 export type SecondaryData = Pick<Secondary, "serial" | "times" | "confirmedAt" | "expiresAt">;
 
-/** For how long the server trusts what it has, as it says itself (RFC 7314); null if it does not. */
+/** The expire time that the server reports (RFC 7314); null if it reports none. */
 export type SecsLeft = number | null;
 
-/** What a secondary hears. */
+/** The events of a secondary. */
 export type SecondaryReport =
   | { readonly kind: "tick" }
   /** The primary has this serial. */
@@ -100,7 +100,7 @@ export type SecondaryReport =
       readonly times: SoaTimes;
       readonly left?: SecsLeft;
     }
-  /** A transfer said that there is nothing newer. */
+  /** A transfer found nothing newer. */
   | { readonly kind: "current"; readonly left?: SecsLeft }
   /** The transfer failed. */
   | { readonly kind: "failed"; readonly reason: string }
@@ -109,7 +109,7 @@ export type SecondaryReport =
   /** The operator asks; `whole` fetches the zone whatever its serial. */
   | { readonly kind: "asked"; readonly whole: boolean };
 
-/** News with the time, in milliseconds of UNIX time, and a chance of [0, 1). */
+/** An event with the time, in milliseconds of UNIX time, and a random number in [0, 1). */
 export type SecondaryEvent = SecondaryReport & { readonly now: number; readonly chance: number };
 
 export type SecondaryEffect =

@@ -93,7 +93,7 @@ export type Replay =
   | { readonly kind: "zone"; readonly diff: ZoneDiff | null }
   | { readonly kind: "refused"; readonly detail: string };
 
-/** W1 to W3. `digest` is that of the file, `soa` and `rrset` are what it says. */
+/** W1 to W3. `digest` is that of the file, `soa` and `rrset` are its content. */
 export function replayUpdates(
   { base, flushed, steps }: UpdateLog,
   digest: Uint8Array,

@@ -30,7 +30,7 @@ interface Marks {
   readonly any: number;
 }
 
-/** Gives what tells owners below a cut or a DNAME. */
+/** Returns a function that recognises owners below a cut or a DNAME. */
 export function checkPlaces(c: Check): (owner: number) => boolean {
   const marks = markOwners(c);
   const hides = (marks.any & (OWNER_CUT | OWNER_DNAME)) !== 0;

@@ -64,7 +64,7 @@ export interface ChunkMemory extends ScanMemory {
   readonly hashes: Int32Array;
 }
 
-/** A chunk that was scanned without a fault. Its records lie where the chunk says. */
+/** A chunk that was scanned without a fault. The chunk has the positions of its records. */
 export interface ChunkScan {
   readonly recordCount: number;
   /** Octets of the pool that it took. */

@@ -35,7 +35,7 @@ export function hasRoom(list: FaultList, key: FaultKey): boolean {
   return (isError ? list.errorCount : list.warningCount) < FAULTS_MAX;
 }
 
-/** Adds a finding; the last one of each severity says that there are more. */
+/** Adds a finding; the last one of each severity notes that there are more. */
 export function addToList(list: FaultList, key: FaultKey, place: Place, detail: string): void {
   if (!hasRoom(list, key)) return;
   if (rows[key].severity === "error") {

@@ -8,7 +8,7 @@
  */
 import { CLASSES, RR_TYPES } from "../dns/iana.ts";
 
-/** Added to the number of a class, so that one number says which of the two was met. */
+/** Added to the number of a class, so that one number distinguishes classes from types. */
 export const CLASS_FLAG = 0x1_0000;
 
 const SLOTS = 512;

@@ -98,7 +98,7 @@ export function compareRRsets(a: RRset, b: RRset): number {
   );
 }
 
-/** Tells RRsets of one zone apart, but not the signatures of one owner. */
+/** Distinguishes RRsets of one zone, but not the signatures of one owner. */
 export function rrsetKey({ owner, type }: Pick<RRset, "owner" | "type">): string {
   return `${type} ${String.fromCharCode(...owner)}`;
 }

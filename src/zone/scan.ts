@@ -61,7 +61,7 @@ export interface ScanResult {
 export interface Scanner {
   /** Takes the next piece. The octets may be reused afterwards. */
   push(chunk: Uint8Array): void;
-  /** Says that the text is complete. To be called once. */
+  /** Ends the text. To be called once. */
   end(): ScanResult;
   /** What the entry after the last complete one inherits. */
   context(): ScanContext;

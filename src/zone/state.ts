@@ -69,7 +69,7 @@ export interface ScanOptions {
   readonly memory?: ScanMemory;
 }
 
-/** Where a scanner puts octets and records, if the caller says so. */
+/** Where a scanner puts octets and records, if the caller provides the memory. */
 export interface ScanMemory {
   readonly octets: Uint8Array;
   readonly records: Uint32Array;
@@ -77,9 +77,9 @@ export interface ScanMemory {
 
 /** No owner yet. */
 export const OWNER_NONE = -1;
-/** The owner was refused, and a fault has said so: records that would inherit it are skipped. */
+/** The owner was refused with a fault: records that would inherit it are skipped. */
 export const OWNER_REFUSED = -2;
-/** The owner lies outside of the zone, and a warning has said so: its records are left out. */
+/** The owner lies outside of the zone, which was reported: its records are left out. */
 export const OWNER_OUTSIDE = -3;
 
 export interface ScanState extends FaultList {
@@ -91,7 +91,7 @@ export interface ScanState extends FaultList {
   originInside: boolean;
   ttlDefault: number;
   ttlLast: number;
-  /** A warning has said that a TTL was guessed. */
+  /** A guessed TTL was already reported. */
   ttlWarned: boolean;
   ownerAt: number;
   ownerSize: number;
@@ -173,7 +173,7 @@ export function sizeWith(s: ScanState, more: number): number {
   return s.sink.at + (s.recordCount + more) * RECORD_WORDS * 4 + more;
 }
 
-/** Says that the zone is too large, and reads no more of it. */
+/** Reports that the zone is too large, and reads no more of it. */
 export function stopTooLarge(s: ScanState, t: Tokeniser): void {
   const mib = Math.floor(s.sizeMax / 2 ** 20);
   const detail =

@@ -70,10 +70,7 @@ test("shares and last good scores outlast a restart of the control thread, a res
   site.write("example.org.zone", zoneText(1));
   site.write("own/west.mjs", "export default { score: ({ pop }) => +(pop === 'lhr') };");
   const api = (path: string) => httpRequest(`http://azimuth${path}`, "GET", site.socket);
-  const saved = () => {
-    const read = readLearned(site.path("state"));
-    return typeof read === "string" ? null : read;
-  };
+  const saved = () => readLearned(site.path("state")).value;
   const first = await startTestDaemon(site);
   await until("clients are shed", async () => (await partOfLhr(first.v4)) > 0.35);
   // From now on the reports alone show a full fra no more, and only what was learned keeps the shares.

@@ -17,7 +17,7 @@ export interface AnycastConfig {
   readonly api: ListenAddress;
   /** Without it, the daemon takes its own address in the session. */
   readonly nextHopV6?: string | undefined;
-  /** "": the server says what to ask for. */
+  /** "": the server supplies the name to query. */
   readonly ask: string;
   readonly downMs: number;
   readonly upMs: number;

@@ -11,7 +11,7 @@ import {
 import type { NodeFields } from "../schema.ts";
 
 export interface FollowCluster {
-  /** Servers of the cluster by name: what they sign counts, whoever passes it on. */
+  /** Servers of the cluster by name: their signed messages are accepted through any relay. */
   readonly follow: readonly NamedAddress[];
   /** Servers that pass it on, and are asked first. */
   readonly relays: readonly NamedAddress[];

@@ -10,7 +10,7 @@ import { COOKIE_SECRETS_MAX, IDENTITY_SIZE_MAX } from "../../layout/limits.ts";
 import { flag, pathField, push, text } from "../../resource/fields.ts";
 import { SECRET_PATTERN } from "../secret-text.ts";
 
-/** Stands for "tell nothing". */
+/** The value that disables an identity. */
 export const OFF = "off";
 
 const identityText = (doc: string) =>

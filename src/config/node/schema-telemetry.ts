@@ -4,7 +4,7 @@ import * as z from "zod";
 import { idField, integer, oneOf, pathField, push } from "../../resource/fields.ts";
 import { reachableField } from "./schema-listen.ts";
 
-/** What a webhook can be told of: kinds of transitions (src/telemetry/transitions.ts). */
+/** The kinds of transitions that a webhook can receive (src/telemetry/transitions.ts). */
 const webhookKinds = ["endpoint", "pop", "policy", "zone", "forced", "anycast", "rollout"] as const;
 
 /** An address of the web, without a password in it: the configuration is read by many. */

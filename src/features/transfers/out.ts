@@ -133,7 +133,7 @@ export function createOutgoing(
     return true;
   };
 
-  /** RFC 7314 §3: of a secondary the time that is left, of a primary what the SOA says. */
+  /** RFC 7314 §3: the remaining time on a secondary, the SOA's expire on a primary. */
   const expireOf = (soa: TransferRecord): number =>
     expireLeft(nameToText(soa.owner)) ?? get32(soa.rdata, soa.rdata.length - 8);
 

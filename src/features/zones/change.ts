@@ -47,7 +47,7 @@ export interface ChangeRequest extends Pick<ZoneChange, "serial" | "sets" | "onl
   readonly prerequisites: readonly ResourceRecord[];
   /** What an UPDATE passes over in silence, such as an address beside a CNAME, refuses the change. */
   readonly isStrict: boolean;
-  /** Who asks, for the log. */
+  /** The requester, for the log. */
   readonly by: Readonly<Record<string, string | null>>;
 }
 
@@ -132,7 +132,7 @@ const refuse = (
   outcome: ChangeResult["outcome"] = "refused",
 ): Applied => ({ rcode, outcome, serial: null, version: 0, reason });
 
-/** What an RCODE of `evaluateUpdate` means to somebody who has sent no UPDATE. */
+/** The RCODEs of `evaluateUpdate` in words, for clients of the API. */
 const REASONS: Readonly<Record<number, string>> = {
   [Rcode.NOTZONE]: "a name is not in the zone",
   [Rcode.FORMERR]: "the data of a record is not valid for its type",

@@ -30,7 +30,7 @@ export interface ServedUpdates {
   check(zone: WantedZone, header: ZoneHeader, isNew?: boolean): void;
   /** S1. `serial` is that of the accepted version. */
   served(apex: string, serial: number): Promise<boolean>;
-  /** The zone could not be compiled: to be said before the next look. */
+  /** The zone could not be compiled. Call it before the next `check`. */
   refused(apex: string): void;
   /** The control thread may be another one. */
   reset(): void;

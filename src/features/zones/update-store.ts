@@ -185,7 +185,7 @@ function hasEntries({ log }: UpdatesFile): boolean {
 /** A control thread that is busy for longer is not waited for: the zone is compiled here. Milliseconds. */
 const BASE_MS_MAX = 500;
 
-/** What control says that first updates stand on. */
+/** The base of the first updates, as the control thread reports it. */
 function createBases({ baseOf }: TransferContext) {
   const known = new Map<string, UpdateBase>();
   return {

@@ -6,7 +6,7 @@
 import { parseSelector, sumSeries } from "../../base/prometheus.ts";
 import type { Figure, LoadFigures, LoadQuery } from "../../health/types.ts";
 
-/** A text says why the page cannot be read. `headerAge` counts if the page itself has no time. */
+/** A returned string is the error message. `headerAge` counts if the page itself has no time. */
 export function readFigures(
   query: LoadQuery,
   page: string,
