@@ -9,7 +9,7 @@ export interface AskOptions {
   readonly againMs?: number;
 }
 
-/** The answer; null without one in time. A closed port says so at once. */
+/** The answer; null without one in time. A closed port fails at once. */
 export function askUdp(
   { host, port }: { readonly host: string; readonly port: number },
   query: Uint8Array,

@@ -12,7 +12,7 @@ import type { SecureContext } from "node:tls";
 import { readRegular } from "../system/file.ts";
 import { PEM_SIZE_MAX, tls } from "./tls-files.ts";
 
-/** Gives the context for a file, "" for the authorities of the system; a text says why not. */
+/** Gives the context for a file, "" for the authorities of the system; or the reason as text. */
 export function createAuthorities(): (
   ca: string,
   certificate?: string,

@@ -27,7 +27,7 @@ export function encodeFrame(value: unknown): Buffer {
   return frame;
 }
 
-/** What is sent in one turn leaves in one piece: each costs both ends a system call and a TLS record. */
+/** The frames of one turn leave in one piece: each costs both ends a system call and a TLS record. */
 export function sendFrame(socket: Duplex, value: unknown): void {
   if (socket.writableCorked === 0) {
     socket.cork();
@@ -37,8 +37,8 @@ export function sendFrame(socket: Duplex, value: unknown): void {
 }
 
 /**
- * Hands over each value that arrives; `sizeMax` octets at most. Whoever sends anything else is cut off.
- * An error that the receiver throws is his own. What comes again without a change is the same value: a
+ * Hands over each value that arrives; `sizeMax` octets at most. A peer that sends anything else is cut off.
+ * An error that the receiver throws is its own. A frame that is repeated unchanged is the same value: a
  * cluster at rest repeats itself.
  */
 export function receiveFrames(

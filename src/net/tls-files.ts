@@ -7,7 +7,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import type { PeerCertificate, SecureContext, SecureContextOptions } from "node:tls";
 import { readRegular } from "../system/file.ts";
 
-/** Node's own TLS. Only who uses it waits until it is loaded, and no start does. */
+/** Node's own TLS. It is loaded on first use, which no start needs. */
 export const tls = () => process.getBuiltinModule("node:tls");
 
 export interface TlsFiles {
@@ -19,7 +19,7 @@ export interface TlsFiles {
 
 export interface LoadedTls {
   readonly context: SecureContext;
-  /** What `context` was made of, for servers that add to it. */
+  /** The options of `context`, for servers that add to it. */
   readonly options: SecureContextOptions;
   readonly expiresAt: Date;
   /** Of the certificate, hexadecimal: tells one from another. */
@@ -42,7 +42,7 @@ const CIPHERS = [
   "ECDHE-RSA-CHACHA20-POLY1305",
 ].join(":");
 
-/** Reads both files; a text says in a few words why they cannot be used. */
+/** Reads both files; returns a short reason if they cannot be used. */
 export function loadTls({ certificate, key }: TlsFiles): LoadedTls | string {
   const chain = readRegular(certificate, PEM_SIZE_MAX);
   if (typeof chain === "string") return `${certificate}: ${chain}`;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What TSIG needs of the runtime's crypto library: HMAC, and a comparison in constant time. */
+/** The functions of the runtime's crypto library for TSIG: HMAC, and a comparison in constant time. */
 import { createHmac, timingSafeEqual } from "node:crypto";
 import type { TsigAlgorithm, TsigCrypto } from "../dns/tsig.ts";
 

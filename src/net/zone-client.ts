@@ -72,12 +72,12 @@ export type SoaAnswer =
       readonly kind: "soa";
       readonly serial: number;
       readonly record: TransferRecord;
-      /** Seconds, of EXPIRE (RFC 7314); null if the server does not say. */
+      /** Seconds, of EXPIRE (RFC 7314); null if the server sends none. */
       readonly left: number | null;
     }
   | { readonly kind: "failed"; readonly reason: string; readonly rcode?: number };
 
-/** What asks a server how long it trusts what it has (RFC 7314 §4): EXPIRE with nothing in it. */
+/** An empty EXPIRE option asks a server when its copy expires (RFC 7314 §4). */
 const ASKS_EXPIRE: Edns = {
   payload: 1232,
   version: 0,
@@ -85,7 +85,7 @@ const ASKS_EXPIRE: Edns = {
   options: [{ code: EdnsOption.EXPIRE, data: new Uint8Array(0) }],
 };
 
-/** A server that knows no EDNS says so, and is asked without (RFC 6891 §7). */
+/** A server without EDNS refuses it, and is asked again without (RFC 6891 §7). */
 function knowsNoEdns(rcode: number | undefined): boolean {
   return rcode === Rcode.FORMERR || rcode === Rcode.NOTIMP;
 }

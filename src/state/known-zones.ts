@@ -36,14 +36,14 @@ export interface KnownZone {
   readonly apex: string;
   /** Of its header in the table, and so of all that is below it. Hexadecimal. */
   readonly digest: string;
-  /** What else it was compiled by: its options, and how it is steered. */
+  /** The other inputs of its compilation: its options, and how it is steered. */
   readonly settings: string;
   readonly files: readonly Stamp[];
   readonly owners: number;
   readonly faults: readonly Fault[];
 }
 
-/** Writes the rows beside what else the thread does. Rejects with what the file system says. */
+/** Writes the rows without blocking the thread. Rejects with errors of the file system. */
 export async function writeKnownZones(
   stateFolder: string,
   program: string,
@@ -75,7 +75,7 @@ export async function appendKnownZones(
   );
 }
 
-/** What `program` has written, by apex; empty if there is nothing that can be read. */
+/** The rows that `program` has written, by apex; empty if there is nothing that can be read. */
 export function readKnownZones(stateFolder: string, program: string): Map<string, KnownZone> {
   const octets = readRegular(join(stateFolder, KNOWN_ZONES_NAME), SIZE_MAX);
   if (typeof octets === "string") return new Map();

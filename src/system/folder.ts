@@ -17,7 +17,7 @@ export function makeFolder(path: string, mode = 0o777): void {
   try {
     mkdirSync(path, mode);
   } catch (error) {
-    // Somebody else may have made it meanwhile.
+    // Another process may have made it meanwhile.
     if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) {
       throw new Error(`cannot create the folder ${path}: ${reasonOf(error)}`, { cause: error });
     }

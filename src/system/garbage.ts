@@ -38,7 +38,7 @@ function stopIdleCollections(): void {
 
 let later: NodeJS.Timeout | null = null;
 
-/** The same after a while, once for all who ask meanwhile. */
+/** The same after a while, once for all calls meanwhile. */
 export function collectLater(afterMs: number): void {
   if (later !== null) return;
   later = setTimeout(() => {

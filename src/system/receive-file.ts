@@ -21,7 +21,7 @@ export interface ReceiveLimits {
 
 const LIMITS: ReceiveLimits = { sizeMax: FILE_SIZE_MAX, idleMs: 30_000, wholeMs: 1_800_000 };
 
-/** Null, or why it is not as it was sent. Whoever calls removes the file. Never rejects. */
+/** Null, or why it is not as it was sent. The caller removes the file. Never rejects. */
 export async function receiveFile(
   content: AsyncIterable<Uint8Array>,
   file: string,

@@ -11,7 +11,7 @@ import { parseAddress } from "../geo/prefix.ts";
 
 const FILES = ["/proc/net/udp", "/proc/net/udp6"] as const;
 
-/** By address, as `192.0.2.1:53` or `[2001:db8::1]:53`. Without an entry where the system does not say. */
+/** By address, as `192.0.2.1:53` or `[2001:db8::1]:53`. Without an entry where the system has no count. */
 export function socketDrops(
   addresses: readonly string[],
   read: (file: string) => string = (file) => readFileSync(file, "latin1"),

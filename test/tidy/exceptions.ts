@@ -15,7 +15,7 @@ export const longFunctions: Readonly<Record<string, readonly [lines: number, rea
     "each record of a transfer passes here: all steps share one buffer and one position",
   ],
   "src/features/cluster/raft/driver.ts createDriver": [
-    131,
+    130,
     "one member: its log, timer and entries",
   ],
   "src/features/cluster/raft/link.ts createLink": [

@@ -47,10 +47,10 @@ interface State {
   site: Site;
   /** False until it is plain what to do with a route that may be there or not. */
   isSettled: boolean;
-  /** What the server said last; null before the first word. */
+  /** The last reply of the server; null before the first. */
   order: AnycastOrder | null;
   isAsking: boolean;
-  /** Why the server says nothing; "" if it does. */
+  /** Why the server does not reply; "" if it does. */
   silence: string;
   isClosed: boolean;
 }
@@ -112,16 +112,16 @@ async function round(s: State, sites: Sites): Promise<Decision | null> {
   await Promise.all([consult(s), sites.listen()]);
   const finding = await examine(s);
   s.site = judge(s.site, finding, performance.now(), anycast);
-  const wish = s.order?.forced ?? null;
+  const forced = s.order?.forced ?? null;
   s.isSettled ||= finding.kind === "sound" || !s.site.isWell;
   if (!s.isSettled) return null;
   // Before the others are asked, and not when they have answered (N3 of decide.ts).
   const isTurn = names.length === 0 || isOwnTurn(names, node.name, Date.now());
-  const others = wantsToLeave(s.site, wish) ? await sites.countAnnounced() : 0;
-  return decide(s.site, finding, { wish, others, isOwnTurn: isTurn }, anycast);
+  const others = wantsToLeave(s.site, forced) ? await sites.countAnnounced() : 0;
+  return decide(s.site, finding, { forced, others, isOwnTurn: isTurn }, anycast);
 }
 
-/** The answers count first. What the server says of itself can add a fault, and take none away. */
+/** The answers count first. The server's own report can add a fault, but not remove one. */
 async function examine({ node, anycast, order, silence, test }: State): Promise<Finding> {
   const prefixes = anycast.prefixes.map(({ text }) => text);
   const zone = anycast.ask === "" ? (order?.ask ?? null) : anycast.ask;
@@ -136,7 +136,7 @@ async function examine({ node, anycast, order, silence, test }: State): Promise<
 }
 
 /**
- * Tells the server what is announced, and asks what it thinks of itself. A server that does not say
+ * Reports the announcement to the server, and asks for its state. A server that does not reply
  * anything answers its clients nevertheless, so this is never waited for longer than for a round.
  */
 async function consult(s: State): Promise<void> {
@@ -151,13 +151,13 @@ async function consult(s: State): Promise<void> {
 async function sendReports(s: State): Promise<void> {
   const socket = `${s.node.stateFolder}/${CONTROL_SOCKET_NAME}`;
   for (const report of s.keeper.takeReports()) {
-    const said = await askServer(socket, "POST", "/api/v1/anycast", null, "", report);
-    s.silence = said.kind === "unreachable" ? said.reason : "";
-    if (said.kind === "document") {
-      const order = said.document as AnycastOrder;
+    const reply = await askServer(socket, "POST", "/api/v1/anycast", null, "", report);
+    s.silence = reply.kind === "unreachable" ? reply.reason : "";
+    if (reply.kind === "document") {
+      const order = reply.document as AnycastOrder;
       s.order = { ...order, ask: order.ask ?? s.order?.ask ?? null };
     }
     // It may have been drained before it ended, and it keeps that: its last word holds.
-    else if (said.kind === "problem" && s.order === null) s.log("warn", said.detail);
+    else if (reply.kind === "problem" && s.order === null) s.log("warn", reply.detail);
   }
 }

@@ -3,7 +3,7 @@
  * BIRD by its control socket: the routes stand in protocols of type `static` of its configuration,
  * which are enabled and disabled.
  *
- * A reply is a number of lines with a code of four digits. A hyphen after the code says that more lines
+ * A reply is a number of lines with a code of four digits. A hyphen after the code means that more lines
  * follow; a line that begins with a space has the code of the one before. From 8000 on codes are errors.
  */
 import { connect } from "node:net";
@@ -30,7 +30,7 @@ export function createBird({
   );
   return {
     // A reload of BIRD returns each protocol to the `disabled` of its file.
-    lookMs: 0,
+    pollMs: 0,
     async read() {
       const replies = await talk(
         socket,

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What `azimuth announce` needs of a BGP daemon. */
+/** The interface of a BGP daemon for `azimuth announce`. */
 
 /** How many of the prefixes the daemon announces. */
 export type Holding = "all" | "some" | "none";
 
 export interface Route {
   /** Time from one `read` to the next while nothing changes; 0 for every round. Milliseconds. */
-  readonly lookMs: number;
+  readonly pollMs: number;
   /** Null if the daemon cannot tell. Rejects with the reason. */
   read(): Promise<Holding | null>;
   /** Rejects with the reason. */

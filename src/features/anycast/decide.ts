@@ -17,7 +17,7 @@
  *   N4  A server that works, or did, is announced again when too few others are left.
  */
 
-/** What a round of tests has found. */
+/** The result of a round of tests. */
 export interface Finding {
   /**
    * dead: nobody gets an answer. partial: nobody gets one at some of the addresses. faulty: some
@@ -27,8 +27,8 @@ export interface Finding {
   readonly reason: string;
 }
 
-/** What an operator wants of this server (src/control/forced.ts). */
-export type Wish = "draining" | "down" | "up" | null;
+/** The state that an operator has forced on this server (src/control/forced.ts). */
+export type Forced = "draining" | "down" | "up" | null;
 
 export interface Rules {
   readonly downMs: number;
@@ -36,7 +36,7 @@ export interface Rules {
   readonly keepAnnounced: number;
 }
 
-/** What is remembered from round to round. Times are of one monotonic clock, in milliseconds. */
+/** The state between rounds. Times are of one monotonic clock, in milliseconds. */
 export interface Site {
   readonly announced: boolean;
   readonly isWell: boolean;
@@ -74,8 +74,8 @@ export function judge(site: Site, { kind }: Finding, now: number, rules: Rules):
 }
 
 /** Whether the server should leave, if the other sites allow it. */
-export function wantsToLeave({ isWell }: Site, wish: Wish): boolean {
-  return wish === "draining" || (wish !== "up" && !isWell);
+export function wantsToLeave({ isWell }: Site, forced: Forced): boolean {
+  return forced === "draining" || (forced !== "up" && !isWell);
 }
 
 /**
@@ -85,14 +85,14 @@ export function wantsToLeave({ isWell }: Site, wish: Wish): boolean {
 export function decide(
   site: Site,
   finding: Finding,
-  { wish, others, isOwnTurn }: { wish: Wish; others: number; isOwnTurn: boolean },
+  { forced, others, isOwnTurn }: { forced: Forced; others: number; isOwnTurn: boolean },
   { keepAnnounced }: Rules,
 ): Decision {
   const { announced, isWell, wasWell } = site;
-  if (wish === "down") return { announced: false, reason: "forced down" };
+  if (forced === "down") return { announced: false, reason: "forced down" };
   if (!isWell && finding.kind === "dead") return { announced: false, reason: finding.reason };
-  if (!wantsToLeave(site, wish)) return { announced: true, reason: finding.reason };
-  const why = reasonOf(finding, wish);
+  if (!wantsToLeave(site, forced)) return { announced: true, reason: finding.reason };
+  const why = reasonOf(finding, forced);
   const isEnough = others >= (!isWell && finding.kind === "partial" ? 1 : keepAnnounced);
   const left = `${others} other ${others === 1 ? "site is" : "sites are"} announced`;
   if (announced) {
@@ -105,8 +105,8 @@ export function decide(
   return { announced: true, reason: `${why}, but only ${left}` };
 }
 
-function reasonOf({ kind, reason }: Finding, wish: Wish): string {
-  if (wish === "draining") return "drained";
+function reasonOf({ kind, reason }: Finding, forced: Forced): string {
+  if (forced === "draining") return "drained";
   return kind === "sound" ? "works again, but not for long enough" : reason;
 }
 

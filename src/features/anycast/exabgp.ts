@@ -42,7 +42,7 @@ export function createExabgp(
     ask(`withdraw route ${text} next-hop ${family === 6 ? "::" : "self"}`);
 
   return {
-    lookMs: 0,
+    pollMs: 0,
     async read() {
       // With this option ExaBGP keeps no list of routes.
       if (configuration.includes("adj-rib-out false;")) return confirmed;

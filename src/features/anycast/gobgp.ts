@@ -10,7 +10,7 @@ import { holdingOf, type Route, type Run } from "./daemon.ts";
 const PEER_FIELDS = ["neighbor-ip", "source-id", "peer-address", "peer-id"] as const;
 type Path = Partial<Record<(typeof PEER_FIELDS)[number], string>>;
 
-/** Each look starts a process for each prefix. Milliseconds. */
+/** Each poll starts a process for each prefix. Milliseconds. */
 const POLL_MS = 2000;
 
 export function createGobgp(
@@ -24,7 +24,7 @@ export function createGobgp(
     return run("gobgp", [...rib, verb, "--address-family", `ipv${family}`, text, ...nextHop]);
   };
   return {
-    lookMs: POLL_MS,
+    pollMs: POLL_MS,
     async read() {
       const found = await Promise.all(prefixes.map((prefix) => order("--json", prefix)));
       return holdingOf(found.map((text, i) => hasOwnPath(text, prefixes[i]!.text)));

@@ -28,10 +28,10 @@ interface State {
   readonly log: AgentLog;
   inForce: boolean | null;
   reason: string;
-  /** Why the daemon does not do as it is told; "" if it does. */
+  /** Why the daemon does not follow the decision; "" if it does. */
   trouble: string;
   corrected: AnycastReport | null;
-  lookedAt: number;
+  polledAt: number;
   busy: Promise<void> | null;
 }
 
@@ -50,7 +50,7 @@ export async function createKeeper(route: Route, log: AgentLog): Promise<Keeper>
     reason: "",
     trouble: "",
     corrected: null,
-    lookedAt: Number.NEGATIVE_INFINITY,
+    polledAt: Number.NEGATIVE_INFINITY,
     busy: null,
   };
   return {
@@ -58,9 +58,9 @@ export async function createKeeper(route: Route, log: AgentLog): Promise<Keeper>
     follow(decision) {
       if (s.busy !== null) return;
       const now = performance.now();
-      const isDue = decision.announced !== s.inForce || now - s.lookedAt >= route.lookMs;
+      const isDue = decision.announced !== s.inForce || now - s.polledAt >= route.pollMs;
       if (!isDue) return accept(s, decision);
-      s.lookedAt = now;
+      s.polledAt = now;
       s.busy = enforce(s, decision).finally(() => {
         s.busy = null;
       });

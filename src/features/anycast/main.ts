@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The process `azimuth announce`: runs until it is told to stop; SIGHUP reads its configuration again. */
+/** The process `azimuth announce`: runs until it is stopped; SIGHUP reads its configuration again. */
 import type { AgentLog } from "../../agent/log.ts";
 import { reasonOf } from "../../base/reason.ts";
 import type { NodeConfig } from "../../config/node.ts";
@@ -11,7 +11,7 @@ const LINGER_MS = 100;
 export interface NodeSources {
   /** Section `node` of the file, or what is wrong with it. */
   read(): NodeConfig | string;
-  /** What a server starts with while that section has errors; null if it has nothing. */
+  /** The settings that a server starts with while that section has errors; null if it has nothing. */
   fallback(): NodeConfig | null;
 }
 
@@ -52,7 +52,7 @@ export async function runAnnouncer(sources: NodeSources, log: AgentLog): Promise
 
 type Announced = NodeConfig & { readonly anycast: NonNullable<NodeConfig["anycast"]> };
 
-/** A typo must not leave a route without anybody who withdraws it. */
+/** A typo must not leave a route without a process that withdraws it. */
 function firstNode({ read, fallback }: NodeSources, log: AgentLog): Announced | string {
   const node = read();
   const other = typeof node === "string" ? fallback() : null;

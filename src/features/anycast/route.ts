@@ -33,7 +33,7 @@ export function openRoute(anycast: AnycastConfig): Route {
     case "command": {
       const texts = prefixes.map(({ text }) => text);
       return {
-        lookMs: REPEAT_MS,
+        pollMs: REPEAT_MS,
         read: async () => null,
         set: async (announced) => {
           await run(command, [announced ? "announce" : "withdraw", ...texts]);
@@ -47,8 +47,8 @@ const run: Run = (command, args) =>
   new Promise((resolve, reject) => {
     execFile(command, args, { timeout: COMMAND_MS_MAX }, (error, stdout, stderr) => {
       if (error === null) return resolve(stdout);
-      const said = (stderr.trim() || stdout.trim()).split("\n").at(-1);
+      const output = (stderr.trim() || stdout.trim()).split("\n").at(-1);
       const why = error.killed ? `no answer within ${COMMAND_MS_MAX / 1000} s` : error.message;
-      reject(new Error(`${command}: ${said || why}`));
+      reject(new Error(`${command}: ${output || why}`));
     });
   });

@@ -20,7 +20,7 @@ export interface Target {
   readonly port: number;
 }
 
-/** What a server that is well answers within. Milliseconds. */
+/** A healthy server answers within this time. Milliseconds. */
 const WAIT_MS = 800;
 /** Queries for each UDP thread: one thread of many is missed by one round in twenty. */
 const QUERIES_PER_THREAD = 3;

@@ -43,7 +43,7 @@ test("D2: redirects are followed, and credentials stay with the first server", a
   assert.equal(await reasonOf("/odd"), "the server redirects to an address that is not allowed");
 });
 
-test("D1: what is too large, too slow or gone ends", async (t) => {
+test("D1: a download ends if it is too large, too slow or cut off", async (t) => {
   const url = await serve(t, (request, response) => {
     if (request.url === "/slow") return void response.write("a");
     if (request.url === "/said") response.setHeader("content-length", 101);

@@ -21,7 +21,7 @@ test("values arrive whole and in order, however the octets are cut", async () =>
   }
 });
 
-test("who sends too much, or no value, is cut off", () => {
+test("a peer that sends too much, or no value, is cut off", () => {
   for (const octets of [
     [0xff, 0, 0, 0],
     [0, 0, 0, 1, 0xc1],
@@ -34,7 +34,7 @@ test("who sends too much, or no value, is cut off", () => {
   }
 });
 
-test("what comes twice without a change is the same value, and is not mistaken for another", () => {
+test("a repeated frame is the same value, and is not mistaken for another", () => {
   const socket = new PassThrough();
   const got: unknown[] = [];
   receiveFrames(socket, 1000, (value) => got.push(value));

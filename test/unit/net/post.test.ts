@@ -31,7 +31,7 @@ test("P1, P2: redirects are not followed, and a receiver that hangs is given up"
   assert.equal(await postJson(wanted(endless.url)), null);
 });
 
-test("P3: what goes wrong is said without the URL", async (t) => {
+test("P3: errors do not contain the URL", async (t) => {
   const closed = await startReceiver(t, (response) => void response.destroy());
   const reason = await postJson(wanted(`${closed.url}/hidden-token`));
   assert.match(reason!, /^(ECONNRESET|socket hang up)$/);

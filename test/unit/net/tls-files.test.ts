@@ -7,7 +7,7 @@ import { isCertificateFor, loadTls } from "../../../src/net/tls-files.ts";
 import { newCertificate, skipTls as skip } from "../../support/certificates.ts";
 import { createFolder } from "../../support/control.ts";
 
-test("what cannot be used is said in words, without anything of the key", { skip }, (t) => {
+test("unusable files are reported without any part of the key", { skip }, (t) => {
   const { folder, write } = createFolder(t);
   const [one, two] = [newCertificate(), newCertificate()];
   const files = {

@@ -12,7 +12,7 @@ const VECTORS = {
     "87aa7cdea5ef619d4ff0b4241a1d6cb02379f4e2ce4ec2787ad0b30545e17cdedaa833b7d6b8a702038b274eaea3f4e4be9d914eeb61f1702e696c203a126854",
 } as const;
 
-test("the algorithms give what RFC 4231 says", () => {
+test("the algorithms match the vectors of RFC 4231", () => {
   for (const [algorithm, expected] of Object.entries(VECTORS)) {
     const mac = tsigCrypto.begin(algorithm as keyof typeof VECTORS, new Uint8Array(20).fill(0x0b));
     mac.update(new TextEncoder().encode("Hi "));

@@ -132,7 +132,7 @@ test("the next address is tried when one cannot be reached", async (t) => {
   assert.match(none.kind === "failed" ? none.reason : "", /127\.0\.0\.1.*ECONNREFUSED/);
 });
 
-test("C2: what should be signed and is not is worth nothing", async (t) => {
+test("C2: an unsigned reply to a signed request is rejected", async (t) => {
   const secret = new Uint8Array(32);
   const key: TsigKey = { name: nameFromText("k1.")!, algorithm: "hmac-sha256", secret };
   const { port } = await serve(t, (query, socket) =>

@@ -42,7 +42,7 @@ test("entries are there after the file is opened again; the oldest go", (t) => {
   assert.deepEqual(serials(openJournal(path, bounds, assert.fail)), []);
 });
 
-test("what is damaged is cut off and told of, and the journal goes on behind what is sound", (t) => {
+test("a damaged end is truncated and reported, and the journal continues", (t) => {
   const { folder } = createFolder(t);
   const path = join(folder, "a.jnl");
   const journal = openJournal(path, bounds, assert.fail);
@@ -59,7 +59,7 @@ test("what is damaged is cut off and told of, and the journal goes on behind wha
   assert.equal(cut.read(cut.entries), null);
 });
 
-test("a journal that cannot be written is none, and told of", (t) => {
+test("a journal that cannot be written counts as empty, and is reported", (t) => {
   const { folder, write } = createFolder(t);
   // A file where its folder would be.
   write("x", "");

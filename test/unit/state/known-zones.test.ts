@@ -11,7 +11,7 @@ import {
 } from "../../../src/state/known-zones.ts";
 import { createFolder } from "../../support/control.ts";
 
-test("what was written is read; what another program or a broken disk has left says nothing", async (t) => {
+test("rows are read as written; a file of another program or a damaged one is ignored", async (t) => {
   const { folder } = createFolder(t);
   const zones = Array.from({ length: 1100 }, (_, i): KnownZone => {
     const files = [{ file: `/zones/${i}\n.zone`, stamp: `${i}-10-20-30`, endsLine: true }];

@@ -57,7 +57,7 @@ test("K1: entries are there after the file is opened again, and what was torn is
   assert.equal(existsSync(path), false);
 });
 
-test("K2: a journal that cannot be read is told of and left alone", (t) => {
+test("K2: a journal that cannot be read is reported and left unchanged", (t) => {
   const { folder } = createFolder(t);
   const path = join(folder, "a.jnl");
   writeFileSync(

@@ -20,6 +20,6 @@ test("a folder and those above it; twice is as good as once", (t) => {
   assert.throws(() => makeFolder(join(root, "file/below")), /cannot create the folder .*: /);
 });
 
-test("what cannot be made is an error and not an endless loop", () => {
+test("a folder that cannot be made is an error and not an endless loop", () => {
   assert.throws(() => makeFolder("/proc/nobody/here"));
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { collectGarbage } from "../../../src/system/garbage.ts";
 
-test("memory that nobody holds any more is given back", () => {
+test("unused memory is returned to the system", () => {
   const size = 64 * 1024 * 1024;
   const before = process.memoryUsage().arrayBuffers;
   let held: Uint8Array | null = new Uint8Array(size);

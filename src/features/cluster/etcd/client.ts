@@ -89,7 +89,7 @@ export interface EtcdClient {
 
 /** Milliseconds. */
 const REQUEST_MS = 4000;
-/** A slower response tells too little about the time. */
+/** A slower response is too imprecise as a source of time. */
 const PROMPT_MS = 1000;
 /** Keys of one response. */
 const LIST_MAX = 5000;
@@ -98,7 +98,7 @@ const UNDECIDED: ReadonlySet<number> = new Set([1, 4, 14]);
 const UNAUTHENTICATED = 16;
 const PASSWORD_SIZE_MAX = 4096;
 
-/** What etcd has refused. */
+/** A refusal by etcd. */
 export class EtcdError extends Error {
   readonly code: number;
   constructor(code: number, message: string) {
@@ -184,9 +184,13 @@ export function createEtcdClient(settings: EtcdSettings): EtcdClient {
       await call("lease/revoke", { ID: lease });
     },
     async watch(prefix, revision, onEvents, signal) {
-      const wish = { key: base64(prefix), range_end: endOf(prefix), start_revision: `${revision}` };
+      const range = {
+        key: base64(prefix),
+        range_end: endOf(prefix),
+        start_revision: `${revision}`,
+      };
       try {
-        const response = await open("watch", { create_request: wish }, signal);
+        const response = await open("watch", { create_request: range }, signal);
         for await (const line of linesOf(response)) {
           const { result = {} } = answerOf(line, response.statusCode);
           if (result.canceled) throw new Error(endReason(result));
@@ -262,23 +266,23 @@ type Ask = (endpoint: string, path: string, body: object, token: string) => Prom
 
 /** Sends requests as `user`, with one token for as long as etcd accepts it. */
 function createLogin({ user, passwordFile }: EtcdSettings, ask: Ask) {
-  let kept = "";
+  let cached = "";
   const token = async (endpoint: string): Promise<string> => {
-    if (user === "" || kept !== "") return kept;
+    if (user === "" || cached !== "") return cached;
     const body = { name: user, password: passwordOf(passwordFile) };
     try {
-      kept = (await ask(endpoint, "auth/authenticate", body, "")).token ?? "";
+      cached = (await ask(endpoint, "auth/authenticate", body, "")).token ?? "";
     } catch (error) {
       // Authentication is not enabled: everybody may do everything.
       if (!/authentication is not enabled/.test((error as Error).message)) throw error;
     }
-    return kept;
+    return cached;
   };
   return {
     token,
     /** E6. */
     forget(): void {
-      kept = "";
+      cached = "";
     },
     async ask(endpoint: string, path: string, body: object): Promise<Answer> {
       const used = await token(endpoint);
@@ -286,7 +290,7 @@ function createLogin({ user, passwordFile }: EtcdSettings, ask: Ask) {
         return await ask(endpoint, path, body, used);
       } catch (error) {
         if (!isAboutToken(error)) throw error;
-        if (kept === used) kept = "";
+        if (cached === used) cached = "";
         return ask(endpoint, path, body, await token(endpoint));
       }
     },

@@ -51,7 +51,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
   );
   const { store } = context;
   const startedAtMs = Date.now();
-  const known = (): Known => {
+  const view = (): ClusterView => {
     return { name: data.name, store, state, session, served: served(), startedAtMs };
   };
   return {
@@ -59,10 +59,10 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
     vantages,
     publishing: publishing ?? null,
     onServed,
-    document: () => clusterOf(known()),
+    document: () => clusterOf(view()),
     trouble: () => session.trouble(),
     isConnected: () => session.trouble() === "",
-    changeServer: (options) => changeServer(options, services.changes, known()),
+    changeServer: (options) => changeServer(options, services.changes, view()),
     startTimer(poll) {
       const timer = setInterval(poll, POLL_MS);
       return () => clearInterval(timer);
@@ -70,7 +70,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
     poll() {
       state.retry();
       session.publish();
-      return figuresOf(known());
+      return figuresOf(view());
     },
     close: () => session.close(),
   };
@@ -88,11 +88,11 @@ async function assemble(data: Data, context: ThreadContext) {
     [...session.statuses.values()].flatMap(({ subscribers }) => subscribers ?? []);
   const publishing =
     publish && (await publishByEtcd({ name, log, store, clock, others }, publish, isConnected));
-  const news = createNotifier(store, publishing?.announce(post) ?? post, post);
+  const notifier = createNotifier(store, publishing?.announce(post) ?? post, post);
   const inTurn = createTurns();
   const statuses = () => session.statuses;
   const onFull = (error: Error): void => session.fail(error);
-  const stateParts = { name, client, prefix, store, news, inTurn, log, statuses, onFull };
+  const stateParts = { name, client, prefix, store, notifier, inTurn, log, statuses, onFull };
   const state = createEtcdState(stateParts);
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
   const own = (): Served => ({ ...served, diskTrouble: state.diskTrouble() });
@@ -101,12 +101,12 @@ async function assemble(data: Data, context: ThreadContext) {
     statuses,
     // Written with the status.
     sendAll: () => {},
-    tell: (all) => post({ kind: "vantages", vantages: all }),
+    notify: (all) => post({ kind: "vantages", vantages: all }),
   });
   const services = createServices(data, context, state, {
     clock,
-    news,
-    known: () => ({ own: served, statuses: session.statuses }),
+    notifier,
+    view: () => ({ own: served, statuses: session.statuses }),
     decides: () => decidesRollouts(name, session, state),
   });
   const session: EtcdSession = openEtcdSession({
@@ -124,10 +124,10 @@ async function assemble(data: Data, context: ThreadContext) {
       else log.error(`${text}${staysText(store.state)}`);
     },
   });
-  await inTurn(news.begin);
+  await inTurn(notifier.begin);
   const onServed = (one: ServedReport): void => {
     served = servedAfter(served, one);
-    if (one.kind === "loaded") void inTurn(() => news.loaded(one));
+    if (one.kind === "loaded") void inTurn(() => notifier.loaded(one));
   };
   return { services, state, session, vantages, publishing, onServed, served: own };
 }
@@ -145,7 +145,7 @@ function isGone(state: EtcdState, name: string): boolean {
   return latest !== null && isRemoved(latest, name);
 }
 
-interface Known {
+interface ClusterView {
   readonly name: string;
   readonly store: Store;
   readonly state: EtcdState;
@@ -163,7 +163,14 @@ function latestOf(store: Store, state: EtcdState): number {
   return currentNumber((state.diskTrouble() !== "" && state.latest()) || store.state);
 }
 
-function clusterOf({ name, store, state, session, served, startedAtMs }: Known): ClusterDocument {
+function clusterOf({
+  name,
+  store,
+  state,
+  session,
+  served,
+  startedAtMs,
+}: ClusterView): ClusterDocument {
   const revision = latestOf(store, state);
   const full = state.diskTrouble() === "" ? "" : diskText(name, state.diskTrouble());
   const reason = session.trouble() || full || (isGone(state, name) ? removedText(name) : "");
@@ -181,7 +188,7 @@ function clusterOf({ name, store, state, session, served, startedAtMs }: Known):
 async function changeServer(
   { name, removed, author }: ServerOptions,
   changes: ChangeService,
-  { state, session }: Known,
+  { state, session }: ClusterView,
 ): Promise<{ readonly kind: "done" }> {
   const servers = serversOf(session.servers, state);
   if (removed && !servers.includes(name)) {
@@ -195,7 +202,7 @@ async function changeServer(
   return { kind: "done" };
 }
 
-function figuresOf({ store, state, session, served }: Known): Partial<Figures> {
+function figuresOf({ store, state, session, served }: ClusterView): Partial<Figures> {
   return {
     isLeader: 0,
     term: 0,

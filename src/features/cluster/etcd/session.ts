@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a server and an etcd tell each other all the time: changes of the state by a watch, and which
+ * The continuous exchange between a server and etcd: changes of the state by a watch, and which
  * servers there are by keys with a lease.
  *
  *   PREFIX/shared/servers/NAME    a server has been here; stays
@@ -11,7 +11,7 @@
  *       there. So nothing is missed after a restart, a freeze or a compaction of etcd.
  *   T2  Silence is no proof that nothing has changed: each renewal of the lease also compares the state
  *       with what the watch has reported.
- *   T3  Status without news is not written again: each write stays in the history of etcd until it is
+ *   T3  An unchanged status is not written again: each write stays in the history of etcd until it is
  *       compacted.
  *   T4  A server that cannot write its status gives up its lease. Otherwise the others would go on
  *       counting its old probe results.
@@ -29,7 +29,7 @@ const BEAT_MS = 3000;
 const RETRY_MS = 1000;
 /** How often latencies are written that have changed, if nothing else has. Milliseconds. */
 const LATENCIES_MS = 60_000;
-/** The same while a revision is rolled out, whose guards look at new figures. */
+/** The same while a revision is rolled out, whose guards need new figures. */
 const STAGE_MS = 10_000;
 
 export interface EtcdSession {
@@ -41,7 +41,7 @@ export interface EtcdSession {
   readonly statuses: ReadonlyMap<string, ServerStatus>;
   /** Since when each other one is there, or is not. Milliseconds of UNIX time. */
   readonly since: ReadonlyMap<string, number>;
-  /** Writes the status of this server if there is news. */
+  /** Writes the status of this server if it has changed. */
   publish(): void;
   /** Begins again, and has this trouble until that succeeds. */
   fail(error: Error): void;
@@ -87,7 +87,7 @@ export function openEtcdSession(options: EtcdSessionOptions): EtcdSession {
         publisher.end();
         report(((failed.signal.reason ?? error) as Error).message);
       }
-      // What the others believed then is not what they believe now.
+      // The earlier statuses of the others are outdated.
       if (performance.now() - lastGoodAt > LEASE_S * 1000) board.clear();
       await pause(RETRY_MS, null, { signal }).catch(() => {});
     }
@@ -96,7 +96,7 @@ export function openEtcdSession(options: EtcdSessionOptions): EtcdSession {
   return {
     ...board,
     trouble: () => trouble,
-    publish: publisher.look,
+    publish: publisher.poll,
     fail,
     async close() {
       stopped.abort();
@@ -211,7 +211,7 @@ function createBoard(name: string, shared: string) {
   };
 }
 
-/** Writes the status of this server, under a lease that somebody else renews. */
+/** Writes the status of this server, under a lease that the caller renews. */
 function createPublisher(
   { client, status }: EtcdSessionOptions,
   key: string,
@@ -245,7 +245,7 @@ function createPublisher(
     end(): void {
       lease = "";
     },
-    look(): void {
+    poll(): void {
       if (lease === "" || isWriting) return;
       isWriting = true;
       const used = lease;

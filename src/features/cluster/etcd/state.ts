@@ -36,7 +36,7 @@ import type { Log } from "../../../telemetry/log.ts";
 import { fetchFilesOf, PIECE_SIZE } from "../raft/install.ts";
 import type { Agreement } from "../thread/agreement.ts";
 import { diskReason, isDiskError } from "../thread/disk.ts";
-import type { News } from "../thread/notifier.ts";
+import type { Notifier } from "../thread/notifier.ts";
 import { diskText, staysText } from "../thread/status.ts";
 import { inTurn as eachOf, type Store } from "../thread/store.ts";
 import { type EtcdClient, EtcdError, type EtcdKey, type EtcdPut } from "./client.ts";
@@ -57,7 +57,7 @@ const OPERATIONS_MAX = 100;
 export interface EtcdState extends Agreement {
   /** Takes the value that etcd has; undefined if it has none. */
   take(found: EtcdKey | undefined): Promise<void>;
-  /** What etcd had last; null if it had nothing. */
+  /** The last state in etcd; null if it had nothing. */
   latest(): SavedCluster | null;
   /** Why this server cannot save that; "" if it can. */
   diskTrouble(): string;
@@ -72,7 +72,7 @@ export interface EtcdStateOptions {
   readonly client: EtcdClient;
   readonly prefix: string;
   readonly store: Store;
-  readonly news: News;
+  readonly notifier: Notifier;
   readonly inTurn: <T>(act: () => Promise<T>) => Promise<T>;
   readonly log: Log;
   /** Revisions that the other servers serve, by name. */
@@ -93,7 +93,7 @@ export function createEtcdState(options: EtcdStateOptions): EtcdState {
   const files = createEtcdFiles(client, `${prefix}/files/`, store);
   const replica = createReplica(options, files);
 
-  /** False if somebody else was faster. */
+  /** False if another server was faster. */
   const replace = async (
     modified: number,
     next: ClusterState,
@@ -160,7 +160,7 @@ type EtcdFiles = ReturnType<typeof createEtcdFiles>;
 
 /** The state of this server, which follows that of etcd. */
 function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
-  const { name, client, prefix, store, news, inTurn } = options;
+  const { name, client, prefix, store, notifier, inTurn } = options;
   let latest: SavedCluster | null = null;
   let announced = store.state.forced;
   const save = async (saved: SavedCluster): Promise<void> => {
@@ -169,16 +169,16 @@ function createReplica(options: EtcdStateOptions, files: EtcdFiles) {
     if (isRemoved(saved, name)) return;
     if (saved.index > store.state.index) {
       // Drains need neither files nor a disk, and may be urgent.
-      if (JSON.stringify(saved.forced) !== JSON.stringify(announced)) news.forced(saved);
+      if (JSON.stringify(saved.forced) !== JSON.stringify(announced)) notifier.forced(saved);
       const isOther = JSON.stringify(saved.forced) !== JSON.stringify(store.state.forced);
       announced = saved.forced;
       await files.fetch(saved);
       await store.install({ marks: [], ...saved });
-      // Subscribers get what the store has.
-      if (isOther) news.forced();
+      // Followers get what the store has.
+      if (isOther) notifier.forced();
     }
-    await news.show();
-    await news.staged();
+    await notifier.show();
+    await notifier.staged();
   };
   const { install, diskTrouble, retry } = keepTrying(save, () => latest, options);
   /** False if the value in etcd is another one by now. */
@@ -250,7 +250,7 @@ function keepTrying(
   };
 }
 
-/** S3. Gives what etcd has now; null if somebody else has changed it. */
+/** S3. Returns the present state in etcd; null if another server has changed it. */
 async function writeBack(
   { client, prefix, store, log }: EtcdStateOptions,
   files: EtcdFiles,
@@ -307,7 +307,7 @@ async function persist<T>(act: () => Promise<T>, longest: () => number): Promise
   }
 }
 
-/** What comes of these commands, without changing `state`; `next` null: it stays as it is. */
+/** The result of these commands, without changing `state`; `next` null: it stays as it is. */
 function decided(
   state: ClusterState,
   commands: readonly Command[],

@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What subscribers and the servers that they follow send each other. */
+/** The messages between followers and the servers that they follow. */
 
 import type { Beliefs } from "../../../health/beliefs.ts";
 import type { SavedCluster } from "../../../revision/changes.ts";
 import type { FollowerStatus } from "../../../revision/followers.ts";
 import type { Generation } from "../../../revision/generation.ts";
 
-/** The first frame of a subscriber: what it has already. */
+/** The first frame of a follower: what it has already. */
 export interface FollowHello {
   readonly kind: "follow";
   readonly protocol: number;
   readonly name: string;
-  /** Of the state of the fleet; 0 for none. */
+  /** Of the state of the cluster; 0 for none. */
   readonly index: number;
 }
 
-/** Subscriber → server. */
+/** Follower → server. */
 export type FollowerFrame =
   | FollowHello
-  /** Its own status first, and then those of its own subscribers. */
+  /** Its own status first, and then those of its own followers. */
   | { readonly kind: "report"; readonly statuses: readonly FollowerStatus[] }
   | { readonly kind: "ask"; readonly id: number; readonly question: PieceQuestion };
 
@@ -28,10 +28,10 @@ export interface PieceQuestion {
   readonly at: number;
 }
 
-/** Server → subscriber. */
+/** Server → follower. */
 export type PublisherFrame =
   | Signed
-  /** Files that the next revision has and the last one had not: nobody needs to ask for them. */
+  /** Files that the next revision has and the last one had not: they need not be requested. */
   | { readonly kind: "files"; readonly files: readonly Uint8Array[] }
   | {
       readonly kind: "answer";

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** One connection of a subscriber to a server that it follows. It ends once, and is not opened again. */
+/** One connection of a follower to a server that it follows. It ends once, and is not opened again. */
 import { connect, type SecureContext } from "node:tls";
 import type { NamedAddress } from "../../../config/listen.ts";
 import { receiveFrames, sendFrame } from "../../../net/frames.ts";
@@ -29,7 +29,7 @@ export interface FollowLinkOptions {
   readonly index: number;
   readonly context: SecureContext;
   readonly onFrame: (frame: Exclude<PublisherFrame, { kind: "answer" }>) => void;
-  /** What is wrong with the certificate of this server; "" for nothing. */
+  /** The problem with the certificate of this server; "" for nothing. */
   readonly ownTrouble: () => string;
   /** With the reason, "" for none. */
   readonly onEnd: (reason: string) => void;
@@ -55,7 +55,7 @@ export function openFollowLink(
     minVersion: "TLSv1.3",
   });
   const send = (frame: FollowerFrame): void => {
-    // What is written before would arrive ahead of the greeting.
+    // Earlier writes would arrive ahead of the greeting.
     if (isOpen && socket.writable) sendFrame(socket, frame);
   };
   socket.setNoDelay(true);
@@ -70,7 +70,7 @@ export function openFollowLink(
     reason = certificateTrouble(error) || error.message;
   });
   socket.on("close", () => {
-    // With TLS 1.3 a server refuses a certificate after the handshake, and does not say why.
+    // With TLS 1.3 a server refuses a certificate after the handshake, and gives no reason.
     if (isOpen && !hasAnswered) reason = ownTrouble() || UNANSWERED;
     isOpen = false;
     for (const { reject } of waiting.values()) reject(new Error(`${server} cannot be reached`));

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides which messages of a cluster a subscriber accepts, and passes them on.
+ * Decides which messages of a cluster a follower accepts, and passes them on.
  *
  * Invariants
  *   R1  A message without a valid signature changes nothing (signatures.ts).
  *   R2  Neither does one that is older than what was accepted before, also before a restart. The
- *       same one again is no news: relays and servers send it, too.
+ *       same one again is ignored: relays and servers send it, too.
  *   R3  A table is announced as it came. Which of its statuses are believed is decided where the
  *       pools are known (src/control/following.ts).
- *   R4  News is saved before it is marked as accepted: by R2, a server that was killed in between
+ *   R4  A new message is saved before it is marked as accepted: by R2, a server that was killed in between
  *       would not take it again.
  *   R5  A server that passes on health but not the revision, as one with a full disk does, counts as
- *       silent. So the subscriber turns to another one.
+ *       silent. So the follower turns to another one.
  */
 import { decode } from "@msgpack/msgpack";
 import { reasonOf } from "../../../base/reason.ts";
@@ -31,7 +31,7 @@ export interface Receiver {
   take(frame: Exclude<PublisherFrame, { kind: "answer" }>): void;
   /** Has what was kept of the last run announced. */
   begin(): void;
-  /** Gives what tells whether a message has newer health than what is here now. It changes nothing. */
+  /** Returns a check whether a message has newer health than this server has now. It changes nothing. */
   newerThanNow(): (frame: Exclude<PublisherFrame, { kind: "answer" }>) => boolean;
   /** `revision`: the one that could not be written to the disk; 0 for none. */
   readonly refused: () => {
@@ -42,12 +42,12 @@ export interface Receiver {
 }
 
 export interface ReceiverOptions {
-  readonly kept: SavedState;
+  readonly saved: SavedState;
   readonly verify: (signed: Signed) => string;
   /** Takes a revision over; rejects if that fails. */
-  readonly install: (news: RevisionMessage) => Promise<void>;
+  readonly install: (update: RevisionMessage) => Promise<void>;
   readonly announce: (report: FollowedReport) => void;
-  /** For the subscribers of this server. */
+  /** For the followers of this server. */
   readonly forward: (table: Signed) => void;
   readonly alive: () => void;
   /** The number of the revision that is here. */
@@ -66,7 +66,7 @@ export interface RevisionMessage {
 }
 
 export function createReceiver(options: ReceiverOptions): Receiver {
-  const { kept, announce } = options;
+  const { saved, announce } = options;
   const refusals = createRefusals(options.onRefused);
   const isNewer = createOrder(options, refusals);
   let files: readonly Uint8Array[] = [];
@@ -76,21 +76,21 @@ export function createReceiver(options: ReceiverOptions): Receiver {
   const isWithheld = createLackTimer(options);
 
   const takeTable = (signed: Signed, { generation, beliefs, atMs }: StateTable): void => {
-    const mark = kept.marks().generation;
+    const mark = saved.marks().generation;
     const [what, than] = [generation, mark].map(generationText) as [string, string];
-    const compare = (): number => compareGenerations(generation, kept.marks().generation);
+    const compare = (): number => compareGenerations(generation, saved.marks().generation);
     if (!isNewer("health", what, than, compare)) return;
     if (atMs !== undefined) options.onTime?.(atMs);
     const unixMs = Date.now();
-    kept.keep({ table: signed, tableMs: unixMs });
+    saved.keep({ table: signed, tableMs: unixMs });
     // R4. Loads are never still, and may be a minute old.
-    if (!sameValue(beliefs, last, "loads")) kept.save();
+    if (!sameValue(beliefs, last, "loads")) saved.save();
     last = beliefs;
-    kept.mark({ generation });
+    saved.mark({ generation });
     if (!isWithheld(generation.revision, offered)) options.alive();
     options.forward(signed);
     const { revision } = generation;
-    announce({ kind: "followed", revision, beliefs, unixMs, own: kept.kept.own });
+    announce({ kind: "followed", revision, beliefs, unixMs, own: saved.content.own });
     refusals.clear("health", "signature");
     if (revision > offered) refusals.clear("older");
   };
@@ -116,9 +116,9 @@ export function createReceiver(options: ReceiverOptions): Receiver {
       }
       files = [];
     },
-    newerThanNow: () => isNewerThan(kept.marks().generation, options),
+    newerThanNow: () => isNewerThan(saved.marks().generation, options),
     begin() {
-      const { table, tableMs: unixMs, own } = kept.kept;
+      const { table, tableMs: unixMs, own } = saved.content;
       if (table === null) return;
       // It was verified when it came; its certificate may have expired since then.
       const { generation, beliefs } = decode(table.payload) as StateTable;
@@ -139,7 +139,7 @@ function isNewerThan(
   };
 }
 
-/** R5: tells whether tables have been of a revision that nobody has sent, for too long. */
+/** R5: checks whether tables have been of a revision that has not arrived, for too long. */
 function createLackTimer({ revision }: ReceiverOptions) {
   let since: number | null = null;
   return (ofTable: number, offered: number): boolean => {
@@ -160,7 +160,7 @@ function createRevisionTaker(
   refusals: ReturnType<typeof createRefusals>,
   isNewer: ReturnType<typeof createOrder>,
 ): (message: RevisionMessage) => Promise<void> {
-  const { kept } = options;
+  const { saved } = options;
   /** Of the revision that is being taken over. */
   let installing = 0;
   /** The same from another server, for the case that the one before is gone. */
@@ -168,7 +168,7 @@ function createRevisionTaker(
   let again: NodeJS.Timeout | undefined;
   const takeRevision = async (message: RevisionMessage): Promise<void> => {
     const { index } = message.published.saved;
-    const last = (): number => Math.max(installing, kept.marks().index);
+    const last = (): number => Math.max(installing, saved.marks().index);
     if (index === installing) {
       same = message;
       return;
@@ -182,9 +182,9 @@ function createRevisionTaker(
     let failure: unknown = null;
     try {
       await options.install(message);
-      kept.keep({ revision: message.signed });
-      kept.save();
-      kept.mark({ index });
+      saved.keep({ revision: message.signed });
+      saved.save();
+      saved.mark({ index });
       refusals.clear("configuration", "signature");
       refusals.notWritten(0);
     } catch (error) {
@@ -204,19 +204,19 @@ function createRevisionTaker(
 }
 
 type About = "health" | "configuration" | "signature";
-/** What ends a refusal: that of an older revision also ends without a newer one. */
+/** The event that ends a refusal: that of an older revision also ends without a newer one. */
 type Kind = About | "older";
 
 /** R2: whether a message is newer than what is here; `compare` is below 0 if it is older. */
 function createOrder(
-  { kept, onReset }: ReceiverOptions,
+  { saved, onReset }: ReceiverOptions,
   refusals: ReturnType<typeof createRefusals>,
 ) {
   return (about: About, what: string, than: string, compare: () => number): boolean => {
     // Before anything is accepted, which would write the file again.
-    if (kept.lookForWayOut()) onReset();
+    if (saved.checkReset()) onReset();
     const order = compare();
-    const wayOut = `A server that is behind catches up by itself. Only if the cluster was set up anew or restored from a backup, remove ${kept.marksFile}`;
+    const wayOut = `A server that is behind catches up by itself. Only if the cluster was set up anew or restored from a backup, remove ${saved.marksFile}`;
     const kind = about === "configuration" ? "older" : about;
     if (order < 0) refusals.add(about, `${what} is older than ${than}. ${wayOut}`, kind);
     else if (kind === "older") refusals.clear(kind);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds out whether a relay works, for a subscriber that had to leave its relays for the cluster.
+ * Finds out whether a relay works, for a follower that had to leave its relays for the cluster.
  *
- * It uses a second connection, so the subscriber misses nothing while a relay is still out of order. A
+ * It uses a second connection, so the follower misses nothing while a relay is still out of order. A
  * relay that has just started sends what it has kept. So it works only when something comes that is newer than
  * what was here when the connection was opened.
  */
@@ -10,7 +10,7 @@ import type { NamedAddress } from "../../../config/listen.ts";
 import type { FollowLink, FollowLinkOptions } from "./link.ts";
 
 /**
- * Between two checks; each time twice as long, and up to a half more or less. So the subscribers of a relay
+ * Between two checks; each time twice as long, and up to a half more or less. So the followers of a relay
  * that was restarted come back one after the other. Milliseconds.
  */
 const PAUSE_MS = { min: 4000, max: 40_000 } as const;
@@ -18,8 +18,8 @@ const PAUSE_MS = { min: 4000, max: 40_000 } as const;
 const CHECK_MS = 4000;
 
 export interface RelayCheck {
-  /** To be called often; `isAway`: the subscriber is connected to no relay, and wants one. */
-  look(isAway: boolean): void;
+  /** To be called often; `isAway`: the follower is connected to no relay, and wants one. */
+  poll(isAway: boolean): void;
   close(): void;
 }
 
@@ -68,7 +68,7 @@ export function createRelayCheck(options: RelayCheckOptions): RelayCheck {
     link = own;
   };
   return {
-    look(isAway) {
+    poll(isAway) {
       if (!isAway) {
         end();
         dueAt = null;

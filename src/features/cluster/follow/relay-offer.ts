@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Decides when a relay passes on the revision from its disk. After a start that may be an old one, and a
- * subscriber that is further behind would serve it on its way to the latest.
+ * follower that is further behind would serve it on its way to the latest.
  */
 
 import type { FollowerBoard } from "../publish/followers.ts";
@@ -17,13 +17,14 @@ export interface RelayOffer extends Pick<FollowerBoard, "revision" | "table"> {
 /** `present` gives the number of the revision on disk. */
 export function createRelayOffer(
   board: Pick<FollowerBoard, "revision" | "table">,
-  kept: Pick<SavedState, "kept" | "marks">,
+  saved: Pick<SavedState, "content" | "marks">,
   present: () => number,
 ): RelayOffer {
   let isHeld = false;
   const release = (): void => {
-    const { revision: signed } = kept.kept;
-    if (isHeld && signed !== null) board.revision({ index: kept.marks().index, signed, files: [] });
+    const { revision: signed } = saved.content;
+    if (isHeld && signed !== null)
+      board.revision({ index: saved.marks().index, signed, files: [] });
     isHeld = false;
   };
   return {
@@ -31,12 +32,12 @@ export function createRelayOffer(
     begin() {
       isHeld = true;
     },
-    revision(news) {
+    revision(update) {
       isHeld = false;
-      board.revision(news);
+      board.revision(update);
     },
     table(signed) {
-      if (kept.marks().generation.revision <= present()) release();
+      if (saved.marks().generation.revision <= present()) release();
       board.table(signed);
     },
   };

@@ -29,8 +29,9 @@ import { announceUrgent } from "../thread/catch-up.ts";
 import { createChangeService } from "../thread/changes.ts";
 import { followClock } from "../thread/clock.ts";
 import { createFigureBoard, type Figures } from "../thread/figures.ts";
-import { createNotifier, createTurns, type News } from "../thread/notifier.ts";
+import { createNotifier, createTurns, type Notifier } from "../thread/notifier.ts";
 import { listenToOperators } from "../thread/operators.ts";
+import type { ThreadContext } from "../thread/run.ts";
 import {
   REFUSES,
   type Served,
@@ -42,19 +43,25 @@ import {
 import { forgetRevisions, openStore, type Store, StoreDamaged } from "../thread/store.ts";
 import type { PieceQuestion } from "./frames.ts";
 import { installSigned } from "./install.ts";
-import { createReceiver, isOfSystem, type Receiver, type RevisionMessage } from "./receiver.ts";
+import {
+  createReceiver,
+  isOfSystem,
+  type Receiver,
+  type ReceiverOptions,
+  type RevisionMessage,
+} from "./receiver.ts";
 import { createRelayOffer } from "./relay-offer.ts";
 import { openSavedState, type SavedState } from "./saved.ts";
 import { openSources, type Sources } from "./sources.ts";
 
 /** How often this server reports itself: a server ends connections that are silent for 5 s. Milliseconds. */
 const REPORT_MS = 2000;
-/** A relay passes on news of its subscribers after this time: `azimuth apply` waits for them. */
+/** A relay passes on reports of its followers after this time: `azimuth apply` waits for them. */
 const GATHER_MS = 100;
 /** Health that has not changed is written so rarely: with the loads there is always something new. */
 const SAVE_MS = 60_000;
 
-/** Runs until told to stop. */
+/** Runs until the command `stop`. */
 export async function runFollow(
   data: RaftData & { readonly cluster: FollowCluster },
   post: (report: RaftReport) => void,
@@ -63,19 +70,19 @@ export async function runFollow(
   const { stateFolder } = data;
   const log = createLog({ thread: "raft", level: data.logLevel });
   const store = await openFollowedStore(stateFolder, log);
-  const kept = openSavedState(stateFolder, store.state.index, (text) => log.error(text));
+  const saved = openSavedState(stateFolder, store.state.index, (text) => log.error(text));
   const figures = createFigureBoard();
-  const parts = await assemble(data, store, kept, post, log);
+  const parts = await assemble(data, store, saved, post, log);
   const closeOperators = await listenToOperators(
     join(stateFolder, CLUSTER_SOCKET_NAME),
-    createAnswers(data, store, () => clusterOf(data.name, store, kept, parts)),
+    createAnswers(data, store, () => clusterOf(data.name, store, saved, parts)),
   );
   let savedAt = performance.now();
-  const look = setInterval(() => {
+  const pollTimer = setInterval(() => {
     parts.report();
-    figures.write(figuresOf(store, kept, parts));
+    figures.write(figuresOf(store, saved, parts));
     if (performance.now() - savedAt < SAVE_MS) return;
-    kept.save();
+    saved.save();
     savedAt = performance.now();
   }, REPORT_MS);
   post({ kind: "ready", figures: figures.shared });
@@ -86,13 +93,13 @@ export async function runFollow(
       else if (command.kind === "loaded" || command.kind === "serving") parts.onServed(command);
     });
   });
-  clearInterval(look);
-  kept.save();
+  clearInterval(pollTimer);
+  saved.save();
   await closeOperators();
   await parts.close();
 }
 
-/** What the disk has damaged comes again. */
+/** Damaged revisions are fetched again. */
 async function openFollowedStore(stateFolder: string, log: Log): Promise<Store> {
   try {
     return await openStore(stateFolder);
@@ -116,45 +123,35 @@ interface Parts {
   readonly doubted: () => number;
   report(): void;
   onBeliefs(report: BeliefsReport): void;
-  onServed(news: ServedReport): void;
+  onServed(report: ServedReport): void;
   close(): Promise<void>;
 }
 
 async function assemble(
   { name, cluster }: Parameters<typeof runFollow>[0],
   store: Store,
-  kept: SavedState,
+  saved: SavedState,
   post: (report: RaftReport) => void,
   log: Log,
 ): Promise<Parts> {
   const { follow, relays, files } = cluster;
-  const news = createNotifier(store, post);
+  const notifier = createNotifier(store, post);
   const inTurn = createTurns();
-  const board = createFollowerBoard(name, store, { onNews: gathered(() => report()) });
-  const offer = createRelayOffer(board, kept, () => currentNumber(store.state));
+  const board = createFollowerBoard(name, store, { onReport: gathered(() => report()) });
+  const offer = createRelayOffer(board, saved, () => currentNumber(store.state));
   let trouble = "";
   let doubted = 0;
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
   const install = (message: RevisionMessage): Promise<void> =>
     inTurn(async () => {
       const { published, signed, files: given } = message;
-      await installAndAnnounce(sources, store, message, news, post);
+      await installAndAnnounce(sources, store, message, notifier, post);
       offer.revision({ index: published.saved.index, signed, files: given });
     });
-  const receiver = createReceiver({
-    kept,
-    install,
-    announce: post,
-    forward: offer.table,
-    verify: createVerifier({ authors: follow.map((one) => one.name), ca: files.ca }),
-    alive: () => sources.alive(),
-    revision: () => currentNumber(store.state),
-    onTime: followClock(post, log),
-    onRefused: (reason) => log.error(`refused: ${reason}`),
-    onReset: () => sources.link()?.close(),
-  });
+  const intake = { saved, install, forward: offer.table };
+  const receiver = openReceiver(cluster, { store, post, log }, intake, () => sources);
   const context = createIdentity(files);
-  await inTurn(news.begin);
+  await inTurn(notifier.begin);
   receiver.begin();
   offer.begin();
   const closeRelay = await listenToFollowers(name, cluster.listen, context, board.add);
@@ -165,17 +162,16 @@ async function assemble(
     context,
     onFrame: receiver.take,
     newerThanNow: receiver.newerThanNow,
-    index: () => kept.marks().index,
+    index: () => saved.marks().index,
     ownTrouble: () => identityTrouble(name, files),
     onTrouble(text) {
       trouble = text;
       if (text !== "") offer.release();
-      if (text === "") log.info("the cluster publishes again");
-      else log.warn(`${text}${staysText(store.state)}`);
+      logTrouble(log, store, text);
     },
   });
   const report = (): void => {
-    const own = statusOf(served, receiver.refused(), doubted, kept);
+    const own = statusOf(served, receiver.refused(), doubted, saved);
     sources.link()?.report([own, ...board.statuses()]);
   };
   return {
@@ -188,12 +184,12 @@ async function assemble(
     doubted: () => doubted,
     onBeliefs(own) {
       ({ doubted } = own);
-      keepBeliefs(kept, own);
+      keepBeliefs(saved, own);
     },
     onServed(one) {
       served = servedAfter(served, one);
       report();
-      if (one.kind === "loaded") void inTurn(() => news.loaded(one));
+      if (one.kind === "loaded") void inTurn(() => notifier.loaded(one));
     },
     async close() {
       sources.close();
@@ -202,11 +198,34 @@ async function assemble(
   };
 }
 
-function keepBeliefs(kept: SavedState, { revision, beliefs }: BeliefsReport): void {
+function openReceiver(
+  { follow, files }: FollowCluster,
+  { store, post, log }: Omit<ThreadContext, "board">,
+  intake: Pick<ReceiverOptions, "saved" | "install" | "forward">,
+  sources: () => Sources,
+): Receiver {
+  return createReceiver({
+    ...intake,
+    announce: post,
+    verify: createVerifier({ authors: follow.map((one) => one.name), ca: files.ca }),
+    alive: () => sources().alive(),
+    revision: () => currentNumber(store.state),
+    onTime: followClock(post, log),
+    onRefused: (reason) => log.error(`refused: ${reason}`),
+    onReset: () => sources().link()?.close(),
+  });
+}
+
+function logTrouble(log: Log, store: Store, text: string): void {
+  if (text === "") log.info("the cluster publishes again");
+  else log.warn(`${text}${staysText(store.state)}`);
+}
+
+function keepBeliefs(saved: SavedState, { revision, beliefs }: BeliefsReport): void {
   // Before it has taken anything over, it believes nothing.
   if (revision === 0) return;
-  kept.keep({ own: { revision, digest: beliefs.digest, statuses: beliefs.statuses } });
-  kept.save();
+  saved.keep({ own: { revision, digest: beliefs.digest, statuses: beliefs.statuses } });
+  saved.save();
 }
 
 /** Calls `act` once for all calls within GATHER_MS. */
@@ -222,12 +241,12 @@ function gathered(act: () => void): () => void {
   };
 }
 
-/** What this server reports of itself. The server that gets it adds both names. */
+/** The status of this server. The server that gets it adds both names. */
 function statusOf(
   served: Served,
   { reason: refusal, revision: notTaken }: ReturnType<Receiver["refused"]>,
   doubted: number,
-  kept: SavedState,
+  saved: SavedState,
 ): FollowerStatus {
   const doubts = `it doubts ${doubted} failures, and probes these endpoints itself`;
   const reasons = [
@@ -235,7 +254,7 @@ function statusOf(
     ...(refusal === "" ? [] : [`${REFUSES} ${refusal}`]),
     ...(doubted === 0 ? [] : [doubts]),
   ];
-  const generation = generationText(kept.marks().generation);
+  const generation = generationText(saved.marks().generation);
   const { revision, sinceMs } = served;
   const standing = standingOf(served, 0);
   const refused = Math.max(standing.refused ?? 0, notTaken);
@@ -247,12 +266,12 @@ async function installAndAnnounce(
   sources: Sources,
   store: Store,
   message: RevisionMessage,
-  news: Pick<News, "all">,
+  notifier: Pick<Notifier, "all">,
   post: (report: RaftReport) => void,
 ): Promise<void> {
   try {
     await installBy(sources, store, message);
-    await news.all();
+    await notifier.all();
   } catch (error) {
     if (isOfSystem(error)) announceUrgent(message.published.saved, store.state, post);
     throw error;
@@ -275,17 +294,17 @@ async function installBy(
   try {
     await installSigned(published.saved, store, files, ask);
   } catch (error) {
-    // The next server is told what is missing, and sends it again.
+    // The next server gets the index of this one, and sends the rest again.
     if (!isOfSystem(error)) link?.close();
     throw error;
   }
 }
 
-/** What operators may ask here: to see everything, and to change nothing. */
+/** Operators can read everything here, and change nothing. */
 function createAnswers(
   { name, cluster }: Parameters<typeof runFollow>[0],
   store: Store,
-  fleet: () => ClusterDocument,
+  document: () => ClusterDocument,
 ): (question: unknown) => Promise<unknown> {
   const servers = cluster.follow.map((one) => one.name).join(" or ");
   const refusal = `${name} only follows the cluster: run this on ${servers}`;
@@ -294,7 +313,7 @@ function createAnswers(
   const changes = createChangeService(store, agreement, null);
   return async (question) => {
     const asked = question as ClusterQuestion;
-    if (asked.kind === "fleet") return fleet();
+    if (asked.kind === "fleet") return document();
     const isKept = (revision: number | null): boolean => revision === currentNumber(store.state);
     if (asked.kind === "files") return isKept(asked.revision) ? changes.answer(asked) : refuse();
     const { kind } = asked;
@@ -306,11 +325,11 @@ function createAnswers(
 function clusterOf(
   name: string,
   store: Store,
-  kept: SavedState,
+  saved: SavedState,
   { receiver, sources, board, trouble, doubted, served }: Parts,
 ): ClusterDocument {
-  const { generation } = kept.marks();
-  const { table, tableMs } = kept.kept;
+  const { generation } = saved.marks();
+  const { table, tableMs } = saved.content;
   const { count: refused, reason: refusal } = receiver.refused();
   const refuses = refusal === "" ? "" : `${name} refuses ${refusal}`;
   // A server that sends what is refused is no silent one, whatever was wrong with the others.
@@ -341,10 +360,10 @@ function clusterOf(
 
 function figuresOf(
   store: Store,
-  kept: SavedState,
+  saved: SavedState,
   { receiver, sources, board, trouble, served }: Parts,
 ): Partial<Figures> {
-  const { generation, index } = kept.marks();
+  const { generation, index } = saved.marks();
   return {
     hasLeader: trouble() === "" && sources.link() !== null ? 1 : 0,
     term: generation.term,
@@ -352,7 +371,8 @@ function figuresOf(
     revision: Math.max(currentNumber(store.state), generation.revision),
     inForce: served().revision,
     subscribers: board.count(),
-    stateAge: kept.kept.table === null ? 0 : Math.max(0, (Date.now() - kept.kept.tableMs) / 1000),
+    stateAge:
+      saved.content.table === null ? 0 : Math.max(0, (Date.now() - saved.content.tableMs) / 1000),
     refused: receiver.refused().count,
   };
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What a subscriber keeps on disk beside the configuration, to start without anybody.
+ * The state that a follower saves beside the configuration, to start without a cluster.
  *
  *   cluster/generation   the newest revision and table that it has accepted, as numbers
  *   cluster/followed     the last messages with their signatures, and what the server believed
@@ -21,14 +21,14 @@ import { type Generation, NO_GENERATION } from "../../../revision/generation.ts"
 import { writePieces } from "../../../state/write-file.ts";
 import type { Signed } from "./frames.ts";
 
-/** What must not be followed by anything older. */
+/** The newest accepted positions; older messages are refused. */
 export interface Marks {
-  /** Of the state of the fleet: revisions and forced states. */
+  /** Of the state of the cluster: revisions and forced states. */
   readonly index: number;
   readonly generation: Generation;
 }
 
-export interface Kept {
+export interface SavedContent {
   readonly revision: Signed | null;
   readonly table: Signed | null;
   /** When the table came: UNIX time in milliseconds. */
@@ -42,20 +42,20 @@ export interface SavedState {
   marks(): Marks;
   /** Z1. */
   mark(next: Partial<Marks>): void;
-  /** Z2: forgets the marks if their file is gone, and says so. */
-  lookForWayOut(): boolean;
-  readonly kept: Kept;
-  keep(next: Partial<Kept>): void;
-  /** Writes what was kept since the last time. */
+  /** Z2: forgets the marks and returns true if their file is gone. */
+  checkReset(): boolean;
+  readonly content: SavedContent;
+  keep(next: Partial<SavedContent>): void;
+  /** Writes the content if it has changed. */
   save(): void;
 }
 
 const NO_MARKS: Marks = { index: 0, generation: NO_GENERATION };
-const NOTHING_KEPT: Kept = { revision: null, table: null, tableMs: 0, own: null };
+const NO_CONTENT: SavedContent = { revision: null, table: null, tableMs: 0, own: null };
 /** So long that a shorter text always covers the longer one before it. */
 const MARKS_LENGTH = 80;
 
-/** `index`: of the state of the fleet that is on disk. */
+/** `index`: of the state of the cluster that is on disk. */
 export function openSavedState(
   stateFolder: string,
   index: number,
@@ -66,7 +66,7 @@ export function openSavedState(
   let marks = readMarks(marksFile);
   // Its files were lost: the same revision is to come again, and still no older one.
   if (index < marks.index) marks = { ...marks, index: marks.index - 1 };
-  let kept = readSaved(savedFile);
+  let content = readSaved(savedFile);
   let isSaved = true;
   /** Only a file that was there can have been removed. */
   let hasMarks = existsSync(marksFile);
@@ -82,26 +82,26 @@ export function openSavedState(
       write(marksFile, () => writeInPlace(marksFile, text));
       hasMarks = existsSync(marksFile);
     },
-    lookForWayOut() {
+    checkReset() {
       if (marks === NO_MARKS || !hasMarks || existsSync(marksFile)) return false;
       marks = NO_MARKS;
       return true;
     },
-    get kept() {
-      return kept;
+    get content() {
+      return content;
     },
     keep(next) {
-      kept = { ...kept, ...next };
+      content = { ...content, ...next };
       isSaved = false;
     },
     save() {
       if (isSaved) return;
-      isSaved = write(savedFile, () => writePieces(savedFile, [encode(kept)]));
+      isSaved = write(savedFile, () => writePieces(savedFile, [encode(content)]));
     },
   };
 }
 
-/** Z3. Gives whether it was written, and tells each file's trouble once. */
+/** Z3. Returns whether it was written, and reports each file's error once. */
 function createWriter(onTrouble: (text: string) => void) {
   const failed = new Set<string>();
   return (file: string, act: () => void): boolean => {
@@ -135,13 +135,13 @@ function readMarks(file: string): Marks {
 }
 
 /** A damaged file is worth nothing: the cluster sends everything again. */
-function readSaved(file: string): Kept {
-  if (!existsSync(file)) return NOTHING_KEPT;
+function readSaved(file: string): SavedContent {
+  if (!existsSync(file)) return NO_CONTENT;
   try {
-    const kept = { ...NOTHING_KEPT, ...(decode(readFileSync(file)) as Kept) };
-    for (const one of [kept.table, kept.revision]) if (one !== null) decode(one.payload);
-    return kept;
+    const content = { ...NO_CONTENT, ...(decode(readFileSync(file)) as SavedContent) };
+    for (const one of [content.table, content.revision]) if (one !== null) decode(one.payload);
+    return content;
   } catch {
-    return NOTHING_KEPT;
+    return NO_CONTENT;
   }
 }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps a subscriber connected to one of the servers that it may follow: first the relays nearby, then
- * the servers of the cluster. Each subscriber begins with another one, so that they share the work.
+ * Keeps a follower connected to one of the servers that it may follow: first the relays nearby, then
+ * the servers of the cluster. Each follower begins with another one, so that they share the work.
  *
  * A server that publishes nothing new for SILENT_MS is left for the next one, even if its connection
  * works: it may be cut off from the cluster itself. While all of them are silent, the cluster has no
- * leader, and the subscriber waits longer with each round.
+ * leader, and the follower waits longer with each round.
  */
 import type { SecureContext } from "node:tls";
 import type { NamedAddress } from "../../../config/listen.ts";
@@ -44,22 +44,25 @@ export function openSources(options: SourcesOptions): Sources {
   let at = 0;
   let link: FollowLink | null = null;
   let timer: NodeJS.Timeout | null = null;
-  let newsAt = performance.now();
+  let updatedAt = performance.now();
   let silentMs: number = SILENT_MS.min;
   let againMs: number = AGAIN_MS.min;
-  const tell = onChange(options.onTrouble);
-  const turnTo = (next: number, afterMs: number): void => {
+  const notify = onChange(options.onTrouble);
+  const disconnect = (): void => {
     const last = link;
     link = null;
     last?.close();
-    at = next;
     if (timer !== null) clearTimeout(timer);
+  };
+  const turnTo = (next: number, afterMs: number): void => {
+    disconnect();
+    at = next;
     timer = setTimeout(open, afterMs);
   };
   /** Goes on with the next server; `why` the last one was left. */
   const leave = (why: string, afterMs: number): void => {
     const next = (at + 1) % order.length;
-    if (next === 0) tell(`no server sends anything new; ${order[at]!.name}: ${why}`);
+    if (next === 0) notify(`no server sends anything new; ${order[at]!.name}: ${why}`);
     turnTo(next, afterMs);
   };
   const fail = (why: string): void => {
@@ -68,7 +71,7 @@ export function openSources(options: SourcesOptions): Sources {
   };
   const call = callerFor(options);
   const open = (): void => {
-    newsAt = performance.now();
+    updatedAt = performance.now();
     try {
       const own: FollowLink = call(order[at]!, {
         onFrame: (frame) => void (link === own && options.onFrame(frame)),
@@ -85,9 +88,9 @@ export function openSources(options: SourcesOptions): Sources {
     newerThanNow: options.newerThanNow,
     onFound: (relay) => turnTo(relay, 0),
   });
-  const look = setInterval(() => {
-    relayCheck.look(options.relays.length > 0 && at >= options.relays.length);
-    if (link === null || performance.now() - newsAt <= silentMs) return;
+  const pollTimer = setInterval(() => {
+    relayCheck.poll(options.relays.length > 0 && at >= options.relays.length);
+    if (link === null || performance.now() - updatedAt <= silentMs) return;
     if (at === order.length - 1) silentMs = Math.min(silentMs * 2, SILENT_MS.max);
     leave("it publishes nothing", 0);
   }, POLL_MS);
@@ -95,18 +98,15 @@ export function openSources(options: SourcesOptions): Sources {
   return {
     link: () => (link?.isOpen() ? link : null),
     alive() {
-      newsAt = performance.now();
+      updatedAt = performance.now();
       silentMs = SILENT_MS.min;
       againMs = AGAIN_MS.min;
-      tell("");
+      notify("");
     },
     close() {
-      clearInterval(look);
+      clearInterval(pollTimer);
       relayCheck.close();
-      if (timer !== null) clearTimeout(timer);
-      const last = link;
-      link = null;
-      last?.close();
+      disconnect();
     },
   };
 }

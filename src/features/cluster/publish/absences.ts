@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Remembers subscribers, so that one that has lost its connection is named, and does not just vanish from
- * the list. Subscribers are not registered anywhere: a restart of this server forgets them.
+ * Remembers followers, so that one that has lost its connection is named, and does not just vanish from
+ * the list. Followers are not registered anywhere: a restart of this server forgets them.
  */
 import type { AbsentFollower, FollowerStatus } from "../../../revision/followers.ts";
 

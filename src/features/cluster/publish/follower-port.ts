@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * A port for subscribers alone: of relays, and of servers whose cluster is kept by an etcd. Other
+ * A port for followers alone: of relays, and of servers whose cluster is kept by an etcd. Other
  * servers take them on the port of the cluster (peers.ts).
  */
 import type { SecureContext } from "node:tls";

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The subscribers that are connected to this server, and what they are sent.
+ * The followers that are connected to this server, and what they are sent.
  *
- * Each message is encoded once, and the same octets go to every subscriber.
+ * Each message is encoded once, and the same octets go to every follower.
  *
  * Invariants
- *   B1  A subscriber that reads slowly, or never, delays nobody and costs a bounded amount of memory:
+ *   B1  A follower that reads slowly, or never, delays no other and costs a bounded amount of memory:
  *       while its connection takes nothing, only the latest table and the latest revision wait for it.
  *   B2  The latest revision goes before a table, which may be about its endpoints.
  */
@@ -26,7 +26,7 @@ import type { Store } from "../thread/store.ts";
 
 /** Connections; more are refused, and try another server. */
 export const FOLLOWERS_MAX = 4096;
-/** Octets of answers that may wait in a connection: a subscriber asks for a few pieces at a time. */
+/** Octets of answers that may wait in a connection: a follower asks for a few pieces at a time. */
 const ANSWERS_MAX = 16 * PIECE_SIZE;
 /** Statuses of others that a relay may pass on. */
 const REPORTED_MAX = 1000;
@@ -34,7 +34,7 @@ const REPORTED_MAX = 1000;
 const REASONS_MAX = 12;
 const TEXT_MAX = 1000;
 
-/** A revision as subscribers get it. */
+/** A revision as followers get it. */
 export interface RevisionNotifier {
   readonly index: number;
   readonly signed: Signed;
@@ -52,13 +52,13 @@ export interface FollowerBoard {
   /** Takes a connection over; gives what handles its frames, or null if there are too many. */
   add(socket: Duplex, hello: FollowHello): ((frame: FollowerFrame) => void) | null;
   table(signed: Signed): void;
-  revision(news: RevisionNotifier): void;
+  revision(update: RevisionNotifier): void;
   /** Of those that are connected, and of those behind them. */
   statuses(): readonly FollowerStatus[];
   count(): number;
 }
 
-interface Subscriber {
+interface Follower {
   readonly socket: Duplex;
   statuses: readonly FollowerStatus[];
   /** B1. */
@@ -69,37 +69,37 @@ interface Subscriber {
 export interface BoardListeners {
   /** These are no longer connected to this server, or to a relay behind it. */
   readonly onGone?: (statuses: readonly FollowerStatus[]) => void;
-  /** A subscriber has come, or serves something else. */
-  readonly onNews?: () => void;
+  /** A follower has come, or serves something else. */
+  readonly onReport?: () => void;
 }
 
 export function createFollowerBoard(
   name: string,
   store: Pick<Store, "has" | "piece">,
-  { onGone = () => {}, onNews = () => {} }: BoardListeners = {},
+  { onGone = () => {}, onReport = () => {} }: BoardListeners = {},
 ): FollowerBoard {
-  const subscribers = new Set<Subscriber>();
+  const followers = new Set<Follower>();
   let table: Buffer | null = null;
   let latest: { readonly index: number; readonly frame: Buffer } | null = null;
 
-  const take = (one: Subscriber, statuses: readonly FollowerStatus[]): void => {
+  const take = (one: Follower, statuses: readonly FollowerStatus[]): void => {
     const before = one.statuses;
     one.statuses = statuses;
     if (sameValue(before, statuses, "generation")) return;
     const names = new Set(statuses.map((status) => status.name));
     onGone(before.filter((status) => !names.has(status.name)));
-    onNews();
+    onReport();
   };
 
   return {
     add(socket, hello) {
-      if (subscribers.size >= FOLLOWERS_MAX) return null;
+      if (followers.size >= FOLLOWERS_MAX) return null;
       const isBehind = latest !== null && latest.index !== hello.index;
       const revision = isBehind ? [latest!.frame] : null;
-      const one: Subscriber = { socket, statuses: [], revision, table };
-      subscribers.add(one);
+      const one: Follower = { socket, statuses: [], revision, table };
+      followers.add(one);
       socket.on("close", () => {
-        subscribers.delete(one);
+        followers.delete(one);
         onGone(one.statuses);
       });
       socket.on("drain", () => flush(one));
@@ -107,7 +107,7 @@ export function createFollowerBoard(
       return (frame) => {
         if (frame.kind === "ask") void answer(store, one, frame);
         else if (frame.kind === "report") {
-          // Whatever it says, it speaks for itself first.
+          // The first status is always its own.
           const [own, ...others] = readStatuses(frame.statuses);
           if (own !== undefined)
             take(one, [{ ...own, name: hello.name, follows: name }, ...others]);
@@ -116,7 +116,7 @@ export function createFollowerBoard(
     },
     table(signed) {
       table = encodeFrame(signed satisfies PublisherFrame);
-      for (const one of subscribers) {
+      for (const one of followers) {
         one.table = table;
         flush(one);
       }
@@ -125,32 +125,32 @@ export function createFollowerBoard(
       const frame = encodeFrame(signed satisfies PublisherFrame);
       const first = encodeFrame({ kind: "files", files } satisfies PublisherFrame);
       latest = { index, frame };
-      for (const one of subscribers) {
+      for (const one of followers) {
         one.revision = files.length === 0 ? [frame] : [first, frame];
         flush(one);
       }
     },
-    statuses: () => [...subscribers].flatMap((one) => one.statuses),
-    count: () => subscribers.size,
+    statuses: () => [...followers].flatMap((one) => one.statuses),
+    count: () => followers.size,
   };
 }
 
 async function answer(
   store: Pick<Store, "has" | "piece">,
-  { socket }: Subscriber,
+  { socket }: Follower,
   { id, question }: Extract<FollowerFrame, { kind: "ask" }>,
 ): Promise<void> {
-  let said: PublisherFrame;
+  let reply: PublisherFrame;
   try {
     const { digest, at } = question;
     if (!store.has(digest)) throw new Error("no revision has this file");
     const value = await store.piece(digest, at, PIECE_SIZE);
-    said = { kind: "answer", id, value, error: "" };
+    reply = { kind: "answer", id, value, error: "" };
   } catch (error) {
-    said = { kind: "answer", id, value: null, error: (error as Error).message };
+    reply = { kind: "answer", id, value: null, error: (error as Error).message };
   }
   if (socket.writableLength > ANSWERS_MAX) socket.destroy();
-  else if (socket.writable) sendFrame(socket, said);
+  else if (socket.writable) sendFrame(socket, reply);
 }
 
 const text = (value: unknown): string => String(value ?? "").slice(0, TEXT_MAX);
@@ -207,7 +207,7 @@ export function followerDocument({ sinceMs, ...status }: FollowerStatus): Follow
   return { ...status, since: new Date(sinceMs).toISOString() };
 }
 
-function flush(one: Subscriber): void {
+function flush(one: Follower): void {
   const { socket, revision } = one;
   if (revision !== null && isFree(socket)) {
     one.revision = null;

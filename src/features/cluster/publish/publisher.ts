@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Publishes what a cluster believes of endpoints: the leader numbers the tables and sends them to the
- * other servers, and each server signs them for its own subscribers. So a subscriber may follow any of
+ * other servers, and each server signs them for its own followers. So a follower may follow any of
  * them, and knows which of two tables is the newer one.
  *
- * A table is sent every second even if nothing has changed: its absence shows a subscriber that it has
+ * A table is sent every second even if nothing has changed: its absence shows a follower that it has
  * to ask another server.
  */
 import { sameValue } from "../../../base/same-value.ts";
@@ -35,7 +35,7 @@ export interface StatePublisherOptions {
   readonly tick?: () => number;
   /** To the other servers of the cluster. */
   readonly sendAll: (table: StateTable) => void;
-  /** For the subscribers of this server. */
+  /** For the followers of this server. */
   readonly publish: (table: StateTable) => void;
 }
 
@@ -67,9 +67,9 @@ export function createStatePublisher(options: StatePublisherOptions): StatePubli
     take,
     change(next) {
       // Loads are never still, and wait for the next second.
-      const isNews = !sameValue(next, beliefs, "loads");
+      const isChanged = !sameValue(next, beliefs, "loads");
       beliefs = next;
-      if (!isNews || early !== null) return;
+      if (!isChanged || early !== null) return;
       early = setTimeout(send, Math.max(0, sentAt + EARLY_MS - performance.now()));
     },
     close() {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Everything that a server of a cluster does for subscribers: the part of run.ts that is about them. */
+/** Everything that a server of a cluster does for followers: the part of the cluster thread that serves them. */
 import { setTimeout as pause } from "node:timers/promises";
 import type { EtcdCluster } from "../../../config/node/cluster.ts";
 import { leads } from "../../../raft/raft.ts";
@@ -31,10 +31,10 @@ import {
 import { createRevisionNotifier } from "./revision-notifier.ts";
 import { createSigner } from "./signatures.ts";
 
-/** How long `azimuth fleet` waits for another server's list of subscribers. Milliseconds. */
+/** How long `azimuth fleet` waits for another server's list of followers. Milliseconds. */
 const ANSWER_MS = 1000;
 
-/** In a status in etcd, which takes 1.5 MiB at a time: subscribers, and their bytes. */
+/** In a status in etcd, which takes 1.5 MiB at a time: followers, and their bytes. */
 const IN_ETCD_MAX = 1000;
 const IN_ETCD_SIZE_MAX = 512 * 1024;
 /** Of a list with more bytes only so many keep their texts. */
@@ -42,14 +42,14 @@ const IN_FULL_MAX = 10;
 
 export interface Publishing extends StatePublisher {
   readonly add: FollowerBoard["add"];
-  /** What tells the main thread, and has subscribers get the same. */
+  /** Wraps `post`, so that followers get the same reports as the main thread. */
   announce(post: (report: RaftReport) => void): (report: RaftReport) => void;
   /** Those of this server. */
   followers(): readonly FollowerStatus[];
   absent(): readonly AbsentFollower[];
   readonly count: FollowerBoard["count"];
   /** Adds those of all servers that can be reached. */
-  withFollowers(fleet: () => ClusterDocument): Promise<ClusterDocument>;
+  withFollowers(document: () => ClusterDocument): Promise<ClusterDocument>;
 }
 
 export interface PublishingOptions
@@ -59,7 +59,7 @@ export interface PublishingOptions
   readonly store: Store;
   readonly log: Log;
   readonly clock: Pick<ClusterClock, "now">;
-  /** Subscribers of the other servers that can be reached. */
+  /** Followers of the other servers that can be reached. */
   readonly others: () => Promise<readonly FollowerLists[]>;
 }
 
@@ -68,8 +68,8 @@ export function createPublishing(options: PublishingOptions): Publishing {
   const absences = createAbsences();
   const board = createFollowerBoard(name, store, { onGone: absences.seen });
   const sign = createSigner(name, files);
-  const tellRevision = createRevisionNotifier(store, sign, board);
-  /** The latest table as long as no subscriber needs it: a signature takes longer than the table. */
+  const sendRevision = createRevisionNotifier(store, sign, board);
+  /** The latest table as long as no follower needs it: a signature takes longer than the table. */
   let unsigned: StateTable | null = null;
   const passOn = (): void => {
     if (unsigned !== null) board.table(sign({ kind: "table", ...unsigned }));
@@ -92,9 +92,9 @@ export function createPublishing(options: PublishingOptions): Publishing {
     announce: (post) => (report) => {
       post(report);
       if (!["revision", "forced", "staged"].includes(report.kind)) return;
-      tellRevision().catch((error) => log.warn(`subscribers do not get the revision: ${error}`));
+      sendRevision().catch((error) => log.warn(`subscribers do not get the revision: ${error}`));
     },
-    async withFollowers(fleet) {
+    async withFollowers(document) {
       const others = await options.others();
       // One that has changed its server is known to both for a moment: the later revision counts.
       const all = [...others.flatMap(({ present }) => present), ...board.statuses()];
@@ -107,7 +107,7 @@ export function createPublishing(options: PublishingOptions): Publishing {
       );
       const byName = new Map(all.map((one) => [one.name, one]));
       const subscribers = [...byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
-      return { ...fleet(), subscribers: subscribers.map(followerDocument), absentSubscribers };
+      return { ...document(), subscribers: subscribers.map(followerDocument), absentSubscribers };
     },
   };
 }
@@ -133,7 +133,7 @@ export function publishAsLed({
   });
 }
 
-/** A server that is slow to answer delays nobody for long: its last answer is used. */
+/** A server that is slow to answer causes no long delay: its last answer is used. */
 function createAskOthers(peers: () => Peers | null): PublishingOptions["others"] {
   const last = new Map<string, FollowerLists>();
   const askOne = async (all: Peers, name: string): Promise<void> => {
@@ -154,7 +154,7 @@ function createAskOthers(peers: () => Peers | null): PublishingOptions["others"]
 }
 
 /**
- * The subscribers of this server for its status in etcd, where the others read them. Each write stays in
+ * The followers of this server for its status in etcd, where the others read them. Each write stays in
  * the history of etcd, so nothing in it changes by itself. Of too many, those that lag are kept.
  */
 export function followersForEtcd(publishing: Publishing): FollowerLists {

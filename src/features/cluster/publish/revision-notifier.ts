@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Sends each revision and each forced state to the subscribers of a server of the cluster: the list of
+ * Sends each revision and each forced state to the followers of a server of the cluster: the list of
  * its files with its signature, and beside it the files that have changed, as far as they are short. Most
- * changes concern one file, and three thousand subscribers need not ask for it one by one.
+ * changes concern one file, and three thousand followers need not ask for it one by one.
  */
 import {
   currentRevision,

@@ -2,7 +2,7 @@
 /**
  * Signs what a cluster publishes, with the certificate that a server of it has anyway, and checks it.
  *
- * A subscriber may get everything from a relay, which can delay a message, but must not be able to
+ * A follower may get everything from a relay, which can delay a message, but must not be able to
  * write one. So the connection is not enough: each message is signed by a server of the cluster.
  *
  * Invariants
@@ -69,7 +69,7 @@ export function createVerifier({ authors, ca }: VerifierOptions): (signed: Signe
   };
 }
 
-/** What is wrong with the certificate by which this server calls others; "" for nothing. */
+/** The problem with the certificate by which this server calls others; "" for nothing. */
 export function identityTrouble(
   name: string,
   { certificate, ca }: { readonly certificate: string; readonly ca: string },
@@ -122,7 +122,7 @@ function certificatesIn(text: string): readonly X509Certificate[] {
   return (text.match(PEM) ?? []).map((pem) => new X509Certificate(pem));
 }
 
-/** What `make` gives for the content of the files; the last good result while they cannot be read. */
+/** The result of `make` for the content of the files; the last good result while they cannot be read. */
 function createReader<T>(files: readonly string[], make: (texts: string[]) => T): () => T {
   let last: { readonly texts: readonly string[]; readonly value: T } | null = null;
   return () => {

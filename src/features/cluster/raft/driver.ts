@@ -135,7 +135,7 @@ export function createDriver(options: DriverOptions): Driver {
     change();
     drain();
   };
-  /** A heartbeat only puts the time off: the timer is left as it is, and looks again when it ends. */
+  /** A heartbeat only puts the time off: the timer is left as it is, and checks again when it ends. */
   const arm = (): void => {
     const at = wakeAt(raft);
     if (isStopped || (timer !== null && timerAt <= at)) return;
@@ -145,7 +145,7 @@ export function createDriver(options: DriverOptions): Driver {
   };
   const wake = (): void => {
     options.onLate(Math.max(0, now() - timerAt));
-    // What has arrived while this thread was held up comes first: it may be the leader that we wait for.
+    // Messages that arrived during a stall come first: one may be from the leader that we wait for.
     if (raft.role !== "leader" && now() >= wakeAt(raft)) setImmediate(act);
     else act();
   };
@@ -177,9 +177,7 @@ export function createDriver(options: DriverOptions): Driver {
     applied: applier.applied,
     leaderChanges: countLeaders,
     step(message) {
-      if (isStopped || isPaused()) return;
-      step(raft, message, now());
-      drain();
+      if (!isStopped && !isPaused()) drainAfter(() => step(raft, message, now()));
     },
     called: (name) => forgetProgress(raft, (id) => serverOf(id) === name),
     left(name) {
@@ -261,7 +259,7 @@ function createApplier(
   };
 }
 
-/** Looks who leads, and gives how often that was another one than before. */
+/** Checks for a new leader, and returns how often the leader has changed. */
 function createLeaderCount(raft: Raft): () => number {
   let last = raft.leader;
   let changes = 0;

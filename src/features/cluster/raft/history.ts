@@ -75,10 +75,10 @@ interface Electorate {
 /** H2, H3, H4: whether a request for votes, of this server or of another one, may pass. */
 export function mayElect(
   { lastIndex, lastTerm }: Pick<Extract<Message, { kind: "vote" }>, "lastIndex" | "lastTerm">,
-  known: Electorate,
+  view: Electorate,
 ): boolean {
-  if (mustWait(known) || lastIndex < known.state.index) return false;
-  return [...known.statuses.values()].every(({ history }) => {
+  if (mustWait(view) || lastIndex < view.state.index) return false;
+  return [...view.statuses.values()].every(({ history }) => {
     const { index = 0, term = 0 } = history?.committed ?? {};
     return lastTerm > term || (lastTerm === term && lastIndex >= index);
   });
@@ -89,13 +89,13 @@ export function mayElect(
  * A state that has come since then is ahead of the log only until the leader has sent the rest.
  */
 export function resumePoint(
-  known: Electorate & { readonly state: Pick<SavedCluster, "snapshot"> },
+  view: Electorate & { readonly state: Pick<SavedCluster, "snapshot"> },
   savedAtStart: number,
 ): SnapshotMeta | null {
-  const { raft, state, statuses } = known;
+  const { raft, state, statuses } = view;
   const { log } = raft;
   const isShort = lastIndexOf(log) > 0 && lastIndexOf(log) < savedAtStart;
-  if (!isShort || raft.leader !== "" || mustWait(known)) return null;
+  if (!isShort || raft.leader !== "" || mustWait(view)) return null;
   const { index, snapshot } = state;
   const isElsewhere = ({ history }: { readonly history?: History }): boolean =>
     (history?.committed.index ?? 0) >= index;

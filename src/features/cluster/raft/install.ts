@@ -12,7 +12,7 @@ import { inTurn, type Store } from "../thread/store.ts";
 /** Octets. */
 export const PIECE_SIZE = 256 * 1024;
 
-/** Fetches everything and takes it, so many files at a time. `ask` speaks to the server that has it. */
+/** Fetches everything and takes it, so many files at a time. `ask` sends to the server that has it. */
 export async function installFrom(
   ask: (question: unknown) => Promise<unknown>,
   store: Store,

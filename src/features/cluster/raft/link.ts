@@ -10,7 +10,7 @@ import type { FollowHello } from "../follow/frames.ts";
 import { everySecond } from "../thread/pulse.ts";
 import type { ClusterServer } from "./servers.ts";
 
-/** What servers send each other. */
+/** The messages between servers. */
 export type Frame =
   | { readonly kind: "hello"; readonly protocol: number; readonly name: string }
   | { readonly kind: "raft"; readonly message: Message }
@@ -21,7 +21,7 @@ export type Frame =
       readonly value: unknown;
       readonly error: string;
     }
-  /** The caller belongs to no cluster, and follows this one (subscribers.ts). */
+  /** The caller belongs to no cluster, and follows this one (followers.ts). */
   | FollowHello
   /** The caller is no server of this cluster, or is one no more. */
   | { readonly kind: "stranger" };
@@ -51,18 +51,18 @@ export interface LinkOptions {
   /** Of this server. */
   readonly name: string;
   /** The question that is asked every second (C3 of peers.ts). */
-  readonly look: unknown;
+  readonly statusQuestion: unknown;
   /** Throws what is wrong with the certificate. */
   readonly context: () => SecureContext;
   readonly onTrouble: (name: string, text: string) => void;
-  /** Gets each answer to `look`, and null when the server cannot be reached any more. */
+  /** Gets each answer to `statusQuestion`, and null when the server cannot be reached any more. */
   readonly onStatus: (name: string, status: unknown) => void;
   /** That server does not take this one for a server of its cluster. */
   readonly onRefused: (name: string) => void;
 }
 
 /**
- * Tells whether nothing has arrived for too long; to be asked every second. A timeout of the socket would be
+ * Checks whether nothing has arrived for too long; to be asked every second. A timeout of the socket would be
  * set anew with each message, which takes as long as the message, and would count what is sent.
  */
 export function watchSilence(socket: TLSSocket): () => boolean {
@@ -105,8 +105,8 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
       waiting.set(lastId, { resolve, reject });
       sendFrame(socket, { kind: "ask", id: lastId, question });
     });
-  const look = (): void => {
-    ask(options.look).then(
+  const poll = (): void => {
+    ask(options.statusQuestion).then(
       (status) => {
         againMs = AGAIN_MS.min;
         onStatus(name, status);
@@ -122,12 +122,12 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
       const secureContext = context();
       own = connect({ host, port, servername: name, secureContext, minVersion: "TLSv1.3" });
     } catch (error) {
-      tell((error as Error).message);
+      notify((error as Error).message);
       again();
       return;
     }
     calling = own;
-    let stopLooking = (): void => {};
+    let stopPolling = (): void => {};
     own.setNoDelay(true);
     own.setTimeout(SILENCE_MS, () => own.destroy());
     own.on("secureConnect", () => {
@@ -135,13 +135,13 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
       socket = own;
       trouble = "";
       sendFrame(own, { kind: "hello", protocol: PROTOCOL, name: options.name } satisfies Frame);
-      look();
+      poll();
       const isSilent = watchSilence(own);
-      stopLooking = everySecond(() => (isSilent() ? own.destroy() : look()));
+      stopPolling = everySecond(() => (isSilent() ? own.destroy() : poll()));
     });
-    own.on("error", (error) => tell(certificateTrouble(error)));
+    own.on("error", (error) => notify(certificateTrouble(error)));
     own.on("close", () => {
-      stopLooking();
+      stopPolling();
       socket = null;
       gone();
       again();
@@ -152,7 +152,7 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
       if (frame.kind === "answer") settle(waiting, frame);
     });
   };
-  const tell = (text: string): void => {
+  const notify = (text: string): void => {
     if (text === "" || text === trouble) return;
     trouble = text;
     options.onTrouble(name, text);

@@ -44,7 +44,7 @@ export interface LogFile {
   /** Octets of the present file. */
   readonly size: () => number;
   /** D1. Rejects after an error that is not repeated (D3). Null: there is nothing to wait for. */
-  write(what: LogWrite): Promise<void> | null;
+  write(write: LogWrite): Promise<void> | null;
   /** Begins a new file with this content, which is what was written so far, or a part of it. */
   renew(content: Omit<LogContent, "incarnation">): Promise<void>;
   close(): Promise<void>;
@@ -118,10 +118,10 @@ export async function openLogFile(
   return {
     content,
     size: () => current?.log.size ?? 0,
-    write(what) {
-      const isEmpty = !hasContent(what);
+    write(write) {
+      const isEmpty = !hasContent(write);
       if (isEmpty && busy === null && failed === null) return null;
-      return enqueue(isEmpty ? [] : [what], null);
+      return enqueue(isEmpty ? [] : [write], null);
     },
     renew: (next) => enqueue([], { ...next, incarnation: content.incarnation }),
     async close() {
@@ -222,7 +222,7 @@ export function parseLog(octets: Buffer, path: string, onTorn: () => void): LogC
     if (content === null) {
       content = value as LogContent & { readonly format: number };
       if (content.format !== FORMAT) throw new LogDamaged(`${path} is of another version`);
-    } else for (const what of value as LogWrite[]) content = after(content, what);
+    } else for (const write of value as LogWrite[]) content = after(content, write);
     sum = read.sum;
     at += HEAD + read.payload.length;
   }
@@ -254,14 +254,14 @@ function readRecord(
 }
 
 /** The content after a write. */
-function after<T extends LogContent>(content: T, what: LogWrite): T {
-  const kept = what.restored === null ? content.entries : [];
-  const first = what.entries[0]?.index ?? Number.POSITIVE_INFINITY;
-  const base = kept[0]?.index ?? first;
+function after<T extends LogContent>(content: T, write: LogWrite): T {
+  const retained = write.restored === null ? content.entries : [];
+  const first = write.entries[0]?.index ?? Number.POSITIVE_INFINITY;
+  const base = retained[0]?.index ?? first;
   return {
     ...content,
-    hardState: what.hardState ?? content.hardState,
-    snapshot: what.restored ?? content.snapshot,
-    entries: [...kept.slice(0, Math.max(0, first - base)), ...what.entries],
+    hardState: write.hardState ?? content.hardState,
+    snapshot: write.restored ?? content.snapshot,
+    entries: [...retained.slice(0, Math.max(0, first - base)), ...write.entries],
   };
 }

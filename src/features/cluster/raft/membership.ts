@@ -8,14 +8,14 @@
 import { nextMembers } from "../../../raft/members.ts";
 import type { ClusterAnswers, ServerOptions } from "../../../revision/documents.ts";
 import type { ChangeService } from "../thread/changes.ts";
-import { historyTrouble, type Known } from "../thread/status.ts";
+import { type ClusterView, historyTrouble } from "../thread/status.ts";
 import type { Driver } from "./driver.ts";
 import { checkServerOptions } from "./servers.ts";
 
-/** Begins the cluster if that is this server's part, or has the leader take in who has come. */
-export function checkMembers(driver: Driver, known: Known, now: number): void {
-  if (historyTrouble(known) !== "") return;
-  const { name, servers, state, raft, own, statuses } = known;
+/** Begins the cluster if that is this server's part, or has the leader admit new servers. */
+export function checkMembers(driver: Driver, view: ClusterView, now: number): void {
+  if (historyTrouble(view) !== "") return;
+  const { name, servers, state, raft, own, statuses } = view;
   const others = servers.filter((one) => one.name !== name);
   const present = [own.id, ...[...statuses.values()].map(({ id }) => id)];
   if (own.isMember) {
@@ -31,13 +31,13 @@ export function checkMembers(driver: Driver, known: Known, now: number): void {
 
 /** Takes a server in, or removes it, if that can be. */
 export async function changeServer(
-  wish: ServerOptions,
+  options: ServerOptions,
   changes: ChangeService,
-  { name, servers, raft, state, statuses }: Known,
+  { name, servers, raft, state, statuses }: ClusterView,
 ): Promise<ClusterAnswers["server"]> {
   const reachable = new Set([name, ...statuses.keys()]);
-  const address = checkServerOptions(wish, { servers, changes: state.servers, raft, reachable });
-  const { author, removed } = wish;
-  await changes.changeServer({ name: wish.name, address, removed, author, atMs: Date.now() });
+  const address = checkServerOptions(options, { servers, changes: state.servers, raft, reachable });
+  const { author, removed } = options;
+  await changes.changeServer({ name: options.name, address, removed, author, atMs: Date.now() });
   return { kind: "done" };
 }

@@ -7,7 +7,7 @@ import type { Entry } from "../../../raft/types.ts";
 import { type Command, type SavedCluster, savedOf } from "../../../revision/changes.ts";
 import type { AbsentFollower, FollowerStatus } from "../../../revision/followers.ts";
 import type { StateTable } from "../follow/frames.ts";
-import { type DatedVantage, isOutsider, type Known, troubleOf } from "../thread/status.ts";
+import { type ClusterView, type DatedVantage, isOutsider, troubleOf } from "../thread/status.ts";
 import type { Store } from "../thread/store.ts";
 import type { VantageBoard } from "../thread/vantages.ts";
 import type { Driver } from "./driver.ts";
@@ -29,7 +29,7 @@ export type PeerQuestion =
   | { readonly kind: "read" }
   | { readonly kind: "vantage"; readonly report: DatedVantage }
   | { readonly kind: "state" }
-  /** What the leader believes of endpoints; for the subscribers of the server that gets it. */
+  /** The leader's view of endpoints; for the followers of the server that gets it. */
   | { readonly kind: "table"; readonly table: StateTable }
   /** Those that follow that server. */
   | { readonly kind: "subscribers" }
@@ -39,13 +39,13 @@ export type PeerQuestion =
 
 export type AskPeer = (to: string, question: PeerQuestion) => Promise<unknown>;
 
-/** What this server knows that others may ask for. */
+/** The parts that answer questions of other servers. */
 export interface Answering {
   readonly driver: Driver;
   readonly store: Store;
   readonly vantages: VantageBoard;
-  readonly known: () => Known;
-  readonly own: () => Known["own"];
+  readonly view: () => ClusterView;
+  readonly own: () => ClusterView["own"];
   readonly publishing: {
     take(table: StateTable): void;
     followers(): readonly FollowerStatus[];
@@ -58,18 +58,18 @@ export function leadershipOf(
   name: string,
   driver: Driver,
   ask: AskPeer,
-  known: () => Known,
+  view: () => ClusterView,
 ): Leadership {
   return {
     leader: () =>
-      driver.raft.leader === "" || isOutsider(known()) || known().diskTrouble
+      driver.raft.leader === "" || isOutsider(view()) || view().diskTrouble
         ? ""
         : serverOf(driver.raft.leader),
-    trouble: () => troubleOf(known()),
-    state: () => known().state,
+    trouble: () => troubleOf(view()),
+    state: () => view().state,
     propose: async (leader, data, base) =>
       leader === name
-        ? propose(driver, known().state.index, data, base)
+        ? propose(driver, view().state.index, data, base)
         : (await ask(leader, { kind: "propose", data, base: base ?? null })) === true,
     async catchUp(leader) {
       const asked = leader === name ? driver.readIndex() : ask(leader, { kind: "read" });
@@ -102,11 +102,11 @@ function propose(
 export async function answerPeer(
   from: string,
   question: PeerQuestion,
-  { driver, store, vantages, known, own, publishing }: Answering,
+  { driver, store, vantages, view, own, publishing }: Answering,
 ): Promise<unknown> {
   switch (question.kind) {
     case "table":
-      if (!known().foreign.includes(from)) publishing.take(question.table);
+      if (!view().foreign.includes(from)) publishing.take(question.table);
       return null;
     case "subscribers":
       return publishing.followers();

@@ -35,30 +35,30 @@ import {
 } from "./link.ts";
 import type { ClusterServer } from "./servers.ts";
 
-/** More than servers and subscribers have, and few enough for strangers who never finish a handshake. */
+/** More than servers and followers have, and few enough for strangers who never finish a handshake. */
 const CALLERS_MAX = 256 + FOLLOWERS_MAX;
 
 export interface Peers {
   /** Sends a message to the server of that name, if it can be reached. */
   send(name: string, message: Message): void;
-  /** Rejects if it cannot be reached, or says why not. */
+  /** Rejects if it cannot be reached, or refuses. */
   ask(name: string, question: unknown): Promise<unknown>;
-  /** Asks all that can be reached; nobody waits for the answers. */
+  /** Asks all that can be reached; the answers are ignored. */
   askAll(question: unknown): void;
-  /** Speaks to these servers from now on, and to no others. */
+  /** Connects to these servers from now on, and to no others. */
   follow(servers: readonly ClusterServer[]): void;
-  /** What each server that can be reached has said about itself last. */
+  /** The last status of each server that can be reached. */
   readonly statuses: ReadonlyMap<string, unknown>;
   /** Of others: since when they can be reached, or cannot. Milliseconds of UNIX time. */
   readonly since: ReadonlyMap<string, number>;
-  /** What is wrong with the certificates of servers that cannot be reached. */
+  /** The problem with the certificates of servers that cannot be reached. */
   readonly troubles: ReadonlyMap<string, string>;
   /** Servers that do not take this one for one of theirs. */
   readonly refusedBy: ReadonlySet<string>;
   close(): Promise<void>;
 }
 
-export interface PeersOptions extends Pick<LinkOptions, "name" | "look" | "onTrouble"> {
+export interface PeersOptions extends Pick<LinkOptions, "name" | "statusQuestion" | "onTrouble"> {
   readonly cluster: RaftCluster;
   readonly onMessage: (message: Message) => void;
   /** A server of the cluster has opened a connection. */
@@ -70,8 +70,8 @@ export interface PeersOptions extends Pick<LinkOptions, "name" | "look" | "onTro
   readonly onFollower: FollowerBoard["add"];
 }
 
-/** What a server needs to take calls. */
-export type ListenerOptions = Omit<PeersOptions, "cluster" | "look" | "onTrouble"> & {
+/** The options for incoming connections. */
+export type ListenerOptions = Omit<PeersOptions, "cluster" | "statusQuestion" | "onTrouble"> & {
   readonly cluster: Pick<RaftCluster, "listen">;
 };
 
@@ -86,20 +86,9 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
     return found;
   };
   context();
-  const statuses = new Map<string, unknown>();
-  const since = new Map<string, number>();
-  const refusedBy = new Set<string>();
-  const troubles = new Map<string, string>();
+  const board = createStatusBoard();
+  const { statuses, since, refusedBy, troubles, onStatus, onRefused } = board;
   const links = new Map<string, Link>();
-  const onStatus = (of: string, status: unknown): void => {
-    if (statuses.has(of) !== (status !== null)) since.set(of, Date.now());
-    if (status === null) statuses.delete(of);
-    else {
-      statuses.set(of, status);
-      for (const known of [refusedBy, troubles]) known.delete(of);
-    }
-  };
-  const onRefused = (by: string): void => void refusedBy.add(by);
   const onTrouble = (of: string, text: string): void => {
     troubles.set(of, text);
     options.onTrouble(of, text);
@@ -112,7 +101,7 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
   const drop = (link: Link): void => {
     links.delete(link.server.name);
     link.close();
-    for (const known of [statuses, since, refusedBy, troubles]) known.delete(link.server.name);
+    board.forget(link.server.name);
   };
   const follow = (servers: readonly ClusterServer[]): void => {
     const wanted = new Map(servers.map((one) => [one.name, one]));
@@ -148,6 +137,27 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
   };
 }
 
+/** The state of each other server, by name. */
+function createStatusBoard() {
+  const statuses = new Map<string, unknown>();
+  const since = new Map<string, number>();
+  const refusedBy = new Set<string>();
+  const troubles = new Map<string, string>();
+  const onStatus = (of: string, status: unknown): void => {
+    if (statuses.has(of) !== (status !== null)) since.set(of, Date.now());
+    if (status === null) statuses.delete(of);
+    else {
+      statuses.set(of, status);
+      for (const names of [refusedBy, troubles]) names.delete(of);
+    }
+  };
+  const onRefused = (by: string): void => void refusedBy.add(by);
+  const forget = (name: string): void => {
+    for (const names of [statuses, since, refusedBy, troubles]) names.delete(name);
+  };
+  return { statuses, since, refusedBy, troubles, onStatus, onRefused, forget };
+}
+
 function isSameAddress({ address: a }: ClusterServer, { address: b }: ClusterServer): boolean {
   return a.address === b.address && a.port === b.port;
 }
@@ -173,7 +183,7 @@ export async function listen(
     requestCert: true,
     rejectUnauthorized: true,
     // The only one that the server has: a certificate that was renewed counts for the next connection,
-    // and who does not say which server is meant gets none.
+    // and a client that names no server gets none.
     SNICallback: (_, done) => done(null, context()),
   });
   server.maxConnections = CALLERS_MAX;
@@ -183,7 +193,7 @@ export async function listen(
     socket.on("close", () => sockets.delete(socket));
     receiveCalls(socket, options, callers, isKnown);
   });
-  const stopLooking = everySecond(() => {
+  const stopPolling = everySecond(() => {
     for (const [socket, isSilent] of sockets) if (isSilent()) socket.destroy();
   });
   const { address: host, port, family } = options.cluster.listen;
@@ -197,7 +207,7 @@ export async function listen(
     },
     close: () =>
       new Promise((resolve) => {
-        stopLooking();
+        stopPolling();
         server.close(() => resolve());
         for (const socket of sockets.keys()) socket.destroy();
       }),
@@ -217,7 +227,7 @@ function receiveCalls(
   isKnown: (name: string) => boolean,
 ): void {
   let caller = "";
-  let subscriber: ReturnType<FollowerBoard["add"]> = null;
+  let follower: ReturnType<FollowerBoard["add"]> = null;
   socket.setNoDelay(true);
   socket.on("error", () => {});
   socket.on("close", () => {
@@ -229,8 +239,8 @@ function receiveCalls(
     const isItself = checkServerIdentity(frame.name, socket.getPeerCertificate()) === undefined;
     if (frame.protocol !== PROTOCOL || frame.name === name || !isItself) socket.destroy();
     else if (frame.kind === "follow") {
-      subscriber = onFollower(socket, frame);
-      if (subscriber === null) socket.destroy();
+      follower = onFollower(socket, frame);
+      if (follower === null) socket.destroy();
     } else if (!isKnown(frame.name)) dismiss(socket);
     else {
       caller = frame.name;
@@ -242,13 +252,13 @@ function receiveCalls(
   };
   receiveFrames(socket, FRAME_MAX, (value) => {
     const frame = value as Frame;
-    // Of a stranger that was told so.
+    // Of a stranger that was refused.
     if (!socket.writable) return;
     if (typeof value !== "object" || value === null) {
       socket.destroy();
       return;
     }
-    if (subscriber !== null) subscriber(value as FollowerFrame);
+    if (follower !== null) follower(value as FollowerFrame);
     else if (frame.kind === "hello" || frame.kind === "follow") greet(frame);
     else if (caller === "") socket.destroy();
     else if (frame.kind === "raft") onMessage(frame.message);
@@ -261,11 +271,11 @@ async function answer(
   { id }: Extract<Frame, { kind: "ask" }>,
   work: Promise<unknown>,
 ): Promise<void> {
-  let said: Frame;
+  let reply: Frame;
   try {
-    said = { kind: "answer", id, value: await work, error: "" };
+    reply = { kind: "answer", id, value: await work, error: "" };
   } catch (error) {
-    said = { kind: "answer", id, value: null, error: (error as Error).message };
+    reply = { kind: "answer", id, value: null, error: (error as Error).message };
   }
-  if (socket.writable) sendFrame(socket, said);
+  if (socket.writable) sendFrame(socket, reply);
 }

@@ -25,7 +25,7 @@ import { createClusterClock, createPeerTime } from "../thread/clock.ts";
 import { createDisk, type Disk } from "../thread/disk.ts";
 import type { Figures } from "../thread/figures.ts";
 import { createKnowledge } from "../thread/knowledge.ts";
-import { createNotifier, createTurns, type News } from "../thread/notifier.ts";
+import { createNotifier, createTurns, type Notifier } from "../thread/notifier.ts";
 import { everySecond } from "../thread/pulse.ts";
 import {
   type Backend,
@@ -36,9 +36,9 @@ import {
   type ThreadContext,
 } from "../thread/run.ts";
 import {
+  type ClusterView,
   clusterDocument,
   isOutsider,
-  type Known,
   latestNumber,
   type ServedReport,
 } from "../thread/status.ts";
@@ -83,20 +83,20 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
   const savedAtStart = store.state.index;
   const parts = await assemble(data, context);
   const { services, knowledge, driver, peers, disk } = parts;
-  const { known } = knowledge;
+  const { view } = knowledge;
   const fetchDrains = createDrainFetcher(peers.ask, post, services.rollout.unload);
   return {
     ...services,
     vantages: parts.vantages,
     publishing: parts.publishing,
     onServed: parts.onServed,
-    document: () => clusterDocument(known()),
-    trouble: () => clusterDocument(known()).trouble,
+    document: () => clusterDocument(view()),
+    trouble: () => clusterDocument(view()).trouble,
     isConnected: () => driver.raft.leader !== "",
-    changeServer: (options) => changeServer(options, services.changes, known()),
+    changeServer: (options) => changeServer(options, services.changes, view()),
     startTimer: everySecond,
     poll() {
-      const present = known();
+      const present = view();
       peers.follow(knowledge.connected(present));
       knowledge.checkHistory(present);
       resumeIfLost(driver, present, savedAtStart, log);
@@ -105,7 +105,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
       return figuresOf(driver, present);
     },
     async close() {
-      const others = [...known().statuses.values()].map(({ id }) => id);
+      const others = [...view().statuses.values()].map(({ id }) => id);
       const next = membersOf(driver.raft.log).voters.find((id) => others.includes(id)) ?? null;
       await driver.stop(next, disk.close);
       await peers.close();
@@ -124,14 +124,14 @@ async function assemble(data: Data, context: ThreadContext) {
   let peers: Peers | null = null;
   const present = () => ({ peers, vantage: vantages.own(), stage: services.rollout.own() });
   const knowledge = createKnowledge({ name, cluster, state, raft, origin, log, disk, present });
-  const { known, own, passes } = knowledge;
+  const { view, own, passes } = knowledge;
   const { files } = cluster;
-  const peerTime = createPeerTime(name, known, () => peers);
+  const peerTime = createPeerTime(name, view, () => peers);
   const clock = createClusterClock(peerTime, post, log);
   const publishing = publishAsLed({ name, files, store, raft, log, clock, peers: () => peers });
-  const news = createNotifier(store, publishing.announce(post), post);
+  const notifier = createNotifier(store, publishing.announce(post), post);
   const inTurn = createTurns();
-  await news.begin(true);
+  await notifier.begin(true);
   const later = Promise.withResolvers<Peers>();
   const driver = createDriver({
     raft,
@@ -143,29 +143,35 @@ async function assemble(data: Data, context: ThreadContext) {
     send: (message) => passes(message) && peers?.send(serverOf(message.to), message),
     finished: (applied) => finishedIndex(state, applied),
     apply: (entry) =>
-      inTurn(() => applyEntry(entry, { store, raft, news, submitter, disk, catchUp })),
+      inTurn(() => applyEntry(entry, { store, raft, notifier, submitter, disk, catchUp })),
   });
   const ask: AskPeer = async (to, question) => (await later.promise).ask(to, question);
   const askAll = (question: PeerQuestion): void => peers?.askAll(question);
-  const vantages = openVantages(known, askAll, post);
-  const submitter = createSubmitter(leadershipOf(name, driver, ask, known));
+  const vantages = openVantages(view, askAll, post);
+  const submitter = createSubmitter(leadershipOf(name, driver, ask, view));
   const decides = (): boolean => leads(raft);
-  const services = createServices(data, context, submitter, { clock, news, known, raft, decides });
+  const services = createServices(data, context, submitter, {
+    clock,
+    notifier,
+    view,
+    raft,
+    decides,
+  });
   const install = async (message: Message): Promise<void> => {
     const from = (question: unknown) => ask(serverOf(message.from), question as PeerQuestion);
-    await inTurn(() => disk.persist(() => installFrom(from, store).then(news.all)));
+    await inTurn(() => disk.persist(() => installFrom(from, store).then(notifier.all)));
     driver.step(message);
   };
   // A cluster of one elects itself without a message.
-  resumeIfLost(driver, known(), state.index, log);
-  const answering = { driver, store, vantages, known, own, publishing };
-  const connecting = { knowledge, publishing, install, log, catchUp, disk, news };
+  resumeIfLost(driver, view(), state.index, log);
+  const answering = { driver, store, vantages, view, own, publishing };
+  const connecting = { knowledge, publishing, install, log, catchUp, disk, notifier };
   peers = await connect(data, answering, connecting);
   peers.follow(knowledge.connected());
   later.resolve(peers);
   const onServed = (served: ServedReport): void => {
     knowledge.take(served);
-    if (served.kind === "loaded") void inTurn(() => news.loaded(served));
+    if (served.kind === "loaded") void inTurn(() => notifier.loaded(served));
   };
   return { services, knowledge, driver, peers, disk, vantages, publishing, onServed };
 }
@@ -178,14 +184,14 @@ interface Connecting {
   readonly log: Log;
   readonly catchUp: CatchUp;
   readonly disk: Disk;
-  readonly news: News;
+  readonly notifier: Notifier;
 }
 
-/** Listens to the other servers and to subscribers. */
+/** Listens to the other servers and to followers. */
 function connect(
   { name, cluster }: Data,
   answering: Answering,
-  { knowledge, publishing, install, log, catchUp, disk, news }: Connecting,
+  { knowledge, publishing, install, log, catchUp, disk, notifier }: Connecting,
 ): Promise<Peers> {
   const { driver } = answering;
   return openPeers({
@@ -193,18 +199,18 @@ function connect(
     cluster,
     onCall: driver.called,
     onLeft: driver.left,
-    look: { kind: "status" } satisfies PeerQuestion,
+    statusQuestion: { kind: "status" } satisfies PeerQuestion,
     onMessage: (message) => {
       // Others are for an earlier life of this server.
       if (message.to !== driver.raft.id || !knowledge.passes(message)) return;
-      catchUp.hear(message);
+      catchUp.observe(message);
       if (message.kind !== "snapshot") driver.step(message);
       else if (disk.trouble() === "")
         install(message).catch((error) => log.warn(`no state from ${message.from}: ${error}`));
     },
     onQuestion: (from, question) => answerPeer(from, question as PeerQuestion, answering),
     onFollower: (socket, hello) => {
-      const isCurrent = knowledge.belongs() && !news.isHeld() && !isBehind(knowledge.known());
+      const isCurrent = knowledge.belongs() && !notifier.isHeld() && !isBehind(knowledge.view());
       return isCurrent ? publishing.add(socket, hello) : null;
     },
     onTrouble: (to, text) => log.error(`no connection to ${to}: ${text}`),
@@ -221,50 +227,54 @@ async function openRaft(
   const folder = join(stateFolder, "cluster/log");
   const origin = openLogOrigin(folder);
   const file = await openLogFile(folder, onSync, origin.suspect, disk.persist);
-  const { incarnation, ...kept } = file.content;
+  const { incarnation, ...saved } = file.content;
   const id = `${name}/${incarnation}`;
   const timing = TIMINGS[cluster.profile];
-  const raft = createRaft({ id, timing, random: Math.random, ...kept, now: now() });
+  const raft = createRaft({ id, timing, random: Math.random, ...saved, now: now() });
   // Entries are applied after they are written. An empty log has a new id, which has confirmed nothing.
   if (lastIndex(raft.log) > 0 && lastIndex(raft.log) < applied) origin.suspect();
   return { file, origin, raft };
 }
 
 /** H4 of history.ts. */
-function resumeIfLost(driver: Driver, known: Known, savedAtStart: number, log: Log): void {
-  const snapshot = isOutsider(known) ? null : resumePoint(known, savedAtStart);
+function resumeIfLost(driver: Driver, view: ClusterView, savedAtStart: number, log: Log): void {
+  const snapshot = isOutsider(view) ? null : resumePoint(view, savedAtStart);
   if (snapshot === null) return;
   log.warn("no server has the lost end of the log; it goes on with the saved revisions");
   driver.resumeAt(snapshot);
 }
 
-/** What the servers find out about endpoints. */
-function openVantages(known: () => Known, askAll: (question: PeerQuestion) => void, post: Post) {
+/** The probe results of all servers. */
+function openVantages(
+  view: () => ClusterView,
+  askAll: (question: PeerQuestion) => void,
+  post: Post,
+) {
   return createVantageBoard({
-    count: () => known().servers.length,
-    statuses: () => known().statuses,
+    count: () => view().servers.length,
+    statuses: () => view().statuses,
     sendAll: (report) => askAll({ kind: "vantage", report }),
-    tell: (vantages) => post({ kind: "vantages", vantages }),
+    notify: (vantages) => post({ kind: "vantages", vantages }),
   });
 }
 
 /** Carries out an entry of the log that is agreed on. */
 async function applyEntry(entry: Entry, applying: Applying): Promise<void> {
-  const { store, raft, news, submitter, disk, catchUp } = applying;
+  const { store, raft, notifier, submitter, disk, catchUp } = applying;
   const command = entry.kind === "data" ? (decode(entry.data) as Command) : null;
   // A snapshot may have replaced the log meanwhile; then the state is beyond this entry.
   const isInLog = termAt(raft.log, entry.index) === entry.term;
   const snapshot = isInLog ? snapshotAt(raft.log, entry.index) : null;
   const outcome =
     command === null ? null : await store.apply(entry.index, command, snapshot, disk.persist);
-  await disk.persist(() => news.after(outcome, catchUp.isLast(entry)));
+  await disk.persist(() => notifier.after(outcome, catchUp.isLast(entry)));
   if (outcome !== null) submitter.settle(outcome);
 }
 
 interface Applying {
   readonly store: Store;
   readonly raft: Raft;
-  readonly news: News;
+  readonly notifier: Notifier;
   readonly submitter: Submitter;
   readonly disk: Disk;
   readonly catchUp: CatchUp;
@@ -272,7 +282,7 @@ interface Applying {
 
 function figuresOf(
   driver: Driver,
-  { servers, raft, state, own, statuses }: Known,
+  { servers, raft, state, own, statuses }: ClusterView,
 ): Partial<Figures> {
   return {
     isLeader: raft.role === "leader" ? 1 : 0,

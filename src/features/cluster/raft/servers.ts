@@ -22,12 +22,12 @@ export function currentServers(
   changes: readonly ServerChange[],
 ): readonly ClusterServer[] {
   const changed = new Map(changes.map((one) => [one.name, one]));
-  const kept = configured.filter(({ name }) => !changed.has(name));
+  const retained = configured.filter(({ name }) => !changed.has(name));
   const others = changes.flatMap(({ name, address, removed }) => {
     const parsed = removed ? null : addressOf(address);
     return parsed === null ? [] : [{ name, address: parsed }];
   });
-  return [...kept, ...others].sort((a, b) => (a.name < b.name ? -1 : 1));
+  return [...retained, ...others].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 /** Those and the ones that are still members, though they were removed. */
@@ -51,7 +51,7 @@ function addressOf(text: string): ClusterServer["address"] | null {
   return last === null || last.every || last.port === 0 ? null : last;
 }
 
-/** What the guards look at. */
+/** The input of the guards. */
 export interface Present {
   readonly servers: readonly ClusterServer[];
   readonly changes: readonly ServerChange[];
@@ -60,9 +60,9 @@ export interface Present {
   readonly reachable: ReadonlySet<string>;
 }
 
-/** The address that is meant; throws with the reason if the wish cannot be granted. */
-export function checkServerOptions(wish: ServerOptions, present: Present): string {
-  const { name, removed } = wish;
+/** The address that is meant; throws with the reason if the request is refused. */
+export function checkServerOptions(options: ServerOptions, present: Present): string {
+  const { name, removed } = options;
   const { servers, changes } = present;
   const known = servers.find((one) => one.name === name);
   if (removed) {
@@ -74,7 +74,7 @@ export function checkServerOptions(wish: ServerOptions, present: Present): strin
     return listenText(known.address);
   }
   const before = changes.find((one) => one.name === name)?.address;
-  const text = wish.address || (known === undefined ? before : listenText(known.address));
+  const text = options.address || (known === undefined ? before : listenText(known.address));
   if (text === undefined) throw new Error(`${name} needs an address, such as 192.0.2.1:5301`);
   const address = addressOf(text);
   if (address === null) {

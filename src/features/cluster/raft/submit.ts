@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Agreement by the log of the servers: the leader makes the entries, whoever that is. */
+/** Agreement by the log of the servers: the present leader makes the entries. */
 import { setTimeout as pause } from "node:timers/promises";
 import { encode } from "@msgpack/msgpack";
 import {
@@ -25,16 +25,16 @@ export interface Leadership {
   leader(): string;
   /** False if that server does not lead any more, or has more than the state with the index `base`. */
   propose(leader: string, data: readonly Uint8Array[], base?: number): Promise<boolean>;
-  /** What this server has applied. */
+  /** The state that this server has applied. */
   state(): Pick<ClusterState, "index" | "revisions">;
-  /** Resolves when everything is applied that was committed before; false if nobody can tell. */
+  /** Resolves when everything is applied that was committed before; false if that cannot be confirmed. */
   catchUp(leader: string): Promise<boolean>;
   /** Why there is no leader, for people. */
   trouble(): string;
 }
 
 export interface Submitter extends Agreement {
-  /** What came of an entry. */
+  /** The outcome of an entry. */
   settle(outcome: Outcome): void;
 }
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * What the cluster thread needs of the place where servers agree. There are two: a log that the servers
+ * The interface of the place where servers agree. There are two: a log that the servers
  * keep themselves (submit.ts), and an etcd (src/features/cluster/etcd/state.ts).
  *
  * Invariant
  *   A1  "Refused" means that nothing was sent. If something was sent and no result arrived, the
- *       error says that the change may still take effect.
+ *       error states that the change may still take effect.
  */
 import type { Command, Outcome } from "../../../revision/changes.ts";
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tells when a server has applied all that the cluster has agreed on. Until then nothing is served of it:
+ * Detects when a server has applied all that the cluster has agreed on. Until then nothing is served of it:
  * resolvers would keep the answers of old revisions, also of those that were rolled back.
  */
 
@@ -9,11 +9,11 @@ import type { Entry, Message } from "../../../raft/types.ts";
 import type { SavedCluster } from "../../../revision/changes.ts";
 import type { RaftReport } from "../../../threads/messages.ts";
 import type { AskPeer } from "../raft/peer-questions.ts";
-import type { Known } from "./status.ts";
+import type { ClusterView } from "./status.ts";
 
 export interface CatchUp {
   /** To be called with each message, also while it cannot be taken in. */
-  hear(message: Message): void;
+  observe(message: Message): void;
   /** No later entry is known to be committed. */
   isLast(entry: Pick<Entry, "index" | "term">): boolean;
 }
@@ -23,7 +23,7 @@ export function createCatchUp(raft: Pick<Raft, "term" | "commit">): CatchUp {
   let leaderCommit = 0;
   let wasCurrent = false;
   return {
-    hear(message) {
+    observe(message) {
       if (message.kind === "append" && message.term >= raft.term) leaderCommit = message.commit;
     },
     isLast({ index, term }) {
@@ -35,8 +35,8 @@ export function createCatchUp(raft: Pick<Raft, "term" | "commit">): CatchUp {
   };
 }
 
-/** Another server has a later revision, so subscribers are better served there. */
-export function isBehind({ state, statuses }: Pick<Known, "state" | "statuses">): boolean {
+/** Another server has a later revision, so followers are better served there. */
+export function isBehind({ state, statuses }: Pick<ClusterView, "state" | "statuses">): boolean {
   const own = state.revisions.at(-1)?.number ?? 0;
   return [...statuses.values()].some(({ revision }) => revision > own);
 }
@@ -51,7 +51,7 @@ export function createDrainFetcher(
   onWithdrawn: () => void,
 ) {
   let fetched = 0;
-  return async ({ state, statuses }: Pick<Known, "state" | "statuses">): Promise<void> => {
+  return async ({ state, statuses }: Pick<ClusterView, "state" | "statuses">): Promise<void> => {
     const ahead = [...statuses].map(([name, { history }]) => ({
       name,
       index: history?.committed.index ?? 0,

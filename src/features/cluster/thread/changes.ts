@@ -39,15 +39,15 @@ export interface ChangeService {
   changeServer(change: ServerChange): Promise<void>;
 }
 
-/** `plan`: how revisions are rolled out in stages, unless a change says otherwise; null: there are no changes. */
+/** `plan`: how revisions are rolled out in stages, unless a change has its own; null: there are no changes. */
 export function createChangeService(
   store: Store,
   { confirmed, submit }: Agreement,
   plan: RolloutPlan | null,
 ): ChangeService {
-  const change = async (wish: ChangeRequest): Promise<ChangeResult> => {
+  const change = async (options: ChangeRequest): Promise<ChangeResult> => {
     const request = newRequest();
-    const commands = await commandsFor(store, wish, planFor(plan, wish), request);
+    const commands = await commandsFor(store, options, planFor(plan, options), request);
     const found = await submit(commands, request);
     if (found.kind === "conflict") return { kind: "conflict", current: found.current };
     if (found.kind === "busy") {
@@ -104,27 +104,27 @@ const newRequest = (): string => randomBytes(8).toString("hex");
 /** The entries that make a revision of these files. */
 async function commandsFor(
   store: Store,
-  wish: ChangeRequest,
+  options: ChangeRequest,
   plan: RolloutPlan | undefined,
   request: string,
 ): Promise<readonly Command[]> {
-  const { base, author, reason } = wish;
-  const text = treeText(new Map(wish.files));
+  const { base, author, reason } = options;
+  const text = treeText(new Map(options.files));
   if (parseTree(text) === null) throw new Error("the list of files is not valid");
   const list = new TextEncoder().encode(text);
-  const given = new Map([...wish.contents, list].map((octets) => [digestOf(octets), octets]));
+  const given = new Map([...options.contents, list].map((octets) => [digestOf(octets), octets]));
   const present = new Set(store.state.tree.values());
   const commands: Command[] = [];
-  for (const digest of new Set([...wish.files.map(([, digest]) => digest), digestOf(list)])) {
+  for (const digest of new Set([...options.files.map(([, digest]) => digest), digestOf(list)])) {
     if (present.has(digest)) continue;
     // A file of an earlier revision is here already.
     const octets = given.get(digest) ?? (store.has(digest) ? await store.read(digest) : null);
     if (octets === null) throw new Error(`the file with the digest ${digest} was not sent`);
     for (const part of partsOf(digest, octets)) commands.push(part);
   }
-  const who = { author, reason, atMs: Date.now(), request };
+  const origin = { author, reason, atMs: Date.now(), request };
   const staged = plan && { plan };
-  return [...commands, { kind: "change", base, tree: digestOf(list), ...who, ...staged }];
+  return [...commands, { kind: "change", base, tree: digestOf(list), ...origin, ...staged }];
 }
 
 /** Undefined for a change that all clients get at once. */
@@ -132,7 +132,7 @@ function planFor(
   defaults: RolloutPlan | null,
   { base, staged }: ChangeRequest,
 ): RolloutPlan | undefined {
-  // What is undefined arrives as null.
+  // An undefined value arrives as null.
   if (defaults === null || (staged ?? null) === null) return undefined;
   if (base === 0) throw new Error("the first revision cannot be rolled out in stages");
   const stages = staged?.stages ?? defaults.stages;

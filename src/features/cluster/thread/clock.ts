@@ -15,11 +15,11 @@
 import type { Log } from "../../../telemetry/log.ts";
 import type { RaftReport } from "../../../threads/messages.ts";
 import type { Peers } from "../raft/peers.ts";
-import type { Known } from "./status.ts";
+import type { ClusterView } from "./status.ts";
 
 /** Above the errors of measuring: etcd gives whole seconds. Milliseconds. */
 export const CLOCK_TOLERANCE_MS = 5000;
-/** A slower message tells too little about the time. */
+/** A slower message is too imprecise as a source of time. */
 const PROMPT_MS = 1000;
 /** How often each other server is asked. */
 const ASK_MS = 10_000;
@@ -31,7 +31,7 @@ export interface ClusterClock {
   /** UNIX time in milliseconds. */
   now(): number;
   /** Reports the difference from the own clock if that has changed. */
-  look(): void;
+  poll(): void;
 }
 
 export function createClusterClock(
@@ -42,7 +42,7 @@ export function createClusterClock(
   let offsetMs: number | null = null;
   return {
     now: () => Date.now() + (offsetMs ?? 0),
-    look() {
+    poll() {
       const time = source();
       if (time === null) return;
       const measured = Math.round(time - Date.now());
@@ -61,7 +61,7 @@ export function createClusterClock(
 /** Asks the other servers for their time, whenever the result is wanted and a question is due. */
 export function createPeerTime(
   name: string,
-  known: () => Pick<Known, "servers">,
+  view: () => Pick<ClusterView, "servers">,
   peers: () => Pick<Peers, "ask" | "statuses"> | null,
 ): TimeSource {
   /** C2. */
@@ -82,7 +82,7 @@ export function createPeerTime(
       measure(other).catch(() => askedAt.delete(other));
     }
     offsets.set(name, Date.now() - now);
-    const names = known().servers.map((one) => one.name);
+    const names = view().servers.map((one) => one.name);
     const usual = usualClock(names.sort().map((one) => offsets.get(one) ?? null));
     return usual === null ? null : now + usual;
   };
@@ -93,13 +93,13 @@ export function createPeerTime(
  * could make another one the usual one.
  */
 export function usualClock(clocks: readonly (number | null)[]): number | null {
-  const known = clocks.filter((one) => one !== null);
-  const counts = known.map(
-    (one) => known.filter((other) => Math.abs(one - other) < CLOCK_TOLERANCE_MS).length,
+  const view = clocks.filter((one) => one !== null);
+  const counts = view.map(
+    (one) => view.filter((other) => Math.abs(one - other) < CLOCK_TOLERANCE_MS).length,
   );
   const most = Math.max(...counts);
-  const isSure = known.length === clocks.length || 2 * most > clocks.length;
-  return isSure ? (known[counts.indexOf(most)] ?? null) : null;
+  const isSure = view.length === clocks.length || 2 * most > clocks.length;
+  return isSure ? (view[counts.indexOf(most)] ?? null) : null;
 }
 
 /** The clock of a server that follows a cluster. Gives the function that takes the time of each table. */
@@ -108,7 +108,7 @@ export function followClock(post: (report: RaftReport) => void, log: Log): (time
   const clock = createClusterClock(now, post, log);
   return (time) => {
     take(time);
-    clock.look();
+    clock.poll();
   };
 }
 

@@ -3,7 +3,7 @@
  * Lets the cluster thread wait for a disk that is full or read-only.
  *
  * A server that cannot write must not confirm entries, so it takes no part in Raft meanwhile. Its thread
- * still has work: it exchanges the health of endpoints, takes over drains, and tells operators the reason.
+ * still has work: it exchanges the health of endpoints, takes over drains, and reports the reason to operators.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../../base/reason.ts";

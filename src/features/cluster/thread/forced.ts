@@ -20,7 +20,7 @@ import type { Log } from "../../../telemetry/log.ts";
 import { peekForced } from "../../drain/file.ts";
 import type { Agreement } from "./agreement.ts";
 import type { ClusterClock } from "./clock.ts";
-import type { News } from "./notifier.ts";
+import type { Notifier } from "./notifier.ts";
 import type { Served } from "./status.ts";
 import type { Store } from "./store.ts";
 
@@ -33,15 +33,15 @@ type ForcedQuestion = Extract<ClusterQuestion, { readonly kind: "forced" | "forc
 export interface ForcedAgreement {
   answer(question: ForcedQuestion): Promise<ClusterAnswers[ForcedQuestion["kind"]]>;
   /** To be called now and then. `isConnected`: changes are possible. */
-  look(isConnected: boolean): void;
+  poll(isConnected: boolean): void;
 }
 
 export interface ForcedAgreementOptions {
   readonly store: Pick<Store, "state">;
   readonly clock: ClusterClock;
-  readonly news: Pick<News, "forced">;
+  readonly notifier: Pick<Notifier, "forced">;
   readonly log: Log;
-  readonly known: () => { readonly own: Served; readonly statuses: ReadonlyMap<string, Served> };
+  readonly view: () => { readonly own: Served; readonly statuses: ReadonlyMap<string, Served> };
   /** Not given with an etcd. */
   readonly raft?: Raft;
 }
@@ -55,7 +55,7 @@ export function createForcedAgreement(
   agreement: Agreement,
   options: ForcedAgreementOptions,
 ): ForcedAgreement {
-  const { store, clock, known, log } = options;
+  const { store, clock, view, log } = options;
   const { state } = store;
   let orphans = state.index === 0 ? peekForced(stateFolder).filter((one) => one.shared) : [];
   let isAdopting = false;
@@ -80,15 +80,14 @@ export function createForcedAgreement(
       // The guards go by the endpoints that this server has loaded.
       const revision = currentNumber(state);
       const until = performance.now() + LOAD_WAIT_MS;
-      while ((known().own.loaded ?? 0) < revision && performance.now() < until)
-        await pause(POLL_MS);
-      const others = [...known().statuses].flatMap(([name, { report }]) =>
+      while ((view().own.loaded ?? 0) < revision && performance.now() < until) await pause(POLL_MS);
+      const others = [...view().statuses].flatMap(([name, { report }]) =>
         report?.localForced?.length ? [{ name, states: report.localForced }] : [],
       );
       return { ...agreed, others };
     },
-    look(isConnected) {
-      clock.look();
+    poll(isConnected) {
+      clock.poll();
       if (orphans.length === 0 || !isConnected || isAdopting) return;
       isAdopting = true;
       void adopt(agreement, options, orphans, hasFounded)
@@ -106,7 +105,7 @@ export function createForcedAgreement(
 /** N1. */
 async function adopt(
   agreement: Agreement,
-  { store, clock, news, log }: ForcedAgreementOptions,
+  { store, clock, notifier, log }: ForcedAgreementOptions,
   orphans: readonly ForcedState[],
   hasFounded: () => boolean,
 ): Promise<void> {
@@ -123,7 +122,7 @@ async function adopt(
     await agreement.submit(commands, commands.at(-1)!.request);
     log.info({ count: commands.length }, "the new cluster has the forced states of this server");
   }
-  news.forced();
+  notifier.forced();
 }
 
 type ForcedCommand = Extract<Command, { readonly kind: "forced" }>;

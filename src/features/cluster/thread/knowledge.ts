@@ -12,9 +12,9 @@ import type { Peers } from "../raft/peers.ts";
 import { connectedServers, currentServers } from "../raft/servers.ts";
 import type { Disk } from "./disk.ts";
 import {
+  type ClusterView,
   historyTrouble,
   isOutsider,
-  type Known,
   type Served,
   type ServedReport,
   type ServerStatus,
@@ -32,7 +32,7 @@ export interface KnowledgeOptions {
   readonly origin: LogOrigin;
   readonly log: Log;
   readonly disk: Pick<Disk, "trouble">;
-  /** What changes from time to time. */
+  /** The parts that change. */
   readonly present: () => { readonly peers: Peers | null } & Pick<
     ServerStatus,
     "vantage" | "stage"
@@ -53,7 +53,7 @@ export function createKnowledge(options: KnowledgeOptions) {
     const diskTrouble = options.disk.trouble();
     return { ...served, id: raft.id, isMember, diskTrouble, ...ofState, ...measured };
   };
-  const known = (): Known => {
+  const view = (): ClusterView => {
     const { peers } = options.present();
     const status = own();
     const statuses = new Map<string, ServerStatus>();
@@ -78,42 +78,42 @@ export function createKnowledge(options: KnowledgeOptions) {
       refusedBy: peers?.refusedBy ?? new Set(),
     };
   };
-  const belongs = (now: Known): boolean => {
+  const belongs = (now: ClusterView): boolean => {
     hasMetMajority ||= 2 * (now.statuses.size + 1) > now.servers.length;
     return hasMetMajority && !isOutsider(now);
   };
   return {
     own,
-    known,
-    /** Whom to speak with. */
-    connected: (now = known()) => connectedServers(cluster.servers, latestServers(now), raft),
+    view,
+    /** The servers to connect to. */
+    connected: (now = view()) => connectedServers(cluster.servers, latestServers(now), raft),
     /** Whether a message may be sent or taken in. */
     passes(message: Message): boolean {
       if (message.kind !== "prevote" && message.kind !== "vote") return true;
-      const now = known();
+      const now = view();
       return !isOutsider(now) && mayElect(message, now);
     },
-    /** Its state is known to be that of this cluster, and so may be passed on to subscribers. */
-    belongs: (): boolean => belongs(known()),
+    /** Its state is known to be that of this cluster, and so may be passed on to followers. */
+    belongs: (): boolean => belongs(view()),
     /** To be called now and then. */
-    checkHistory(now: Known): void {
+    checkHistory(now: ClusterView): void {
       belongs(now);
       if (now.isSuspect && hasCaughtUp(raft, now.statuses)) origin.accept();
       const trouble = historyTrouble(now);
       if (trouble !== "" && trouble !== logged) log.error(trouble);
       logged = trouble;
     },
-    take(news: ServedReport): void {
-      served = servedAfter(served, news);
+    take(update: ServedReport): void {
+      served = servedAfter(served, update);
     },
   };
 }
 
 /**
  * By the server that is furthest ahead. The leader may have been added while this one was away, and only
- * the leader could send the entry that says so.
+ * the leader could send the entry that adds it.
  */
-function latestServers({ own, state, statuses }: Known): ClusterState["servers"] {
+function latestServers({ own, state, statuses }: ClusterView): ClusterState["servers"] {
   const indexOf = ({ history }: ServerStatus): number => history?.committed.index ?? 0;
   const latest = [...statuses.values()].reduce((a, b) => (indexOf(b) > indexOf(a) ? b : a), own);
   const newer = (latest.servers ?? []).filter(({ removed }) => !removed);

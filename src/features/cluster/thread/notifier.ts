@@ -5,8 +5,8 @@ import type { RaftReport, RevisionLoaded, StagedRevision } from "../../../thread
 import { isDiskError } from "./disk.ts";
 import type { Store } from "./store.ts";
 
-/** What the main thread hears of the state. */
-export interface News {
+/** Sends changes of the state to the main thread. */
+export interface Notifier {
   revision(): void;
   /** Puts the files of the revision in force in place, and announces it if it is another one. */
   show(): Promise<void>;
@@ -16,20 +16,20 @@ export interface News {
   staged(): Promise<void>;
   /** An entry was carried out; `isLast`: there is no later one. */
   after(outcome: Outcome | null, isLast: boolean): Promise<void>;
-  /** The state is there as a whole; a server that has lost it has nothing to tell. */
+  /** The state is there as a whole; a server that has lost it announces nothing. */
   all(): Promise<void>;
   /** `all` for a start, unless the state may be an old one of a catch-up `isByEntries`, or the disk is full. */
   begin(isByEntries?: boolean): Promise<void>;
   /** Nothing was announced since the start. */
   isHeld(): boolean;
-  /** What came of a revision. */
+  /** The result of loading a revision. */
   loaded(loaded: RevisionLoaded): Promise<void>;
 }
 
 type Post = (report: RaftReport) => void;
 
-/** `postHere`: for what subscribers are not to hear. */
-export function createNotifier(store: Store, post: Post, postHere: Post = post): News {
+/** `postHere`: for reports that followers must not get. */
+export function createNotifier(store: Store, post: Post, postHere: Post = post): Notifier {
   let announced = 0;
   const revision = (): void => {
     announced = currentNumber(store.state);
@@ -39,15 +39,15 @@ export function createNotifier(store: Store, post: Post, postHere: Post = post):
     // After the list of revisions was lost, the files of the same revision may be in place already.
     if ((await store.show()) || announced !== currentNumber(store.state)) revision();
   };
-  const forced: News["forced"] = ({ index, forced: list } = store.state) =>
+  const forced: Notifier["forced"] = ({ index, forced: list } = store.state) =>
     post({ kind: "forced", index, list });
-  /** What has changed in the state, and is not announced yet. */
+  /** Changes of the state that are not announced yet. */
   const pending = new Set<"revision" | "forced" | "all">();
   const stages = createStageNotifier(store, post);
   const all = async (): Promise<void> => {
     if ((await store.show()) || currentNumber(store.state) > 0) revision();
-    // Also to a control thread that has heard of a rollout from an earlier thread than this.
-    stages.tell(await store.showStaged());
+    // Also to a control thread that knows of a rollout from an earlier thread than this.
+    stages.notify(await store.showStaged());
     if (store.state.index > 0) forced();
     pending.clear();
   };
@@ -55,7 +55,7 @@ export function createNotifier(store: Store, post: Post, postHere: Post = post):
     revision,
     show,
     forced,
-    staged: stages.look,
+    staged: stages.poll,
     all,
     isHeld: () => pending.has("all"),
     async after(outcome: Outcome | null, isLast: boolean): Promise<void> {
@@ -66,7 +66,7 @@ export function createNotifier(store: Store, post: Post, postHere: Post = post):
       if (pending.has("all")) return all();
       if (pending.has("revision")) {
         await show();
-        await stages.look();
+        await stages.poll();
       }
       if (pending.has("forced")) forced();
       pending.clear();
@@ -76,7 +76,7 @@ export function createNotifier(store: Store, post: Post, postHere: Post = post):
       pending.add("all");
       const wasCatchingUp = isByEntries && current > 0 && shown !== current;
       if (!wasCatchingUp) await all().catch(ignoreDiskError);
-      // What is on disk stays in service. A higher number is that of an earlier cluster.
+      // The revision on disk stays in service. A higher number is that of an earlier cluster.
       const isOnDisk = pending.has("all") && shown > 0 && shown <= current;
       if (isOnDisk) postHere({ kind: "revision", revision: shown });
     },
@@ -84,7 +84,7 @@ export function createNotifier(store: Store, post: Post, postHere: Post = post):
       stages.loaded(number);
       if (pending.has("all") || pending.has("revision")) return;
       try {
-        if (stages.isTold()) await stages.look();
+        if (stages.isNotified()) await stages.poll();
         // Nothing in force needs the files that only older revisions had.
         const isLatest = inForce && number === currentNumber(store.state);
         if (isLatest && store.tidy()) revision();
@@ -102,30 +102,30 @@ function ignoreDiskError(error: unknown): void {
 
 /** The part about the revision that is rolled out in stages. */
 function createStageNotifier(store: Store, post: Post) {
-  let told: StagedRevision | null = null;
+  let notified: StagedRevision | null = null;
   let loadedLast = 0;
-  const tell = (staged: StagedRevision | null): void => {
-    told = staged;
+  const notify = (staged: StagedRevision | null): void => {
+    notified = staged;
     post({ kind: "staged", staged });
   };
   return {
-    tell,
-    isTold: (): boolean => told !== null,
+    notify,
+    isNotified: (): boolean => notified !== null,
     loaded(revision: number): void {
       loadedLast = revision;
     },
-    async look(): Promise<void> {
+    async poll(): Promise<void> {
       const next = await store.showStaged();
       // Its clients keep it until the server has loaded it for all of them.
       const isAwaited =
-        told?.revision === currentNumber(store.state) && told.revision !== loadedLast;
+        notified?.revision === currentNumber(store.state) && notified.revision !== loadedLast;
       if (next === null && isAwaited) return;
-      if (next?.revision !== told?.revision || next?.share !== told?.share) tell(next);
+      if (next?.revision !== notified?.revision || next?.share !== notified?.share) notify(next);
     },
   };
 }
 
-/** One after the other, whoever asks. */
+/** Runs actions one after the other. */
 export function createTurns(): <T>(act: () => Promise<T>) => Promise<T> {
   let last: Promise<unknown> = Promise.resolve();
   return (act) => {

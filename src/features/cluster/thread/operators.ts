@@ -38,14 +38,14 @@ export async function listenToOperators(
   let retry: NodeJS.Timeout | undefined;
   const listen = async (): Promise<void> => {
     try {
-      // What a killed server has left; the state folder is ours.
+      // A leftover of a killed server; the state folder is ours.
       rmSync(path, { force: true });
       await once(server.listen(path), "listening");
       chmodSync(path, 0o600);
     } catch (error) {
       if (!isDiskError(error)) throw error;
       server.close();
-      // Health and drains need no socket. The log has the reason, from those who save the state.
+      // Health and drains need no socket. The log has the reason, from the parts that save the state.
       retry = setTimeout(() => void listen().catch(() => {}), RETRY_MS);
     }
   };

@@ -31,7 +31,7 @@ import type { Log } from "../../../telemetry/log.ts";
 import type { ClusterReport, RolloutMoved } from "../../../threads/messages.ts";
 import type { ServerStatus } from "./status.ts";
 
-/** Time in which nothing was looked at, because the machine slept, is no time of a stage. */
+/** Time without a poll, because the machine slept, is no time of a stage. */
 const ELAPSED_MS_MAX = 2000;
 /** Until a move that failed is tried again. Milliseconds. */
 const RETRY_MS = 5000;
@@ -39,16 +39,16 @@ const RETRY_MS = 5000;
 export interface RolloutService {
   /** For the status of this server; null without a rollout. */
   own(): StageStatus | null;
-  /** News of the control thread. */
-  take(news: Extract<ClusterReport, { readonly kind: "stage-loaded" | "stage-figures" }>): void;
+  /** A report of the control thread. */
+  take(update: Extract<ClusterReport, { readonly kind: "stage-loaded" | "stage-figures" }>): void;
   /** This server serves the revision no more, although its state does not have the withdrawal yet. */
   unload(): void;
   /** To be called often. */
-  look(): void;
+  poll(): void;
   /** `trouble`: why nothing can be changed now; "" if changes are taken. */
   document(trouble: string): RolloutDocument;
   /** Moves the rollout on, or withdraws the revision; throws with the reason if that cannot be. */
-  move(wish: MoveRequest): Promise<RolloutDocument>;
+  move(request: MoveRequest): Promise<RolloutDocument>;
   /** How many revisions were withdrawn since the start of this thread. */
   withdrawn(): number;
 }
@@ -57,17 +57,17 @@ export interface RolloutOptions {
   readonly name: string;
   readonly state: Pick<ClusterState, "revisions">;
   readonly log: Log;
-  /** Milliseconds, by a clock that nobody sets. */
+  /** Milliseconds, of a monotonic clock. */
   readonly now: () => number;
   /** Of the others that can be reached. */
   readonly statuses: () => ReadonlyMap<string, ServerStatus>;
   /** Whether this server is to decide now. */
   readonly decides: () => boolean;
-  /** Resolves when this server has everything that was agreed on before; rejects if nobody can tell. */
+  /** Resolves when this server has everything that was agreed on before; rejects if that cannot be confirmed. */
   readonly confirmed: () => Promise<unknown>;
   /** Resolves when a majority has the move; false if another one was faster. */
   readonly submit: (move: RolloutMove) => Promise<boolean>;
-  readonly tell: (moved: RolloutMoved) => void;
+  readonly notify: (moved: RolloutMoved) => void;
 }
 
 export function createRolloutService(options: RolloutOptions): RolloutService {
@@ -75,7 +75,7 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
   const own = createOwnStage(state);
   const notice = createNotice(state, options);
   let watch: StageWatch | null = null;
-  let lookedAt = now();
+  let polledAt = now();
   let busyUntil = Number.NEGATIVE_INFINITY;
   /** Why the last move failed; it is logged once. */
   let trouble = "";
@@ -87,8 +87,8 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
   const carryOut = (revision: RolledOut, percent: number, reason: string): void => {
     const { number, rollout } = revision;
     busyUntil = Number.POSITIVE_INFINITY;
-    const who = { author: "", reason, atMs: Date.now() };
-    submit({ revision: number, step: rollout.step, percent, ...who }).then(
+    const origin = { author: "", reason, atMs: Date.now() };
+    submit({ revision: number, step: rollout.step, percent, ...origin }).then(
       () => {
         busyUntil = Number.NEGATIVE_INFINITY;
         trouble = "";
@@ -104,11 +104,11 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
     own: own.status,
     take: own.take,
     unload: own.unload,
-    look() {
-      const elapsedMs = Math.min(ELAPSED_MS_MAX, now() - lookedAt);
-      lookedAt = now();
-      notice.look();
-      own.look(elapsedMs);
+    poll() {
+      const elapsedMs = Math.min(ELAPSED_MS_MAX, now() - polledAt);
+      polledAt = now();
+      notice.poll();
+      own.poll(elapsedMs);
       const revision = stagedRevision(state);
       if (revision === null || !options.decides()) {
         watch = null;
@@ -120,16 +120,16 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
       carryOut(revision, decision.move.percent, decision.move.reason);
     },
     document: (trouble) => documentOf(state.revisions, servers(), trouble),
-    async move(wish) {
+    async move(request) {
       await options.confirmed();
       const revision = stagedRevision(state);
       if (revision === null) {
         throw new Error(`no revision is being rolled out${placeOf(state.revisions, ": ")}`);
       }
       const { number, rollout } = revision;
-      const percent = wantedPercent(revision, wish);
-      const who = { author: wish.author, reason: wish.reason, atMs: Date.now() };
-      if (!(await submit({ revision: number, step: rollout.step, percent, ...who }))) {
+      const percent = wantedPercent(revision, request);
+      const origin = { author: request.author, reason: request.reason, atMs: Date.now() };
+      if (!(await submit({ revision: number, step: rollout.step, percent, ...origin }))) {
         throw new Error(`somebody else was faster${placeOf(state.revisions, ": ")}`);
       }
       return documentOf(state.revisions, servers());
@@ -138,10 +138,10 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
   };
 }
 
-/** Throws if the wish does not fit to where the rollout is now. */
+/** Throws if the request does not fit the present stage. */
 function wantedPercent({ number, rollout }: RolledOut, { percent, after }: MoveRequest): number {
   const { percent: now } = rollout;
-  // What is undefined arrives as null.
+  // An undefined value arrives as null.
   if ((after ?? now) !== now) {
     throw new Error(`${placeText(number, now)}, not ${after} %: nothing was changed`);
   }
@@ -152,7 +152,7 @@ function wantedPercent({ number, rollout }: RolledOut, { percent, after }: MoveR
   );
 }
 
-/** What this server makes of the revision. */
+/** The status of the revision on this server. */
 function createOwnStage(state: Pick<ClusterState, "revisions">) {
   let loaded: Extract<ClusterReport, { readonly kind: "stage-loaded" }> | null = null;
   let figures: StageFigures | null = null;
@@ -162,14 +162,14 @@ function createOwnStage(state: Pick<ClusterState, "revisions">) {
     held.revision === number && held.step === rollout.step ? held.ms : 0;
   const servedPercent = (): number => (loaded?.inForce ? Math.round(loaded.share * 100) : 0);
   return {
-    take(news: Parameters<RolloutService["take"]>[0]): void {
-      if (news.kind === "stage-figures") ({ figures } = news);
-      else loaded = news;
+    take(update: Parameters<RolloutService["take"]>[0]): void {
+      if (update.kind === "stage-figures") ({ figures } = update);
+      else loaded = update;
     },
     unload(): void {
       loaded = null;
     },
-    look(elapsedMs: number): void {
+    poll(elapsedMs: number): void {
       const revision = stagedRevision(state);
       if (revision === null) {
         figures = null;
@@ -207,10 +207,10 @@ function createOwnStage(state: Pick<ClusterState, "revisions">) {
   };
 }
 
-/** Notices where each rollout has moved, whoever made the move. */
+/** Notices where each rollout has moved, also by moves of other servers. */
 function createNotice(
   state: Pick<ClusterState, "revisions">,
-  { log, tell }: Pick<RolloutOptions, "log" | "tell">,
+  { log, notify }: Pick<RolloutOptions, "log" | "notify">,
 ) {
   const startedAtMs = Date.now();
   const rollouts = (): ReadonlyMap<number, Rollout> =>
@@ -220,7 +220,7 @@ function createNotice(
   const announce = (revision: number, from: number, rollout: Rollout): void => {
     const { percent } = rollout;
     const reason = reasonOf(rollout);
-    tell({ kind: "rollout-moved", revision, from, to: percent, reason });
+    notify({ kind: "rollout-moved", revision, from, to: percent, reason });
     const fields = reason === "" ? {} : { reason };
     if (percent > 0) log.info(fields, `revision ${revision} goes to ${percent} % of clients`);
     else {
@@ -230,8 +230,8 @@ function createNotice(
   };
   return {
     withdrawn: () => withdrawn,
-    look(): void {
-      // Between two looks one rollout may end and others begin.
+    poll(): void {
+      // Between two polls one rollout may end and others begin.
       const present = rollouts();
       const latest = Math.max(...present.keys());
       for (const [number, rollout] of present) {

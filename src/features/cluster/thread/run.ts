@@ -98,9 +98,9 @@ export async function runBackend(
       withdrawn: rollout.withdrawn(),
       subscribers: publishing?.count() ?? 0,
     });
-    vantages.look();
-    forced.look(backend.isConnected());
-    rollout.look();
+    vantages.poll();
+    forced.poll(backend.isConnected());
+    rollout.poll();
   });
   post({ kind: "ready", figures: board.shared });
   await new Promise<void>((resolve) => {
@@ -135,8 +135,9 @@ async function answerOperator(backend: Backend, question: ClusterQuestion): Prom
   }
 }
 
-export interface ServicesOptions extends Pick<ForcedAgreementOptions, "clock" | "news" | "raft"> {
-  readonly known: () => {
+export interface ServicesOptions
+  extends Pick<ForcedAgreementOptions, "clock" | "notifier" | "raft"> {
+  readonly view: () => {
     readonly own: Served;
     readonly statuses: ReadonlyMap<string, ServerStatus>;
   };
@@ -157,11 +158,11 @@ export function createServices(
     state: store.state,
     log,
     now: () => performance.now(),
-    statuses: () => ableToSave(options.known().statuses),
+    statuses: () => ableToSave(options.view().statuses),
     decides,
     confirmed: agreement.confirmed,
     submit: changes.moveRollout,
-    tell: post,
+    notify: post,
   });
   return { changes, forced, rollout };
 }

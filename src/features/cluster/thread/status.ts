@@ -16,12 +16,12 @@ import type { FollowerLists } from "../publish/followers.ts";
 import type { History } from "../raft/history.ts";
 import type { ClusterServer } from "../raft/servers.ts";
 
-/** What the control thread has made of revisions. */
+/** The revisions that the control thread serves. */
 export interface Served {
   /** The last one that was served whole; 0 for none. */
   readonly revision: number;
   readonly sinceMs: number;
-  /** What is wrong with the one that was loaded last. */
+  /** The faults of the one that was loaded last. */
   readonly reasons: readonly string[];
   /** The number of that one; earlier versions do not give it. */
   readonly loaded?: number;
@@ -33,9 +33,9 @@ export interface Served {
 
 export type ServedReport = Extract<ClusterReport, { readonly kind: "loaded" | "serving" }>;
 
-export function servedAfter(served: Served, news: ServedReport): Served {
-  if (news.kind === "serving") return { ...served, report: news.report };
-  const { revision, inForce, reasons } = news;
+export function servedAfter(served: Served, update: ServedReport): Served {
+  if (update.kind === "serving") return { ...served, report: update.report };
+  const { revision, inForce, reasons } = update;
   const next = { ...served, reasons, loaded: revision };
   const isNew = inForce && reasons.length === 0 && revision !== served.revision;
   return isNew ? { ...next, revision, sinceMs: Date.now() } : next;
@@ -57,20 +57,20 @@ export function standingOf(served: Served, latest: number): Standing & Pick<Serv
 export const REFUSES = "it refuses";
 
 /** Marks the servers that serve something else than the others. */
-export function withDifferences(fleet: ClusterDocument): ClusterDocument {
-  const { members, subscribers } = fleet;
+export function withDifferences(cluster: ClusterDocument): ClusterDocument {
+  const { members, subscribers } = cluster;
   const differencesOf = compareServers(members, subscribers ?? []);
   const mark = <T extends Standing & Pick<Served, "revision" | "reasons">>(one: T): T => {
     const marked = { ...one, differs: differencesOf(one) };
     // It keeps a revision of an earlier cluster, whose number may by chance be that of the latest one.
-    const isAhead = one.revision > fleet.revision && one.reasons.length > 0;
+    const isAhead = one.revision > cluster.revision && one.reasons.length > 0;
     const isOther =
-      one.revision === fleet.revision &&
+      one.revision === cluster.revision &&
       marked.differs.length > 0 &&
       one.reasons.some((reason) => reason.startsWith(REFUSES));
     return isAhead || isOther ? { ...marked, refused: one.revision } : marked;
   };
-  const marked = { ...fleet, members: members.map(mark) };
+  const marked = { ...cluster, members: members.map(mark) };
   return subscribers === undefined ? marked : { ...marked, subscribers: subscribers.map(mark) };
 }
 
@@ -83,9 +83,9 @@ export interface ServerStatus extends Served {
   readonly id: NodeId;
   /** It has a log: it belongs to a cluster. */
   readonly isMember: boolean;
-  /** What it believes of endpoints; null as long as it has said nothing. */
+  /** Its view of endpoints; null before its first report. */
   readonly vantage: DatedVantage | null;
-  /** What it makes of the revision that is rolled out in stages; null or not given without one. */
+  /** Its status of the revision that is rolled out in stages; null or not given without one. */
   readonly stage?: StageStatus | null;
   /** Not given by earlier versions. */
   readonly history?: History;
@@ -95,7 +95,7 @@ export interface ServerStatus extends Served {
   readonly subscribers?: FollowerLists | null;
 }
 
-export interface Known {
+export interface ClusterView {
   readonly name: string;
   /** Of the cluster, as far as this server knows. */
   readonly servers: readonly ClusterServer[];
@@ -112,21 +112,21 @@ export interface Known {
   readonly isSuspect: boolean;
   /** Since when each other one can be reached, or cannot. */
   readonly since: ReadonlyMap<string, number>;
-  /** What is wrong with the certificates of servers that cannot be reached. */
+  /** The problem with the certificates of servers that cannot be reached. */
   readonly troubles: ReadonlyMap<string, string>;
   /** Servers that do not take this one for one of theirs. */
   readonly refusedBy: ReadonlySet<string>;
   readonly startedAtMs: number;
 }
 
-export function clusterDocument(known: Known): ClusterDocument {
-  const { name, servers, raft, state } = known;
-  const members = servers.map((server) => raftMember(known, server));
+export function clusterDocument(view: ClusterView): ClusterDocument {
+  const { name, servers, raft, state } = view;
+  const members = servers.map((server) => raftMember(view, server));
   const leader = raft.leader === "" ? "" : serverOf(raft.leader);
   // It takes changes when the first entry of its own is committed.
   const isReady = leader !== "" && termAt(raft.log, raft.commit) === raft.term;
-  const trouble = isReady && !isOutsider(known) && !known.diskTrouble ? "" : troubleOf(known);
-  const revision = latestNumber(state, known.statuses);
+  const trouble = isReady && !isOutsider(view) && !view.diskTrouble ? "" : troubleOf(view);
+  const revision = latestNumber(state, view.statuses);
   const rollout = rolloutOf(state);
   return { name, leader, term: raft.term, revision, trouble, members, rollout };
 }
@@ -156,7 +156,7 @@ export function rolloutOf(state: Pick<ClusterState, "revisions">): ClusterDocume
 }
 
 function raftMember(
-  { name, raft, own, state, statuses, foreign, since, startedAtMs }: Known,
+  { name, raft, own, state, statuses, foreign, since, startedAtMs }: ClusterView,
   server: ClusterServer,
 ): ClusterMember {
   const status = server.name === name ? own : (statuses.get(server.name) ?? null);
@@ -187,24 +187,24 @@ export function memberOf(
   return { ...about, since, role, revision, revisionSince, ...standingOf(status, latest) };
 }
 
-/** What happens while nothing can be changed. */
+/** Describes the service while nothing can be changed. */
 export function staysText(state: Pick<ClusterState, "revisions">): string {
   const revision = currentNumber(state);
   return revision === 0 ? "" : `; revision ${revision} stays in use`;
 }
 
 /** Most servers have another history than this one. */
-export function isOutsider({ foreign, servers }: Known): boolean {
+export function isOutsider({ foreign, servers }: ClusterView): boolean {
   return foreign.length * 2 > servers.length;
 }
 
 /** Why this server cannot take part until an operator has decided which data counts; "" if it can. */
-export function historyTrouble(known: Known): string {
-  const { name, own, statuses, foreign, servers, raft } = known;
-  if (isOutsider(known)) {
+export function historyTrouble(view: ClusterView): string {
+  const { name, own, statuses, foreign, servers, raft } = view;
+  if (isOutsider(view)) {
     return `the state folder of ${name} is of another cluster than that of ${foreign.toSorted().join(", ")}. To join them, stop ${name}, move the folder cluster out of its state folder, and start it again`;
   }
-  if (known.isSuspect && raft.leader === "" && statuses.size + 1 < servers.length) {
+  if (view.isSuspect && raft.leader === "" && statuses.size + 1 < servers.length) {
     return `the log of ${name} is a copy or has lost its end, and may lack changes that it has confirmed. It votes when it reaches all servers or a leader. If the others are gone for good, remove cluster/log/origin in its state folder`;
   }
   if (own.isMember) return "";
@@ -217,12 +217,12 @@ export function historyTrouble(known: Known): string {
 }
 
 /** Why there is no leader, and what that means. */
-export function troubleOf(known: Known): string {
-  const ofHistory = historyTrouble(known);
+export function troubleOf(view: ClusterView): string {
+  const ofHistory = historyTrouble(view);
   if (ofHistory !== "") return ofHistory;
-  const { name, servers, raft, refusedBy, statuses, state, troubles } = known;
+  const { name, servers, raft, refusedBy, statuses, state, troubles } = view;
   const stays = staysText(state);
-  if (known.diskTrouble) return diskText(name, known.diskTrouble);
+  if (view.diskTrouble) return diskText(name, view.diskTrouble);
   if (refusedBy.size > 0 || !servers.some((one) => one.name === name)) {
     return `${name} does not belong to the cluster, or does so no more${stays}. \`azimuth fleet add ${name}\` on one of the others takes it in`;
   }

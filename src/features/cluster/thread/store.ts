@@ -186,7 +186,7 @@ async function readStore(stateFolder: string): Promise<Store> {
   };
 }
 
-/** Files of a rollout that has ended, and those that were sent for a change that nobody made. */
+/** Files of a rollout that has ended, and those that were sent for a change that was never made. */
 async function removeLeftovers(
   stateFolder: string,
   saved: SavedCluster,
@@ -218,9 +218,9 @@ function createSweeper(state: ClusterState, treeOf: Store["treeOf"], retain: Fil
     else counted.delete(tree);
   };
   return async (): Promise<void> => {
-    const kept = new Set(state.revisions.map(({ tree }) => tree));
-    for (const tree of kept) if (!counted.has(tree)) await count(tree, 1);
-    for (const tree of counted) if (!kept.has(tree)) await count(tree, -1);
+    const retained = new Set(state.revisions.map(({ tree }) => tree));
+    for (const tree of retained) if (!counted.has(tree)) await count(tree, 1);
+    for (const tree of counted) if (!retained.has(tree)) await count(tree, -1);
     retain((digest) => uses.has(digest));
   };
 }
@@ -237,7 +237,7 @@ async function showInForce(
   const at = join(stateFolder, SHARED_LOADED);
   const present = textIn(at);
   const marker = join(stateFolder, INCOMPLETE_FILE);
-  // After a crash the list does not say which revision a file is of.
+  // After a crash the list does not show which revision a file is of.
   const isMixed = existsSync(marker);
   const isOther = wanted !== present || isMixed;
   if (isOther) {

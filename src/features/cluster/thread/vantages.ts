@@ -16,8 +16,8 @@ export interface VantageBoard {
   change(report: VantageReport): void;
   /** Another server does. */
   take(name: string, report: DatedVantage): void;
-  /** Compares what is known of the others with what was told last. */
-  look(): void;
+  /** Compares the reports of the others with the last notification. */
+  poll(): void;
 }
 
 export interface VantageOptions {
@@ -26,14 +26,14 @@ export interface VantageOptions {
   /** Of others that can be reached. */
   readonly statuses: () => ReadonlyMap<string, ServerStatus>;
   readonly sendAll: (report: DatedVantage) => void;
-  readonly tell: (vantages: Vantages) => void;
+  readonly notify: (vantages: Vantages) => void;
 }
 
 export function createVantageBoard(options: VantageOptions): VantageBoard {
   const sent = new Map<string, DatedVantage>();
   let own: DatedVantage | null = null;
   let last = "";
-  const look = (): void => {
+  const poll = (): void => {
     const statuses = options.statuses();
     // A report that stayed would hide later ones after the clock of its server was set back.
     for (const [name, { atMs }] of sent) {
@@ -50,18 +50,18 @@ export function createVantageBoard(options: VantageOptions): VantageBoard {
     const text = JSON.stringify(vantages);
     if (text === last) return;
     last = text;
-    options.tell(vantages);
+    options.notify(vantages);
   };
   return {
     own: () => own,
-    look,
+    poll,
     change(report) {
       own = { ...report, atMs: Date.now() };
       options.sendAll(own);
     },
     take(name, report) {
       sent.set(name, report);
-      look();
+      poll();
     },
   };
 }

@@ -5,11 +5,11 @@ import {
   type Decision,
   decide,
   type Finding,
+  type Forced,
   isOwnTurn,
   judge,
   newSite,
   type Site,
-  type Wish,
   wantsToLeave,
 } from "../../../../src/features/anycast/decide.ts";
 import { createPrng, nextRandom } from "../../../support/prng.ts";
@@ -24,13 +24,13 @@ const ALONE = Number.POSITIVE_INFINITY;
 function play(
   site: Site,
   findings: readonly Finding[],
-  { wish = null, others = ALONE }: { wish?: Wish; others?: number } = {},
+  { forced = null, others = ALONE }: { forced?: Forced; others?: number } = {},
 ) {
   const changes: string[] = [];
   let last: Decision = { announced: site.announced, reason: "" };
   for (const [second, finding] of findings.entries()) {
     const judged = judge(site, finding, second * 1000, RULES);
-    last = decide(judged, finding, { wish, others, isOwnTurn: true }, RULES);
+    last = decide(judged, finding, { forced, others, isOwnTurn: true }, RULES);
     if (last.announced !== site.announced) changes.push(`${second} ${last.announced}`);
     site = { ...judged, announced: last.announced };
   }
@@ -66,13 +66,13 @@ test("a server that answers is withdrawn only while enough others are announced"
   assert.equal(few.reason, "SERVFAIL, but only 0 other sites are announced");
   assert.deepEqual(play(up, times(9, FAULTY), { others: 1 }).changes, ["3 false"]);
   assert.deepEqual(play(up, times(9, DEAD), { others: 0 }).changes, ["3 false"]);
-  const drained = play(up, times(2, SOUND), { wish: "draining", others: 1 });
+  const drained = play(up, times(2, SOUND), { forced: "draining", others: 1 });
   assert.deepEqual(drained.changes, ["0 false"]);
   // The others have gone meanwhile.
-  assert.deepEqual(play(drained.site, [SOUND], { wish: "draining", others: 0 }).changes, [
+  assert.deepEqual(play(drained.site, [SOUND], { forced: "draining", others: 0 }).changes, [
     "0 true",
   ]);
-  assert.deepEqual(play(drained.site, [SOUND], { wish: null, others: 1 }).changes, ["0 true"]);
+  assert.deepEqual(play(drained.site, [SOUND], { forced: null, others: 1 }).changes, ["0 true"]);
 });
 
 test("a server that never worked does not come in for others", () => {
@@ -81,9 +81,9 @@ test("a server that never worked does not come in for others", () => {
 
 test("forced states go before tests, except that nobody is sent to a dead server", () => {
   const up = newSite(true, 0);
-  assert.deepEqual(play(up, [SOUND], { wish: "down", others: 0 }).changes, ["0 false"]);
-  assert.deepEqual(play(up, times(9, FAULTY), { wish: "up", others: 5 }).changes, []);
-  assert.deepEqual(play(up, times(9, DEAD), { wish: "up", others: 5 }).changes, ["3 false"]);
+  assert.deepEqual(play(up, [SOUND], { forced: "down", others: 0 }).changes, ["0 false"]);
+  assert.deepEqual(play(up, times(9, FAULTY), { forced: "up", others: 5 }).changes, []);
+  assert.deepEqual(play(up, times(9, DEAD), { forced: "up", others: 5 }).changes, ["3 false"]);
 });
 
 test("each site has turns of its own, whatever the order of the names", () => {
@@ -115,7 +115,7 @@ test("however many sites are drained at once, as many as wanted stay announced",
           one.plan = isTurn ? { at: now + below(9) * 100, others } : null;
         }
         if (one.plan?.at !== now) continue;
-        const around = { wish: "draining", others: one.plan.others, isOwnTurn: true } as const;
+        const around = { forced: "draining", others: one.plan.others, isOwnTurn: true } as const;
         const decided = decide(one.site, SOUND, around, { ...RULES, keepAnnounced });
         one.site = { ...one.site, announced: decided.announced };
       }
@@ -129,7 +129,7 @@ test("a site that has lost an address stays only if it is the very last one", ()
   const finding: Finding = { kind: "partial", reason: "no IPv6 address" };
   const site = { ...newSite(true, 0), isWell: false };
   const stays = (others: number): boolean =>
-    decide(site, finding, { wish: null, others, isOwnTurn: true }, { ...RULES, keepAnnounced: 2 })
+    decide(site, finding, { forced: null, others, isOwnTurn: true }, { ...RULES, keepAnnounced: 2 })
       .announced;
   assert.deepEqual([ALONE, 1, 0].map(stays), [false, false, true]);
 });

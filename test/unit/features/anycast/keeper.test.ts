@@ -7,7 +7,7 @@ import { createKeeper } from "../../../../src/features/anycast/keeper.ts";
 async function keep(holding: Holding) {
   const daemon = { holding, best: "all" as Holding };
   const route: Route = {
-    lookMs: 0,
+    pollMs: 0,
     read: async () => daemon.holding,
     async set(announced) {
       daemon.holding = announced ? daemon.best : "none";

@@ -35,11 +35,11 @@ function start(folder: string, index = 7, more: Partial<ReceiverOptions> = {}) {
   const announced: FollowedReport[] = [];
   const forwarded: Signed[] = [];
   const installed: number[] = [];
-  const told: string[] = [];
-  const kept = openSavedState(folder, index, (text) => told.push(text));
+  const reported: string[] = [];
+  const stored = openSavedState(folder, index, (text) => reported.push(text));
   let fails = false;
   const receiver = createReceiver({
-    kept,
+    saved: stored,
     verify: ({ author }) => (author === "ns1" ? "" : `${author} is a stranger`),
     install: async ({ published }: RevisionMessage) => {
       if (fails) throw new Error("no room on the disk");
@@ -48,23 +48,23 @@ function start(folder: string, index = 7, more: Partial<ReceiverOptions> = {}) {
     announce: (report) => announced.push(report),
     forward: (signed) => forwarded.push(signed),
     alive: () => {},
-    onRefused: (reason) => told.push(reason),
-    onReset: () => told.push("reset"),
+    onRefused: (reason) => reported.push(reason),
+    onReset: () => reported.push("reset"),
     ...more,
   });
   const last = (): string => announced.at(-1)?.beliefs.statuses ?? "";
   const fail = (next: boolean): void => {
     fails = next;
   };
-  return { kept, receiver, announced, forwarded, installed, told, last, fail };
+  return { stored, receiver, announced, forwarded, installed, reported, last, fail };
 }
 
 const turn = () => new Promise(setImmediate);
 
-test("what another server sends can be compared with what is here, and changes nothing", async (t) => {
+test("a message of another server can be compared without being accepted", async (t) => {
   const { folder } = createFolder(t);
   await openStore(folder);
-  const { receiver, announced, told } = start(folder);
+  const { receiver, announced, reported } = start(folder);
   receiver.take(table(2, 1, 5));
   const isNewer = receiver.newerThanNow();
   receiver.take(table(2, 1, 7));
@@ -76,7 +76,7 @@ test("what another server sends can be compared with what is here, and changes n
   ]);
   const strange = { ...table(3, 1, 1), author: "edge9" };
   assert.deepEqual([isNewer(strange), isNewer({ kind: "files", files: [] })], [false, false]);
-  assert.deepEqual([announced.length, told], [2, []]);
+  assert.deepEqual([announced.length, reported], [2, []]);
 });
 
 test("a server that was only behind is no reason for a warning when it has caught up", async (t) => {
@@ -107,7 +107,7 @@ test("R2: nothing older is accepted, also after a restart, until an operator wan
   await turn();
   first.receiver.take(change(6));
   assert.deepEqual(first.installed, [7]);
-  assert.deepEqual([first.receiver.refused().count, first.told.length], [2, 2]);
+  assert.deepEqual([first.receiver.refused().count, first.reported.length], [2, 2]);
   assert.match(
     first.receiver.refused().reason,
     /change 6 is older than change 7.*cluster\/generation/,
@@ -116,7 +116,7 @@ test("R2: nothing older is accepted, also after a restart, until an operator wan
 
   // R4: killed, with no more than what was written with each message.
   const second = start(folder);
-  assert.notEqual(second.kept.kept.revision, null);
+  assert.notEqual(second.stored.content.revision, null);
   second.receiver.begin();
   assert.equal(second.last(), "ud");
   second.receiver.take(table(2, 1, 4));
@@ -126,18 +126,18 @@ test("R2: nothing older is accepted, also after a restart, until an operator wan
     [second.last(), second.installed, second.receiver.refused().count],
     ["ud", [], 2],
   );
-  rmSync(second.kept.marksFile);
+  rmSync(second.stored.marksFile);
   second.receiver.take(table(1, 1, 1, "u"));
   second.receiver.take(change(2));
   await turn();
   assert.deepEqual([second.last(), second.installed], ["u", [2]]);
   assert.equal(second.receiver.refused().reason, "");
-  const resets = (): number => second.told.filter((one) => one === "reset").length;
+  const resets = (): number => second.reported.filter((one) => one === "reset").length;
   assert.equal(resets(), 1);
   // Also if what comes next would be accepted anyway.
-  rmSync(second.kept.marksFile);
+  rmSync(second.stored.marksFile);
   second.receiver.take(table(1, 1, 2, "d"));
-  assert.deepEqual([second.last(), second.kept.marks().index, resets()], ["d", 0, 2]);
+  assert.deepEqual([second.last(), second.stored.marks().index, resets()], ["d", 0, 2]);
 });
 
 test("a start with damaged or lost files gets everything again, and nothing older", async (t) => {
@@ -171,38 +171,38 @@ test("Z3: health goes on when nothing can be written", async (t) => {
   const { folder, write } = createFolder(t);
   // A file instead of the folder: each write fails, also for a privileged user.
   const obstacle = write("cluster", "");
-  const { receiver, kept, told, last } = start(folder);
+  const { receiver, stored, reported, last } = start(folder);
   for (const [i, status] of ["u", "d", "u", "d"].entries()) {
     receiver.take(table(1, 1, i + 1, status));
     assert.equal(last(), status);
-    kept.save();
+    stored.save();
   }
   assert.deepEqual(
-    told.map((one) => /cluster\/\w+ could not be saved/.exec(one)?.[0]),
+    reported.map((one) => /cluster\/\w+ could not be saved/.exec(one)?.[0]),
     ["cluster/followed could not be saved", "cluster/generation could not be saved"],
   );
   rmSync(obstacle);
   await openStore(folder);
   receiver.take(table(1, 1, 9));
-  kept.save();
-  assert.equal(kept.lookForWayOut(), false);
-  assert.deepEqual(start(folder).kept.marks().generation, { revision: 1, term: 1, tick: 9 });
+  stored.save();
+  assert.equal(stored.checkReset(), false);
+  assert.deepEqual(start(folder).stored.marks().generation, { revision: 1, term: 1, tick: 9 });
 });
 
-test("R1: what is not signed changes nothing, and is told once", async (t) => {
+test("R1: an unsigned message changes nothing, and is reported once", async (t) => {
   const { folder } = createFolder(t);
   await openStore(folder);
-  const { receiver, announced, told } = start(folder);
+  const { receiver, announced, reported } = start(folder);
   for (let i = 1; i < 5; i += 1) receiver.take({ ...table(9, 9, i), author: "edge1" });
-  assert.deepEqual([announced.length, receiver.refused().count, told.length], [0, 4, 1]);
+  assert.deepEqual([announced.length, receiver.refused().count, reported.length], [0, 4, 1]);
   receiver.take(table(1, 1, 1));
   assert.deepEqual([announced.length, receiver.refused().reason], [1, ""]);
 });
 
-test("what is refused by turns is told once for each kind, and stays until it is accepted", async (t) => {
+test("alternating refusals are reported once for each kind, and last until a message is accepted", async (t) => {
   const { folder } = createFolder(t);
   await openStore(folder);
-  const { receiver, told } = start(folder);
+  const { receiver, reported } = start(folder);
   receiver.take(change(9));
   receiver.take(table(5, 1, 1));
   await turn();
@@ -210,7 +210,7 @@ test("what is refused by turns is told once for each kind, and stays until it is
     receiver.take(change(8));
     receiver.take(table(3, 2, i));
   }
-  assert.deepEqual([receiver.refused().count, told.length], [8, 2]);
+  assert.deepEqual([receiver.refused().count, reported.length], [8, 2]);
   receiver.take(table(5, 2, 1));
   assert.match(receiver.refused().reason, /^configuration: change 8 is older than change 9/);
 });
@@ -218,16 +218,16 @@ test("what is refused by turns is told once for each kind, and stays until it is
 test("a revision that could not be taken over is taken when it comes again", async (t) => {
   const { folder } = createFolder(t);
   await openStore(folder);
-  const { receiver, installed, kept, fail } = start(folder);
+  const { receiver, installed, stored, fail } = start(folder);
   fail(true);
   receiver.take(change(3));
   await turn();
-  assert.equal(kept.marks().index, 0);
+  assert.equal(stored.marks().index, 0);
   assert.match(receiver.refused().reason, /no room on the disk/);
   fail(false);
   receiver.take(change(3));
   await turn();
-  assert.deepEqual([installed, kept.marks().index, receiver.refused().reason], [[3], 3, ""]);
+  assert.deepEqual([installed, stored.marks().index, receiver.refused().reason], [[3], 3, ""]);
 });
 
 test("a revision that another server has sent meanwhile is taken when the first one is gone", async (t) => {

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { FollowLinkOptions } from "../../../../../src/features/cluster/follow/link.ts";
 import { createRelayCheck } from "../../../../../src/features/cluster/follow/relay-check.ts";
 
-test("relays are checked in turn, with longer and longer pauses, until one has news", (t) => {
+test("relays are checked in turn, with longer and longer pauses, until one has a newer state", (t) => {
   let now = 0;
   t.mock.method(performance, "now", () => now);
   t.mock.method(Math, "random", () => 0.5);
@@ -33,11 +33,11 @@ test("relays are checked in turn, with longer and longer pauses, until one has n
     },
   });
   const pass = (secs: number, isAway = true): void => {
-    for (const end = now + secs * 1000; now < end; now += 250) check.look(isAway);
+    for (const end = now + secs * 1000; now < end; now += 250) check.poll(isAway);
   };
   pass(60, false);
   assert.deepEqual(opened, []);
-  // One that refuses is asked again like one that has no news.
+  // One that refuses is asked again like one that has nothing newer.
   pass(5);
   assert.equal(open, 1);
   handlers!.onEnd("refused");

@@ -10,9 +10,9 @@ const signed = {} as Signed;
 function start() {
   const offered: number[] = [];
   const generation = { revision: 3, term: 1, tick: 1 };
-  const kept = { kept: { revision: signed }, marks: () => ({ index: 30, generation }) };
+  const stored = { content: { revision: signed }, marks: () => ({ index: 30, generation }) };
   const board = { table() {}, revision: ({ index }: { index: number }) => offered.push(index) };
-  const offer = createRelayOffer(board, kept as never, () => 3);
+  const offer = createRelayOffer(board, stored as never, () => 3);
   offer.table(signed);
   offer.begin();
   return { offer, offered, generation };

@@ -113,7 +113,7 @@ for (const [kind, skip] of Object.entries(kinds)) {
   });
 }
 
-test("without its certificate a server keeps what it has, and says what is missing", {
+test("without its certificate a server keeps its state, and names the missing file", {
   skip: skipTls,
 }, async (t) => {
   const threads = await createRaftThreads(t, 1, 1);
@@ -133,7 +133,7 @@ test("without its certificate a server keeps what it has, and says what is missi
   });
 });
 
-test("a server whose certificate is not accepted says what is wrong with it", {
+test("a server whose certificate is not accepted reports the reason", {
   skip: skipTls,
 }, async (t) => {
   const threads = await createRaftThreads(t, 1, 1);

@@ -12,7 +12,7 @@ import { createFolder } from "../../../../support/control.ts";
 import { until } from "../../../../support/daemon.ts";
 import { freePort } from "../../../../support/ports.ts";
 
-/** Servers that may be followed, and a subscriber of them. */
+/** Servers that may be followed, and a follower of them. */
 async function createPlace(t: TestContext) {
   const { write } = createFolder(t);
   const names = ["relay", "ns1", "edge1"];
@@ -91,7 +91,7 @@ test("a silent relay is left for the cluster; without both there is a reason", {
   assert.equal(sources.link(), null);
 });
 
-test("a subscriber returns to a relay when that has something new, and misses nothing before", {
+test("a follower returns to a relay when that has something new, and misses nothing before", {
   skip: skipTls,
 }, async (t) => {
   const { open, address, context } = await createPlace(t);

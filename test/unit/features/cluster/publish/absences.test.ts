@@ -12,7 +12,7 @@ const edge = (name: string) => ({
   reasons: [],
 });
 
-test("a subscriber is absent until it is connected anywhere, and for a day at most", (t) => {
+test("a follower is absent until it is connected anywhere, and for a day at most", (t) => {
   t.mock.timers.enable({ apis: ["Date"], now: Date.UTC(2026, 0, 1) });
   const [here, there] = [createAbsences(), createAbsences()];
   here.seen([edge("c"), edge("b")]);

@@ -43,7 +43,7 @@ function createSlow() {
 const store = { has: () => true, piece: async () => ({ size: 1, data: new Uint8Array([7]) }) };
 const hello = { kind: "follow", protocol: 1, name: "edge1", index: 3 } as const;
 
-test("B1, B2: who reads nothing costs nothing more, and then gets the latest", async () => {
+test("B1, B2: a stalled follower costs no more memory, and later gets the latest state", async () => {
   const board = createFollowerBoard("ns1", store);
   const [slow, quick] = [createSlow(), createSlow()];
   board.add(slow.socket, hello);
@@ -66,7 +66,7 @@ test("B1, B2: who reads nothing costs nothing more, and then gets the latest", a
   assert.equal(board.count(), 1);
 });
 
-test("a subscriber that sends nonsense changes nothing", async () => {
+test("a follower that sends nonsense changes nothing", async () => {
   const board = createFollowerBoard("ns1", store);
   const one = createSlow();
   one.readAll();
@@ -87,7 +87,7 @@ test("a subscriber that sends nonsense changes nothing", async () => {
   assert.match(JSON.stringify(one.got[0]), /"value":null/);
 });
 
-test("one who comes gets what is new to it; its report has its own name", async () => {
+test("a new follower gets the state that it lacks; its report has its own name", async () => {
   const board = createFollowerBoard("ns1", store);
   board.revision({ index: 3, signed: signed(1, 3), files: [new Uint8Array(1)] });
   board.table(signed(1, 9));

@@ -243,10 +243,10 @@ test("H4: the log goes on with the members of the saved state, and only if its e
   const log = createLog({ index: 5, term: 1, members: of("ns1/a", "ns2/b") }, []);
   const snapshot = { index: 9, term: 2, members: of("ns1/a", "ns2/b", "ns3/c") };
   const raft = { id: "ns1/a", leader: "", log } as never;
-  const known = { raft, state: { index: 9, snapshot }, statuses: new Map(), isSuspect: false };
-  assert.equal(resumePoint(known, 9), snapshot);
-  assert.equal(resumePoint(known, 5), null, "the state has come from a leader");
-  assert.equal(resumePoint({ ...known, isSuspect: true }, 9), null);
+  const view = { raft, state: { index: 9, snapshot }, statuses: new Map(), isSuspect: false };
+  assert.equal(resumePoint(view, 9), snapshot);
+  assert.equal(resumePoint(view, 5), null, "the state has come from a leader");
+  assert.equal(resumePoint({ ...view, isSuspect: true }, 9), null);
   const ahead = { history: { ...history, committed: { index: 9, term: 2 } } };
-  assert.equal(resumePoint({ ...known, statuses: new Map([["ns2", ahead]]) }, 9), null);
+  assert.equal(resumePoint({ ...view, statuses: new Map([["ns2", ahead]]) }, 9), null);
 });

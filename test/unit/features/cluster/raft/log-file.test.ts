@@ -37,7 +37,7 @@ async function reopen(folder: string): Promise<readonly string[]> {
   return log.content.entries.map(({ index, term }) => `${index}/${term}`);
 }
 
-test("what was written is there after a restart, the later entry at each index", async (t) => {
+test("after a restart the log has the latest entry at each index", async (t) => {
   const folder = newFolder(t);
   const first = await openLogFile(folder);
   const hardState = { term: 7, vote: "ns1/a" };

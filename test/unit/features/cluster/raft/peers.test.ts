@@ -35,7 +35,7 @@ async function openServer(t: TestContext) {
     verdicts: "majority",
   };
   const peers = await openPeers({
-    ...{ name: "ns1", cluster, look: "?", onMessage: () => {}, onTrouble: () => {} },
+    ...{ name: "ns1", cluster, statusQuestion: "?", onMessage: () => {}, onTrouble: () => {} },
     onLeft: () => {},
     onQuestion: async (name, question) => `${name} asks ${question}`,
   });
@@ -61,7 +61,7 @@ async function openServer(t: TestContext) {
   return { ask, identityOf, authority };
 }
 
-test("C1: only a server with a certificate of the authority for its name is heard", {
+test("C1: only a server with a certificate of the authority for its name is accepted", {
   skip: skipTls,
 }, async (t) => {
   const { ask, identityOf, authority } = await openServer(t);
@@ -85,7 +85,7 @@ test("a server that has called is called at once, whatever the next try waits fo
   const link = createLink(
     { name: "ns2", address: { family: 4, address: "127.0.0.1", port, every: false } },
     {
-      ...{ name: "ns1", look: "?", onRefused: () => {}, onTrouble: () => {} },
+      ...{ name: "ns1", statusQuestion: "?", onRefused: () => {}, onTrouble: () => {} },
       context: () => createSecureContext({ ca }),
       onStatus: (_, status) => status === null && failed.resolve(),
     },
@@ -114,7 +114,7 @@ test("a server whose certificate is not in the file of authorities is named", {
   const link = createLink(
     { name: "ns2", address: { family: 4, address: "127.0.0.1", port, every: false } },
     {
-      ...{ name: "ns1", look: "?", onStatus: () => {}, onRefused: () => {} },
+      ...{ name: "ns1", statusQuestion: "?", onStatus: () => {}, onRefused: () => {} },
       context: () => createSecureContext({ ca }),
       onTrouble: (name, text) => trouble.resolve(`${name}: ${text}`),
     },

@@ -33,7 +33,7 @@ function raftOfThree() {
   return raft;
 }
 
-test("what was decided goes before the configurations of the machines", () => {
+test("decisions of the cluster override the configurations of the machines", () => {
   const changes = [
     changeOf("ns2", "192.0.2.22:5301"),
     changeOf("ns3", "192.0.2.3:5301", true),
@@ -46,7 +46,7 @@ test("what was decided goes before the configurations of the machines", () => {
   assert.deepEqual(connected, [...wanted, "ns3 192.0.2.3:5301"]);
 });
 
-test("a wish that would end badly is refused with what to do", () => {
+test("a harmful request is refused with advice", () => {
   const check = (
     name: string,
     removed: boolean,

@@ -9,8 +9,8 @@ import {
 
 test("the last entry is that of the leader, not the last that has arrived", () => {
   const catchUp = createCatchUp({ term: 2, commit: 10 });
-  catchUp.hear({ kind: "append", term: 2, commit: 40 } as never);
-  catchUp.hear({ kind: "append", term: 1, commit: 5 } as never);
+  catchUp.observe({ kind: "append", term: 2, commit: 40 } as never);
+  catchUp.observe({ kind: "append", term: 1, commit: 5 } as never);
   assert.deepEqual(
     [10, 40].map((index) => catchUp.isLast({ index, term: 2 })),
     [false, true],

@@ -29,7 +29,7 @@ test("C1: only large differences are reported, and their end", (t) => {
   );
   const times = [900, -900, 720_000, 720_900, 400].map((ms) => {
     aheadMs = ms;
-    clock.look();
+    clock.poll();
     return clock.now() - Date.now();
   });
   assert.deepEqual(times, [0, 0, 720_000, 720_000, 0]);

@@ -7,7 +7,7 @@ import {
 } from "../../../../../src/features/cluster/thread/figures.ts";
 import { exposition } from "../../../../../src/telemetry/metrics.ts";
 
-test("what the thread writes is what a scrape reads", () => {
+test("a scrape reads the values that the thread writes", () => {
   const board = createFigureBoard();
   board.write({
     ...{ isLeader: 1, hasLeader: 1, term: 7, commit: 12, applied: 11, leaderChanges: 3 },

@@ -34,7 +34,7 @@ function world(submit: (move: RolloutMove) => Promise<boolean>) {
     now: () => clock.now,
     statuses: () => statuses,
     decides: () => clock.decides,
-    tell: (moved) => told.push(moved),
+    notify: (moved) => told.push(moved),
   });
   const move = (made: RolloutMove): void => {
     const last = state.revisions.at(-1)!;
@@ -48,7 +48,7 @@ function world(submit: (move: RolloutMove) => Promise<boolean>) {
       policies: ["www"],
     });
   const pass = (ms: number): void => {
-    for (const end = clock.now + ms; clock.now < end; clock.now += 500) service.look();
+    for (const end = clock.now + ms; clock.now < end; clock.now += 500) service.poll();
   };
   return { state, statuses, told, clock, service, move, load, pass };
 }
@@ -61,7 +61,7 @@ test("P1: time counts while the share is served, and not while the machine sleep
   made.load(0.05);
   made.pass(50_000);
   made.clock.now += 3_600_000;
-  made.service.look();
+  made.service.poll();
   assert.equal(moves.length, 0);
   made.pass(10_000);
   assert.deepEqual(
@@ -78,7 +78,7 @@ test("the first stage of a rollout does not go on with the time of the one befor
   const [last] = state.revisions.slice(-1);
   made.move({ revision: 2, step: 1, percent: 0, author: "", reason: "", atMs: 0 });
   made.pass(1000);
-  // It is served before anybody looks.
+  // It is served before the next poll.
   state.revisions.push({ ...last!, number: 3, request: "c", rollout: beginRollout(plan, "c", 0) });
   made.load(0.05, 3);
   assert.equal(made.service.document("").next?.inSecs, 60);
@@ -102,14 +102,14 @@ test("a revision that loses addresses is withdrawn at once, unless its author al
   }
 });
 
-test("it says when no majority can move the rollout on", () => {
+test("it reports when no majority can move the rollout on", () => {
   const made = world(async () => true);
   made.load(0.05);
   assert.deepEqual(made.service.document("").obstacles, []);
   assert.deepEqual(made.service.document("no majority").obstacles, ["no majority"]);
 });
 
-test("another share begins a new stage, and each move is told once", async () => {
+test("another share begins a new stage, and each move is reported once", async () => {
   const made = world(async () => true);
   made.load(0.05);
   made.pass(40_000);
@@ -131,9 +131,9 @@ test("another share begins a new stage, and each move is told once", async () =>
   assert.equal(made.service.withdrawn(), 1);
 });
 
-test("a promotion that comes late changes nothing, and its message says where the rollout is", async () => {
+test("a promotion that comes late changes nothing, and its message names the present stage", async () => {
   const made = world(async (move) => {
-    // Somebody else is faster, between the look and the move.
+    // Another server is faster, between the poll and the move.
     made.move({ ...move, percent: 30 });
     return false;
   });
@@ -145,7 +145,7 @@ test("a promotion that comes late changes nothing, and its message says where th
   await assert.rejects(promote(30), /rolled out: all clients have revision 2 now$/);
 });
 
-test("a move that nobody has taken is tried again after a while", async () => {
+test("a failed move is tried again after a while", async () => {
   let tries = 0;
   const made = world(async () => {
     tries += 1;
@@ -167,7 +167,7 @@ test("a move that nobody has taken is tried again after a while", async () => {
   assert.equal(tries, 2);
 });
 
-test("withdrawals count although the next rollout begins before anybody looks", () => {
+test("withdrawals count although the next rollout begins before the next poll", () => {
   const made = world(async () => true);
   made.pass(1000);
   const withdrawAndBegin = (revision: number, atMs: number): void => {

@@ -158,13 +158,13 @@ test("a start in the middle of a catch-up announces the revision that is served"
   await store.show();
   await change(store, { "azimuth.yaml": "2" });
   const numbers: number[] = [];
-  const news = createNotifier(
+  const notifier = createNotifier(
     store,
     (one) => one.kind === "revision" && numbers.push(one.revision),
   );
-  await news.begin(true);
-  await news.after(null, false);
+  await notifier.begin(true);
+  await notifier.after(null, false);
   await change(store, { "azimuth.yaml": "3" });
-  await news.after(null, true);
+  await notifier.after(null, true);
   assert.deepEqual(numbers, [1, 3]);
 });

@@ -10,7 +10,7 @@ test("the reports of a server count after its clock was set back", () => {
     count: () => 3,
     statuses: () => statuses as never,
     sendAll: () => {},
-    tell: ({ reports }) => {
+    notify: ({ reports }) => {
       told = reports;
     },
   });
@@ -19,7 +19,7 @@ test("the reports of a server count after its clock was set back", () => {
   assert.deepEqual(told, [{ name: "ns2", down: ["web/one"] }]);
   for (const vantage of [early, { atMs: 1000, down: [] }]) {
     statuses.set("ns2", { vantage });
-    board.look();
+    board.poll();
   }
   assert.deepEqual(told, [{ name: "ns2", down: [] }]);
 });
