@@ -137,7 +137,7 @@ async function examine({ node, anycast, order, silence, test }: State): Promise<
 
 /**
  * Reports the announcement to the server, and asks for its state. A server that does not reply
- * anything answers its clients nevertheless, so this is never waited for longer than for a round.
+ * may still answer its clients, so the wait is never longer than a round.
  */
 async function consult(s: State): Promise<void> {
   if (s.isAsking) return;
