@@ -66,16 +66,16 @@ export const commandSets: readonly Commands[] = [
   { heading: "Help", verbs: helpVerbs },
 ];
 
-/** Order of the help and the reference, by first word. A command that is not named here comes last. */
+/** Order of the help and the reference, by first word. `*` is every command that is not named. */
 const ORDER =
   `serve agent announce check explain what-if test select compile status top zones zone acme
   database endpoints drain undrain resume force apply rollback rollout history diff fleet transitions
-  audit reload stop upgrade import completion version`.split(/\s+/);
+  audit reload stop upgrade import * completion version`.split(/\s+/);
 
 function inOrder<Row extends { readonly name: string }>(rows: readonly Row[]): readonly Row[] {
   const rank = ({ name }: Row): number => {
     const index = ORDER.indexOf(name.split(" ")[0]!);
-    return index < 0 ? ORDER.length : index;
+    return index < 0 ? ORDER.indexOf("*") : index;
   };
   return rows.toSorted((a, b) => rank(a) - rank(b));
 }
