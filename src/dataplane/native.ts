@@ -77,7 +77,7 @@ export interface NativeAddon {
   readonly sendNotice: (path: string, text: string) => number;
   /** For src/dataplane/native-packer.ts, which checks arguments. */
   readonly packShard: (table: Uint8Array, message: Uint8Array, place: Uint32Array) => number;
-  /** The program at XDP and its ground, for src/dataplane/xdp.ts and mapped.ts, which check arguments. */
+  /** The program at XDP and its ground, for src/dataplane/xdp/program.ts and mapped.ts, which check arguments. */
   readonly layMemory: (memory: Uint8Array, name: string, octets: number) => number;
   readonly waitForRuns: () => number;
   readonly Xdp: new () => NativeXdpHandle;

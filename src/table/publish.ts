@@ -50,7 +50,7 @@ export function publishRoot(block: Int32Array, root: Ref): Epoch {
   assert(epoch < EPOCH_MAX, "epochs last for 68 years at one per second");
   Atomics.store(block, ROOT, root);
   Atomics.store(block, EPOCH, epoch);
-  // Readers need not be told, but for one that speaks for others (workers/xdp/reader.ts).
+  // Readers need not be told, but for one that speaks for others (src/dataplane/xdp/reader.ts).
   Atomics.notify(block, EPOCH);
   return epoch as Epoch;
 }

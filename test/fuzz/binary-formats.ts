@@ -4,6 +4,8 @@ import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { protoFile } from "../../src/api/grpc/proto.ts";
 import { decodeMessage, encodeMessage } from "../../src/api/grpc/protobuf.ts";
+import { isHelloWhole } from "../../src/dataplane/stream/client-hello.ts";
+import { readProxyHeader } from "../../src/dataplane/stream/proxy-header.ts";
 import { Type } from "../../src/dns/iana.ts";
 import { readMessage } from "../../src/dns/message.ts";
 import { nameFromText } from "../../src/dns/names.ts";
@@ -14,8 +16,6 @@ import { decodeResponse } from "../../src/plugins/probe-grpc/message.ts";
 import { controlOf } from "../../src/telemetry/frame-stream.ts";
 import { decodeEntry, encodeEntry, JOURNAL_HEAD, readJournal } from "../../src/transfer/journal.ts";
 import { encodeUpdatesHead, readUpdates } from "../../src/transfer/updates.ts";
-import { isHelloWhole } from "../../workers/stream/client-hello.ts";
-import { readProxyHeader } from "../../workers/stream/proxy-header.ts";
 import type { FuzzCase } from "../support/fuzz.ts";
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(" ", ""), "hex");

@@ -5,6 +5,7 @@ import { tokenOf } from "../../src/api/access.ts";
 import { parseSelector, sumSeries } from "../../src/base/prometheus.ts";
 import { parseListen } from "../../src/config/listen.ts";
 import { parseDuration, parseRate, parseSubject } from "../../src/control/forced-order.ts";
+import { readHead } from "../../src/dataplane/stream/https-query.ts";
 import { Type } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { readReply } from "../../src/features/anycast/bird.ts";
@@ -23,7 +24,6 @@ import { parseMoment } from "../../src/resource/moment.ts";
 import { parseServer } from "../../src/resource/server-address.ts";
 import { parseWeekly } from "../../src/resource/weekly.ts";
 import { parseTree } from "../../src/revision/revision.ts";
-import { readHead } from "../../workers/stream/https-query.ts";
 import type { FuzzCase } from "../support/fuzz.ts";
 
 const asText =

@@ -12,9 +12,9 @@ import { createSocket, type RemoteInfo } from "node:dgram";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
 import { loadNative } from "../../src/dataplane/native.ts";
-import { loadXdp } from "../../src/dataplane/xdp.ts";
+import { readInterface } from "../../src/dataplane/xdp/doors.ts";
+import { loadXdp } from "../../src/dataplane/xdp/program.ts";
 import { composeQuery } from "../../src/dns/compose.ts";
-import { readInterface } from "../../workers/xdp/doors.ts";
 import { seenMemory } from "./xdp.ts";
 
 /** What came back of a load. */

@@ -11,11 +11,11 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { loadNative } from "../../src/dataplane/native.ts";
 import { publish, reclaimAll } from "../../src/dataplane/publisher.ts";
-import { loadXdp, XDP_OUTCOME_WORDS } from "../../src/dataplane/xdp.ts";
+import { loadXdp, XDP_OUTCOME_WORDS } from "../../src/dataplane/xdp/program.ts";
+import { startXdpReader } from "../../src/dataplane/xdp/reader.ts";
 import { POLICY_TALLIES_AT } from "../../src/layout/gen/counters.ts";
 import { currentRoot, observedBy } from "../../src/table/publish.ts";
 import { restoreImage } from "../../src/table/table-image.ts";
-import { startXdpReader } from "../../workers/xdp/reader.ts";
 import { compileText, createWorld } from "./world.ts";
 import { seenMemory } from "./xdp.ts";
 

@@ -14,7 +14,7 @@ import {
   XDP_OUTCOME_WORDS,
   XDP_OUTCOMES,
   type XdpProgram,
-} from "../../src/dataplane/xdp.ts";
+} from "../../src/dataplane/xdp/program.ts";
 import { counters as counterRows } from "../../src/layout/counters.ts";
 import { COUNTER_BLOCK_WORDS, POLICY_TALLIES_AT } from "../../src/layout/gen/counters.ts";
 import * as slot from "../../src/layout/gen/slab.ts";

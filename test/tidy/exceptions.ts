@@ -134,7 +134,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/transfer/notify.ts": "test/rfc/rfc1996.test.ts holds its times and states",
   "src/transfer/outgoing.ts":
     "test/rfc/rfc5936.test.ts and rfc1995.test.ts hold its order and its OPT",
-  "workers/transfer/signed-query.ts":
+  "src/threads/transfer/signed-query.ts":
     "test/unit/workers/transfer/index.test.ts asks it, with and without room",
   "src/features/transfers/notify-in.ts":
     "test/rfc/rfc1996.test.ts asks the thread with every kind of sender",

@@ -22,6 +22,11 @@ import type { Duplex } from "node:stream";
 import { setTimeout as pause } from "node:timers/promises";
 import { createOrder, type Order, type Place, placeOf } from "../../src/base/order.ts";
 import { resetSocket } from "../../src/base/reset.ts";
+import {
+  type Admission,
+  createAdmission,
+  type SecondaryLimit,
+} from "../../src/dataplane/stream/admission.ts";
 import type { TcpLimits } from "../../src/dataplane/threads.ts";
 import {
   COUNTER_TCP_ACCEPTED,
@@ -31,7 +36,6 @@ import {
   COUNTER_TCP_STALLED,
   COUNTER_TCP_TIMED_OUT,
 } from "../../src/layout/gen/counters.ts";
-import { type Admission, createAdmission, type SecondaryLimit } from "./admission.ts";
 import type { Asker } from "./answer.ts";
 
 export interface Connection extends Asker {

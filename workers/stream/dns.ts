@@ -17,11 +17,11 @@ import { TLSSocket } from "node:tls";
 import { createFramer, pushChunk } from "../../src/answer/stream.ts";
 import { resetSocket } from "../../src/base/reset.ts";
 import type { SlowLink } from "../../src/dataplane/slow-link.ts";
+import type { StreamTime } from "../../src/dataplane/stream/time.ts";
 import type { TcpLimits } from "../../src/dataplane/threads.ts";
 import { COUNTER_TCP_MALFORMED } from "../../src/layout/gen/counters.ts";
 import type { StreamAnswerer } from "./answer.ts";
 import type { Connection, Connections } from "./connections.ts";
-import type { StreamTime } from "./time.ts";
 
 export interface DnsContext {
   readonly answerer: StreamAnswerer;

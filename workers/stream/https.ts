@@ -13,12 +13,18 @@ import type { Readable } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { TYPE_AXFR, TYPE_IXFR } from "../../src/answer/codes.ts";
 import { freshness } from "../../src/answer/freshness.ts";
+import {
+  DNS_MESSAGE_TYPE,
+  type HttpHead,
+  originForm,
+  readBody,
+  readHead,
+} from "../../src/dataplane/stream/https-query.ts";
 import { nameSize } from "../../src/dns/names.ts";
 import { COUNTER_HTTPS_ACCEPTED, COUNTER_HTTPS_REFUSED } from "../../src/layout/gen/counters.ts";
 import { HEADER_SIZE, TCP_SIZE_MAX } from "../../src/layout/limits.ts";
 import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
-import { DNS_MESSAGE_TYPE, type HttpHead, originForm, readBody, readHead } from "./https-query.ts";
 
 /** In the order of preference. */
 export const HTTPS_PROTOCOLS = ["h2", "http/1.1"];

@@ -16,6 +16,7 @@ import { addDurations } from "../../src/dataplane/durations.ts";
 import { reservePorts } from "../../src/dataplane/reserve.ts";
 import { createSettingsMirror, type SettingsMirror } from "../../src/dataplane/settings-mirror.ts";
 import { createSlowLink, SLOW_WAITING_MAX } from "../../src/dataplane/slow-link.ts";
+import { createStreamTime } from "../../src/dataplane/stream/time.ts";
 import type {
   ListenAddress,
   ReaderOrder,
@@ -42,7 +43,6 @@ import { type Connection, createConnections } from "./connections.ts";
 import { type DnsContext, serveFrames } from "./dns.ts";
 import { createHttps, HTTPS_PROTOCOLS } from "./https.ts";
 import { acceptProxy, listenProxyUdp as listenProxyDatagrams } from "./proxy.ts";
-import { createStreamTime } from "./time.ts";
 import { createTls, type Tls } from "./tls.ts";
 
 guardThread("stream");

@@ -14,6 +14,11 @@ import type { RemoteInfo, Socket as UdpSocket } from "node:dgram";
 import type { Socket } from "node:net";
 import { resetSocket } from "../../src/base/reset.ts";
 import { replyWith } from "../../src/dataplane/slow-link.ts";
+import {
+  PROXY_HEADER_SIZE_MAX,
+  type ProxyClient,
+  readProxyHeader,
+} from "../../src/dataplane/stream/proxy-header.ts";
 import type { ListenAddress } from "../../src/dataplane/threads.ts";
 import { contains, type Prefix } from "../../src/geo/prefix.ts";
 import {
@@ -27,7 +32,6 @@ import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
 import { writeAddress } from "../../src/system/address.ts";
 import { bind } from "../udp/dgram.ts";
 import { type DnsContext, serveFrames } from "./dns.ts";
-import { PROXY_HEADER_SIZE_MAX, type ProxyClient, readProxyHeader } from "./proxy-header.ts";
 
 /** The first octet of version 1, which is for streams alone. */
 const LINE = 0x50;

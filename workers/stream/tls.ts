@@ -6,9 +6,9 @@
  * certificate that cannot be used changes nothing.
  */
 import { TLSSocket } from "node:tls";
+import { isHelloWhole } from "../../src/dataplane/stream/client-hello.ts";
 import { COUNTER_TLS_ACCEPTED, COUNTER_TLS_FAILED } from "../../src/layout/gen/counters.ts";
 import { type LoadedTls, loadTls, type TlsFiles } from "../../src/net/tls-files.ts";
-import { isHelloWhole } from "./client-hello.ts";
 import type { Connection } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
 

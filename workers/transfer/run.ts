@@ -49,9 +49,9 @@ import {
   createRequestHandler,
   type Handler,
 } from "../../src/threads/transfer/requests.ts";
+import { createQueryHandler } from "../../src/threads/transfer/signed-query.ts";
 import type { SlowHandler } from "../../src/threads/transfer/slow-jobs.ts";
 import { createTableWatch } from "../../src/threads/transfer/table-watch.ts";
-import { createQueryHandler } from "./signed-query.ts";
 
 const BAD_SIGNATURES: Readonly<Record<number, number>> = {
   [TsigError.BADKEY]: COUNTER_TSIG_BAD_KEY,

@@ -11,9 +11,9 @@ import { parentPort, workerData } from "node:worker_threads";
 import { counterBlock, mapMemory } from "../../src/dataplane/memory.ts";
 import { loadNative } from "../../src/dataplane/native.ts";
 import type { XdpData, XdpReport, XdpStatus } from "../../src/dataplane/threads.ts";
-import { loadXdp, type XdpProgram } from "../../src/dataplane/xdp.ts";
+import { loadXdp, type XdpProgram } from "../../src/dataplane/xdp/program.ts";
+import { startXdpReader, type XdpReader } from "../../src/dataplane/xdp/reader.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
-import { startXdpReader, type XdpReader } from "./reader.ts";
 
 guardThread("xdp");
 

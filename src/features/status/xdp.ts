@@ -3,7 +3,7 @@
 import type { XdpDocument } from "../../control/documents.ts";
 import { counterBlock, type Memory } from "../../dataplane/memory.ts";
 import type { XdpStatus } from "../../dataplane/threads.ts";
-import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../dataplane/xdp.ts";
+import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../dataplane/xdp/program.ts";
 import { counters } from "../../layout/counters.ts";
 import { COUNTER_XDP_ANSWERS } from "../../layout/gen/counters.ts";
 import type { Family } from "../../telemetry/metrics.ts";

@@ -10,7 +10,7 @@ import { createSeenMemory } from "../../dataplane/mapped.ts";
 import type { Memory, SharedMemory } from "../../dataplane/memory.ts";
 import type { LoadedNative } from "../../dataplane/native.ts";
 import type { XdpData, XdpReport, XdpStatus } from "../../dataplane/threads.ts";
-import { XDP_OUTCOME_WORDS } from "../../dataplane/xdp.ts";
+import { XDP_OUTCOME_WORDS } from "../../dataplane/xdp/program.ts";
 import type { BoundAddress } from "../../system/address.ts";
 import { goOffline } from "../../table/publish.ts";
 import type { Log } from "../../telemetry/log.ts";

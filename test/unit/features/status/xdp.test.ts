@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { counterBlock, createMemory } from "../../../../src/dataplane/memory.ts";
-import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../../../src/dataplane/xdp.ts";
+import { XDP_OUTCOME_WORDS, XDP_OUTCOMES } from "../../../../src/dataplane/xdp/program.ts";
 import { byInterface, xdpDocument, xdpWarnings } from "../../../../src/features/status/xdp.ts";
 import {
   COUNTER_XDP_ANSWERS,

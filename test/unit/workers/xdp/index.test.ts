@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import { createMemory, type SharedMemory } from "../../../../src/dataplane/memory.ts";
 import type { XdpData, XdpReport } from "../../../../src/dataplane/threads.ts";
-import { XDP_OUTCOME_WORDS } from "../../../../src/dataplane/xdp.ts";
+import { XDP_OUTCOME_WORDS } from "../../../../src/dataplane/xdp/program.ts";
 import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
 import { observedBy } from "../../../../src/table/publish.ts";
 import { threadEntries } from "../../../../src/threads/entries.ts";

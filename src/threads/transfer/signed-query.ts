@@ -8,26 +8,26 @@
  * the signature. If it does not fit then, it is sent empty with TC, as the kernel would do.
  */
 
-import { createAnswerer } from "../../src/dataplane/answerer.ts";
-import { type Memory, planRowsOf } from "../../src/dataplane/memory.ts";
-import { createSettingsMirror } from "../../src/dataplane/settings-mirror.ts";
-import { putQuestion } from "../../src/dataplane/slow-link.ts";
-import { EdnsOption, Type } from "../../src/dns/iana.ts";
+import { createAnswerer } from "../../dataplane/answerer.ts";
+import { type Memory, planRowsOf } from "../../dataplane/memory.ts";
+import { createSettingsMirror } from "../../dataplane/settings-mirror.ts";
+import { putQuestion } from "../../dataplane/slow-link.ts";
+import { EdnsOption, Type } from "../../dns/iana.ts";
 import {
   HEADER_SIZE,
   isMessage,
   OPTION_HEAD_SIZE,
   optionsSize,
   readMessage,
-} from "../../src/dns/message.ts";
-import { lowerName, nameToText } from "../../src/dns/names.ts";
-import * as slot from "../../src/layout/gen/slab.ts";
-import { TCP_SIZE_MAX } from "../../src/layout/limits.ts";
-import { settingsFlags } from "../../src/layout/settings.ts";
-import { monotonicMs } from "../../src/system/clock.ts";
-import { tableViews } from "../../src/table/reader.ts";
-import { type Handler, replyTo } from "../../src/threads/transfer/requests.ts";
-import type { TableWatch } from "../../src/threads/transfer/table-watch.ts";
+} from "../../dns/message.ts";
+import { lowerName, nameToText } from "../../dns/names.ts";
+import * as slot from "../../layout/gen/slab.ts";
+import { TCP_SIZE_MAX } from "../../layout/limits.ts";
+import { settingsFlags } from "../../layout/settings.ts";
+import { monotonicMs } from "../../system/clock.ts";
+import { tableViews } from "../../table/reader.ts";
+import { type Handler, replyTo } from "./requests.ts";
+import type { TableWatch } from "./table-watch.ts";
 
 export function createQueryHandler(
   memory: Memory,

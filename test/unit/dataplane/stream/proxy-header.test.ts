@@ -2,7 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { PROXY_HEADER_SIZE_MAX, readProxyHeader } from "../../../../workers/stream/proxy-header.ts";
+import {
+  PROXY_HEADER_SIZE_MAX,
+  readProxyHeader,
+} from "../../../../src/dataplane/stream/proxy-header.ts";
 
 const SIGNATURE = [13, 10, 13, 10, 0, 13, 10, 81, 85, 73, 84, 10];
 

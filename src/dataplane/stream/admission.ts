@@ -6,7 +6,7 @@
  * A client that may transfer zones gets more, because a new secondary opens a connection for each
  * zone: NSD up to 128 at a time.
  */
-import { contains, type Prefix } from "../../src/geo/prefix.ts";
+import { contains, type Prefix } from "../../geo/prefix.ts";
 
 export interface AdmissionLimits {
   readonly connectionsPerClientMax: number;

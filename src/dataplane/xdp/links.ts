@@ -3,9 +3,9 @@
  * Keeps the XDP program attached to the interfaces with the configured names. An interface may come
  * after the start, and one that is made anew has another index and no program.
  */
-import type { XdpStatus } from "../../src/dataplane/threads.ts";
-import type { XdpProgram } from "../../src/dataplane/xdp.ts";
+import type { XdpStatus } from "../threads.ts";
 import type { Interface } from "./doors.ts";
+import type { XdpProgram } from "./program.ts";
 
 /** Attaches the program to `at` if that is needed. Gives the reason why it has none, or null. */
 export type KeepLink = (at: Interface | null) => string | null;

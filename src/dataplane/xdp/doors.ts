@@ -9,8 +9,8 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import type { NetworkInterfaceInfo } from "node:os";
-import type { Door } from "../../src/dataplane/xdp.ts";
-import type { BoundAddress } from "../../src/system/address.ts";
+import type { BoundAddress } from "../../system/address.ts";
+import type { Door } from "./program.ts";
 
 /** What the system says of an interface. */
 export interface Interface {

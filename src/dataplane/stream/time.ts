@@ -18,11 +18,11 @@
  *   W2  A client over its limit is refused before any work is done for it: no handshake, no
  *       parsing.
  */
-import { createLimiter, PASS } from "../../src/answer/limit.ts";
-import { chargeTime, isTimeLimited, limitTime } from "../../src/answer/limit-time.ts";
-import { createSettings, observeSettings } from "../../src/answer/settings.ts";
-import { COUNTER_STREAM_MICROS } from "../../src/layout/gen/counters.ts";
-import { monotonicMs } from "../../src/system/clock.ts";
+import { createLimiter, PASS } from "../../answer/limit.ts";
+import { chargeTime, isTimeLimited, limitTime } from "../../answer/limit-time.ts";
+import { createSettings, observeSettings } from "../../answer/settings.ts";
+import { COUNTER_STREAM_MICROS } from "../../layout/gen/counters.ts";
+import { monotonicMs } from "../../system/clock.ts";
 
 /** Whose work it is, as in a slot. */
 export interface Payer {

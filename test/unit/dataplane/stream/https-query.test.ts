@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { originForm, readBody, readHead } from "../../../../workers/stream/https-query.ts";
+import { originForm, readBody, readHead } from "../../../../src/dataplane/stream/https-query.ts";
 
 const head = (method: string, target: string, contentType = "") =>
   readHead({ method, target, contentType }, "/q");

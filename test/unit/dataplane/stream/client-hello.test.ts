@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { test } from "node:test";
 import { connect } from "node:tls";
 import fc from "fast-check";
-import { HELLO_SIZE_MAX, isHelloWhole } from "../../../../workers/stream/client-hello.ts";
+import { HELLO_SIZE_MAX, isHelloWhole } from "../../../../src/dataplane/stream/client-hello.ts";
 
 /** What a real client sends first. */
 function realHello(servername: string): Promise<Uint8Array> {

@@ -4,7 +4,7 @@
  *
  * It works in the same way for HTTP/1.1 and HTTP/2.
  */
-import { HEADER_SIZE, TCP_SIZE_MAX } from "../../src/layout/limits.ts";
+import { HEADER_SIZE, TCP_SIZE_MAX } from "../../layout/limits.ts";
 
 export const DNS_MESSAGE_TYPE = "application/dns-message";
 

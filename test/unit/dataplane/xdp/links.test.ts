@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createLink } from "../../../../workers/xdp/links.ts";
+import { createLink } from "../../../../src/dataplane/xdp/links.ts";
 
 const at = (index: number, mtu = 1500) => ({ index, hardware: [2, 0, 0, 0, 0, 1], mtu, place: 0 });
 

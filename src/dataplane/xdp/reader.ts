@@ -18,13 +18,13 @@
  */
 import { networkInterfaces } from "node:os";
 import { isDeepStrictEqual } from "node:util";
-import type { XdpStatus } from "../../src/dataplane/threads.ts";
-import type { Door, XdpProgram } from "../../src/dataplane/xdp.ts";
-import { CONTROL_BLOCK_EPOCH } from "../../src/layout/gen/control.ts";
-import type { BoundAddress } from "../../src/system/address.ts";
-import { currentEpoch, goOffline, observeEpoch } from "../../src/table/publish.ts";
+import { CONTROL_BLOCK_EPOCH } from "../../layout/gen/control.ts";
+import type { BoundAddress } from "../../system/address.ts";
+import { currentEpoch, goOffline, observeEpoch } from "../../table/publish.ts";
+import type { XdpStatus } from "../threads.ts";
 import { doorsOf, type Interface, readInterface } from "./doors.ts";
 import { createLink } from "./links.ts";
+import type { Door, XdpProgram } from "./program.ts";
 
 const EPOCH = CONTROL_BLOCK_EPOCH >> 2;
 /** How old counters and the time may be. Milliseconds. */

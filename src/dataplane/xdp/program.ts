@@ -6,13 +6,13 @@
  * Other side: native/src/xdp_handle.cc. The program itself: native/xdp/answer.cc.
  */
 import { getSystemErrorName } from "node:util";
-import { assert } from "../base/assert.ts";
-import { XDP_TABLE_MIB } from "../config/node/section.ts";
-import { POLICY_TALLIES_AT } from "../layout/gen/counters.ts";
-import { UDP_PLAIN_SIZE_MAX } from "../layout/limits.ts";
-import { writeAddress } from "../system/address.ts";
-import type { MemoryMaps } from "./mapped.ts";
-import type { NativeAddon } from "./native.ts";
+import { assert } from "../../base/assert.ts";
+import { XDP_TABLE_MIB } from "../../config/node/section.ts";
+import { POLICY_TALLIES_AT } from "../../layout/gen/counters.ts";
+import { UDP_PLAIN_SIZE_MAX } from "../../layout/limits.ts";
+import { writeAddress } from "../../system/address.ts";
+import type { MemoryMaps } from "../mapped.ts";
+import type { NativeAddon } from "../native.ts";
 
 /** Outcomes are counted by interface: for each so many words, in the order of its counters. */
 export const XDP_OUTCOMES = 16;

@@ -2,16 +2,16 @@
 /** Which frames the program at XDP takes at all, and that it stays within the verifier's patience. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import { addressFromText } from "../../../src/base/address.ts";
-import { settingsOff, writeSettings, writeStale } from "../../../src/dataplane/settings.ts";
-import type { XdpProgram } from "../../../src/dataplane/xdp.ts";
-import { composeQuery } from "../../../src/dns/compose.ts";
-import { type CounterName, counters as counterRows } from "../../../src/layout/counters.ts";
-import { settingsFlags } from "../../../src/layout/settings.ts";
-import { queryFrame, readFrame, SERVER, SERVER_STATION } from "../../support/frames.ts";
-import { nativeForTests } from "../../support/native.ts";
-import { createWorld } from "../../support/world.ts";
-import { askXdp, openXdpWorld, type XdpWorld, xdpReason } from "../../support/xdp.ts";
+import { addressFromText } from "../../../../src/base/address.ts";
+import { settingsOff, writeSettings, writeStale } from "../../../../src/dataplane/settings.ts";
+import type { XdpProgram } from "../../../../src/dataplane/xdp/program.ts";
+import { composeQuery } from "../../../../src/dns/compose.ts";
+import { type CounterName, counters as counterRows } from "../../../../src/layout/counters.ts";
+import { settingsFlags } from "../../../../src/layout/settings.ts";
+import { queryFrame, readFrame, SERVER, SERVER_STATION } from "../../../support/frames.ts";
+import { nativeForTests } from "../../../support/native.ts";
+import { createWorld } from "../../../support/world.ts";
+import { askXdp, openXdpWorld, type XdpWorld, xdpReason } from "../../../support/xdp.ts";
 
 const { addon, reason } = nativeForTests();
 const skip = xdpReason(addon, reason);

@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Ref } from "../../../../src/base/units.ts";
-import type { Door, XdpProgram } from "../../../../src/dataplane/xdp.ts";
+import type { Door, XdpProgram } from "../../../../src/dataplane/xdp/program.ts";
+import { startXdpReader } from "../../../../src/dataplane/xdp/reader.ts";
 import { EPOCH_MAX } from "../../../../src/layout/limits.ts";
 import {
   CONTROL_MEMORY_SIZE,
@@ -11,7 +12,6 @@ import {
   observedBy,
   publishRoot,
 } from "../../../../src/table/publish.ts";
-import { startXdpReader } from "../../../../workers/xdp/reader.ts";
 import { until } from "../../../support/daemon.ts";
 import { everyInterleaving } from "../../../support/interleavings.ts";
 

@@ -14,7 +14,7 @@
  *
  * "The PROXY protocol", HAProxy, versions 1 and 2, §2.1, §2.2.
  */
-import { addressFromText } from "../../src/base/address.ts";
+import { addressFromText } from "../../base/address.ts";
 
 /** What stands in front of the data, or why it cannot be told. */
 export type ProxyHeader =

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { type Addresses, doorsOf, readInterface } from "../../../../workers/xdp/doors.ts";
+import { type Addresses, doorsOf, readInterface } from "../../../../src/dataplane/xdp/doors.ts";
 import { createFolder } from "../../../support/control.ts";
 
 const HARDWARE = [2, 0, 0, 0, 0, 1];

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createAdmission } from "../../../../src/dataplane/stream/admission.ts";
 import { writeAddress } from "../../../../src/system/address.ts";
-import { createAdmission } from "../../../../workers/stream/admission.ts";
 
 const limits = { connectionsPerClientMax: 2, connectionsPerPrefixMax: 3 };
 
