@@ -32,7 +32,8 @@ import { exitCodes } from "../terminal/verb-rows.ts";
 import { isAlive, threadEntries } from "../threads/entries.ts";
 import type { LastGood } from "../threads/messages.ts";
 import type { Early } from "./early.ts";
-import { type Daemon, type DaemonOptions, startDaemon } from "./supervisor.ts";
+import { type DaemonOptions } from "./options.ts";
+import { type Daemon, startDaemon } from "./supervisor.ts";
 import type { ServiceManager } from "./systemd.ts";
 import type { Predecessor } from "./upgrade/handover.ts";
 

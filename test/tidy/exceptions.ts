@@ -31,7 +31,6 @@ export const longFunctions: Readonly<Record<string, readonly [lines: number, rea
     165,
     "one transfer from request to last message",
   ],
-  "workers/transfer/run.ts runTransfer": [137, "wires all parts of the thread"],
   "src/features/zones/update-store.ts createUpdateStore": [109, "one journal and its states"],
   "src/features/transfers/zone-versions.ts createZoneVersions": [
     95,
@@ -197,6 +196,17 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/reload/settled.ts": "test/unit/reload/configuration.test.ts reloads and waits",
   "src/features/zones/actions.ts": "test/e2e/zone-verbs.test.ts asks for each of them",
   "workers/stream/index.ts": "test/rfc/rfc7766.test.ts and others start the whole thread",
+  "workers/stream/accept.ts": "test/rfc/rfc7766.test.ts and others start the whole thread",
+  "workers/stream/listeners.ts": "test/rfc/rfc7766.test.ts and others start the whole thread",
+  "workers/udp/listeners.ts": "test/e2e/native-pump.test.ts starts the whole thread",
+  "src/server/wiring.ts": "test/unit/server/supervisor.test.ts starts whole servers",
+  "src/server/state-claim.ts": "test/unit/server/supervisor.test.ts starts whole servers",
+  "src/threads/transfer/wanted.ts":
+    "test/unit/workers/transfer/index.test.ts starts the whole thread",
+  "src/threads/transfer/work.ts":
+    "test/unit/workers/transfer/index.test.ts starts the whole thread",
+  "workers/transfer/handlers.ts":
+    "test/unit/workers/transfer/index.test.ts starts the whole thread",
   "workers/transfer/run.ts": "test/unit/workers/transfer/index.test.ts starts the whole thread",
   "workers/stream/tls.ts": "test/rfc/rfc7858.test.ts, of a whole stream thread",
   "src/api/page/api.ts": "test/e2e/api-try.test.ts sends requests with it, in a browser",

@@ -2,7 +2,7 @@
 /**
  * The prober: sends the probes that are due, and reports the outcomes.
  *
- * It talks to the control thread over the port in `workerData`. When the control thread ends, the
+ * It exchanges messages with the control thread over the port in `workerData`. When the control thread ends, the
  * port closes and the prober ends as well, because nobody would read the outcomes. If the prober
  * dies, endpoints become unknown, never down.
  *
@@ -13,30 +13,29 @@ import { networkInterfaces } from "node:os";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
 import { createProber, type ProberCommand } from "../../src/features/probes/rounds.ts";
 import { hasTls } from "../../src/health/targets.ts";
-import type { ControlTarget } from "../../src/health/types.ts";
+import type { ControlTarget, ProbeTarget } from "../../src/health/types.ts";
 import { createAuthorities } from "../../src/net/authorities.ts";
 import { createTokens } from "../../src/net/token-file.ts";
 import { startProbes } from "../../src/plugins/registry.ts";
 import { collectAfterStart } from "../../src/system/garbage.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 
-guardThread("prober");
-
 /** What the thread is started with; `port` is also in the transfer list. */
 export interface ProberData {
   readonly port: MessagePort;
   readonly inFlightMax?: number;
   readonly roundsPerSecMax?: number;
-  /** Tells vantages apart: a hash of the node's id. */
+  /** Differs between vantages: a hash of the node's id. */
   readonly seed?: number;
   readonly controls?: readonly ControlTarget[];
 }
 
+guardThread("prober");
 const { port, ...bounds } = workerData as ProberData;
 const secureContext = createAuthorities();
 const probes = startProbes({ secureContext, tokenOf: createTokens() });
 
-/** Addresses of this machine, loopback among them, as they are when the targets come. */
+/** Addresses of this machine, loopback among them, at the time of the last targets. */
 let own: ReadonlySet<string> = new Set();
 
 const prober = createProber({
@@ -52,24 +51,8 @@ const prober = createProber({
 });
 
 port.on("message", (command: ProberCommand) => {
-  if (command.kind === "stop") {
-    port.close();
-    return;
-  }
-  const { targets } = command;
-  own = new Set(
-    Object.values(networkInterfaces()).flatMap((all = []) => all.map((a) => a.address)),
-  );
-  // Reading authorities can take longer than an attempt may: it is done before the first one.
-  const secure = targets.filter(({ probe }) => hasTls(probe.kind));
-  const contexts = new Map(
-    secure.map(({ probe: { ca }, load: { certificate = "", key = "" } = {} }) => {
-      return [[ca, certificate, key].join("\n"), [ca, certificate, key] as const];
-    }),
-  );
-  for (const files of contexts.values()) secureContext(...files);
-  prober.setTargets(targets);
-  probes.retain(new Set(targets.map(({ key }) => key)));
+  if (command.kind === "stop") port.close();
+  else setTargets(command.targets);
 });
 port.on("close", () => {
   prober.stop();
@@ -77,3 +60,23 @@ port.on("close", () => {
 });
 parentPort?.postMessage({ kind: "ready" });
 collectAfterStart();
+
+function setTargets(targets: readonly ProbeTarget[]): void {
+  own = new Set(
+    Object.values(networkInterfaces()).flatMap((all = []) => all.map((a) => a.address)),
+  );
+  readTlsFiles(targets);
+  prober.setTargets(targets);
+  probes.retain(new Set(targets.map(({ key }) => key)));
+}
+
+/** Reading authorities can take longer than an attempt may, so it is done before the first one. */
+function readTlsFiles(targets: readonly ProbeTarget[]): void {
+  const secure = targets.filter(({ probe }) => hasTls(probe.kind));
+  const contexts = new Map(
+    secure.map(({ probe: { ca }, load: { certificate = "", key = "" } = {} }) => {
+      return [[ca, certificate, key].join("\n"), [ca, certificate, key] as const];
+    }),
+  );
+  for (const files of contexts.values()) secureContext(...files);
+}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Loads the program at XDP and represents it among the readers of the table (reader.ts). The
- * program itself runs in the Linux kernel.
+ * Loads the program at XDP and represents it among the readers of the table. The program itself
+ * (src/dataplane/xdp) runs in the Linux kernel.
  *
  * It needs a thread of its own, because the system takes a second or more to verify the program.
  * When this thread ends, the program is removed, and the sockets get all queries.
@@ -16,18 +16,25 @@ import { startXdpReader, type XdpReader } from "../../src/dataplane/xdp/reader.t
 import { guardThread } from "../../src/telemetry/guard.ts";
 
 guardThread("xdp");
-
 const port = parentPort!;
 const data = workerData as XdpData;
 const memory = mapMemory(data.memory);
 
-/** Whether one run may begin while another is halfway on the same processor: they share its memory. */
-function isRealTime(): boolean {
-  try {
-    return readFileSync("/sys/kernel/realtime", "utf8").trim() === "1";
-  } catch {
-    return false;
+const { reader, status } = start();
+report(status);
+port.on("message", async () => {
+  await reader?.close();
+  port.close();
+});
+
+function start(): { reader: XdpReader | null; status: XdpStatus } {
+  const program = load();
+  if (typeof program === "string") {
+    return { reader: null, status: { mode: data.mode, refusal: program, interfaces: [] } };
   }
+  const counters = counterBlock(data.memory, data.reader);
+  const reader = startXdpReader(program, memory.control, counters, data.reader, data, report);
+  return { reader, status: reader.status };
 }
 
 function load(): XdpProgram | string {
@@ -43,19 +50,11 @@ function report(status: XdpStatus): void {
   port.postMessage({ kind: "ready", status } satisfies XdpReport);
 }
 
-function start(): { reader: XdpReader | null; status: XdpStatus } {
-  const program = load();
-  if (typeof program === "string") {
-    return { reader: null, status: { mode: data.mode, refusal: program, interfaces: [] } };
+/** Whether one run may begin while another is halfway on the same processor: they share its memory. */
+function isRealTime(): boolean {
+  try {
+    return readFileSync("/sys/kernel/realtime", "utf8").trim() === "1";
+  } catch {
+    return false;
   }
-  const counters = counterBlock(data.memory, data.reader);
-  const reader = startXdpReader(program, memory.control, counters, data.reader, data, report);
-  return { reader, status: reader.status };
 }
-
-const { reader, status } = start();
-report(status);
-port.on("message", async () => {
-  await reader?.close();
-  port.close();
-});

@@ -209,8 +209,11 @@ function passOn(report: ControlReport, handlers: ControlHandlers): void {
 /** A record, so that the compiler asks for each new kind. */
 const clusterReports: Readonly<Record<ClusterReport["kind"], true>> = {
   serving: true,
-  ...{ loaded: true, vantage: true, beliefs: true },
-  ...{ "stage-loaded": true, "stage-figures": true },
+  loaded: true,
+  vantage: true,
+  beliefs: true,
+  "stage-loaded": true,
+  "stage-figures": true,
 };
 
 function isClusterReport(report: ControlReport): report is ClusterReport {

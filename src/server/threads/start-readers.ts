@@ -14,7 +14,7 @@ import { spareThread } from "../../threads/entries.ts";
 import type { SupervisedThreads } from "../../threads/supervised-threads.ts";
 import type { Listeners } from "../listeners.ts";
 import { type Loading, verify, withdraw } from "../loading.ts";
-import type { Daemon, DaemonOptions } from "../supervisor.ts";
+import type { DaemonOptions } from "../options.ts";
 import type { Inheritance } from "../upgrade/inheritance.ts";
 import type { ReaderThreads } from "./readers.ts";
 
@@ -35,7 +35,7 @@ interface Threads {
 export interface StartedReaders {
   readonly udp: readonly BoundAddress[];
   /** What the others have bound, when they are up. */
-  readonly others: Promise<Pick<Daemon, "tcp" | "tls" | "https" | "proxy">>;
+  readonly others: Promise<Record<"tcp" | "tls" | "https" | "proxy", readonly BoundAddress[]>>;
 }
 
 /**

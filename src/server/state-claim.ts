@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The lock of a running server on its state folder (M4 and M5 of supervisor.ts). */
+
+import { TRANSIENT_RETRY_MS } from "../base/reason.ts";
+import { hasSavedTable } from "../dataplane/saved/saved-name.ts";
+import { CONTROL_SOCKET_NAME } from "../http/socket.ts";
+import { claimFolder, Unwritable } from "../threads/claim.ts";
+import type { DaemonOptions } from "./options.ts";
+
+/** The state folder, as long as it is this server's. */
+export interface Claim {
+  isTaken(): boolean;
+  take(): Promise<void>;
+  giveBack(): void;
+}
+
+/**
+ * A folder that cannot be written is no reason to keep a saved table from clients: it is served
+ * unclaimed, and the addresses are what keeps a second server out. It is claimed as soon as that
+ * is possible, since an upgrade needs the claim.
+ */
+export function createClaim({ node: { stateFolder }, log }: DaemonOptions): Claim {
+  let release: (() => void) | null = null;
+  let retry: NodeJS.Timeout | undefined;
+  const takeLater = (): void => {
+    const again = async (): Promise<void> => {
+      release = await claimFolder(stateFolder, null);
+      log.info("the state folder can be written again");
+      if (retry === undefined) giveBack();
+    };
+    const failed = (): void => void (retry !== undefined && takeLater());
+    retry = setTimeout(() => void again().catch(failed), TRANSIENT_RETRY_MS).unref();
+  };
+  const giveBack = (): void => {
+    clearTimeout(retry);
+    retry = undefined;
+    release?.();
+    release = null;
+  };
+  return {
+    isTaken: () => release !== null,
+    async take() {
+      try {
+        release = await claimFolder(stateFolder, CONTROL_SOCKET_NAME);
+      } catch (error) {
+        if (!(error instanceof Unwritable && hasSavedTable(stateFolder))) throw error;
+        log.error(`${error.message}; the saved table is served, and changes will not be saved`);
+        takeLater();
+      }
+    },
+    giveBack,
+  };
+}

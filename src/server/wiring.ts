@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Creates the memories and the threads of a server, and connects the threads with each other.
+ * supervisor.ts starts them.
+ */
+
+import type { Memory } from "../dataplane/memory.ts";
+import type { LoadedNative } from "../dataplane/native.ts";
+import { loadCurrentNative } from "../dataplane/native-sources.ts";
+import type { TlsReport } from "../dataplane/threads.ts";
+import { chanceSecret, createNodeSettings } from "../reload/node-settings.ts";
+import { engineGivesWay } from "../system/priority.ts";
+import { createSupervisedThreads } from "../threads/supervised-threads.ts";
+import { chooseDataPlane } from "./data-plane.ts";
+import { connectionsWithin, descriptorLimit } from "./descriptor-limit.ts";
+import { createListenerWatch } from "./listener-watch.ts";
+import type { Listeners } from "./listeners.ts";
+import { beginLoading } from "./loading.ts";
+import type { DaemonOptions } from "./options.ts";
+import type { Claim } from "./state-claim.ts";
+import { createRaftThread } from "./threads/cluster.ts";
+import { type ControlThread, createControlThread } from "./threads/control.ts";
+import { createReaderThreads } from "./threads/readers.ts";
+import { spareOf } from "./threads/start-readers.ts";
+import { createTransferThread } from "./threads/transfer.ts";
+import { createXdpThread, prepareXdp, type XdpGround } from "./threads/xdp.ts";
+import type { Predecessor } from "./upgrade/handover.ts";
+import type { Inheritance } from "./upgrade/inheritance.ts";
+import type { Upgrader } from "./upgrade/upgrade.ts";
+
+/** What exists before the first thread runs. */
+export interface Ground {
+  readonly claim: Claim;
+  readonly listeners: Listeners;
+  /** Null without a server that hands over. */
+  readonly inheritance: Inheritance | null;
+}
+
+export type Wiring = ReturnType<typeof wireServer>;
+
+/** Only the reading of the saved table begins here. */
+export function wireServer(options: DaemonOptions, ground: Ground) {
+  const { node, log, early = null, predecessor = null } = options;
+  const { claim, listeners, inheritance } = ground;
+  const { stateFolder, limits } = node;
+  const startedAtMs = Date.now();
+  const native = loadCurrentNative();
+  const xdpGround = prepareXdp(node, native);
+  const loading =
+    early?.take(stateFolder, limits.tableMiB) ??
+    beginLoading(stateFolder, limits.tableMiB, spareOf(options, "udp-0"), xdpGround.seen);
+  const { memory } = loading;
+  const cookieSecret = secretOf(predecessor) ?? chanceSecret();
+  const refusal = createNodeSettings(memory.settings, cookieSecret).apply(node);
+  if (refusal !== null) log.error(refusal);
+  const watch = createListenerWatch(listeners, log);
+  const sendAddresses = (): void => threads.control.send({ kind: "listening", ...watch.report() });
+  const limited = withinDescriptors(options, listeners);
+  const later = { upgrader: (): Promise<Upgrader> => upgrader, sendAddresses };
+  const threads = createThreads(limited, memory, native, xdpGround, inheritance, later);
+  /** Known once the control thread listens. */
+  const api = { addresses: [] as readonly string[] };
+  // Imported after the start, which it would delay, but before an upgrade replaces the files.
+  const upgrader = threads.serving.then(async () => {
+    const { createUpgrader } = await import("./upgrade/upgrade.ts");
+    const estate = { ...threads, memory, claim, cookieSecret, api: () => api.addresses };
+    return createUpgrader(options, estate);
+  });
+  return {
+    ...ground,
+    threads,
+    loading,
+    memory,
+    cookieSecret,
+    startedAtMs,
+    watch,
+    sendAddresses,
+    api,
+    upgrader,
+  };
+}
+
+function createThreads(
+  { node, entries, log }: DaemonOptions,
+  memory: Memory,
+  native: LoadedNative,
+  ground: XdpGround,
+  inheritance: Inheritance | null,
+  { upgrader, sendAddresses }: { upgrader(): Promise<Upgrader>; sendAddresses(): void },
+) {
+  const { dataPlane, notes } = chooseDataPlane(node, native, process.env);
+  for (const { level, text } of notes) log[level](text);
+  const { promise: serving, resolve: onServing } = Promise.withResolvers<void>();
+  // The start needs every thread, unless another program answers meanwhile.
+  void (inheritance === null ? serving : Promise.resolve()).then(engineGivesWay);
+  const supervised = createSupervisedThreads(log, (threads) =>
+    control.send({ kind: "threads", threads }),
+  );
+  const transfer = createTransferThread(entries.transfer, node, memory, supervised);
+  const control: ControlThread = createControlThread(entries, supervised, log, {
+    onServing,
+    onTakesTransfers: () =>
+      transfer.controlIsUp((port) => control.send({ kind: "transfer", port }, [port])),
+    onUp: () => {
+      xdp.controlIsUp();
+      raft.controlIsUp();
+      sendAddresses();
+      void upgrader().then(({ controlIsUp }) => controlIsUp());
+    },
+    onConfigured: () => readers.reloadTls(),
+    onTransfers: transfer.need,
+    toCluster: (report) => raft.send(report),
+    onUpgrade: (order) => void upgrader().then(({ upgrade }) => upgrade(order)),
+  });
+  const raft = createRaftThread(entries.raft, node, supervised, control.send);
+  const xdp = createXdpThread(entries.xdp, node, memory, supervised, log, ground, (status) =>
+    control.send({ kind: "xdp", status }),
+  );
+  const onTls = (thread: string, { fingerprint, refusal }: TlsReport): void => {
+    if (refusal === null) log.info({ thread, fingerprint }, "a new certificate is in use");
+    else log.error({ thread, fingerprint }, `the previous certificate stays in use: ${refusal}`);
+  };
+  const given = [node, memory, dataPlane, supervised, transfer, onTls, inheritance] as const;
+  const readers = createReaderThreads(...given);
+  return { supervised, control, readers, transfer, raft, xdp, serving, dataPlane };
+}
+
+/** Lowers the number of TCP connections to what the limit of open files allows. */
+function withinDescriptors(options: DaemonOptions, listeners: Listeners): DaemonOptions {
+  const { node, log } = options;
+  const limit = descriptorLimit();
+  const addresses = Object.values(listeners.addresses()).flat().length;
+  const tcpConnections = connectionsWithin(limit, node, addresses);
+  if (tcpConnections === node.limits.tcpConnections) return options;
+  log.warn(
+    `the limit of ${limit} open files allows only ${tcpConnections} TCP connections, and not ${node.limits.tcpConnections} (node.limits.tcpConnections); raise it with ulimit -n or LimitNOFILE`,
+  );
+  return { ...options, node: { ...node, limits: { ...node.limits, tcpConnections } } };
+}
+
+/** Clients have cookies that were made with it. */
+function secretOf(predecessor: Predecessor | null): Uint8Array | null {
+  return predecessor && Uint8Array.from(Buffer.from(predecessor.offer.cookieSecret, "hex"));
+}

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The keys, remotes and zones that the control thread has sent to the transfer thread. */
+import { changesOf, withChanges } from "../../base/sorted-list.ts";
+import type { TransferOrder, TransferWanted, WantedZone } from "../../dataplane/transfer-link.ts";
+import { nameFromText, nameToText } from "../../dns/names.ts";
+import type { TsigKey } from "../../dns/tsig.ts";
+import { apexOf } from "../../resource/changes.ts";
+import type { Remote } from "../../resource/types.ts";
+import type { TransferContext, WantedChanges } from "./context.ts";
+
+type WantedOrder = Extract<TransferOrder, { readonly kind: "wanted" | "wanted-zones" }>;
+
+export interface WantedState {
+  readonly lookups: Pick<TransferContext, "wanted" | "zoneOf" | "remoteOf" | "keyOf">;
+  /** False before the first order. */
+  isConfigured(): boolean;
+  keyOfId(id: string): TsigKey | null;
+  apply(order: WantedOrder): WantedChanges;
+}
+
+const NOTHING: TransferWanted = { keys: [], remotes: [], zones: [] };
+
+export function createWantedState(): WantedState {
+  let wanted = NOTHING;
+  let keys = new Map<string, TsigKey>();
+  let remotes = new Map<string, Remote>();
+  const zones = new Map<string, WantedZone>();
+  return {
+    lookups: {
+      wanted: () => wanted,
+      zoneOf: (apex) => zones.get(apex),
+      remoteOf: (id) => remotes.get(id),
+      keyOf: (name) => keys.get(nameToText(name)) ?? null,
+    },
+    isConfigured: () => wanted !== NOTHING,
+    keyOfId(id) {
+      const name = wanted.keys.find((one) => one.id === id)?.name;
+      return name === undefined ? null : (keys.get(name) ?? null);
+    },
+    apply(order) {
+      const changes = zoneChangesOf(order, wanted);
+      wanted = wantedAfter(order, wanted);
+      keys = keysOf(wanted);
+      for (const apex of changes.removed) zones.delete(apex);
+      for (const zone of changes.put) zones.set(zone.apex, zone);
+      remotes = new Map(wanted.remotes.map((remote) => [remote.id, remote]));
+      return changes;
+    },
+  };
+}
+
+function keysOf({ keys }: TransferWanted): Map<string, TsigKey> {
+  return new Map(
+    keys.map(({ name, algorithm, secret }) => [
+      name,
+      { name: nameFromText(name)!, algorithm, secret },
+    ]),
+  );
+}
+
+function zoneChangesOf(order: WantedOrder, before: TransferWanted): WantedChanges {
+  if (order.kind === "wanted-zones") return { ...order.changes, isWhole: false };
+  const { zones } = order.wanted;
+  return { removed: changesOf(before.zones, zones, apexOf).removed, put: zones, isWhole: true };
+}
+
+function wantedAfter(order: WantedOrder, before: TransferWanted): TransferWanted {
+  if (order.kind === "wanted") return order.wanted;
+  return { ...before, zones: withChanges(before.zones, order.changes, apexOf) };
+}

@@ -1,0 +1,136 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The listening sockets of a stream thread, one for each role and address. */
+import { createServer, type Server, type Socket } from "node:net";
+import { reservePorts } from "../../src/dataplane/reserve.ts";
+import type { ListenAddress, StreamSettings } from "../../src/dataplane/threads.ts";
+import { READER_STATE_SERVING } from "../../src/layout/gen/enums.ts";
+import type { BoundAddress } from "../../src/system/address.ts";
+import { datagramDescriptor, serverDescriptor } from "../../src/system/descriptors.ts";
+import type { Reader } from "../boot.ts";
+import { openSockets, setReaderState } from "../boot.ts";
+import { createSocketSet, type HeldSocket } from "../sockets.ts";
+import type { Acceptors, StreamRole } from "./accept.ts";
+import type { DnsContext } from "./dns.ts";
+import { listenProxyUdp as listenProxyDatagrams } from "./proxy.ts";
+
+/** Connections that wait to be accepted, by listener. */
+const BACKLOG = 1024;
+
+export interface StreamListeners {
+  /** Binds the first addresses, and reports them to the main thread. */
+  open(): Promise<unknown>;
+  /** Binds new addresses, and those of TLS once its certificate can be read. */
+  follow(listen: readonly ListenAddress[], next: StreamSettings): void;
+  close(): void;
+}
+
+export function createListeners(
+  reader: Reader,
+  context: DnsContext,
+  acceptors: Acceptors,
+): StreamListeners {
+  const { listen: tcp, streams } = reader.data;
+  const sockets = createSocketSet();
+  const openProxyUdp = (address: ListenAddress): Promise<HeldSocket> =>
+    openDatagrams(context, streams, address);
+  const listenAll = async (role: StreamRole, addresses: readonly ListenAddress[]) => {
+    const bound: BoundAddress[] = [];
+    for (const address of addresses) {
+      const socket = await openServer(role, address, acceptors);
+      bound.push({ host: socket.host, port: socket.port });
+      sockets.add(socket);
+    }
+    return bound;
+  };
+  /** The same addresses for connections and for datagrams. */
+  const listenProxy = async (): Promise<readonly BoundAddress[]> => {
+    const { addresses, releaseUdp, releaseTcp } = await reservePorts(streams.listenProxy);
+    const bound = await listenAll("proxy", addresses);
+    const same = addresses.map((address, i) => ({ ...address, port: bound[i]!.port }));
+    for (const address of streams.listenProxyUdp ?? same) sockets.add(await openProxyUdp(address));
+    releaseUdp();
+    releaseTcp();
+    return bound;
+  };
+  const openAll = async () => {
+    const addresses = await listenAll("tcp", tcp);
+    const bound = {
+      tls: await listenAll("tls", streams.listenTls),
+      https: await listenAll("https", streams.listenHttps),
+      proxy: await listenProxy(),
+    };
+    setReaderState(reader, READER_STATE_SERVING);
+    const ready = { kind: "ready", addresses, streams: bound } as const;
+    return { opened: null, ready, sockets: sockets.list() };
+  };
+  return {
+    open: () => openSockets(reader, () => expected(tcp, streams), openAll),
+    follow(listen, next) {
+      acceptors.prepare(next);
+      const wanted = {
+        tcp: listen,
+        tls: next.listenTls,
+        https: next.listenHttps,
+        proxy: next.listenProxy,
+      };
+      for (const role of ["tcp", "tls", "https", "proxy"] as const) {
+        sockets.follow(role, wanted[role], (address) => openServer(role, address, acceptors));
+      }
+      sockets.follow("proxy-udp", next.listenProxy, openProxyUdp);
+    },
+    close: () => sockets.close(),
+  };
+}
+
+/** The addresses that will be bound, as far as their ports are known. */
+function expected(tcp: readonly ListenAddress[], streams: StreamSettings) {
+  const at = (list: readonly ListenAddress[]) => list.map(({ host, port }) => ({ host, port }));
+  const { listenTls, listenHttps, listenProxy: proxy } = streams;
+  const bound = { tls: at(listenTls), https: at(listenHttps), proxy: at(proxy) };
+  return { kind: "ready", addresses: at(tcp), streams: bound } as const;
+}
+
+async function openServer(
+  role: StreamRole,
+  address: ListenAddress,
+  acceptors: Acceptors,
+): Promise<HeldSocket> {
+  const server = await listen(address, acceptors[role]);
+  const { port } = server.address() as { port: number };
+  const close = (): void => void server.close();
+  return { role, host: address.host, port, descriptor: serverDescriptor(server), close };
+}
+
+async function openDatagrams(
+  context: DnsContext,
+  streams: StreamSettings,
+  address: ListenAddress,
+): Promise<HeldSocket> {
+  const socket = await listenProxyDatagrams(context, streams.proxyAllow, address);
+  const { port } = socket.address();
+  const close = (): void => void socket.close();
+  return {
+    role: "proxy-udp",
+    host: address.host,
+    port,
+    descriptor: datagramDescriptor(socket),
+    close,
+  };
+}
+
+function listen(address: ListenAddress, accept: (socket: Socket) => void): Promise<Server> {
+  const server = createServer({ allowHalfOpen: false, noDelay: true }, accept);
+  const { host, port, family, descriptor } = address;
+  const where =
+    descriptor === undefined
+      ? { host, port, ipv6Only: family === 6, reusePort: true, backlog: BACKLOG }
+      : { fd: descriptor, backlog: BACKLOG };
+  return new Promise((resolve, reject) => {
+    server.once("error", reject);
+    server.listen(where, () => {
+      server.removeListener("error", reject);
+      server.on("error", () => {});
+      resolve(server);
+    });
+  });
+}

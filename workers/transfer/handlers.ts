@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Creates the handlers of the transfer thread, one for each kind of request, and their parts. */
+import { Type } from "../../src/dns/iana.ts";
+import { lowerName, nameToText } from "../../src/dns/names.ts";
+import { TsigError } from "../../src/dns/tsig.ts";
+import { createForwarder } from "../../src/features/resolve/forwarder.ts";
+import { createNotifier } from "../../src/features/transfers/notifier.ts";
+import { createNotifyHandler } from "../../src/features/transfers/notify-in.ts";
+import { createOutgoing } from "../../src/features/transfers/out.ts";
+import { createSecondaries } from "../../src/features/transfers/secondaries.ts";
+import { createZoneVersions } from "../../src/features/transfers/zone-versions.ts";
+import { createUpdates } from "../../src/features/zones/update-in.ts";
+import {
+  COUNTER_TSIG_BAD_KEY,
+  COUNTER_TSIG_BAD_SIG,
+  COUNTER_TSIG_BAD_TIME,
+  COUNTER_TSIG_BAD_TRUNC,
+  COUNTER_TSIG_MALFORMED,
+} from "../../src/layout/gen/counters.ts";
+import type { TransferContext } from "../../src/threads/transfer/context.ts";
+import { createReplyEdns } from "../../src/threads/transfer/reply-edns.ts";
+import {
+  type Asked,
+  createRequestHandler,
+  type Handler,
+} from "../../src/threads/transfer/requests.ts";
+import { createQueryHandler } from "../../src/threads/transfer/signed-query.ts";
+import type { WantedState } from "../../src/threads/transfer/wanted.ts";
+import type { Work } from "../../src/threads/transfer/work.ts";
+
+const BAD_SIGNATURES: Readonly<Record<number, number>> = {
+  [TsigError.BADKEY]: COUNTER_TSIG_BAD_KEY,
+  [TsigError.BADSIG]: COUNTER_TSIG_BAD_SIG,
+  [TsigError.BADTIME]: COUNTER_TSIG_BAD_TIME,
+  [TsigError.BADTRUNC]: COUNTER_TSIG_BAD_TRUNC,
+};
+
+export type Handlers = ReturnType<typeof createHandlers>;
+
+export function createHandlers(
+  context: TransferContext,
+  counters: Float64Array,
+  { keyOfId }: WantedState,
+  work: Work,
+) {
+  const { memory, udpSizeMax } = context;
+  const secondaries = createSecondaries(context, keyOfId);
+  const notifier = createNotifier(context);
+  const versions = createZoneVersions(context, notifier.announce);
+  const query = createQueryHandler(
+    memory,
+    counters,
+    udpSizeMax,
+    context.watch,
+    secondaries.expireOf,
+  );
+  const updates = createUpdates(context);
+  const handleRequest = createRequestHandler({
+    handlers: {
+      transfer: work.counted(createOutgoing(context, versions, secondaries.expireOf)),
+      notify: work.counted(createNotifyHandler(context, secondaries)),
+      update: work.counted(updates.handle),
+      query: createForwarder(context, work.counted(reportingNames(context, query))),
+    },
+    ednsOf: createReplyEdns(memory, counters, udpSizeMax),
+    keyOf: context.keyOf,
+    nowSecs: () => Math.floor(Date.now() / 1000),
+    udpSizeMax,
+    onBadSignature: (error) => {
+      context.count(BAD_SIGNATURES[error] ?? COUNTER_TSIG_MALFORMED);
+    },
+  });
+  return { secondaries, notifier, versions, updates, handleRequest };
+}
+
+/** The same handler, which also reports the names that browsers query. */
+function reportingNames(context: TransferContext, handle: Handler): Handler {
+  return (asked) => {
+    reportName(context, asked);
+    return handle(asked);
+  };
+}
+
+/** An unsigned query that is not for a SOA is for a name below the agent domain (src/answer/judge.ts). */
+function reportName({ report }: TransferContext, { key, message, job }: Asked): void {
+  const [question] = message.questions;
+  if (key !== null || question === undefined || question.type === Type.SOA) return;
+  const [name = ""] = nameToText(lowerName(question.name)).split(".");
+  const { client, family } = job.request;
+  report({ kind: "name-asked", name, client: client.slice(0, family === 4 ? 4 : 16) });
+}
