@@ -7,12 +7,8 @@
  */
 import { parentPort } from "node:worker_threads";
 import { reasonOf } from "../src/base/reason.ts";
-import type {
-  ListenAddress,
-  OpenSocket,
-  ReaderSockets,
-  SocketRole,
-} from "../src/dataplane/threads.ts";
+import type { OpenSocket, ReaderSockets, SocketRole } from "../src/dataplane/threads.ts";
+import type { ListenAddress } from "../src/system/address.ts";
 import { includesAddress } from "../src/system/address.ts";
 import { logLine, writeStderr } from "../src/telemetry/stderr.ts";
 

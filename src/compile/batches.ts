@@ -5,9 +5,11 @@
  *
  * Little is imported here: a start looks at its zones before it has read the rest of its program.
  */
-import { statSync } from "node:fs";
+
 import type { ReceivedText } from "../dataplane/transfer-link.ts";
 import type { Zone } from "../resource/types.ts";
+import { sizeOf } from "../system/file.ts";
+import { HELPER_SIZE_MIN } from "./pool.ts";
 import type { ZoneResult } from "./zone.ts";
 
 /** A batch of small zones ends at this many files or octets: enough to hide the cost of a job. */
@@ -16,9 +18,6 @@ const BATCH_OCTETS_MAX = 512 * 1024;
 
 /** Fewer zones are compiled sooner than it is found out whether they need to be. */
 export const MANY_ZONES = BATCH_FILES_MAX;
-
-/** Octets of a text from which on two threads are worth their talking. */
-export const HELPER_SIZE_MIN = 2 * 1024 * 1024;
 
 /**
  * So many octets, in zones of such a size on average, are worth another thread (T1 of pool.ts). A
@@ -79,13 +78,4 @@ export function isMuch(all: readonly Batch[], count: number): boolean {
 /** The zone's text, or the file that has it. */
 export function textOf({ file, check, unsaved }: Wanted): ReceivedText {
   return check?.text ?? unsaved ?? file;
-}
-
-/** Zero for what cannot be looked at: the job that reads it says why. */
-export function sizeOf(file: string): number {
-  try {
-    return statSync(file).size;
-  } catch {
-    return 0;
-  }
 }

@@ -142,3 +142,6 @@ export function restPool(pool: Piscina | null): void {
 function nudge(pool: Piscina): void {
   pool.run(null, { name: "nothing" }).catch(() => {});
 }
+
+/** From this size on, in octets, a zone file is compiled by two threads. */
+export const HELPER_SIZE_MIN = 2 * 1024 * 1024;

@@ -17,12 +17,14 @@
  * The buffers are those of WebAssembly memories: they begin at a page boundary, never move, and can
  * be passed to other threads.
  */
+
 import { closeSync } from "node:fs";
 import { getSystemErrorName } from "node:util";
 import { LIMIT_MEMORY_WORDS } from "../answer/limit.ts";
 import { SETTINGS_SIZE } from "../layout/gen/settings.ts";
 import { CONTROL_MEMORY_SIZE } from "../table/publish.ts";
 import type { SharedMemory } from "./memory.ts";
+import { type MemoryMaps } from "./memory.ts";
 import type { NativeAddon } from "./native.ts";
 
 /** The one part of WebAssembly that is wanted; its types are those of browsers. */
@@ -37,15 +39,6 @@ const { Memory: PagedMemory } = (
     };
   }
 ).WebAssembly;
-
-/** Descriptors of the maps, good in every thread of the process. */
-export interface MemoryMaps {
-  readonly table: number;
-  readonly plans: number;
-  readonly control: number;
-  readonly settings: number;
-  readonly limits: number;
-}
 
 const MIB = 1024 * 1024;
 /** Octets of a page of WebAssembly. */

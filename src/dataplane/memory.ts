@@ -16,7 +16,6 @@ import { PLAN_ROWS_MAX, TABLE_SIZE_MAX, TALLIES_MAX, WORKERS_MAX } from "../layo
 import { PLAN_ROW_SIZE, PLAN_ROW_WORDS } from "../table/plans.ts";
 import { CONTROL_MEMORY_SIZE, initControl } from "../table/publish.ts";
 import { type TableViews, tableViews } from "../table/reader.ts";
-import type { MemoryMaps } from "./mapped.ts";
 
 /** The shared buffers, as they travel to a thread in its workerData. */
 export interface SharedMemory {
@@ -84,4 +83,13 @@ export const READER_WORDS = POLICY_TALLIES_AT + TALLIES_MAX;
 /** The counter block of one reader. Only its owner writes. */
 export function counterBlock(shared: SharedMemory, reader: number): Float64Array {
   return new Float64Array(shared.counters, reader * READER_WORDS * 8, READER_WORDS);
+}
+
+/** Descriptors of the maps, good in every thread of the process. */
+export interface MemoryMaps {
+  readonly table: number;
+  readonly plans: number;
+  readonly control: number;
+  readonly settings: number;
+  readonly limits: number;
 }

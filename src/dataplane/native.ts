@@ -26,10 +26,9 @@ import { assert } from "../base/assert.ts";
 import { COUNTER_BLOCK_WORDS } from "../layout/gen/counters.ts";
 import { FINGERPRINT } from "../layout/gen/enums.ts";
 import { WORKERS_MAX } from "../layout/limits.ts";
-import type { BoundAddress } from "../system/address.ts";
+import type { BoundAddress, ListenAddress } from "../system/address.ts";
 import { writeAddress } from "../system/address.ts";
 import { CONTROL_MEMORY_SIZE } from "../table/publish.ts";
-import type { ListenAddress } from "./threads.ts";
 
 /** Where a built addon may lie, from the top of the package: a checkout, then an image. */
 const PLACES = ["native/build/azimuth.node", "native/prebuilt/azimuth.node"];

@@ -8,7 +8,7 @@
  */
 import { createSocket, type Socket } from "node:dgram";
 import { type AddressInfo, createServer, type Server } from "node:net";
-import type { ListenAddress } from "./threads.ts";
+import type { ListenAddress } from "../system/address.ts";
 
 // None keeps the process alive: a start that fails need not release them.
 

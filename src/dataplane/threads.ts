@@ -4,21 +4,12 @@
 import type { MessagePort } from "node:worker_threads";
 import type { Prefix } from "../geo/prefix.ts";
 import type { TlsFiles } from "../net/tls-files.ts";
-import { type BoundAddress } from "../system/address.ts";
+import { type BoundAddress, type ListenAddress } from "../system/address.ts";
 import type { ImageHeader } from "../table/image.ts";
 import { type OtlpSettings } from "../telemetry/otlp.ts";
 import type { SharedMemory } from "./memory.ts";
 import type { TableRead } from "./saved/saved.ts";
 import type { DnstapSettings } from "./tap.ts";
-
-/** One address to answer on. */
-export interface ListenAddress {
-  readonly host: string;
-  readonly port: number;
-  readonly family: 4 | 6;
-  /** A socket that another process has bound there: it is taken over, and nothing is bound. */
-  readonly descriptor?: number;
-}
 
 /** What a socket is for. */
 export type SocketRole = "udp" | "tcp" | "tls" | "https" | "proxy" | "proxy-udp";

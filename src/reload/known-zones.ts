@@ -26,14 +26,9 @@ import {
 import { updatesFinder } from "../state/updates-file.ts";
 import { findZone, type TableImage } from "../table/table-image.ts";
 import type { Log } from "../telemetry/log.ts";
-import type { Loop } from "./loop.ts";
+import type { Loop, UnchangedZones } from "./loop.ts";
 
-export interface KnownZones {
-  /** What the table has as the files of `zones` say, and the others. Only the first call finds any. */
-  take(zones: readonly Zone[]): {
-    readonly known: readonly KnownZone[];
-    readonly other: readonly Zone[];
-  };
+export interface KnownZones extends UnchangedZones {
   /** Writes what the table was compiled from. To be called when it was saved; never rejects. */
   save(loop: Pick<Loop, "core" | "filesRead" | "last">): Promise<void>;
 }

@@ -11,9 +11,9 @@
 import type { MessagePort } from "node:worker_threads";
 import { faults as catalogue, errorsFirst, type Fault } from "../base/faults.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
-import { HELPER_SIZE_MIN } from "../compile/batches.ts";
 import { type Compilers, createCompilers } from "../compile/compilers.ts";
 import type { MapResult } from "../compile/map.ts";
+import { HELPER_SIZE_MIN } from "../compile/pool.ts";
 import { serialFaults, type ZoneVersion } from "../compile/serials.ts";
 import { type FileStamp, QUICK_SIZE_MAX, stampOf, type ZoneResult } from "../compile/zone.ts";
 import type { ZoneInForce } from "../compile/zone-source.ts";
@@ -28,6 +28,7 @@ import type { ProbeTarget } from "../health/types.ts";
 import { type PlaceOf, placeNowhere } from "../resource/place.ts";
 import { isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
+import type { KnownZone } from "../state/known-zones.ts";
 import { peekSavedZone } from "../state/saved-zone.ts";
 import { updatesFinder } from "../state/updates-file.ts";
 import { sha256 } from "../system/digest.ts";
@@ -40,7 +41,6 @@ import type { Tracer } from "../telemetry/tracer.ts";
 import type { TransitionRing } from "../telemetry/transitions.ts";
 import { type Adviser, createAdviser } from "./advice.ts";
 import { createFilesRead, type FilesRead } from "./files-read.ts";
-import type { KnownZones } from "./known-zones.ts";
 
 export interface Loop {
   readonly core: ControlCore;
@@ -76,6 +76,14 @@ export interface LastPublication {
   compilations: number;
 }
 
+export interface UnchangedZones {
+  /** Splits off the zones that the saved table has unchanged. Only the first call finds any. */
+  take(zones: readonly Zone[]): {
+    readonly known: readonly KnownZone[];
+    readonly other: readonly Zone[];
+  };
+}
+
 export interface LoopOptions {
   readonly publisher: Publisher;
   readonly compilerEntry: URL;
@@ -89,7 +97,7 @@ export interface LoopOptions {
   readonly tracer?: Tracer | null;
   readonly now: () => number;
   /** What the first configuration need not compile; without it everything is compiled. */
-  readonly known?: Pick<KnownZones, "take">;
+  readonly known?: UnchangedZones;
   /** Something of what a restart would serve is different. */
   readonly onTableChanged: () => void;
   /** A job has read these files; `before`: what the last job of the same zone or map has read. */

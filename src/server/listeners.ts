@@ -17,8 +17,8 @@
 import { listenText } from "../config/listen.ts";
 import type { NodeConfig } from "../config/node.ts";
 import { reservePorts } from "../dataplane/reserve.ts";
-import type { ListenAddress, StreamSettings } from "../dataplane/threads.ts";
-import type { BoundAddress } from "../system/address.ts";
+import type { StreamSettings } from "../dataplane/threads.ts";
+import type { BoundAddress, ListenAddress } from "../system/address.ts";
 import { claimAddresses, refuseAddress, whyMissing } from "../threads/claim.ts";
 import { type MachineAddress, machineAddresses } from "./machine-addresses.ts";
 import type { Wanted } from "./threads/readers.ts";

@@ -86,3 +86,12 @@ export interface BoundAddress {
   readonly host: string;
   readonly port: number;
 }
+
+/** One address to answer on. */
+export interface ListenAddress {
+  readonly host: string;
+  readonly port: number;
+  readonly family: 4 | 6;
+  /** A socket that another process has bound there: it is taken over, and nothing is bound. */
+  readonly descriptor?: number;
+}

@@ -6,7 +6,15 @@
  * ends, and either would block the thread for good. So a file is opened without blocking, its type
  * is checked, and it is read up to a size limit.
  */
-import { type BigIntStats, closeSync, constants, fstatSync, openSync, readSync } from "node:fs";
+import {
+  type BigIntStats,
+  closeSync,
+  constants,
+  fstatSync,
+  openSync,
+  readSync,
+  statSync,
+} from "node:fs";
 import { reasonOf } from "../base/reason.ts";
 
 /**
@@ -78,5 +86,14 @@ export function openRegular(file: string, onOpen: (found: BigIntStats) => void =
   } catch (error) {
     closeSync(fd);
     throw error;
+  }
+}
+
+/** Zero if the file cannot be examined; reading it reports the reason. */
+export function sizeOf(file: string): number {
+  try {
+    return statSync(file).size;
+  } catch {
+    return 0;
   }
 }

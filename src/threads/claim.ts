@@ -17,7 +17,7 @@ import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../base/reason.ts";
-import type { ListenAddress } from "../dataplane/threads.ts";
+import type { ListenAddress } from "../system/address.ts";
 import { isRunning } from "../system/running.ts";
 
 /** Rejects with words for people, which name the address, if one of them cannot be had. */

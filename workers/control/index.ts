@@ -9,8 +9,8 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
-import { HELPER_SIZE_MIN, isOneBatch } from "../../src/compile/batches.ts";
-import { beginPool } from "../../src/compile/pool.ts";
+import { isOneBatch } from "../../src/compile/batches.ts";
+import { beginPool, HELPER_SIZE_MIN } from "../../src/compile/pool.ts";
 import { KNOWN_ZONES_NAME } from "../../src/state/known-zones.ts";
 import { collectAfterStart } from "../../src/system/garbage.ts";
 import { giveWay, NICE_CONTROL } from "../../src/system/priority.ts";

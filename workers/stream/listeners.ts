@@ -2,9 +2,9 @@
 /** The listening sockets of a stream thread, one for each role and address. */
 import { createServer, type Server, type Socket } from "node:net";
 import { reservePorts } from "../../src/dataplane/reserve.ts";
-import type { ListenAddress, StreamSettings } from "../../src/dataplane/threads.ts";
+import type { StreamSettings } from "../../src/dataplane/threads.ts";
 import { READER_STATE_SERVING } from "../../src/layout/gen/enums.ts";
-import type { BoundAddress } from "../../src/system/address.ts";
+import type { BoundAddress, ListenAddress } from "../../src/system/address.ts";
 import { datagramDescriptor, serverDescriptor } from "../../src/system/descriptors.ts";
 import type { Reader } from "../boot.ts";
 import { openSockets, setReaderState } from "../boot.ts";

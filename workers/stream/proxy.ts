@@ -19,7 +19,6 @@ import {
   type ProxyClient,
   readProxyHeader,
 } from "../../src/dataplane/stream/proxy-header.ts";
-import type { ListenAddress } from "../../src/dataplane/threads.ts";
 import { contains, type Prefix } from "../../src/geo/prefix.ts";
 import {
   COUNTER_DROPPED_PORT,
@@ -29,6 +28,7 @@ import {
 } from "../../src/layout/gen/counters.ts";
 import { TRANSPORT_TCP, TRANSPORT_UDP } from "../../src/layout/gen/enums.ts";
 import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
+import type { ListenAddress } from "../../src/system/address.ts";
 import { writeAddress } from "../../src/system/address.ts";
 import { bind } from "../udp/dgram.ts";
 import { type DnsContext, serveFrames } from "./dns.ts";

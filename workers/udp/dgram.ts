@@ -16,7 +16,6 @@ import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { UDP_SLOT_STRIDE } from "../../src/answer/kernel.ts";
 import { addDurations } from "../../src/dataplane/durations.ts";
 import { questionOf, replyWith, type SlowLink } from "../../src/dataplane/slow-link.ts";
-import type { ListenAddress } from "../../src/dataplane/threads.ts";
 import {
   COUNTER_DROPPED_PORT,
   COUNTER_DROPPED_SEND,
@@ -25,7 +24,7 @@ import {
 import { TRANSPORT_UDP, VERDICT_SLOW } from "../../src/layout/gen/enums.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
 import { UDP_SIZE_MAX } from "../../src/layout/limits.ts";
-import type { BoundAddress } from "../../src/system/address.ts";
+import type { BoundAddress, ListenAddress } from "../../src/system/address.ts";
 import { writeAddress } from "../../src/system/address.ts";
 import { monotonicMs } from "../../src/system/clock.ts";
 import { datagramDescriptor } from "../../src/system/descriptors.ts";

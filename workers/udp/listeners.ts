@@ -2,8 +2,9 @@
 /** The sockets of a UDP thread, and the choice of the loop that serves each of them. */
 
 import type { SlowLink } from "../../src/dataplane/slow-link.ts";
-import type { ListenAddress, ReaderReady } from "../../src/dataplane/threads.ts";
+import type { ReaderReady } from "../../src/dataplane/threads.ts";
 import { READER_STATE_SERVING } from "../../src/layout/gen/enums.ts";
+import type { ListenAddress } from "../../src/system/address.ts";
 import { openSockets, type Reader, setReaderState } from "../boot.ts";
 import { createSocketSet, type HeldSocket } from "../sockets.ts";
 import { type Pump, startPump as startDgramPump } from "./dgram.ts";

@@ -11,7 +11,7 @@ import { XDP_TABLE_MIB } from "../../config/node/section.ts";
 import { POLICY_TALLIES_AT } from "../../layout/gen/counters.ts";
 import { UDP_PLAIN_SIZE_MAX } from "../../layout/limits.ts";
 import { writeAddress } from "../../system/address.ts";
-import type { MemoryMaps } from "../mapped.ts";
+import type { MemoryMaps } from "../memory.ts";
 import type { NativeAddon } from "../native.ts";
 
 /** Outcomes are counted by interface: for each so many words, in the order of its counters. */

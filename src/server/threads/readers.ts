@@ -13,7 +13,6 @@ import type { NodeConfig } from "../../config/node.ts";
 import { counterBlock, type Memory } from "../../dataplane/memory.ts";
 import type {
   DataPlane,
-  ListenAddress,
   OpenSocket,
   ReaderData,
   ReaderInfo,
@@ -27,6 +26,7 @@ import type {
 import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../layout/gen/control.ts";
 import { READER_STATE_ABSENT, READER_STATE_STARTING } from "../../layout/gen/enums.ts";
 import { otlpOf } from "../../reload/node-settings.ts";
+import type { ListenAddress } from "../../system/address.ts";
 import { includesAddress } from "../../system/address.ts";
 import { version } from "../../system/version.ts";
 import { goOffline } from "../../table/publish.ts";

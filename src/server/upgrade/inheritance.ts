@@ -14,12 +14,8 @@
  */
 import { closeSync } from "node:fs";
 import { addCounters } from "../../dataplane/counter-values.ts";
-import type {
-  ListenAddress,
-  OpenSocket,
-  SocketRole,
-  StreamSettings,
-} from "../../dataplane/threads.ts";
+import type { OpenSocket, SocketRole, StreamSettings } from "../../dataplane/threads.ts";
+import type { ListenAddress } from "../../system/address.ts";
 import type { Counts } from "./handover.ts";
 
 export interface Inheritance {
