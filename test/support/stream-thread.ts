@@ -17,13 +17,12 @@ import {
 import type { SlowAsk, SlowRequest } from "../../src/dataplane/slow.ts";
 import type {
   BoundStreams,
-  ListenAddress,
   ReaderReady,
   StreamSettings,
   TcpLimits,
 } from "../../src/dataplane/threads.ts";
 import { parsePrefix } from "../../src/geo/prefix.ts";
-import type { BoundAddress } from "../../src/system/address.ts";
+import type { BoundAddress, ListenAddress } from "../../src/system/address.ts";
 import { writeAddress } from "../../src/system/address.ts";
 import { monotonicMs } from "../../src/system/clock.ts";
 import { workerEntry } from "./program.ts";

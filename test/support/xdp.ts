@@ -5,8 +5,13 @@
  */
 import { closeSync } from "node:fs";
 import { mixHash } from "../../src/base/hash.ts";
-import { createSeenMemory, type MemoryMaps } from "../../src/dataplane/mapped.ts";
-import { createMemory, type Memory, planRowsOf } from "../../src/dataplane/memory.ts";
+import { createSeenMemory } from "../../src/dataplane/mapped.ts";
+import {
+  createMemory,
+  type Memory,
+  type MemoryMaps,
+  planRowsOf,
+} from "../../src/dataplane/memory.ts";
 import type { NativeAddon } from "../../src/dataplane/native.ts";
 import { createNativeKernel, type NativeKernel } from "../../src/dataplane/native-kernel.ts";
 import {

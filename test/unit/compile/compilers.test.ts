@@ -5,13 +5,13 @@ import { type TestContext, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { MessageChannel } from "node:worker_threads";
 import { Piscina } from "piscina";
-import { HELPER_SIZE_MIN } from "../../../src/compile/batches.ts";
 import {
   type CompilerReports,
   type CompilerTimes,
   createCompilers,
 } from "../../../src/compile/compilers.ts";
 import type { MapResult } from "../../../src/compile/map.ts";
+import { HELPER_SIZE_MIN } from "../../../src/compile/pool.ts";
 import { compileZone, type ZoneResult } from "../../../src/compile/zone.ts";
 import { findZone, readZoneHeader } from "../../../src/table/table-image.ts";
 import { diffZones } from "../../../src/zone/diff.ts";
@@ -39,7 +39,10 @@ function pool(
   };
   const ownSizeMax = (): number => ownSize;
   const reports: CompilerReports = {
-    ...{ zoneInForce, ownSizeMax, onZone: take, onMap: take },
+    zoneInForce,
+    ownSizeMax,
+    onZone: take,
+    onMap: take,
   };
   const compilers = createCompilers(entry, reports, times);
   t.after(() => compilers.close());

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, statSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { HELPER_SIZE_MIN } from "../../../src/compile/batches.ts";
+import { HELPER_SIZE_MIN } from "../../../src/compile/pool.ts";
 import { createWorkLinks, type WorkLink } from "../../../src/compile/shared-work.ts";
 import { compileZone, stampOf, type ZoneJob } from "../../../src/compile/zone.ts";
 import { sha256 } from "../../../src/system/digest.ts";

@@ -18,11 +18,11 @@ import {
   openNativePump,
   PLATFORM_PACKAGE,
 } from "../../../src/dataplane/native.ts";
-import type { ListenAddress } from "../../../src/dataplane/threads.ts";
 import { COUNTER_BLOCK_WORDS, COUNTER_DROPPED_SEND } from "../../../src/layout/gen/counters.ts";
 import { FINGERPRINT } from "../../../src/layout/gen/enums.ts";
 import * as slot from "../../../src/layout/gen/slab.ts";
 import { BATCH_MAX, EPOCH_MAX, UDP_SIZE_MAX, WORKERS_MAX } from "../../../src/layout/limits.ts";
+import type { ListenAddress } from "../../../src/system/address.ts";
 import {
   CONTROL_MEMORY_SIZE,
   initControl,
@@ -225,8 +225,13 @@ test("requests lie in the slab, answers leave from it", { skip }, async (t) => {
     assert.equal(observedBy(memory.control, READER), EPOCH_MAX);
   }
   const common = {
-    ...{ count: 1, root: 0x40, observed: 1, port: true },
-    ...{ text: "hello", sizeIn: 5, room: UDP_SIZE_MAX },
+    count: 1,
+    root: 0x40,
+    observed: 1,
+    port: true,
+    text: "hello",
+    sizeIn: 5,
+    room: UDP_SIZE_MAX,
   };
   assert.deepEqual(seen, [
     { ...common, family: 4, client: "127.0.0.1" },

@@ -6,9 +6,17 @@ import { composeQuery } from "../../../src/dns/compose.ts";
 import { TRANSPORT_TCP } from "../../../src/layout/gen/enums.ts";
 
 const sample = {
-  ...{ transport: TRANSPORT_TCP, family: 4, client: Uint8Array.of(192, 0, 2, 7, 0, 0), port: 9 },
+  transport: TRANSPORT_TCP,
+  family: 4,
+  client: Uint8Array.of(192, 0, 2, 7, 0, 0),
+  port: 9,
   query: composeQuery({ name: "www.example.org.", type: "AAAA" }),
-  ...{ receivedAt: 5, beganAt: 5.25, foundAt: 5.5, pickedAt: null, answeredAt: 6, sentAt: 6.5 },
+  receivedAt: 5,
+  beganAt: 5.25,
+  foundAt: 5.5,
+  pickedAt: null,
+  answeredAt: 6,
+  sentAt: 6.5,
 };
 
 test("what was asked, by whom, and what came of it", () => {

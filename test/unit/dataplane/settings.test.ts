@@ -17,8 +17,12 @@ test("values lie where the layout says, and the sequence is even and new", () =>
   const secrets = [new Uint8Array(16).fill(1), new Uint8Array(16).fill(2)];
   writeStale(words, 7);
   writeSettings(words, {
-    ...{ flags: 3, keepaliveUnits: 301, cookieSecrets: secrets },
-    ...{ nsid: octets("n"), serverId: octets("server"), version: octets("v1") },
+    flags: 3,
+    keepaliveUnits: 301,
+    cookieSecrets: secrets,
+    nsid: octets("n"),
+    serverId: octets("server"),
+    version: octets("v1"),
     limits: limitsOff,
     agent: Uint8Array.of(1, 97, 0),
   });

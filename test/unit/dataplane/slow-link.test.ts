@@ -11,15 +11,19 @@ import { until } from "../../support/daemon.ts";
 import { slowEnd } from "../../support/slow-end.ts";
 
 const question = (text: string): SlowQuestion => ({
-  ...{ octets: Uint8Array.from(Buffer.from(text)), client: new Uint8Array(16) },
-  ...{ family: 4, port: 4711, transport: 1 },
+  octets: Uint8Array.from(Buffer.from(text)),
+  client: new Uint8Array(16),
+  family: 4,
+  port: 4711,
+  transport: 1,
 });
 
 function collect(): SlowAsker & { readonly said: string[]; readonly written: (() => void)[] } {
   const said: string[] = [];
   const written: (() => void)[] = [];
   return {
-    ...{ said, written },
+    said,
+    written,
     reply: (octets, last, done) => {
       said.push(`${Buffer.from(octets)}${last ? "." : ""}`);
       written.push(done);

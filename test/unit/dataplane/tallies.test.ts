@@ -40,7 +40,10 @@ test("the kernel counts each steered answer for its policy and POP", () => {
       { id: "two", match: [{ location: "default", pools: ["b"] }] },
     ],
     names: ["one", "two"].map((id) => ({
-      ...{ zone: "t.", owner: `${id}.t.`, types: ["A", "AAAA"], policy: id },
+      zone: "t.",
+      owner: `${id}.t.`,
+      types: ["A", "AAAA"],
+      policy: id,
     })),
   });
   const ask = (name: string, type = "A") => replyOf(world, composeQuery({ name, type }));

@@ -18,7 +18,10 @@ function createEcho(order: number[]): TimedAnswerer {
     return 1;
   };
   return {
-    ...{ root: 0, native: null, refuseSlow: () => 0, answer },
+    root: 0,
+    native: null,
+    refuseSlow: () => 0,
+    answer,
     answerBatch(slab, first, stride, count) {
       for (let i = 0; i < count; i += 1) answer(slab, first + i * stride);
     },

@@ -17,15 +17,20 @@ function read(value: MmdbValue, strings: Map<string, number> | null, before: Mmd
 
 test("of a record only what is wanted is decoded, whatever stands around it", () => {
   const record: MmdbValue = {
-    ...{ flag: true, blob: new Uint8Array(400), big: 7n, long: "ä".repeat(300) },
+    flag: true,
+    blob: new Uint8Array(400),
+    big: 7n,
+    long: "ä".repeat(300),
     city: { id: 1, names: { de: "Köln", en: "Cologne", ja: "ケルン" } },
     parts: [{ code: "A" }, { code: "B", more: [1, [2, { x: 3 }]] }],
-    ...{ size: uint16(513), point: { lat: double(50.9), lon: double(6.9) } },
+    size: uint16(513),
+    point: { lat: double(50.9), lon: double(6.9) },
   };
   const wanted = {
     city: { names: { en: "Cologne" } },
     parts: { 1: { code: "B" } },
-    ...{ size: 513, point: { lat: 50.9 } },
+    size: 513,
+    point: { lat: 50.9 },
   };
   assert.deepEqual(read(record, null), wanted);
   // The second record has pointers to the strings of the first.

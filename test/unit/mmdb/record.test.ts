@@ -86,13 +86,16 @@ test("coordinates as text, codes of regions and AS numbers under traits", () => 
   const place = { ...nothing, country: "US", city: "Mountain View" };
   const point = { latitude: 37.4, longitude: -122.1 };
   assert.deepEqual(readRecord({ ...older, lat: "37.4", lng: "-122.1" }), {
-    ...{ ...place, ...point },
+    ...place,
+    ...point,
     subdivision: "California",
   });
   const newer = { ...older, country: "United States", country_code: "US", region_code: "CA" };
   assert.deepEqual(readRecord({ ...newer, latitude: "37.4", longitude: "-122.1" }), {
-    ...{ ...place, ...point },
-    ...{ subdivision: "CA", subdivisionName: "California" },
+    ...place,
+    ...point,
+    subdivision: "CA",
+    subdivisionName: "California",
   });
   for (const lat of ["", " ", "N 37", "0x10", "91"]) {
     assert.equal(readRecord({ lat, lng: "1" }).latitude, null, lat);

@@ -51,7 +51,10 @@ function createBench(t: TestContext, given: DesiredState = state) {
   const publisher = createPublisher(memory);
   let revision = 0;
   const bench = {
-    ...{ folder, said, state: given, catalogs: begin() },
+    folder,
+    said,
+    state: given,
+    catalogs: begin(),
     publish(change: Omit<Publication, "revision">): void {
       revision += 1;
       assert.ok("epoch" in publish(publisher, { revision, ...change }));
@@ -222,7 +225,10 @@ test("members that nobody is known to have are not served, and told of", (t) => 
   const bench = createBench(t, stateOf(row));
   bench.put(
     "catalog.example.",
-    ...[V2, "a.zones PTR y.example.", "b.zones PTR z.example.", 'group.b.zones TXT "g"'],
+    V2,
+    "a.zones PTR y.example.",
+    "b.zones PTR z.example.",
+    'group.b.zones TXT "g"',
   );
   assert.deepEqual(bench.zones(), ["catalog.example.", "z.example."]);
   assert.match(bench.said[0]!.text, /have no primaries/);

@@ -34,7 +34,11 @@ async function startOn(
   const known = createKnownZones(folder, compilerEntry, () => publisher.image, log);
   const compiled: string[] = [];
   const loop = createLoop({
-    ...{ publisher, compilerEntry, log, known, stateFolder: folder },
+    publisher,
+    compilerEntry,
+    log,
+    known,
+    stateFolder: folder,
     transitions: createTransitionRing({
       onRecord: ({ kind, subject }) => void (kind === "zone" && compiled.push(subject)),
     }),

@@ -28,7 +28,10 @@ async function start(t: TestContext) {
   access.read({ ...NO_ACCESS, tokens: [token] });
   const changes: AuditDocument[] = [];
   const api = await startApi({
-    ...{ view: view(), log: logOf(), access, socketPath: null },
+    view: view(),
+    log: logOf(),
+    access,
+    socketPath: null,
     onChange: (entry) => void changes.push(entry),
     listen: { host: "0.0.0.0", port: 0 },
   });

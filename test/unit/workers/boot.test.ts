@@ -30,7 +30,8 @@ for (const given of ["with its start", "by a message"]) {
       });
     });`;
     const worker = new Worker(code, {
-      ...{ eval: true, name: "udp-3" },
+      eval: true,
+      name: "udp-3",
       workerData: given === "by a message" ? null : data,
     });
     if (given === "by a message") worker.postMessage(data);

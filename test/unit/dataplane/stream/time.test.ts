@@ -33,7 +33,10 @@ import { LOOPBACK, prefixes, startStreamThread } from "../../../support/stream-t
 
 /** So much at once that no turn of a test is over it: only `exhaust` is. */
 const ON: Partial<LimitValues> = {
-  ...{ streamMode: 2, streamMicrosPerSecond: 50_000, streamMicrosAtOnce: 2_500_000, keys: [3, 5] },
+  streamMode: 2,
+  streamMicrosPerSecond: 50_000,
+  streamMicrosAtOnce: 2_500_000,
+  keys: [3, 5],
 };
 const SELF = "127.0.0.1";
 

@@ -9,7 +9,11 @@ import { createFolder } from "../../../support/control.ts";
 
 const HARDWARE = [2, 0, 0, 0, 0, 1];
 const address = (text: string, netmask: string, internal = false) => ({
-  ...{ address: text, netmask, internal, mac: "", cidr: null },
+  address: text,
+  netmask,
+  internal,
+  mac: "",
+  cidr: null,
   ...(text.includes(":") ? { family: "IPv6" as const, scopeid: 0 } : { family: "IPv4" as const }),
 });
 const MACHINE: Addresses = {
@@ -20,7 +24,8 @@ const MACHINE: Addresses = {
 
 test("a door is an address that is listened on, on each interface; loopback has none", () => {
   const listen = ["127.0.0.1", "::1", "192.0.2.53", "2001:db8::53", "203.0.113.9"].map((host) => ({
-    ...{ host, port: 53 },
+    host,
+    port: 53,
   }));
   const interfaces = [
     { index: 4, hardware: HARDWARE, mtu: 1500, place: 0 },
@@ -51,8 +56,13 @@ test("a wildcard is what the machine has at the moment", () => {
 test("own addresses and broadcasts are nobody else's", () => {
   const own = doorsOf([], [], MACHINE).map((door) => door.address);
   assert.deepEqual(own.sort(), [
-    ...["127.0.0.1", "127.255.255.255", "192.0.2.127", "192.0.2.53", "198.51.100.1"],
-    ...["2001:db8::53", "::1"],
+    "127.0.0.1",
+    "127.255.255.255",
+    "192.0.2.127",
+    "192.0.2.53",
+    "198.51.100.1",
+    "2001:db8::53",
+    "::1",
   ]);
 });
 
@@ -67,7 +77,10 @@ test("an interface is read as the system tells it; what is no Ethernet has none"
   write("eth0", "1");
   write("lo", "772");
   assert.deepEqual(readInterface("eth0", 2, folder), {
-    ...{ index: 12, hardware: HARDWARE, mtu: 1500, place: 2 },
+    index: 12,
+    hardware: HARDWARE,
+    mtu: 1500,
+    place: 2,
   });
   assert.equal(readInterface("lo", 0, folder), null);
   assert.equal(readInterface("eth9", 0, folder), null);

@@ -68,8 +68,14 @@ function explore(order: readonly Step[]): number {
   return everyInterleaving<Model>(
     () => {
       const m: Model = {
-        ...{ epoch: 0, root: 0, observed: 0, running: null, begun: 0, over: 0 },
-        ...{ freed: new Set<number>(), isVoid: false },
+        epoch: 0,
+        root: 0,
+        observed: 0,
+        running: null,
+        begun: 0,
+        over: 0,
+        freed: new Set<number>(),
+        isVoid: false,
       };
       return { state: m, actors: [publication(m, 1), run(m), reader(m, order)] };
     },

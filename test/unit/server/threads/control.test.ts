@@ -39,8 +39,15 @@ const PROBER = code(`
   parentPort.on("message", () => process.exit());`);
 
 const dataOf = (node: NodeConfig) => ({
-  ...{ memory: createMemory(16).shared, node, startedAtMs: 0, listen: [] },
-  ...{ readers: [], transferReader: 0, xdpReader: null, isClaimed: true, missing: [] },
+  memory: createMemory(16).shared,
+  node,
+  startedAtMs: 0,
+  listen: [],
+  readers: [],
+  transferReader: 0,
+  xdpReader: null,
+  isClaimed: true,
+  missing: [],
   dataPlane: { kernel: "ts", pump: "dgram" } as const,
   cookieSecret: new Uint8Array(16),
 });
@@ -96,7 +103,10 @@ test("a clock that is set does not end the control thread", async (t) => {
   const control = createControlThread(entries, supervised, log, { onServing: () => {} });
   t.after(() => control.close());
   await control.start({
-    ...{ memory: createMemory(16).shared, configFile: config, node, startedAtMs: 0 },
+    memory: createMemory(16).shared,
+    configFile: config,
+    node,
+    startedAtMs: 0,
     ...{
       readers: [],
       transferReader: 0,

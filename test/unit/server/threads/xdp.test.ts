@@ -16,7 +16,9 @@ import { until } from "../../../support/daemon.ts";
 const log = createLog({ thread: "test", level: "silent" });
 const node = (...interfaces: readonly string[]) =>
   ({
-    ...{ xdp: { interfaces, mode: "native" }, limits: { tableMiB: 16 }, udpPayloadSizeMax: 1232 },
+    xdp: { interfaces, mode: "native" },
+    limits: { tableMiB: 16 },
+    udpPayloadSizeMax: 1232,
   }) as unknown as NodeConfig;
 const THREAD = new URL(
   `data:text/javascript,${encodeURIComponent(`

@@ -19,7 +19,8 @@ test("each end hears what the other says, early or late, and that it has ended",
   one.write('{"kind":"later"}\n{"kind":"yours","counts":{}}\n{"kind":"ended",');
   one.write('"counts":{"udp-0":{"queriesUdp":1}}}\n');
   assert.deepEqual(await next.next("ended"), {
-    ...{ kind: "ended", counts: { "udp-0": { queriesUdp: 1 } } },
+    kind: "ended",
+    counts: { "udp-0": { queriesUdp: 1 } },
   });
   assert.deepEqual(await next.next("yours"), { kind: "yours", counts: {} });
   const serving = old.next("serving");

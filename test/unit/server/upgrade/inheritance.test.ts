@@ -2,13 +2,17 @@
 import assert from "node:assert/strict";
 import { closeSync, openSync } from "node:fs";
 import { test } from "node:test";
-import type { ListenAddress, OpenSocket } from "../../../../src/dataplane/threads.ts";
+import type { OpenSocket } from "../../../../src/dataplane/threads.ts";
 import { createInheritance } from "../../../../src/server/upgrade/inheritance.ts";
+import type { ListenAddress } from "../../../../src/system/address.ts";
 
 const V4: ListenAddress = { host: "192.0.2.1", port: 53, family: 4 };
 const V6: ListenAddress = { host: "2001:db8::1", port: 53, family: 6 };
 const udp = (host: string, descriptor: number, port = 53): OpenSocket => ({
-  ...{ role: "udp", host, port, descriptor },
+  role: "udp",
+  host,
+  port,
+  descriptor,
 });
 const descriptors = (list: readonly ListenAddress[]) => list.map((one) => one.descriptor ?? null);
 

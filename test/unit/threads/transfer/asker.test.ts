@@ -29,7 +29,9 @@ function asked(host: string, signedWith: TsigKey | null, transport = TRANSPORT_T
 test("an address has as many octets as its family, a key the id of the configuration", () => {
   const four = asked("192.0.2.1", key("on-the.wire."));
   assert.deepEqual(askerOf(context, four), {
-    ...{ address: Uint8Array.of(192, 0, 2, 1), key: "mine", tls: false },
+    address: Uint8Array.of(192, 0, 2, 1),
+    key: "mine",
+    tls: false,
   });
   assert.equal(addressOf(four), "192.0.2.1");
   const six = asked("2001:db8::1", null, TRANSPORT_TLS);

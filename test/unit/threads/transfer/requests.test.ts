@@ -23,16 +23,26 @@ test("each kind of request has its handler, and its room", async () => {
     };
   const handle = createRequestHandler({
     handlers: {
-      ...{ transfer: handler("transfer"), notify: handler("notify") },
-      ...{ update: handler("update"), query: handler("query") },
+      transfer: handler("transfer"),
+      notify: handler("notify"),
+      update: handler("update"),
+      query: handler("query"),
     },
-    ...{ keyOf: () => null, nowSecs: () => 0, udpSizeMax: 1232, onBadSignature: () => {} },
+    keyOf: () => null,
+    nowSecs: () => 0,
+    udpSizeMax: 1232,
+    onBadSignature: () => {},
     ednsOf: () => null,
   });
   const ask = (transport: number, query: Parameters<typeof composeQuery>[0]): Promise<void> => {
     const request: SlowRequest = {
-      ...{ kind: "request", id: 1, octets: composeQuery(query), client: new Uint8Array(16) },
-      ...{ family: 4, port: 1, transport },
+      kind: "request",
+      id: 1,
+      octets: composeQuery(query),
+      client: new Uint8Array(16),
+      family: 4,
+      port: 1,
+      transport,
     };
     return handle({ request, isGone: () => false, send: async () => true });
   };

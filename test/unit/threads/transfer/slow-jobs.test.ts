@@ -7,8 +7,13 @@ import { type SlowHandler, serveReader } from "../../../../src/threads/transfer/
 import { until } from "../../../support/daemon.ts";
 
 const request = (id: number): SlowRequest => ({
-  ...{ kind: "request", id, octets: new Uint8Array(12), client: new Uint8Array(16) },
-  ...{ family: 4, port: 1, transport: 1 },
+  kind: "request",
+  id,
+  octets: new Uint8Array(12),
+  client: new Uint8Array(16),
+  family: 4,
+  port: 1,
+  transport: 1,
 });
 
 /** The reader's end, and all that came to it. */

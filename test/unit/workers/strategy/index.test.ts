@@ -15,7 +15,13 @@ test("the example is a strategy, and scores what it is asked", async (t) => {
   t.after(() => worker.terminate());
   assert.deepEqual(await once(worker, "message"), [{ kind: "loaded", names: ["night-cost"] }]);
   const site = (pop: string, distanceKm: number, utilisation: number | null) => ({
-    ...{ pool: "web", pop, country: "", distanceKm, rttMs: null, health: 1, utilisation },
+    pool: "web",
+    pop,
+    country: "",
+    distanceKm,
+    rttMs: null,
+    health: 1,
+    utilisation,
   });
   worker.postMessage([
     {

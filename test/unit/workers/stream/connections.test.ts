@@ -7,9 +7,15 @@ import { TRANSPORT_TCP } from "../../../../src/layout/gen/enums.ts";
 import { createConnections } from "../../../../workers/stream/connections.ts";
 
 const limits = {
-  ...{ connectionsMax: 10, connectionsPerClientMax: 10, connectionsPerPrefixMax: 10 },
-  ...{ prefixV4: 24, prefixV6: 48, idleMs: 10_000, totalMs: 600_000 },
-  ...{ queuedOctetsMax: 65_536, inFlightMax: 8 },
+  connectionsMax: 10,
+  connectionsPerClientMax: 10,
+  connectionsPerPrefixMax: 10,
+  prefixV4: 24,
+  prefixV6: 48,
+  idleMs: 10_000,
+  totalMs: 600_000,
+  queuedOctetsMax: 65_536,
+  inFlightMax: 8,
 };
 
 test("while another process takes over, a connection ends a second after its last query", async () => {

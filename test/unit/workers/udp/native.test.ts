@@ -28,7 +28,9 @@ function newReader(kernel: "ts" | "native" = "ts", udp: Partial<UdpSettings> = {
   const { memory } = createWorld({ zones: { "t.": ZONE } });
   const listen = [{ host: "127.0.0.1", port: 0, family: 4 as const }];
   return readerHere(memory, {
-    ...{ reader: READER, listen, dataPlane: { kernel, pump: "native" } },
+    reader: READER,
+    listen,
+    dataPlane: { kernel, pump: "native" },
     udp: { ...readerData(memory).udp, ...udp },
   });
 }

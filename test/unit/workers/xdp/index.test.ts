@@ -17,8 +17,13 @@ const { addon, reason } = nativeForTests();
 
 async function start(memory: SharedMemory) {
   const workerData: XdpData = {
-    ...{ memory, reader: 2, interfaces: ["no-such-one"], mode: "generic", listen: [] },
-    ...{ udpSizeMax: 1232, outcomes: new Float64Array(XDP_OUTCOME_WORDS) },
+    memory,
+    reader: 2,
+    interfaces: ["no-such-one"],
+    mode: "generic",
+    listen: [],
+    udpSizeMax: 1232,
+    outcomes: new Float64Array(XDP_OUTCOME_WORDS),
   };
   const worker = new Worker(threadEntries().xdp, { workerData });
   const [{ status }] = (await once(worker, "message")) as [XdpReport];
