@@ -49,13 +49,6 @@ import { pageRows } from "./page.ts";
 import { routes } from "./routes.ts";
 import { acceptTls } from "./secure.ts";
 
-/** What the API logs; a pino logger is one. */
-export interface ApiLog {
-  info(fields: object, message: string): void;
-  warn(fields: object, message: string): void;
-  error(fields: object, message: string): void;
-}
-
 /** Who may use the API over TCP, and how it is encrypted. */
 export interface Access extends Credentials {
   /** Certificate, key and authorities; the same record until one of them changes. */

@@ -6,7 +6,6 @@ import { problemReply, type Reply } from "../http/problem.ts";
 import { REPORTS, type RouteRequest, type RouteRow } from "../http/route.ts";
 import type { ControlView } from "../http/view.ts";
 import type { Caller } from "./access.ts";
-import type { ApiLog } from "./app.ts";
 import { auditEntry } from "./audit.ts";
 import { whyTooComplex } from "./body.ts";
 
@@ -63,4 +62,11 @@ async function change(row: RouteRow, recorder: Recorder, ask: Ask): Promise<Repl
   const entry = auditEntry({ ...ask, operation: row.id }, said, at);
   if (entry !== null) onChange?.(entry);
   return said;
+}
+
+/** What the API logs; a pino logger is one. */
+export interface ApiLog {
+  info(fields: object, message: string): void;
+  warn(fields: object, message: string): void;
+  error(fields: object, message: string): void;
 }

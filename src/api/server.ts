@@ -20,7 +20,8 @@ import { reasonOf, TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import type { AuditDocument } from "../control/documents.ts";
 import { freeSocketPath } from "../http/socket.ts";
 import type { ControlView } from "../http/view.ts";
-import { type Access, type ApiLog, createApp } from "./app.ts";
+import { type Access, createApp } from "./app.ts";
+import { type ApiLog } from "./carry-out.ts";
 import type { Refusal } from "./gate.ts";
 import { isLoopbackAddress } from "./guard.ts";
 

@@ -2,7 +2,7 @@
 /** A small view with one of everything, for the tests of the API and of the command line. */
 
 import { request } from "node:http";
-import type { ApiLog } from "../../../src/api/app.ts";
+import type { ApiLog } from "../../../src/api/carry-out.ts";
 import type { DatabaseReply, DatabaseStatus } from "../../../src/control/databases.ts";
 import {
   type AnycastOrder,
