@@ -372,9 +372,10 @@ test("after a restart an edit does not wait for probes, though their steering do
       .split("\n")
       .filter((line) => line.includes('"table published"'))
       .map((line) => JSON.parse(line).changed);
-  // The steering comes in a publication of its own, after the zone.
+  // The steering comes in a publication of its own. That is after the zone, unless the machine is so
+  // slow that the wait for probes ends before the compilation.
   await until("its steering is in force", () => published().length === 2);
-  assert.deepEqual(published(), [1, 0]);
+  assert.deepEqual(published().toSorted(), [0, 1]);
 });
 
 test("TCP is accepted as soon as UDP answers, with a saved table and without", async (t) => {
