@@ -45,8 +45,7 @@ export function openSources(options: SourcesOptions): Sources {
   let link: FollowLink | null = null;
   let timer: NodeJS.Timeout | null = null;
   let updatedAt = performance.now();
-  let silentMs: number = SILENT_MS.min;
-  let againMs: number = AGAIN_MS.min;
+  let waits = shortestWaits();
   const notify = onChange(options.onTrouble);
   const disconnect = (): void => {
     const last = link;
@@ -66,8 +65,8 @@ export function openSources(options: SourcesOptions): Sources {
     turnTo(next, afterMs);
   };
   const fail = (why: string): void => {
-    leave(why, againMs * (0.5 + Math.random()));
-    againMs = Math.min(againMs * 2, AGAIN_MS.max);
+    leave(why, waits.againMs * (0.5 + Math.random()));
+    waits.againMs = Math.min(waits.againMs * 2, AGAIN_MS.max);
   };
   const call = callerFor(options);
   const open = (): void => {
@@ -90,8 +89,8 @@ export function openSources(options: SourcesOptions): Sources {
   });
   const pollTimer = setInterval(() => {
     relayCheck.poll(options.relays.length > 0 && at >= options.relays.length);
-    if (link === null || performance.now() - updatedAt <= silentMs) return;
-    if (at === order.length - 1) silentMs = Math.min(silentMs * 2, SILENT_MS.max);
+    if (link === null || performance.now() - updatedAt <= waits.silentMs) return;
+    if (at === order.length - 1) waits.silentMs = Math.min(waits.silentMs * 2, SILENT_MS.max);
     leave("it publishes nothing", 0);
   }, POLL_MS);
   open();
@@ -99,8 +98,7 @@ export function openSources(options: SourcesOptions): Sources {
     link: () => (link?.isOpen() ? link : null),
     alive() {
       updatedAt = performance.now();
-      silentMs = SILENT_MS.min;
-      againMs = AGAIN_MS.min;
+      waits = shortestWaits();
       notify("");
     },
     close() {
@@ -109,6 +107,10 @@ export function openSources(options: SourcesOptions): Sources {
       disconnect();
     },
   };
+}
+
+function shortestWaits(): { silentMs: number; againMs: number } {
+  return { silentMs: SILENT_MS.min, againMs: AGAIN_MS.min };
 }
 
 function callerFor({
