@@ -16,6 +16,9 @@ export interface Top {
   readonly failed: number;
 }
 
+/** On an overloaded machine h2load 1.52 can continue to send after a short duration has ended. */
+const OVERTIME_SECS = 20;
+
 export const hasH2load = (): boolean => hasCommand("h2load");
 
 export interface H2loadOptions {
@@ -35,7 +38,10 @@ export async function runH2load(options: H2loadOptions): Promise<Top> {
   const flags = [`--duration=${seconds}`, `--clients=${connections}`, `--input-file=${file}`];
   const version = protocol === "h2" ? [] : ["--h1"];
   const command = pinned(["h2load", ...version, ...flags], cpu);
-  const child = spawn(command[0]!, command.slice(1), { stdio: ["ignore", "pipe", "inherit"] });
+  const child = spawn(command[0]!, command.slice(1), {
+    stdio: ["ignore", "pipe", "inherit"],
+    timeout: (seconds + OVERTIME_SECS) * 1000,
+  });
   let text = "";
   child.stdout.setEncoding("utf8").on("data", (part: string) => {
     text += part;
@@ -44,7 +50,7 @@ export async function runH2load(options: H2loadOptions): Promise<Top> {
     child.once("error", reject);
     child.once("close", resolve);
   });
-  if (code !== 0) throw new Error(`h2load ended with ${code}`);
+  if (code !== 0) throw new Error(`h2load ended with ${code ?? "a timeout"}`);
   return topOf(text, seconds);
 }
 

@@ -80,7 +80,7 @@ async function askByH2load(target: Target, transport: Transport, folder: string)
   const urls = urlsOf(target, transport, URLS);
   const file = join(folder, "urls");
   const options = { urls, file, protocol, connections: CONNECTIONS, cpu: load } as const;
-  await runH2load({ ...options, seconds: Math.ceil(warmupSecs / 4) });
+  await runH2load({ ...options, seconds: Math.max(3, Math.ceil(warmupSecs / 4)) });
   const ask = () => runH2load({ ...options, seconds: Math.min(5, seconds) });
   const { got, cpuMicros } = await costOf(target, ask, ({ answers }) => answers);
   return { ...got, cpuMicros };
