@@ -11,7 +11,7 @@
  *   node bench/failover-time.ts drained     only rows with this word; stored with --store
  */
 import { createSocket } from "node:dgram";
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { loadavg } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -60,8 +60,9 @@ async function measure(program: string, folder: string, loss: Loss): Promise<rea
   const resources = resourcesText(machines.port);
   const server = await startAzimuth({ folder, program, resources, probe: hostName(0) });
   const answers = watchAnswers(server.port);
+  const socket = join(folder, "state", CONTROL_SOCKET_NAME);
   const api = async (method: Method, path: string): Promise<unknown> => {
-    const reply = await askServer(join(folder, "state", CONTROL_SOCKET_NAME), method, path);
+    const reply = await askServer(socket, method, path);
     if (reply.kind !== "document") throw new Error(`${path}: ${JSON.stringify(reply)}`);
     return reply.document;
   };
@@ -75,6 +76,8 @@ async function measure(program: string, folder: string, loss: Loss): Promise<rea
     return lost;
   };
   try {
+    // The first answer can come before the control socket is open.
+    await until("the control socket is open", async () => existsSync(socket));
     await until("all machines are up and named", async () => {
       const endpoints = (await api("GET", "/api/v1/endpoints")) as readonly EndpointStatus[];
       const isUp = endpoints.every(({ status }) => status === "up");

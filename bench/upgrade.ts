@@ -57,8 +57,10 @@ async function measure(
   };
   const done: Replaced[] = [];
   try {
-    // Its table is saved a moment after it was compiled.
-    while (!existsSync(join(folder, "state/table.azimuth"))) await pause(POLL_MS);
+    // The saved table and the control socket come a moment after the first answer.
+    for (const name of ["table.azimuth", CONTROL_SOCKET_NAME]) {
+      while (!existsSync(join(folder, "state", name))) await pause(POLL_MS);
+    }
     for (let i = 0; i < times; i += 1) {
       const loading = runLoad({
         mode: "open",

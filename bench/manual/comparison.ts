@@ -41,6 +41,11 @@ export function figureText(value: number): string {
   return value.toLocaleString("en", { maximumSignificantDigits: digits });
 }
 
+/** A figure below the resolution of its clock is 0, and gives no ratio. */
+function ratioText(ratio = Number.NaN): string {
+  return Number.isFinite(ratio) ? ratio.toFixed(ratio < 10 ? 2 : 0) : "–";
+}
+
 /** A Markdown table. The first `textColumns` are aligned left, the others right. */
 export function markdownTable(
   head: readonly string[],
@@ -61,7 +66,7 @@ export function comparisonTable(rows: readonly Comparison[]): string {
     return [
       row.label,
       ...servers.map((name) => (name in row.values ? figureText(row.values[name]!) : "–")),
-      verdict?.ratio.toFixed(verdict.ratio < 10 ? 2 : 0) ?? "–",
+      ratioText(verdict?.ratio),
       verdict?.ahead ?? "–",
     ];
   };

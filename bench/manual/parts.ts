@@ -35,7 +35,7 @@ export const PARTS = {
   failover: {
     command: "failover-time.ts --store",
     full: "POP",
-    smoke: "drained",
+    smoke: "POP",
     seconds: 115,
   },
   zones: { command: "many-zones.ts", full: "10000 3", smoke: "20 1", seconds: 75 },
