@@ -16,9 +16,6 @@ export interface Top {
   readonly failed: number;
 }
 
-/** On an overloaded machine h2load 1.52 can continue to send after a short duration has ended. */
-const OVERTIME_SECS = 20;
-
 export const hasH2load = (): boolean => hasCommand("h2load");
 
 export interface H2loadOptions {
@@ -28,19 +25,19 @@ export interface H2loadOptions {
   readonly file: string;
   readonly protocol: "http/1.1" | "h2";
   readonly connections: number;
-  readonly seconds: number;
+  /** A count and not a duration: h2load 1.52 did not stop after its duration on an overloaded machine. */
+  readonly requests: number;
   readonly cpu: number | undefined;
 }
 
 export async function runH2load(options: H2loadOptions): Promise<Top> {
-  const { urls, file, protocol, connections, seconds, cpu } = options;
+  const { urls, file, protocol, connections, requests, cpu } = options;
   writeFileSync(file, `${urls.join("\n")}\n`);
-  const flags = [`--duration=${seconds}`, `--clients=${connections}`, `--input-file=${file}`];
+  const flags = [`--requests=${requests}`, `--clients=${connections}`, `--input-file=${file}`];
   const version = protocol === "h2" ? [] : ["--h1"];
   const command = pinned(["h2load", ...version, ...flags], cpu);
   const child = spawn(command[0]!, command.slice(1), {
     stdio: ["ignore", "pipe", "inherit"],
-    timeout: (seconds + OVERTIME_SECS) * 1000,
   });
   let text = "";
   child.stdout.setEncoding("utf8").on("data", (part: string) => {
@@ -50,12 +47,14 @@ export async function runH2load(options: H2loadOptions): Promise<Top> {
     child.once("error", reject);
     child.once("close", resolve);
   });
-  if (code !== 0) throw new Error(`h2load ended with ${code ?? "a timeout"}`);
-  return topOf(text, seconds);
+  if (code !== 0) throw new Error(`h2load ended with ${code}`);
+  return topOf(text);
 }
 
-export function topOf(text: string, seconds: number): Top {
+export function topOf(text: string): Top {
   const number = (pattern: RegExp): number => Number(pattern.exec(text)?.[1] ?? Number.NaN);
   const answers = number(/status codes: (\d+) 2xx/);
+  const seconds =
+    number(/finished in ([\d.]+)m?s/) / (/finished in [\d.]+ms/.test(text) ? 1000 : 1);
   return { perSec: answers / seconds, answers, failed: number(/(\d+) done,/) - answers };
 }

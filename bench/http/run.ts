@@ -38,6 +38,8 @@ const { values } = parseArgs({
     /** V8 compiles the code of the API while it runs: the first requests cost twice as much. */
     warmup: { type: "string", default: "20" },
     seconds: { type: "string", default: "10" },
+    /** Of a run of h2load, and of its warm-up. */
+    requests: { type: "string", default: "40000" },
     ways: { type: "string", default: Object.keys(WAYS).join(",") },
     /** Prints the figures, and writes nothing. */
     try: { type: "boolean", default: false },
@@ -45,6 +47,7 @@ const { values } = parseArgs({
 });
 const rates = values.rates.split(",").map(Number);
 const seconds = Number(values.seconds);
+const requests = Number(values.requests);
 const warmupSecs = Number(values.warmup);
 const ways = values.ways.split(",").filter((way): way is Way => way in WAYS);
 const [load, cpu] = availableParallelism() > 1 ? [0, 1] : [undefined, undefined];
@@ -79,9 +82,9 @@ async function askByH2load(target: Target, transport: Transport, folder: string)
   const protocol = transport === "doh" ? "h2" : "http/1.1";
   const urls = urlsOf(target, transport, URLS);
   const file = join(folder, "urls");
-  const options = { urls, file, protocol, connections: CONNECTIONS, cpu: load } as const;
-  await runH2load({ ...options, seconds: Math.max(3, Math.ceil(warmupSecs / 4)) });
-  const ask = () => runH2load({ ...options, seconds: Math.min(5, seconds) });
+  const options = { urls, file, protocol, connections: CONNECTIONS, requests, cpu: load } as const;
+  await runH2load(options);
+  const ask = () => runH2load(options);
   const { got, cpuMicros } = await costOf(target, ask, ({ answers }) => answers);
   return { ...got, cpuMicros };
 }

@@ -29,7 +29,7 @@ export const PARTS = {
   http: {
     command: "http/run.ts --rates 500,1000",
     full: "--seconds 4 --warmup 10",
-    smoke: "--seconds 3 --warmup 1",
+    smoke: "--seconds 1 --warmup 1 --requests 128",
     seconds: 110,
   },
   failover: {

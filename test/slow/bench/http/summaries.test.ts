@@ -9,7 +9,8 @@ test("a summary of h2load is read", () => {
 requests: 10006 total, 10070 started, 10006 done, 9996 succeeded, 10 failed, 0 errored, 0 timeout
 status codes: 9996 2xx, 0 3xx, 10 4xx, 0 5xx
 `;
-  assert.deepEqual(topOf(text, 5), { perSec: 1999.2, answers: 9996, failed: 10 });
+  assert.deepEqual(topOf(text), { perSec: 1999.2, answers: 9996, failed: 10 });
+  assert.equal(topOf(text.replace("5.00s", "500.00ms")).perSec, 19_992);
 });
 
 test("a summary of k6 is read: dropped requests, wrong answers, missed thresholds", () => {
