@@ -7,12 +7,10 @@
  */
 import { readFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
-import { createSecureServer, createServer as createServerHttp2 } from "node:http2";
+import { createSecureServer } from "node:http2";
 import { createServer as createServerHttps } from "node:https";
 import type { AddressInfo, Server } from "node:net";
 import { join } from "node:path";
-import { protoFile } from "../../src/api/grpc/proto.ts";
-import { encodeMessage } from "../../src/api/grpc/protobuf.ts";
 
 const SELECTION = {
   name: "www.example.org",
@@ -40,23 +38,6 @@ const answerRest: RequestListener = (_, response) => {
   response.end(body);
 };
 
-function serveGrpc(): Server {
-  const { output } = protoFile().methods.find(({ name }) => name === "Select")!;
-  const message = encodeMessage(output, SELECTION);
-  const frame = Buffer.concat([Buffer.alloc(5), message]);
-  frame.writeUInt32BE(message.length, 1);
-  const server = createServerHttp2();
-  server.on("stream", (stream) => {
-    stream.on("error", () => {});
-    stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
-    const head = { ":status": 200, "content-type": "application/grpc" };
-    stream.respond(head, { waitForTrailers: true });
-    stream.end(frame);
-    stream.resume();
-  });
-  return server;
-}
-
 function serveDoh(): Server {
   // As long as an answer with one address and a client subnet, and of one record.
   const message = Buffer.alloc(72);
@@ -75,7 +56,6 @@ function serveDoh(): Server {
 const SERVERS: Readonly<Record<string, () => Server>> = {
   rest: () => createServer(answerRest),
   tls: () => createServerHttps(secret(), answerRest),
-  grpc: serveGrpc,
   doh: serveDoh,
 };
 
