@@ -30,7 +30,7 @@ export interface Credentials {
   ofCertificate(names: readonly string[]): Caller | null;
 }
 
-/** Why somebody has no role. `isGuess`: a token was wrong, as those of somebody who tries many. */
+/** Why a client has no role. `isGuess`: its token was wrong, as in an attempt to guess one. */
 export interface Stranger {
   readonly detail: string;
   readonly isGuess: boolean;
@@ -44,11 +44,11 @@ export interface Proof {
 }
 
 /** Somebody without credentials, where a route is open to all. */
-export const PASSER_BY: Caller = { name: ANONYMOUS, role: "read" };
-/** Whoever may open the control socket may send signals to the server, too. */
+export const ANONYMOUS_CALLER: Caller = { name: ANONYMOUS, role: "read" };
+/** A user who may open the control socket may also send signals to the server. */
 export const SOCKET_OWNER: Caller = { name: "", role: "admin" };
 
-/** What the configuration says of access, beside who has which role. */
+/** The options of access, apart from the roles. */
 export interface AccessRules {
   /** Of requests without credentials to a loopback address; null if they are refused. */
   readonly loopbackRole: Role | null;
@@ -106,7 +106,7 @@ export function tokenOf(authorization: string): string | undefined {
   return /^[^:]*:(.+)$/.exec(Buffer.from(basic, "base64").toString("latin1"))?.[1];
 }
 
-/** Node says it with a code, whatever its types say. */
+/** Node returns an error code, although its types declare an Error. */
 function whyRefused({ authorizationError }: TLSSocket): string {
   const code = String(
     (authorizationError as Error & { code?: string })?.code ?? authorizationError,

@@ -49,7 +49,7 @@ import { pageRows } from "./page.ts";
 import { routes } from "./routes.ts";
 import { acceptTls } from "./secure.ts";
 
-/** Who may use the API over TCP, and how it is encrypted. */
+/** The access rights and the encryption of the API over TCP. */
 export interface Access extends Credentials {
   /** Certificate, key and authorities; the same record until one of them changes. */
   tls(): TlsOptions;
@@ -79,7 +79,7 @@ const HEADERS_MAX = 8192;
 const REQUEST_TIMEOUT_MS = 10_000;
 /** An idle connection is kept this long: longer than the pause of a scraper's retry, no more. */
 const IDLE_TIMEOUT_MS = 5_000;
-/** How often that is looked at; every 30 s unless given. */
+/** How often that is checked; every 30 s unless given. */
 const TIMEOUT_POLL_MS = 1000;
 /** Connections at a time; more than that on one machine is a client gone wild. */
 export const CONNECTIONS_MAX = 256;
@@ -159,7 +159,7 @@ function describe(): Reply {
   return description;
 }
 
-/** Lets in over TCP who may, and notes who it is; whoever may open the control socket may all. */
+/** Checks and records the caller of a request over TCP. The control socket has all rights. */
 function admitCallers(
   app: FastifyInstance,
   address: string,
@@ -215,7 +215,7 @@ function createAdmission(
     isOpen: access?.isOpen ?? (() => false),
     rules: access?.rules ?? (() => DEFAULT_RULES),
   });
-  // Somebody who is refused all day long must not fill the disk.
+  // A client that is refused all day long must not fill the disk.
   const lines = createPace({ rate: () => LINES.perSecond, size: () => LINES.atOnce });
   return (who, { role = null, otherwise, body = null, upload, openAs }) => {
     const { headers, peer } = who;
@@ -303,7 +303,7 @@ function addRoute(
       ...(upload === undefined ? {} : { upload: uploadOf(request, reply) }),
     };
     const failed = (error: unknown): void => void reply.send(error);
-    carryOut(row, recorder, ask, (said) => void send(reply, said), failed);
+    carryOut(row, recorder, ask, (outcome) => void send(reply, outcome), failed);
   };
   app.route({
     method: row.method,
@@ -399,7 +399,7 @@ function refusalOf(error: unknown, hasBody: boolean): Reply | null {
 
 /** Octets that are no HTTP: the parser has no request, so the reply is written by hand. */
 function answerGarbage(error: Error & { code?: string }, socket: Socket): void {
-  // Whoever reads the file has limits of its own.
+  // The route that reads the file has its own limits.
   if (error.code === "ERR_HTTP_REQUEST_TIMEOUT" && uploading.has(socket)) return;
   if (error.code === "ECONNRESET" || !socket.writable) {
     socket.destroy();

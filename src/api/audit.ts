@@ -33,8 +33,12 @@ export function auditEntry(request: AuditedRequest, reply: Reply, at: Date): Aud
   const { operation, params, query, body, caller, peer } = request;
   const { author, dryRun, ...rest } = query;
   if (dryRun === "true" || REPORTS.has(operation)) return null;
-  const said = plain(typeof author === "string" ? author : decoded(request.user ?? ""), USER_MAX);
-  const who = caller.name === "" ? said : said === "" ? caller.name : `${said} (${caller.name})`;
+  const outcome = plain(
+    typeof author === "string" ? author : decoded(request.user ?? ""),
+    USER_MAX,
+  );
+  const who =
+    caller.name === "" ? outcome : outcome === "" ? caller.name : `${outcome} (${caller.name})`;
   const given = { ...params, ...rest, ...(body as Readonly<Record<string, unknown>> | undefined) };
   const parameters = Object.entries(given).map(([name, value]) => {
     const text = typeof value === "object" ? JSON.stringify(value) : String(value);

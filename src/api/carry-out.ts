@@ -9,6 +9,13 @@ import type { Caller } from "./access.ts";
 import { auditEntry } from "./audit.ts";
 import { whyTooComplex } from "./body.ts";
 
+/** What the API logs; a pino logger is one. */
+export interface ApiLog {
+  info(fields: object, message: string): void;
+  warn(fields: object, message: string): void;
+  error(fields: object, message: string): void;
+}
+
 export interface Recorder {
   readonly view: ControlView;
   readonly log: ApiLog;
@@ -57,11 +64,11 @@ function handle(row: RouteRow, { view }: Recorder, ask: Ask): Reply | Promise<Re
 async function change(row: RouteRow, recorder: Recorder, ask: Ask): Promise<Reply> {
   const { log, onChange } = recorder;
   const at = new Date();
-  const said = await handle(row, recorder, ask);
-  if (!REPORTS.has(row.id)) log.info({ operation: row.id, status: said.status }, "API request");
-  const entry = auditEntry({ ...ask, operation: row.id }, said, at);
+  const outcome = await handle(row, recorder, ask);
+  if (!REPORTS.has(row.id)) log.info({ operation: row.id, status: outcome.status }, "API request");
+  const entry = auditEntry({ ...ask, operation: row.id }, outcome, at);
   if (entry !== null) onChange?.(entry);
-  return said;
+  return outcome;
 }
 
 /** What the API logs; a pino logger is one. */

@@ -11,7 +11,7 @@ import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 
 export function boundConnections(server: Server, connectionsMax: number): void {
-  /** The last reply of each, null before the first; who did something last stands last. */
+  /** The last reply of each, null before the first; the most recently active connection is last. */
   const replies = new Map<Socket, ServerResponse | null>();
   server.on("connection", (socket: Socket) => {
     replies.set(socket, null);

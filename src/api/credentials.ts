@@ -133,7 +133,7 @@ function isSame(one: Uint8Array | null, other: Uint8Array | null): boolean {
   return one === other || (one !== null && other !== null && Buffer.compare(one, other) === 0);
 }
 
-/** A client without a certificate may have a token, so both are looked at when a request comes. */
+/** A client without a certificate may have a token, so both are checked for each request. */
 function tlsOf({ options }: LoadedTls, authorities: Uint8Array | null): TlsOptions {
   const common = { ...options, ALPNProtocols: ["http/1.1"] };
   if (authorities === null) return common;
@@ -147,8 +147,8 @@ function ownCertificate({ stateFolder, name, log }: ApiCredentialsOptions): Load
     key: join(stateFolder, API_KEY_NAME),
   };
   if (existsSync(files.certificate)) {
-    const kept = loadTls(files);
-    if (typeof kept !== "string" && kept.expiresAt.getTime() > Date.now()) return kept;
+    const saved = loadTls(files);
+    if (typeof saved !== "string" && saved.expiresAt.getTime() > Date.now()) return saved;
   }
   const pem = makeSelfSigned(ownNames(name));
   try {

@@ -15,11 +15,11 @@ import { problemReply, type Reply } from "../http/problem.ts";
 import type { OpenKind } from "../http/route.ts";
 import {
   type AccessRules,
+  ANONYMOUS_CALLER,
   type Caller,
   type Credentials,
   DEFAULT_RULES,
   identify,
-  PASSER_BY,
   type Proof,
   tokenOf,
 } from "./access.ts";
@@ -95,7 +95,7 @@ export function createGate(options: GateOptions): Gate {
     }
     if (!("role" in caller)) {
       const { authorization, openAs } = knock;
-      if (authorization === undefined && openAs && isOpen(openAs)) return PASSER_BY;
+      if (authorization === undefined && openAs && isOpen(openAs)) return ANONYMOUS_CALLER;
       if (caller.isGuess) guesses.take(peer);
       const reply = problemReply(401, caller.detail);
       const headers = { "www-authenticate": challenge(knock) };
@@ -112,7 +112,7 @@ export function createGate(options: GateOptions): Gate {
 
 const refuse = (why: Refusal, reply: Reply): Refused => ({ why, reply });
 
-/** A body in chunks may go on for ever: whoever reads it counts, where the route has one at all. */
+/** A chunked body has no declared length, so its reader counts the bytes. */
 function refuseBody({ headers, bodyMax = 0 }: Knock): Reply | null {
   const { "content-length": size = 0, "transfer-encoding": coding } = headers;
   if (bodyMax > 0) return Number(size) > bodyMax ? bodyTooLarge(bodyMax) : null;

@@ -20,8 +20,14 @@ export interface PageRow {
 }
 
 const POLICY = [
-  ...["default-src 'none'", "script-src 'self'", "style-src 'self'", "connect-src 'self'"],
-  ...["img-src data:", "form-action 'none'", "base-uri 'none'", "frame-ancestors 'none'"],
+  "default-src 'none'",
+  "script-src 'self'",
+  "style-src 'self'",
+  "connect-src 'self'",
+  "img-src data:",
+  "form-action 'none'",
+  "base-uri 'none'",
+  "frame-ancestors 'none'",
 ].join("; ");
 
 const headers = { "content-security-policy": POLICY, "referrer-policy": "no-referrer" };

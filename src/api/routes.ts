@@ -13,7 +13,7 @@ import { jsonReply, problemReply } from "../http/problem.ts";
 import { list, noQuery, one, type RouteRow, route } from "../http/route.ts";
 import { shapes } from "../http/schemas.ts";
 
-/** The newest this many, unless the query says otherwise: two screens. */
+/** The default number of entries: two screens. */
 const TRANSITIONS_DEFAULT = 100;
 
 /** As many as the ring of transitions keeps. */

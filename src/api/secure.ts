@@ -22,9 +22,9 @@ import { rawReply } from "../http/problem.ts";
 export interface SecureOptions {
   /** Certificate, key and authorities; the same record until one of them changes. */
   readonly tls: () => TlsOptions;
-  /** Whether plain HTTP is served as well, or only told what to do. */
+  /** Whether plain HTTP is served as well, or only gets a hint to use TLS. */
   readonly plain: boolean;
-  /** Gets connections that speak HTTP/2. */
+  /** Gets connections that use HTTP/2. */
   readonly http2: (socket: Socket) => void;
   readonly waitingMax: number;
   readonly waitMs: number;
@@ -37,7 +37,7 @@ const PREFACE = "PRI ";
 /** In the order in which the server chooses. */
 const ALPNProtocols = ["http/1.1", "h2"];
 
-/** Makes `server` speak TLS, too; what it returns closes connections that have not come to it yet. */
+/** Adds TLS to `server`. The returned function closes connections that have not reached it yet. */
 export function acceptTls(server: Server, options: SecureOptions): () => void {
   // The HTTP server's own listeners, and those that were added to count connections.
   const serve = server.listeners("connection") as ((socket: Socket) => void)[];
@@ -56,7 +56,7 @@ export function acceptTls(server: Server, options: SecureOptions): () => void {
         if (socket.alpnProtocol === "h2") options.http2(socket);
         else hand(socket);
       });
-      // A client that refuses the certificate, or speaks no version that is allowed.
+      // A client that refuses the certificate, or supports no allowed version.
       made.on("tlsClientError", (_, socket) => socket.destroy());
       inUse = { options: wanted, server: made };
     }
@@ -73,7 +73,7 @@ export function acceptTls(server: Server, options: SecureOptions): () => void {
     socket.on("error", () => socket.destroy());
     socket.once("readable", () => {
       const octets = socket.read() as Buffer | null;
-      // The end of a connection that never said anything.
+      // The end of a connection that never sent anything.
       if (octets === null) return void socket.destroy();
       // The TLS server has the same limit for the handshake.
       clearTimeout(timer);

@@ -21,7 +21,7 @@ import type { AuditDocument } from "../control/documents.ts";
 import { freeSocketPath } from "../http/socket.ts";
 import type { ControlView } from "../http/view.ts";
 import { type Access, createApp } from "./app.ts";
-import { type ApiLog } from "./carry-out.ts";
+import type { ApiLog } from "./carry-out.ts";
 import type { Refusal } from "./gate.ts";
 import { isLoopbackAddress } from "./guard.ts";
 

@@ -36,14 +36,14 @@ export interface UpgradeRequest {
   readonly waitMs: number;
 }
 
-/** Seconds that the new program has to become ready, if nobody says otherwise. */
+/** Seconds that the new program has to become ready, by default. */
 export const UPGRADE_WAIT_SECS = 60;
 
 export const noUpgrade: UpgradeStatus = { state: "none", id: "", from: "", to: "", reason: "" };
 
 /** What came of a reload. */
 export interface ReloadResult extends Condition {
-  /** The configuration is in force, whatever `reasons` says of some of its zones. */
+  /** The configuration is in force, even if `reasons` names some of its zones. */
   readonly inForce?: boolean;
 }
 
@@ -60,7 +60,7 @@ export type EndpointCounts = Plain<z.infer<typeof schemas.countsShape>>;
 
 export type ThreadStatus = Plain<z.infer<typeof schemas.threadShape>>;
 
-/** One forced state: what an operator wants, whatever probes say. */
+/** One forced state; it overrides the probes. */
 export type ForcedStatus = Plain<z.infer<typeof schemas.forcedShape>>;
 
 /** What came of an order to force something, or would come of it. */
@@ -82,12 +82,12 @@ export type ForcedReply =
 /** By which certificate the API is known. */
 export type ApiCertificate = NonNullable<Status["api"]>["certificate"];
 
-/** What `azimuth announce` does, as it tells the server. */
+/** The report of `azimuth announce` to the server. */
 export interface AnycastReport {
   readonly announced: boolean;
   /** Why, if that is not plain; "" if it is. */
   readonly reason: string;
-  /** Why the BGP daemon does not do as it is told; "" if it does. */
+  /** Why the BGP daemon does not follow its orders; "" if it does. */
   readonly trouble: string;
 }
 
@@ -155,7 +155,7 @@ export type HistoryPoints = Readonly<Record<HistorySpan, readonly HistoryPoint[]
 
 export type HistoryPoint = Plain<z.infer<typeof schemas.historyShape>>;
 
-/** Who asks, and what the API lets it do. */
+/** The caller of a request, and its role. */
 export type CallerDocument = Plain<z.infer<typeof schemas.callerShape>>;
 
 /** What came of a change of records. */
@@ -196,7 +196,7 @@ export interface ChallengeRequest {
   readonly fqdn: string;
   readonly value: string;
   readonly forMs: number;
-  /** Who asks, for the log. */
+  /** The caller, for the log. */
   readonly by: string;
 }
 

@@ -30,7 +30,7 @@ export const zoneShape = z.looseObject({
   file: text,
   /** file: an operator's. secondary: received. dynamic: changed by UPDATE as well. */
   source: z.enum(["file", "secondary", "dynamic", "forward"]),
-  /** How a secondary fares; null for others. */
+  /** The state of a secondary; null for other zones. */
   secondary: z
     .looseObject({
       primary: text,
@@ -54,7 +54,7 @@ export const zoneShape = z.looseObject({
     })
     .nullable()
     .describe("Status of a catalog zone; null for other zones."),
-  /** loaded: as the file says. stale: an older version serves, the file is faulty. failed: none serves. */
+  /** loaded: as in the file. stale: the file is faulty, an older version is served. failed: none is. */
   state: z.enum(["loaded", "stale", "failed", "loading", "expired"]),
   faults: texts.describe("Faults of the last load: `file:line:column severity CODE detail`."),
   loadedAt: time.nullable(),
@@ -193,7 +193,7 @@ export const popShape = z.looseObject({
   /** Degrees. */
   latitude: z.number(),
   longitude: z.number(),
-  /** ISO 3166-1 alpha-2; "" if not said. */
+  /** ISO 3166-1 alpha-2; "" if not configured. */
   country: text,
   endpoints: countsShape,
   fullRatio: z

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** How the resolvers of forwarded zones fare, as documents and metrics show it. */
+/** The state of the resolvers of forwarded zones, as documents and metrics show it. */
 import type * as z from "zod";
 import type { Plain } from "../base/plain.ts";
 import { printServer } from "../resource/server-address.ts";

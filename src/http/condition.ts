@@ -47,11 +47,11 @@ async function handleTagged(
   const { method, path } = row;
   const { ifMatch, params } = request;
   const handle = async (): Promise<Reply> => {
-    const said = await row.handle(view, request);
-    // Whoever has no condition does not ask for the next one.
-    const isWanted = said.status < 300 && (method === "GET" || ifMatch !== undefined);
+    const reply = await row.handle(view, request);
+    // A change without a condition needs no ETag in its reply.
+    const isWanted = reply.status < 300 && (method === "GET" || ifMatch !== undefined);
     const tag = isWanted ? tagOf?.(view, request) : null;
-    return tag ? { ...said, headers: { ...said.headers, etag: tag } } : said;
+    return tag ? { ...reply, headers: { ...reply.headers, etag: tag } } : reply;
   };
   if (method === "GET" || ifMatch === undefined || ifMatch.trim() === "*") return handle();
   const wanted = tagsIn(ifMatch);

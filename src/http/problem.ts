@@ -21,7 +21,7 @@ export interface Reply {
   readonly status: number;
   readonly media: string;
   readonly body: string;
-  /** What `body` says, if that is JSON. */
+  /** The value of `body`, if that is JSON. */
   readonly document?: unknown;
   /** Of a part of a list: the cursor of the next one. */
   readonly next?: string;
@@ -36,7 +36,7 @@ export interface Problem {
   readonly detail: string;
   /** One sentence per thing that is wrong, where there may be several. */
   readonly reasons?: readonly string[];
-  /** What of the request is wrong, where that can be said. */
+  /** The invalid fields of the request, if they are known. */
   readonly errors?: readonly FieldError[];
 }
 
@@ -52,7 +52,7 @@ export function jsonReply(document: unknown, status = 200): Reply {
     status,
     media: JSON_MEDIA,
     document,
-    // Who speaks gRPC never asks for it.
+    // gRPC never needs the text.
     get body() {
       return `${JSON.stringify(document, null, 2)}\n`;
     },
@@ -94,7 +94,7 @@ export function problemReply(
   return { ...jsonReply(problem, status), media: PROBLEM_MEDIA };
 }
 
-/** A refusal for one parameter, which `detail` speaks of. */
+/** A refusal of one parameter; `detail` has the reason. */
 export function fieldReply(field: string, detail: string, status = 400): Reply {
   return problemReply(status, detail, undefined, [{ field, detail }]);
 }

@@ -25,7 +25,7 @@ export interface RouteRequest {
   readonly ifMatch?: string | undefined;
   /** The header If-None-Match, or metadata of that name. */
   readonly ifNoneMatch?: string | undefined;
-  /** What the JSON in it says; left out without a body. */
+  /** The parsed JSON body; left out without a body. */
   readonly body?: unknown;
   /** The body of a route that takes a file. */
   readonly upload?: AsyncIterable<Uint8Array>;
@@ -52,10 +52,10 @@ export interface RouteRow {
   /** A parameter is `:zone`. */
   readonly path: string;
   readonly doc: string;
-  /** Who may use it; each role includes those before it. */
+  /** The role that is needed; each role includes those before it. */
   readonly role: Role;
   readonly openAs?: OpenKind;
-  /** What else can be done by somebody who may not; a sentence. */
+  /** A sentence with an alternative, for a caller without that role. */
   readonly otherwise?: () => string;
   /** Meaning of each parameter of the path. */
   readonly params: Readonly<Record<string, string>>;

@@ -32,7 +32,7 @@ export async function freeSocketPath(path: string): Promise<void> {
   unlinkSync(path);
 }
 
-/** Whether somebody accepts connections; rejects where this cannot be told. */
+/** Whether a process accepts connections; rejects if that cannot be found out. */
 function answers(path: string): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const socket = connect(path);

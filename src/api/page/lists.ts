@@ -114,9 +114,11 @@ export function showPops(
     };
   });
   const headings: Heading[] = [
-    ...[{ text: "POP" }, { text: "Endpoints", style: "long" as const }],
+    { text: "POP" },
+    { text: "Endpoints", style: "long" as const },
     ...(hasLoad ? [{ text: "Load", style: "gauge" as const }] : []),
-    ...[{ text: "Answers" }, { text: "" }],
+    { text: "Answers" },
+    { text: "" },
   ];
   list("pop-table", headings, rows, "There are no POPs.");
 }
@@ -189,14 +191,10 @@ export function showClients(destinations: readonly Destination[]): void {
     };
   });
   const headings: Heading[] = [
-    ...[
-      { text: "Goes to", style: "long" as const },
-      { text: "Regions", style: "number" as const },
-    ],
-    ...[
-      { text: "Which", style: "long" as const },
-      { text: "Why", style: "long" as const },
-    ],
+    { text: "Goes to", style: "long" as const },
+    { text: "Regions", style: "number" as const },
+    { text: "Which", style: "long" as const },
+    { text: "Why", style: "long" as const },
   ];
   list("client-table", headings, rows, "There are no policies.");
 }
@@ -223,7 +221,9 @@ export function showEndpoints(
     return {
       key: endpoint,
       cells: [
-        ...[endpoint, pop, make("span", { class: toneOf(status) }, status)],
+        endpoint,
+        pop,
+        make("span", { class: toneOf(status) }, status),
         strip(status, byEndpoint.get(endpoint) ?? [], window),
         forced === null ? reasons.join("; ") : reasonOf(forced),
         changeButton(endpoint, own, mayChange),
@@ -231,8 +231,12 @@ export function showEndpoints(
     };
   });
   const headings: Heading[] = [
-    ...[{ text: "Endpoint" }, { text: "POP" }, { text: "Status" }, { text: "History" }],
-    ...[{ text: "Reason", style: "long" as const }, { text: "" }],
+    { text: "Endpoint" },
+    { text: "POP" },
+    { text: "Status" },
+    { text: "History" },
+    { text: "Reason", style: "long" as const },
+    { text: "" },
   ];
   const none = wanted === "" ? "There are no endpoints." : "No endpoint matches.";
   list("endpoint-table", headings, rows, none);
@@ -253,7 +257,8 @@ export function showZones(zones: readonly ZoneStatus[]): void {
       ],
     }));
   const headings: Heading[] = [
-    ...[{ text: "Zone" }, { text: "State" }],
+    { text: "Zone" },
+    { text: "State" },
     ...["Serial", "Answers"].map((text) => ({ text, style: "number" as const })),
     { text: "Errors and warnings", style: "long" },
   ];

@@ -24,10 +24,10 @@ import { showClients, showEndpoints, showLegend, showPops, showWhole, showZones 
 import { numberText, rateText } from "./words.ts";
 import { drag, isPlaced, showMap, zoom } from "./world-map.ts";
 
-/** From one look to the next; longer where a look takes long, as over a slow line. */
+/** Between two polls; longer where a poll takes long, as over a slow line. */
 const EVERY_MS = 5000;
 const PAUSE_FACTOR = 4;
-/** What only changes together with something else is looked at that often at least. */
+/** Data that only changes together with other data is polled at least that often. */
 const SLOW_MS = 30_000;
 
 interface Seen {
@@ -130,7 +130,7 @@ function showWarnings(lines: readonly string[]): void {
   show(byId("warnings"), ...lines.map((line) => make("li", {}, line)));
 }
 
-/** One look at a time, and none while nobody sees it. */
+/** One poll at a time, and none while the page is hidden. */
 async function run(): Promise<void> {
   clearTimeout(timer);
   const began = performance.now();

@@ -47,7 +47,7 @@ const TONES: Readonly<Record<string, Tone>> = {
 
 export const toneOf = (state: string): Tone => TONES[state] ?? "";
 
-/** How well a POP is: `mark` says the same without a colour. */
+/** The health of a POP; `mark` shows it without a colour. */
 export interface Health {
   readonly tone: Tone;
   readonly mark: "" | "!" | "–" | "×" | "?";

@@ -27,7 +27,7 @@ const challengeShape = z.object({
   beside: z.array(recordShape).describe("Records that go with the last challenge below them."),
 });
 
-export type KeptRecord = z.infer<typeof recordShape>;
+export type SavedRecord = z.infer<typeof recordShape>;
 export type SavedChallenge = z.infer<typeof challengeShape>;
 
 const file = stateFile(CHALLENGES_FILE_NAME, {

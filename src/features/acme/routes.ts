@@ -16,7 +16,7 @@ import { type ChallengeService, service } from "./service.ts";
 
 const route = routeOf(service);
 
-/** An hour: authorities look within minutes. */
+/** An hour: authorities validate within minutes. */
 const FOR_DEFAULT = "1h";
 
 const cleanupBody = z.strictObject({

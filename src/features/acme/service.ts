@@ -29,9 +29,9 @@ import type { Log } from "../../telemetry/log.ts";
 import type { RRset } from "../../zone/records.ts";
 import {
   CHALLENGES_FILE_NAME,
-  type KeptRecord,
   readChallenges,
   type SavedChallenge,
+  type SavedRecord,
   writeChallenges,
 } from "./file.ts";
 import { type ChallengePlace, type NoPlace, placeChallenge } from "./place.ts";
@@ -46,9 +46,9 @@ const RETRY_MS = 10_000;
 export interface ChallengeService {
   list(): readonly ChallengeStatus[];
   /** Resolves when the record is served, or refused. One that is there gets the new end. */
-  add(wish: ChallengeRequest): Promise<ChallengeReply>;
+  add(request: ChallengeRequest): Promise<ChallengeReply>;
   /** Resolves when the record is gone; also if it was before. Takes the name of the certificate, too. */
-  remove(wish: Omit<ChallengeRequest, "forMs">): Promise<ChallengeReply>;
+  remove(request: Omit<ChallengeRequest, "forMs">): Promise<ChallengeReply>;
   /** Ends what is over. */
   tick(): void;
 }
@@ -86,17 +86,17 @@ export function createChallengeService(options: ChallengeServiceOptions): Challe
   const shared = { transfer, log, challenges, unixNow, save, placeOf };
   return {
     list: () => [...challenges.values()].map(statusOf),
-    async add(wish) {
-      const place = placeOf(wish.fqdn);
-      return "refusal" in place ? place : inTurn(place.zone, () => addChallenge(shared, wish));
+    async add(request) {
+      const place = placeOf(request.fqdn);
+      return "refusal" in place ? place : inTurn(place.zone, () => addChallenge(shared, request));
     },
     async remove({ fqdn, value, by }) {
       const now = new Date(unixNow()).toISOString();
       const places = [fqdn, otherForm(fqdn)].map(placeOf);
       const asked = places.map((one) => ("refusal" in one ? one : challengeOf(one, value, now)));
-      const isKept = (one: SavedChallenge | NoPlace): boolean =>
+      const isSaved = (one: SavedChallenge | NoPlace): boolean =>
         "value" in one && challenges.has(keyOf(one));
-      const one = asked.find(isKept) ?? asked[0]!;
+      const one = asked.find(isSaved) ?? asked[0]!;
       if ("refusal" in one) return one;
       const ended = await inTurn(one.zone, () => endChallenge(shared, keyOf(one), by));
       return ended ?? { challenge: { ...statusOf(one), missing: true } };
@@ -168,7 +168,7 @@ async function endChallenge(
   const challenge = challenges.get(key);
   if (challenge === undefined) return null;
   const others = [...challenges.values()].filter((one) => one !== challenge);
-  const gone: KeptRecord[] = [];
+  const gone: SavedRecord[] = [];
   const inherited: (() => void)[] = [];
   for (const record of challenge.beside) {
     const heir = others.find((one) => needs(one, record));
@@ -195,7 +195,7 @@ const keyOf = ({ name, value }: Pick<SavedChallenge, "name" | "value">): string 
 
 function challengeOf(place: ChallengePlace, value: string, until: string): SavedChallenge {
   const { zone, owner, beside } = place;
-  return { name: nameToText(owner), zone, value, until, beside: beside.flatMap(kept) };
+  return { name: nameToText(owner), zone, value, until, beside: beside.flatMap(saved) };
 }
 
 function statusOf({ name, zone, value, until }: SavedChallenge): ChallengeStatus {
@@ -208,7 +208,7 @@ function recordOf({ name, value }: SavedChallenge): ResourceRecord {
   return { owner, type: Type.TXT, class: Class.IN, ttl: TTL_SECS, rdata: new Uint8Array(rdata) };
 }
 
-function kept({ owner, type, ttl, rdatas }: RRset): readonly KeptRecord[] {
+function saved({ owner, type, ttl, rdatas }: RRset): readonly SavedRecord[] {
   const name = nameToText(owner);
   return rdatas.map((rdata) => ({
     owner: name,
@@ -218,13 +218,13 @@ function kept({ owner, type, ttl, rdatas }: RRset): readonly KeptRecord[] {
   }));
 }
 
-function restored({ owner, type, ttl, rdata }: KeptRecord): ResourceRecord {
+function restored({ owner, type, ttl, rdata }: SavedRecord): ResourceRecord {
   const octets = new Uint8Array(Buffer.from(rdata, "base64"));
   return { owner: nameFromText(owner)!, type, class: Class.IN, ttl, rdata: octets };
 }
 
 /** A2: whether a challenge lies below the name that a record stands in for. */
-function needs({ name }: SavedChallenge, { owner }: KeptRecord): boolean {
+function needs({ name }: SavedChallenge, { owner }: SavedRecord): boolean {
   const stand = nameFromText(owner)!;
   const over = owner.startsWith("*.") ? parentName(stand)! : stand;
   return isSubdomain(nameFromText(name)!, over);

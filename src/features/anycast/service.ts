@@ -55,7 +55,7 @@ export const service = defineService("anycast", (host) => {
 
 export function createAnycastService(options: AnycastServiceOptions): AnycastService {
   const { hasAnycast = false, loop, transitions, now } = options;
-  let heardAt = now();
+  let reportedAt = now();
   let last: AnycastStatus = { state: "unknown", reason: SILENT, since: new Date().toISOString() };
 
   const turn = (state: AnycastStatus["state"], reason: string): void => {
@@ -69,13 +69,13 @@ export function createAnycastService(options: AnycastServiceOptions): AnycastSer
   return {
     report({ announced, reason, trouble }) {
       if (!hasAnycast) return null;
-      heardAt = now();
+      reportedAt = now();
       if (trouble === "") turn(announced ? "announced" : "withdrawn", reason);
       else turn("unknown", trouble);
       return { forced: forcedState(loop.core), ask: servedZone(loop.core) };
     },
     tick() {
-      if (hasAnycast && last.state !== "unknown" && now() - heardAt > SILENT_MS_MAX) {
+      if (hasAnycast && last.state !== "unknown" && now() - reportedAt > SILENT_MS_MAX) {
         turn("unknown", SILENT);
       }
     },

@@ -285,40 +285,40 @@ export const routes: readonly RouteRow[] = [
   ...stagedRoutes,
 ];
 
-/** What the cluster says, as a reply; `status` of what it refuses. */
+/** The answer of the cluster as a reply; `status` is that of a refusal. */
 async function answer<K extends ClusterQuestion["kind"]>(
   cluster: ClusterAccess,
   question: Extract<ClusterQuestion, { readonly kind: K }>,
   reply: (value: ClusterAnswers[K]) => Reply,
   status = 503,
 ): Promise<Reply> {
-  const said: ClusterReply = await cluster.ask(question);
-  if (said.kind === "answer") return reply(said.value as ClusterAnswers[K]);
-  return problemReply(said.kind === "refused" ? status : 404, `${said.detail}.`);
+  const outcome: ClusterReply = await cluster.ask(question);
+  if (outcome.kind === "answer") return reply(outcome.value as ClusterAnswers[K]);
+  return problemReply(outcome.kind === "refused" ? status : 404, `${outcome.detail}.`);
 }
 
 const doneReply = (): Reply => jsonReply({ ok: true, reasons: [] });
 
-/** What a client says of itself is beside what it has proved. */
-function authorOf(said: string, caller: string): string {
-  if (caller === "") return said;
-  return said === "" ? caller : `${said} (${caller})`;
+/** The name that the client gives is shown beside its verified identity. */
+function authorOf(name: string, caller: string): string {
+  if (caller === "") return name;
+  return name === "" ? caller : `${name} (${caller})`;
 }
 
 function changeServer(
   cluster: ClusterAccess,
   name: string,
-  wish: { readonly address: string; readonly removed: boolean; readonly author: string },
+  request: { readonly address: string; readonly removed: boolean; readonly author: string },
 ): Reply | Promise<Reply> {
   if (!idField.safeParse(name).success) {
     return fieldReply("server", `${JSON.stringify(name)} is no name of a server.`);
   }
-  return answer(cluster, { kind: "server", name, ...wish }, doneReply, 422);
+  return answer(cluster, { kind: "server", name, ...request }, doneReply, 422);
 }
 
-function moveRollout(cluster: ClusterAccess, caller: string, wish: MoveRequest): Promise<Reply> {
-  const author = authorOf(wish.author, caller);
-  return answer(cluster, { kind: "move", ...wish, author }, jsonReply, 422);
+function moveRollout(cluster: ClusterAccess, caller: string, request: MoveRequest): Promise<Reply> {
+  const author = authorOf(request.author, caller);
+  return answer(cluster, { kind: "move", ...request, author }, jsonReply, 422);
 }
 
 function revisionOf({ number, atMs, author, reason, rollout }: HistoryRow): RevisionDocument {
@@ -352,8 +352,8 @@ async function createRevision(
     const files = body.files.map((one) => [one.path, one.digest] as const);
     const who = { author: authorOf(body.author, caller), reason: body.reason };
     const { staged } = body;
-    const wish = { kind: "change", base, ...who, files, contents: [], staged } as const;
-    return answer(cluster, wish, (result) => resultReply(base, result));
+    const request = { kind: "change", base, ...who, files, contents: [], staged } as const;
+    return answer(cluster, request, (result) => resultReply(base, result));
   };
   if (given !== undefined) return make(Number(given));
   const latest = await cluster.ask({ kind: "files", revision: null });

@@ -33,21 +33,21 @@ import { syncFolder, writePieces } from "../../state/write-file.ts";
 import { openRegular } from "../../system/file.ts";
 import { isRunning } from "../../system/running.ts";
 
-/** What became of the last version that was looked at. */
+/** The outcome of the last version that was checked. */
 const databaseStates = ["none", "updated", "refused", "restored"] as const;
 
 export interface DatabaseNote {
   readonly state: (typeof databaseStates)[number];
   /** Why, or what it moved. */
   readonly detail: string;
-  /** Milliseconds of UNIX time: since when `state` holds, and when the last look was. */
+  /** Milliseconds of UNIX time: since when `state` holds, and when the last check was. */
   readonly since: number;
   readonly lookedAt: number;
-  /** Why the last look had no result; "" if it had one. */
+  /** Why the last check had no result; "" if it had one. */
   readonly error: string;
   /** Looks in a row without a result. */
   readonly failures: number;
-  /** SHA-256 of the last version that was looked at, as it was offered, in hexadecimal; "" for none. */
+  /** SHA-256 of the last version that was checked, as it was offered, in hexadecimal; "" for none. */
   readonly seen: string;
   readonly version: Version;
 }
@@ -67,7 +67,7 @@ const previousOf = (file: string): string => `${file}.previous`;
 export const hasPrevious = (file: string): boolean => existsSync(previousOf(file));
 const noteOf = (file: string): string => `${file}.json`;
 
-/** NOTHING_NOTED before the first look, and for a file that cannot be read (B2). */
+/** NOTHING_NOTED before the first check, and for a file that cannot be read (B2). */
 export function readNote(file: string): DatabaseNote {
   try {
     const found = JSON.parse(readFileSync(noteOf(file), "utf8"));
@@ -95,9 +95,9 @@ export function noteFailure(file: string, error: string): void {
   }
 }
 
-/** Throws what the file system says; so do the others. */
+/** Throws errors of the file system; so do the other functions. */
 export function writeNote(file: string, note: DatabaseNote): void {
-  // Whoever runs the command may be somebody else than the server.
+  // The command may run as another user than the server.
   const text = `${JSON.stringify(note, null, 2)}\n`;
   writePieces(noteOf(file), [new TextEncoder().encode(text)], 0o644);
 }
@@ -121,7 +121,12 @@ export const offeredTo = (file: string): string => `${candidateOf(file)}.sent`;
 export function databaseStatus({ id, file }: { readonly id: string; readonly file: string }) {
   const { state, detail, lookedAt, error } = readNote(file);
   return {
-    ...{ id, file, state, detail, error, hasPrevious: hasPrevious(file) },
+    id,
+    file,
+    state,
+    detail,
+    error,
+    hasPrevious: hasPrevious(file),
     builtAt: timeText(buildTime(file)),
     lookedAt: timeText(lookedAt),
   } satisfies DatabaseStatus;

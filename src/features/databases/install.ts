@@ -58,7 +58,7 @@ export interface DatabaseRequest {
 const DOWNLOAD_MS = 1_800_000;
 const CHECKSUM_MS = 30_000;
 const CHECKSUM_SIZE_MAX = 64 * 1024;
-/** A POP with fewer clients than this has lost none to speak of. */
+/** The loss of a POP with fewer clients than this is ignored. */
 const POP_PART_MIN = 0.001;
 
 export interface UpdateOptions {
@@ -76,7 +76,7 @@ export async function updateDatabase(
   options: UpdateOptions,
 ): Promise<DatabaseOutcome> {
   const { force = false, dryRun = false } = options;
-  // Nothing to note: the server itself never looks for one.
+  // Nothing to note: the server itself never polls for one.
   if (database.url === "") return { result: "failed", detail: "it has no url", report: null };
   const before = readNote(database.file);
   const isAsked = force || dryRun || !existsSync(database.file);
@@ -92,7 +92,7 @@ export async function updateDatabase(
 
 /**
  * Puts a version in use that somebody has brought. Never rejects. It stays until the vendor has another one
- * than at the last look, and only whoever brings it hears of a refusal.
+ * than at the last check, and only its sender is notified of a refusal.
  */
 export function putDatabase(
   database: DatabaseConfig,
@@ -123,7 +123,7 @@ async function fetchNew(database: DatabaseConfig, last: DatabaseNote): Promise<D
   const secret = secretFile === "" ? "" : readToken(secretFile);
   if (secret instanceof Error) return { kind: "failed", reason: `secretFile: ${secret.message}` };
   const trusted = createAuthorities();
-  const wishOf = (url: string, sizeMax: number, timeoutMs: number): DownloadRequest => ({
+  const requestOf = (url: string, sizeMax: number, timeoutMs: number): DownloadRequest => ({
     url: url.replaceAll("{secret}", encodeURIComponent(secret)),
     credentials: user === "" ? "" : `${user}:${secret}`,
     secureContext: () => trusted(ca),
@@ -132,7 +132,7 @@ async function fetchNew(database: DatabaseConfig, last: DatabaseNote): Promise<D
   });
   let wanted = "";
   if (checksumUrl !== "") {
-    const found = await download(wishOf(checksumUrl, CHECKSUM_SIZE_MAX, CHECKSUM_MS));
+    const found = await download(requestOf(checksumUrl, CHECKSUM_SIZE_MAX, CHECKSUM_MS));
     const text = found.kind === "document" ? Buffer.from(found.octets).toString("latin1") : "";
     if (found.kind === "failed") return { ...found, reason: `checksum: ${found.reason}` };
     wanted = /(?<![\da-f])[\da-f]{64}(?![\da-f])/i.exec(text)?.[0].toLowerCase() ?? "";
@@ -140,7 +140,7 @@ async function fetchNew(database: DatabaseConfig, last: DatabaseNote): Promise<D
     if (wanted === last.seen) return { kind: "unchanged" };
   }
   const known = wanted === "" ? last.version : undefined;
-  const found = await download({ ...wishOf(database.url, FILE_SIZE_MAX, DOWNLOAD_MS), known });
+  const found = await download({ ...requestOf(database.url, FILE_SIZE_MAX, DOWNLOAD_MS), known });
   if (found.kind !== "document") return found;
   const sum = sha256Of(found.octets);
   if (wanted !== "" && sum !== wanted) {
@@ -246,7 +246,7 @@ function fail({ file }: DatabaseConfig, error: string, isSilent: boolean): Datab
   return { result: "failed", detail: error, report: null };
 }
 
-/** Without a note the next look begins from nothing, which costs a download. */
+/** Without a note the next check begins from nothing, which costs a download. */
 function note({ file }: DatabaseConfig, what: DatabaseNote): void {
   try {
     writeNote(file, what);

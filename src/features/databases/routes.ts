@@ -132,7 +132,11 @@ function outcomeReply(id: string, outcome: DatabaseReply, isDry: boolean): Reply
   }
   const { result, detail, report } = outcome;
   const cases = (report?.cases ?? []).map(({ names, policies, moved, pops, moves, moreMoves }) => ({
-    ...{ names, policy: policies[1], moved, moves, moreMoves },
+    names,
+    policy: policies[1],
+    moved,
+    moves,
+    moreMoves,
     pops: pops.map(({ pop, before, after }) => ({ pop, before, after })),
   }));
   return jsonReply({ result, detail, cases } satisfies DatabaseChange);

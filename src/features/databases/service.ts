@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Decides when to look for new versions of geographic databases, receives those that somebody sends,
+ * Decides when to poll for new versions of geographic databases, receives those that are uploaded,
  * and reports the results. A thread of its own does the work (src/features/databases/install.ts).
  *
  * Invariants
@@ -9,7 +9,7 @@
  *   D2  After a failure the next attempt is after RETRY_MS, then twice as long each time, and never
  *       later than without a failure. The times are in files beside the databases, so they survive
  *       a restart.
- *   D3  Servers look at different times: a bad version that passes all checks reaches a few of them
+ *   D3  Servers poll at different times: a bad version that passes all checks reaches a few of them
  *       first.
  */
 
@@ -43,9 +43,9 @@ import { type DatabaseOrder, type DatabaseThread, startDatabaseThread } from "./
 const RETRY_MS = 300_000;
 /** D3: part of the interval. */
 const SPREAD = 0.25;
-/** From one look at the notes to the next: commands write them, too. Milliseconds. */
+/** Between two readings of the notes, which commands write too. Milliseconds. */
 const STEP_MS = 5000;
-/** What a look of the server's own is. */
+/** The options of a scheduled poll. */
 const POLL: Pick<DatabaseRequest, "force" | "dryRun"> = { force: false, dryRun: false };
 
 export interface Databases {
@@ -56,7 +56,7 @@ export interface Databases {
   list(): readonly DatabaseStatus[];
   /** Receives a new version and puts it in use, unless it is refused. */
   put(offer: DatabaseOffer): Promise<DatabaseReply>;
-  change(wish: DatabaseRequest): Promise<DatabaseReply>;
+  change(request: DatabaseRequest): Promise<DatabaseReply>;
   warnings(): readonly string[];
   metrics(): readonly Family[];
   close(): Promise<void>;
@@ -73,8 +73,8 @@ export interface DatabasesOptions {
   readonly now: () => number;
 }
 
-/** When the next look is due; `part` is this server's own, 0..1. */
-export function nextLookAt(
+/** When the next poll is due; `part` is this server's own, 0..1. */
+export function nextPollAt(
   { everyMs }: Pick<DatabaseConfig, "everyMs">,
   { failures, lookedAt }: Pick<DatabaseNote, "failures" | "lookedAt">,
   part: number,
@@ -128,7 +128,7 @@ export function createDatabases(options: DatabasesOptions): Databases {
       if (work.isBusy()) return;
       const due = wanted.find((one) => {
         const part = hashPart(`${name} ${one.id}`);
-        return one.url !== "" && now() >= nextLookAt(one, notes.get(one.id)!, part);
+        return one.url !== "" && now() >= nextPollAt(one, notes.get(one.id)!, part);
       });
       if (due !== undefined) void within(due.id, (one) => work.update(one, POLL));
     },
@@ -144,11 +144,11 @@ export function createDatabases(options: DatabasesOptions): Databases {
   };
 }
 
-/** Runs the threads, and tells operators what came of them. */
+/** Runs the threads, and reports their outcomes in the log and as transitions. */
 function createWork({ configFile: config, entry, log, transitions, now }: DatabasesOptions) {
   const threads = new Set<DatabaseThread>();
   let isBusy = false;
-  const tell = (id: string, { result, detail }: DatabaseOutcome): void => {
+  const announce = (id: string, { result, detail }: DatabaseOutcome): void => {
     if (result === "current") return;
     const fields = { database: id, detail };
     if (result === "updated") log.info(fields, "a new version of a database is in use");
@@ -164,7 +164,7 @@ function createWork({ configFile: config, entry, log, transitions, now }: Databa
     const outcome = await thread.outcome;
     threads.delete(thread);
     if (outcome === null) return { result: "failed", detail: "the server stops", report: null };
-    if (order.kind === "rollback" || !order.dryRun) tell(database.id, outcome);
+    if (order.kind === "rollback" || !order.dryRun) announce(database.id, outcome);
     return outcome;
   };
   /** D1 */

@@ -45,8 +45,8 @@ export function startDatabaseThread(
   const worker = new Worker(entry, { name: "database", workerData: job });
   const { promise, resolve } = Promise.withResolvers<DatabaseOutcome | null>();
   let outcome: DatabaseOutcome | null = null;
-  worker.on("message", (said: DatabaseOutcome) => {
-    outcome = said;
+  worker.on("message", (reply: DatabaseOutcome) => {
+    outcome = reply;
   });
   worker.on("error", (error) => {
     outcome ??= failure(job, reasonOf(error));

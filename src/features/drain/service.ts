@@ -53,12 +53,12 @@ import { FORCED_FILE_NAME, readForced, writeForced } from "./file.ts";
 export interface ForcedService {
   /** Ends what is over, follows a clock that was set, saves what could not be saved. */
   tick(): void;
-  order(wish: ForcedRequest): ForcedReply;
+  order(change: ForcedRequest): ForcedReply;
   /** What `order` would do; nothing changes. `complete` adds states that apply afterwards too. */
-  plan(wish: ForcedRequest, complete?: (states: States) => States): ForcedPlan | Refused;
+  plan(change: ForcedRequest, complete?: (states: States) => States): ForcedPlan | Refused;
   /** D2 for a server with other states than this one; null if the change is allowed there. */
   guard(subject: string, before: States, after: States, server: string): Refused | null;
-  /** Puts this list in force and on the disk; `why` is said of states that end. */
+  /** Puts this list in force and on the disk; `why` is the reason for states that end. */
   replace(states: readonly ForcedState[], why: string): void;
 }
 
@@ -181,10 +181,10 @@ export function createForcedService(options: ForcedServiceOptions): ForcedServic
     }
   };
 
-  const kept = readSavedStates(options, unixNow());
-  put(kept.states, null);
-  const resumed = resumeForced(kept.states, unixNow());
-  unsaved = kept.isDamaged || resumed.length < kept.states.length;
+  const stored = readSavedStates(options, unixNow());
+  put(stored.states, null);
+  const resumed = resumeForced(stored.states, unixNow());
+  unsaved = stored.isDamaged || resumed.length < stored.states.length;
   put(resumed, "it expired before the start");
 
   const replace = (states: readonly ForcedState[], why: string): void => {
@@ -208,20 +208,20 @@ export function createForcedService(options: ForcedServiceOptions): ForcedServic
     else if (unsaved && now() >= savedAt + RETRY_MS) save(left);
   };
 
-  const plan: ForcedService["plan"] = (wish, complete) => {
+  const plan: ForcedService["plan"] = (change, complete) => {
     tick();
-    return planOrder(options, wish, () => !unsaved, complete);
+    return planOrder(options, change, () => !unsaved, complete);
   };
 
-  const order = (wish: ForcedRequest): ForcedReply => {
-    if (wish.action === "resume") {
+  const order = (change: ForcedRequest): ForcedReply => {
+    if (change.action === "resume") {
       tick();
-      return orderResume(options, wish, unixNow());
+      return orderResume(options, change, unixNow());
     }
-    const planned = plan(wish);
+    const planned = plan(change);
     if ("refusal" in planned) return planned;
     const { states } = planned;
-    if (!wish.dryRun && states !== core.forced) replace(states, `ended by ${wish.author}`);
+    if (!change.dryRun && states !== core.forced) replace(states, `ended by ${change.author}`);
     return planned.reply();
   };
 
@@ -237,35 +237,35 @@ function createGuard({ loop, now }: ForcedServiceOptions): ForcedService["guard"
 
 function orderResume(
   options: ForcedServiceOptions,
-  wish: ForcedRequest,
+  change: ForcedRequest,
   unixMs: number,
 ): ForcedReply {
-  const decided = decide(options, wish, unixMs);
+  const decided = decide(options, change, unixMs);
   if ("refusal" in decided) return { ...decided, reasons: [] };
-  return resume(options, decided.subject!, wish);
+  return resume(options, decided.subject!, change);
 }
 
 function planOrder(
   options: ForcedServiceOptions,
-  wish: ForcedRequest,
+  change: ForcedRequest,
   isSaved: () => boolean,
   complete = (states: States): States => states,
 ): ForcedPlan | Refused {
   const { loop, now, unixNow = Date.now } = options;
   const { core } = loop;
-  const decided = decide(options, wish, unixNow());
+  const decided = decide(options, change, unixNow());
   if ("refusal" in decided) return { ...decided, reasons: [] };
   const { subject } = decided;
   const states = decided.states === core.forced ? core.forced : complete(decided.states);
   const name = subject === null ? "all" : subjectText(subject);
   const preview = previewForced(core, states, now());
-  if (preview.lastLiving.length > 0 && !wish.force && !wish.dryRun)
+  if (preview.lastLiving.length > 0 && !change.force && !change.dryRun)
     return nobodyLeft(name, preview);
-  const others = othersFor(core, states, subject, wish.dryRun);
-  const warnings = warningsOn(core, states, subject, others, wish);
+  const others = othersFor(core, states, subject, change.dryRun);
+  const warnings = warningsOn(core, states, subject, others, change);
   const forced = forcedStatuses(core, states).find((one) => one.subject === name) ?? null;
   const byProbes = forced === null && others.length === 0;
-  const result = { subject: name, done: !wish.dryRun, forced, byProbes };
+  const result = { subject: name, done: !change.dryRun, forced, byProbes };
   const reply = () => ({ result: { ...result, saved: isSaved(), warnings, ...preview } });
   return { subject: name, states, reply };
 }
@@ -277,13 +277,13 @@ function shiftOwn(states: readonly ForcedState[], byMs: number): readonly Forced
 
 function decide(
   options: ForcedServiceOptions,
-  wish: ForcedRequest,
+  change: ForcedRequest,
   unixMs: number,
 ): ForcedDecision | ForcedRefusal {
   const { core } = options.loop;
-  const decided = decideForced(served(core).desired, core.forced, wish, unixMs, core.drains);
+  const decided = decideForced(served(core).desired, core.forced, change, unixMs, core.drains);
   if ("refusal" in decided || decided.subject?.scope !== "server") return decided;
-  const refusal = serverRefusal(options, wish);
+  const refusal = serverRefusal(options, change);
   return refusal === null ? decided : { refusal, unknown: false };
 }
 
@@ -317,20 +317,20 @@ function resume(
   const others = othersFor(core, core.forced, subject, dryRun);
   const forced = forcedStatuses(core).find((one) => one.subject === name) ?? null;
   const verb = dryRun ? "would get" : waiting.length === 1 ? "gets" : "get";
-  const told =
+  const reported =
     waiting.length === 0
       ? `no endpoint of ${name} waits after a failure`
       : `${endpointsText(waiting.length)} of ${name} ${verb} clients again`;
   const byProbes = forced === null && others.length === 0;
   const result = { subject: name, done: !dryRun, forced, byProbes, saved: true };
-  return { result: { ...result, warnings: [...others, told], ...preview } };
+  return { result: { ...result, warnings: [...others, reported], ...preview } };
 }
 
 function endpointsText(count: number): string {
   return count === 1 ? "1 endpoint" : `${count} endpoints`;
 }
 
-/** Whoever ends a drain may think that this was the reason. */
+/** An operator who ends a drain may think that this was the reason. */
 function waitingText(
   core: ControlCore,
   subject: ForcedSubject,
@@ -373,10 +373,10 @@ function readSavedStates(
   options: ForcedServiceOptions,
   unixMs: number,
 ): ReturnType<typeof readForced> {
-  const kept = readForced(options.stateFolder);
-  if (kept.isDamaged) reportDamage(options, kept.problem!, unixMs);
-  else logProblem(options.log, FORCED_FILE_NAME, kept);
-  return kept;
+  const stored = readForced(options.stateFolder);
+  if (stored.isDamaged) reportDamage(options, stored.problem!, unixMs);
+  else logProblem(options.log, FORCED_FILE_NAME, stored);
+  return stored;
 }
 
 function reportDamage(
@@ -394,13 +394,13 @@ function reportDamage(
   log.error({ reason: problem }, "the file of forced states is damaged");
 }
 
-/** What an order that puts `states` in force does not do, or cannot tell; `others` decide beside it. */
+/** The limits of an order that puts `states` in force; `others` decide beside it. */
 function warningsOn(
   core: ControlCore,
   states: readonly ForcedState[],
   subject: ForcedSubject | null,
   others: readonly string[],
-  wish: ForcedRequest,
+  change: ForcedRequest,
 ): readonly string[] {
   const warnings = [...others];
   if (states === core.forced) {
@@ -409,7 +409,7 @@ function warningsOn(
     else if (others.length === 0) warnings.push(`${subjectText(subject)} had no forced state`);
   }
   if (subject !== null) {
-    warnings.push(...waitingText(core, subject, wish), ...replacedText(core, states, subject));
+    warnings.push(...waitingText(core, subject, change), ...replacedText(core, states, subject));
   }
   if (core.policies.size < core.desired.policies.length) {
     warnings.push("the first plans are not ready yet, so the effect on clients is not known");

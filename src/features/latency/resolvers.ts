@@ -3,7 +3,7 @@
  * Learns where the users of resolvers are (src/control/resolvers.ts), and writes it into the list of each map
  * with `resolvers: learned`. The map is compiled again when its list has changed.
  *
- * The lists survive a restart. An entry is removed KEPT_DAYS after it was last confirmed.
+ * The lists survive a restart. An entry is removed RETENTION_DAYS after it was last confirmed.
  */
 import { existsSync } from "node:fs";
 import { reasonOf } from "../../base/reason.ts";
@@ -25,9 +25,9 @@ import { createUserLocator } from "./users.ts";
 
 /** From one writing to the next: each has a map compiled. Milliseconds. */
 const WRITE_MS = 600_000;
-/** The first resolver is written at once, so that people see whether it works. It is looked for this often. */
+/** Between checks for the first resolver, which is written at once to show that learning works. */
 const FIRST_MS = 5000;
-const KEPT_DAYS = 7;
+const RETENTION_DAYS = 7;
 const DAY_MS = 86_400_000;
 const SIZE_MAX = 4 * 1024 * 1024;
 
@@ -51,7 +51,7 @@ export function createResolverService(options: ResolverServiceOptions): Resolver
   const table = createResolvers();
   const userAt = createUserLocator(loop.publisher);
   let writtenAt = now();
-  let lookedAt = now();
+  let checkedAt = now();
   let hasPlaces = false;
 
   const write = (places: readonly ResolverPlace[], map: string, file: string): void => {
@@ -86,8 +86,8 @@ export function createResolverService(options: ResolverServiceOptions): Resolver
     },
     tick() {
       const isDue = now() >= writtenAt + WRITE_MS;
-      if (!isDue && (hasPlaces || now() < lookedAt + FIRST_MS)) return;
-      lookedAt = now();
+      if (!isDue && (hasPlaces || now() < checkedAt + FIRST_MS)) return;
+      checkedAt = now();
       const places = resolverPlaces(table, now());
       if (!isDue && places.length === 0) return;
       hasPlaces = places.length > 0;
@@ -106,7 +106,7 @@ export function listText(
   unixMs: number,
 ): string {
   const day = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
-  const oldest = day(unixMs - KEPT_DAYS * DAY_MS);
+  const oldest = day(unixMs - RETENTION_DAYS * DAY_MS);
   const rows = new Map<string, string>();
   for (const line of before.split("\n")) {
     const [network = "", , confirmed = ""] = line.split(",");

@@ -30,18 +30,18 @@ import { LATENCIES_FILE_NAME, readLatencies, writeLatencies } from "./file.ts";
 import { createResolverService } from "./resolvers.ts";
 import { createUserLocator, type User } from "./users.ts";
 
-/** From one look at new measurements to the next. Milliseconds. */
+/** Between two checks for new measurements. Milliseconds. */
 const SETTLE_MS = 5000;
 /** From one writing of the file to the next. Milliseconds. */
 const WRITE_MS = 60_000;
-/** From one look at the probes to the next. Milliseconds. */
+/** Between two checks of the probes. Milliseconds. */
 const PROBES_MS = 60_000;
 /** Of one list. An agent sends no more, and a longer one over the API would hold up this thread. */
 const NETWORKS_MAX = 256;
 /** An agent measures once a minute, and its clock may be wrong by some minutes. */
 const REPORT_AGE_MAX_MS = 600_000;
 
-/** What a browser says of one POP. */
+/** The measurement of one POP by a browser. */
 export interface Measurement {
   readonly pop: string;
   readonly ms: number;
@@ -53,7 +53,7 @@ export interface LatencyService {
   /** Agents have sent their load, and what they know of clients. */
   reported(readings: readonly LoadReading[]): void;
   latencies(): readonly LatencyDocument[];
-  /** `location` is that of this server, null if it was not told. */
+  /** `location` is that of this server, null if it is not configured. */
   configured(location: string | null, state: Pick<DesiredState, "pops">): void;
   tick(): void;
   close(): void;
@@ -102,9 +102,9 @@ export function createLatencyService({
   now,
 }: LatencyServiceOptions): LatencyService {
   const offsetMs = (): number => Date.now() - now();
-  const kept = readLatencies(stateFolder, offsetMs(), now());
-  logProblem(log, LATENCIES_FILE_NAME, kept);
-  const table = createLatencies(kept.latencies);
+  const saved = readLatencies(stateFolder, offsetMs(), now());
+  logProblem(log, LATENCIES_FILE_NAME, saved);
+  const table = createLatencies(saved.latencies);
   const userAt = createUserLocator(loop.publisher);
   let settledAt = now();
   let unwritten = false;
@@ -133,9 +133,9 @@ export function createLatencyService({
     );
     const isOther = settleLatencies(table, settledAt, (map) => smoothing.get(map));
     unwritten ||= isOther;
-    if (probes.look(settledAt) || isOther) publish();
+    if (probes.check(settledAt) || isOther) publish();
   };
-  if (kept.latencies.length > 0) publish();
+  if (saved.latencies.length > 0) publish();
 
   const note = (
     { network, regions }: User,
@@ -175,11 +175,11 @@ export function createLatencyService({
 function createOwnProbes({ core }: Pick<Loop, "core">, startedAt: number) {
   /** Location path; "" if unknown. */
   let place = "";
-  /** Undefined before the first look: then what was measured before a restart holds. */
+  /** Undefined before the first check: then the measurements from before a restart apply. */
   let last: PlacedLatencies | null | undefined;
   const latest = () => (last === undefined ? (core.measured.probes ?? null) : last);
   // The first probes after a start take longer.
-  let lookedAt = startedAt;
+  let checkedAt = startedAt;
   return {
     last: latest,
     configured(location: string | null, { pops }: Pick<DesiredState, "pops">): void {
@@ -187,9 +187,9 @@ function createOwnProbes({ core }: Pick<Loop, "core">, startedAt: number) {
       place = typeof found === "string" ? "" : found.location;
     },
     /** True if they have measured something else. */
-    look(now: number): boolean {
-      if (now < lookedAt + PROBES_MS) return false;
-      lookedAt = now;
+    check(now: number): boolean {
+      if (now < checkedAt + PROBES_MS) return false;
+      checkedAt = now;
       const before = JSON.stringify(latest());
       last = place === "" ? null : probeLatencies(core, place);
       return JSON.stringify(last) !== before;
@@ -223,8 +223,8 @@ function takeReports(
 }
 
 /**
- * Gives the POP of whoever answers a request for load. An agent cannot name one itself, so it never
- * speaks for another. Null if the endpoints at its address are at several POPs.
+ * Gives the POP of the agent that answers a request for load. An agent cannot name one, so it never
+ * reports for another. Null if the endpoints at its address are at several POPs.
  */
 function createPopFinder({ core }: Pick<Loop, "core">): (key: string) => string | null {
   let pools: DesiredState["pools"] = [];

@@ -17,14 +17,14 @@ export interface User {
 
 /** The function that it returns gets a valid address. */
 export function createUserLocator(publisher: Pick<Publisher, "image">): (address: string) => User {
-  /** Of this process alone: nobody can tell a network by its checksum. */
+  /** Of this process alone, so that a checksum does not reveal its network. */
   const key = randomInt(2 ** 32);
   const client = { family: 0, high: 0, low: 0, scopeBase: 0 };
   return (address) => {
     const { maps, views } = publisher.image;
     const octets = addressFromText(address)!;
     setClient(client, octets, 0, octets.length === 4 ? 4 : 6, octets.length * 8);
-    // A /24, or for IPv6 a /32: whoever has less of that space than a provider counts once.
+    // A /24, or for IPv6 a /32: a customer with less of that space than a provider counts once.
     const network = client.family === 4 ? client.high >>> 8 : ~client.high;
     return {
       network: mixHash(network ^ key),

@@ -51,7 +51,7 @@ interface Way {
   /** The next one, if somebody waits for it. */
   next: Promise<Round> | null;
   reaches: boolean;
-  /** When the round had begun that says so: the next ones may begin before it has ended. */
+  /** When the round with this result began: the next ones may begin before it has ended. */
   reachedAt: number;
 }
 
@@ -125,10 +125,25 @@ function probeTarget({ address, port, family }: ControlTarget): ProbeTarget {
   return {
     key: `control ${address} ${port}`,
     probe: {
-      ...{ kind: "tcp", port, method: "HEAD", path: "/", host: "", statuses: [], expect: "" },
-      ...{ service: "", verify: false, ca: "", requestsPerConnection: 1, rise: 1, fall: 1 },
-      ...{ intervalMs: ROUND_MS, timeoutMs: TIMEOUT_MS, retries: TRIES - 1 },
+      kind: "tcp",
+      port,
+      method: "HEAD",
+      path: "/",
+      host: "",
+      statuses: [],
+      expect: "",
+      service: "",
+      verify: false,
+      ca: "",
+      requestsPerConnection: 1,
+      rise: 1,
+      fall: 1,
+      intervalMs: ROUND_MS,
+      timeoutMs: TIMEOUT_MS,
+      retries: TRIES - 1,
     },
-    ...{ address, port, family },
+    address,
+    port,
+    family,
   };
 }

@@ -74,7 +74,7 @@ export function endpointFamilies(core: ControlCore): readonly Family[] {
   ];
 }
 
-/** An unknown load has no series: whoever adds them up must not take it for zero. */
+/** An unknown load has no series: a sum must not count it as zero. */
 function loadFamilies(
   core: ControlCore,
   all: readonly (Labels & { readonly endpoint: string })[],

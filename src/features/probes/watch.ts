@@ -15,7 +15,7 @@ import { type Family, gauge } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 
 export interface ProbeWatch {
-  /** The prober's report, once a second: looks at certificates as well. */
+  /** Takes the prober's report, once a second, and checks the certificates. */
   report(stats: ProberStats): void;
   families(): readonly Family[];
   /** Address families that are not judged because control targets fail. */

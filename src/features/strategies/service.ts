@@ -28,7 +28,7 @@ import {
   type StrategyHost,
 } from "./strategy-file.ts";
 
-/** From one look at the folder and the questions to the next. Milliseconds. */
+/** Between two polls of the folder and the questions. Milliseconds. */
 const STEP_MS = 5000;
 
 export interface Strategies {
@@ -53,9 +53,9 @@ export interface StrategiesOptions {
 }
 
 interface State extends StrategiesOptions {
-  /** What the folder had at the last look. */
+  /** The content of the folder at the last poll. */
   stamp: string;
-  lookedAt: number;
+  checkedAt: number;
   /** By path. */
   readonly files: Map<string, StrategyFile>;
   /** Strategies that policies name and no file has. */
@@ -81,7 +81,7 @@ export function createStrategies(options: StrategiesOptions): Strategies {
   const s: State = {
     ...options,
     stamp: "",
-    lookedAt: Number.NEGATIVE_INFINITY,
+    checkedAt: Number.NEGATIVE_INFINITY,
     files: new Map(),
     missing: [],
     questions: null,
@@ -89,8 +89,8 @@ export function createStrategies(options: StrategiesOptions): Strategies {
   const host = hostOf(s);
   return {
     tick() {
-      if (s.now() < s.lookedAt + STEP_MS) return;
-      s.lookedAt = s.now();
+      if (s.now() < s.checkedAt + STEP_MS) return;
+      s.checkedAt = s.now();
       s.questions = null;
       if (s.folder !== null) checkFolder(s, s.folder, host);
       const wanted = wantedStrategies(s.loop.core);

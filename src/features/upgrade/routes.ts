@@ -46,7 +46,7 @@ export const routes: readonly RouteRow[] = [
       one("Problem", "Only the control socket takes the path of a program.", 422),
     ],
     handle: (upgrades, { program = null, node = null, waitSecs }, { peer }) => {
-      // Whoever may open the socket may start programs as the same user anyway.
+      // A user of the socket can start programs as the same user anyway.
       if (peer !== null && (program ?? node) !== null) {
         return problemReply(422, "The path of a program is only taken over the control socket.");
       }

@@ -12,7 +12,7 @@ import type { DesiredState, Zone } from "../../resource/types.ts";
 export interface ZoneActions {
   /** See ZoneService.zoneAction. */
   order(apex: string, action: ZoneAction): Promise<Condition | null>;
-  /** The transfer thread has flushed a zone, or says why not. */
+  /** The transfer thread has flushed a zone, or reports why not. */
   flushed(apex: string, reason: string | null): void;
 }
 
@@ -31,7 +31,7 @@ const refuse = (reason: string): Condition => ({ ok: false, reasons: [reason] })
 
 export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
   const { desired, loop, transfer, now } = options;
-  /** Who waits for a zone to be flushed, by apex. */
+  /** The callbacks that wait for a flush, by apex. */
   const flushes = new Map<string, (reason: string | null) => void>();
 
   const flush = (apex: string): Promise<string | null> =>

@@ -7,8 +7,13 @@ import { type TestContext, test } from "node:test";
 import { AUDIT_NAME, openAuditFile } from "../../../src/api/audit-file.ts";
 
 const entry = (operation: string) => ({
-  ...{ at: "2026-11-22T10:00:00.000Z", who: "ops", from: "192.0.2.1", operation },
-  ...{ parameters: { subject: "fra" }, status: 200, detail: "" },
+  at: "2026-11-22T10:00:00.000Z",
+  who: "ops",
+  from: "192.0.2.1",
+  operation,
+  parameters: { subject: "fra" },
+  status: 200,
+  detail: "",
 });
 
 function folderFor(t: TestContext): string {

@@ -6,16 +6,25 @@ import { jsonReply, problemReply } from "../../../src/http/problem.ts";
 
 const at = new Date(Date.UTC(2026, 10, 22));
 const request: AuditedRequest = {
-  ...{ operation: "drain", params: {}, query: { subject: "fra", for: "2h" }, user: undefined },
-  ...{ caller: { name: "token deploy", role: "operate" }, peer: "192.0.2.7" },
+  operation: "drain",
+  params: {},
+  query: { subject: "fra", for: "2h" },
+  user: undefined,
+  caller: { name: "token deploy", role: "operate" },
+  peer: "192.0.2.7",
 };
 const who = (changes: Partial<AuditedRequest>) =>
   auditEntry({ ...request, ...changes }, jsonReply({}), at)?.who;
 
 test("an entry has time, person, origin, change and result", () => {
   assert.deepEqual(auditEntry(request, jsonReply({}), at), {
-    ...{ at: "2026-11-22T00:00:00.000Z", who: "token deploy", from: "192.0.2.7" },
-    ...{ operation: "drain", parameters: { subject: "fra", for: "2h" }, status: 200, detail: "" },
+    at: "2026-11-22T00:00:00.000Z",
+    who: "token deploy",
+    from: "192.0.2.7",
+    operation: "drain",
+    parameters: { subject: "fra", for: "2h" },
+    status: 200,
+    detail: "",
   });
   const refused = auditEntry({ ...request, peer: null }, problemReply(422, "There is none."), at);
   assert.deepEqual(

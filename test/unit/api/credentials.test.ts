@@ -68,7 +68,8 @@ test("authorities of clients come and go with the configuration", (t) => {
   credentials.read({ ...NO_ACCESS, clientCa, clients: [{ name: "ops", role: "admin" }] });
   assert.equal(credentials.tls().requestCert, true);
   assert.deepEqual(credentials.ofCertificate(["x", "ops"]), {
-    ...{ name: "certificate ops", role: "admin" },
+    name: "certificate ops",
+    role: "admin",
   });
   assert.equal(credentials.ofCertificate(["x"]), null);
   credentials.read(NO_ACCESS);

@@ -19,7 +19,11 @@ const gateAt = (address: string, requestsPerSecond = 1000, rules: Partial<Access
     rules: () => ({ ...DEFAULT_RULES, ...rules }),
   });
 const knock = (changes: Partial<Knock> = {}): Knock => ({
-  ...{ method: "GET", peer: "192.0.2.7", authorization: "Bearer r", tls: null, role: "read" },
+  method: "GET",
+  peer: "192.0.2.7",
+  authorization: "Bearer r",
+  tls: null,
+  role: "read",
   headers: { host: "ns1.example.org:8443" },
   ...changes,
 });
@@ -40,7 +44,10 @@ test("from other machines a role is needed, and it has to be enough", () => {
 
 test("what the operator has opened needs no credentials, but wrong ones are refused", () => {
   const gate = createGate({
-    ...{ address: "0.0.0.0", socketPath: null, credentials, requestsPerSecond: () => 1000 },
+    address: "0.0.0.0",
+    socketPath: null,
+    credentials,
+    requestsPerSecond: () => 1000,
     isOpen: (what) => what === "health",
   });
   const anybody = { authorization: undefined };

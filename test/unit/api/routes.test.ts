@@ -51,8 +51,10 @@ test("what a route sends has the shape that it promises", async () => {
   const { name, type, ...data } = records;
   const digest = "0".repeat(64);
   const bodies: Readonly<Record<string, object>> = {
-    ...{ putRecords: data, changeRecords: { changes: [records] } },
-    ...{ addServer: { address: "192.0.2.54:5301" }, putFile: { size: 3, offset: 0, data: "YWJj" } },
+    putRecords: data,
+    changeRecords: { changes: [records] },
+    addServer: { address: "192.0.2.54:5301" },
+    putFile: { size: 3, offset: 0, data: "YWJj" },
     createRevision: { files: [{ path: "azimuth.yaml", digest }] },
     promoteRollout: { percent: 30 },
     reportLoad: { latencies: { at: 1, ms: { "192.0.2.0/24": 12.5 } } },
@@ -66,7 +68,10 @@ test("what a route sends has the shape that it promises", async () => {
     const params = { zone: "example.org", policy: "www", name, type, ...ofFleet };
     const forces = row.path.startsWith("/api/v1/forced/") ? { subject: "fra" } : {};
     const request = {
-      ...{ query: query[row.id] ?? forces, params, accept: "", peer: null },
+      query: query[row.id] ?? forces,
+      params,
+      accept: "",
+      peer: null,
       ...(row.body === null ? {} : { body: bodies[row.id] ?? ofChallenge }),
     };
     const reply = await row.handle(view(), { ...request, caller: "", role: "read" });
@@ -198,8 +203,13 @@ test("an order to force something arrives whole, with who asks for it", async ()
   assert.equal((await call("drain", { query }, spy)).status, 200);
   assert.deepEqual(asked, [
     {
-      ...{ action: "drain", subject: "fra", forMs: 5_400_000, reason: "disk", author: "ops" },
-      ...{ force: true, dryRun: false },
+      action: "drain",
+      subject: "fra",
+      forMs: 5_400_000,
+      reason: "disk",
+      author: "ops",
+      force: true,
+      dryRun: false,
     },
   ]);
   const authorOf = async (author: object, peer: string | null) => {

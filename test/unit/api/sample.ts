@@ -46,7 +46,10 @@ export const zone: ZoneStatus = {
 };
 
 export const records: RecordSet = {
-  ...{ name: "www.example.org.", type: "A", ttl: 60, data: ["192.0.2.1"] },
+  name: "www.example.org.",
+  type: "A",
+  ttl: 60,
+  data: ["192.0.2.1"],
 };
 
 export const challenge: ChallengeStatus = {
@@ -90,8 +93,16 @@ export const story: ExplainDocument = {
     allDownRule: false,
     sites: [
       {
-        ...{ pool: "www", pop: "fra", rank: 0, distanceKm: 12, standby: false, otherRow: false },
-        ...{ endpoints: 3, living: 3, status: "up", serves: true },
+        pool: "www",
+        pop: "fra",
+        rank: 0,
+        distanceKm: 12,
+        standby: false,
+        otherRow: false,
+        endpoints: 3,
+        living: 3,
+        status: "up",
+        serves: true,
       },
     ],
     candidates: [
@@ -124,8 +135,14 @@ export const story: ExplainDocument = {
 };
 
 const database: DatabaseStatus = {
-  ...{ id: "city", file: "/d/city.mmdb", builtAt: "2026-12-18T00:00:00.000Z", state: "updated" },
-  ...{ detail: "1.2 % of the clients move", lookedAt: null, error: "", hasPrevious: true },
+  id: "city",
+  file: "/d/city.mmdb",
+  builtAt: "2026-12-18T00:00:00.000Z",
+  state: "updated",
+  detail: "1.2 % of the clients move",
+  lookedAt: null,
+  error: "",
+  hasPrevious: true,
 };
 
 const changed = (id: string, result: "updated" | "restored"): DatabaseReply =>
@@ -135,9 +152,18 @@ const revision = { number: 7, atMs: 0, author: "ops", reason: "more", request: "
 
 /** A cluster of one server with one revision. */
 export const rollout: RolloutDocument = {
-  ...{ revision: 8, author: "ada", reason: "more weight", at: "2026-12-20T09:10:11.000Z" },
-  ...{ percent: 5, since: "2026-12-20T09:10:11.000Z", movedBy: "", why: "" },
-  ...{ stages: [5, 100], stageSecs: 600, next: { percent: 100, inSecs: 300 }, obstacles: [] },
+  revision: 8,
+  author: "ada",
+  reason: "more weight",
+  at: "2026-12-20T09:10:11.000Z",
+  percent: 5,
+  since: "2026-12-20T09:10:11.000Z",
+  movedBy: "",
+  why: "",
+  stages: [5, 100],
+  stageSecs: 600,
+  next: { percent: 100, inSecs: 300 },
+  obstacles: [],
   servers: [{ name: "ns1", percent: 5, guards: [{ guard: "load", holds: true, text: "62 %" }] }],
 };
 
@@ -146,12 +172,15 @@ function fleetAnswer(question: ClusterQuestion): unknown {
   const answers = {
     fleet: { ...about, revision: 7, members: [] },
     history: [revision],
-    ...{ rollout, move: rollout },
+    rollout,
+    move: rollout,
     files: { revision, files: [["azimuth.yaml", "0".repeat(64)]] },
     content: [],
     change: { kind: "accepted", revision },
     piece: { size: 3, offset: 0, data: new TextEncoder().encode("abc") },
-    ...{ server: { kind: "done" }, keep: { kind: "done" }, forced: { kind: "done" } },
+    server: { kind: "done" },
+    keep: { kind: "done" },
+    forced: { kind: "done" },
   } as const satisfies Record<ClusterQuestion["kind"], unknown>;
   return answers[question.kind];
 }
@@ -287,18 +316,31 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
         ],
       },
       {
-        ...{ endpoint: "iad-1", pool: "web", pop: "iad", status: "unknown", probed: "unknown" },
-        ...{ forced: null, addresses: [] },
+        endpoint: "iad-1",
+        pool: "web",
+        pop: "iad",
+        status: "unknown",
+        probed: "unknown",
+        forced: null,
+        addresses: [],
       },
     ],
     pops: () => [
       {
-        ...{ pop: "fra", latitude: 50.11, longitude: 8.68, country: "DE", fullRatio: 0.5 },
+        pop: "fra",
+        latitude: 50.11,
+        longitude: 8.68,
+        country: "DE",
+        fullRatio: 0.5,
         endpoints: { total: 1, up: 1, degraded: 0, down: 0, unknown: 0, draining: 0, forced: 1 },
         answersPerSecond: 12.5,
       },
       {
-        ...{ pop: "iad", latitude: 38.95, longitude: -77.45, country: "", fullRatio: null },
+        pop: "iad",
+        latitude: 38.95,
+        longitude: -77.45,
+        country: "",
+        fullRatio: null,
         endpoints: { total: 1, up: 0, degraded: 0, down: 0, unknown: 1, draining: 0, forced: 0 },
         answersPerSecond: null,
       },
@@ -309,14 +351,19 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
         ? null
         : [
             {
-              ...{ pops: [{ pop: "fra", part: 1, family: null }], why: "nearest", detail: "" },
-              ...{ count: 1, regions: [{ region: "EU/DE", latitude: 51, longitude: 9 }] },
+              pops: [{ pop: "fra", part: 1, family: null }],
+              why: "nearest",
+              detail: "",
+              count: 1,
+              regions: [{ region: "EU/DE", latitude: 51, longitude: 9 }],
             },
           ],
     history: () => [
       {
-        ...{ at: "2026-11-22T10:00:10.000Z", queriesPerSecond: 12.5 },
-        ...{ p50Micros: 15, p99Micros: 80 },
+        at: "2026-11-22T10:00:10.000Z",
+        queriesPerSecond: 12.5,
+        p50Micros: 15,
+        p99Micros: 80,
       },
     ],
     transitions: (limit) =>
@@ -336,12 +383,22 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
     audit: (limit) =>
       [
         {
-          ...{ at: "2026-11-22T10:00:00.000Z", who: "ops (token deploy)", from: "192.0.2.7" },
-          ...{ operation: "drain", parameters: { subject: "fra" }, status: 200, detail: "" },
+          at: "2026-11-22T10:00:00.000Z",
+          who: "ops (token deploy)",
+          from: "192.0.2.7",
+          operation: "drain",
+          parameters: { subject: "fra" },
+          status: 200,
+          detail: "",
         },
         {
-          ...{ at: "2026-11-22T10:00:01.000Z", who: "", from: "control socket" },
-          ...{ operation: "reload", parameters: {}, status: 422, detail: "It was refused." },
+          at: "2026-11-22T10:00:01.000Z",
+          who: "",
+          from: "control socket",
+          operation: "reload",
+          parameters: {},
+          status: 422,
+          detail: "It was refused.",
         },
       ].slice(-limit),
     reportLoad: (endpoint) => endpoint === "web/fra1",
@@ -358,7 +415,10 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
       name.startsWith("plain")
         ? null
         : {
-            ...{ name, client, ttlSecs: 300, epoch: 4 },
+            name,
+            client,
+            ttlSecs: 300,
+            epoch: 4,
             endpoints: name.startsWith("empty")
               ? []
               : [{ endpoint: "web/fra1", pop: "fra", v4: "192.0.2.1", v6: null, target: null }],
@@ -378,13 +438,21 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
         ? { refusal: "there is no POP, pool or endpoint nowhere", reasons: [], unknown: true }
         : {
             result: {
-              ...{ subject: "pop:fra", done: !dryRun, saved: true, warnings: [], lastLiving: [] },
+              subject: "pop:fra",
+              done: !dryRun,
+              saved: true,
+              warnings: [],
+              lastLiving: [],
               byProbes: action === "undrain" || action === "auto",
               forced: action === "undrain" || action === "auto" ? null : drained,
               moves: [
                 {
-                  ...{ policy: "www", regions: ["EU", "EU/DE"], from: ["fra"], to: ["iad"] },
-                  ...{ fromPools: ["web"], toPools: ["web"] },
+                  policy: "www",
+                  regions: ["EU", "EU/DE"],
+                  from: ["fra"],
+                  to: ["iad"],
+                  fromPools: ["web"],
+                  toPools: ["web"],
                 },
               ],
             },

@@ -19,8 +19,14 @@ const request = {
 /** Adds one to a number, at the end of the turn or later. */
 function counting(state: { value: number }, tagOf: RouteRow["tagOf"]): RouteRow {
   return route({
-    ...{ id: "add", method: "POST", role: "operate", path: "/number/add", doc: "", query: noQuery },
-    ...{ replies: [], ...(tagOf && { tagOf }) },
+    id: "add",
+    method: "POST",
+    role: "operate",
+    path: "/number/add",
+    doc: "",
+    query: noQuery,
+    replies: [],
+    ...(tagOf && { tagOf }),
     handle: async () => {
       const before = state.value;
       await new Promise(setImmediate);

@@ -11,7 +11,12 @@ import { view } from "../api/sample.ts";
 
 test("a route sees only queries that are valid, and others are told which parameter is wrong", async () => {
   const row = route({
-    ...{ id: "get", method: "GET", role: "read", path: "/x", doc: "", replies: [] },
+    id: "get",
+    method: "GET",
+    role: "read",
+    path: "/x",
+    doc: "",
+    replies: [],
     query: z.strictObject({ limit: z.coerce.number().max(5).default(3) }),
     handle: (_, { limit }) => jsonReply(limit),
   });
@@ -26,13 +31,18 @@ test("a route sees only queries that are valid, and others are told which parame
 
 test("what a parameter must be is said in words, not in those of the schema library", async () => {
   const row = route({
-    ...{ id: "get", method: "GET", role: "read", path: "/x", doc: "", replies: [] },
+    id: "get",
+    method: "GET",
+    role: "read",
+    path: "/x",
+    doc: "",
+    replies: [],
     query: z.strictObject({
       ...{
         span: z.enum(["hour", "day", "week"]).optional(),
         limit: z.coerce.number().int().min(1),
       },
-      ...{ name: z.string().refine((text) => text !== "b", "is not a name") },
+      name: z.string().refine((text) => text !== "b", "is not a name"),
       list: z.union([z.string(), z.array(z.string())]).optional(),
     }),
     handle: () => jsonReply(null),

@@ -17,7 +17,7 @@ const LOAD_TICKS = 4;
 /** To be called with each tick. */
 export function createBeliefReporter(
   core: ControlCore,
-  post: (news: ClusterReport) => void,
+  post: (report: ClusterReport) => void,
 ): () => void {
   let last: BeliefsReport | null = null;
   let ticks = 0;

@@ -17,7 +17,7 @@ const WARN_MS = { min: HOUR_MS, max: 30 * 24 * HOUR_MS } as const;
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 export interface ClusterCertificates {
-  /** The same list as long as it says the same. */
+  /** The same list object as long as its content is the same. */
   warnings(): readonly string[];
   families(): readonly Family[];
 }

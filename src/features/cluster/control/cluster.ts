@@ -42,7 +42,7 @@ const MEASURE_MS = 5000;
 
 export interface ClusterService {
   ask(question: ClusterQuestion): Promise<ClusterReply>;
-  force(wish: ForcedRequest): ForcedReply | Promise<ForcedReply>;
+  force(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
   /** False for a command that is about something else. */
   take(command: ControlCommand): boolean;
   /** Results of probes. */
@@ -62,7 +62,7 @@ export interface ClusterServiceOptions {
   readonly transitions: Pick<TransitionRing, "record">;
   readonly forced: ForcedService;
   readonly now: () => number;
-  readonly post: (news: ClusterReport) => void;
+  readonly post: (message: ClusterReport) => void;
   /** A part of the clients is to get this revision; null: no longer. */
   readonly onStaged: (staged: StagedRevision | null) => void;
 }
@@ -117,7 +117,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
     },
     probed: stage.probed,
     tick() {
-      if (cluster !== null) stage.look();
+      if (cluster !== null) stage.measure();
       believe();
       if (!sharesVerdicts || follows) return;
       const { probes: latencies } = core.measured;
@@ -147,7 +147,7 @@ function createStageMeter(options: ClusterServiceOptions) {
     /** The staged revision; null without one. */
     revision: null as number | null,
     probed: (outcomes: readonly Outcome[]): void => meter.probed(outcomes, now()),
-    look(): void {
+    measure(): void {
       if (now() < measuredAt + MEASURE_MS) return;
       measuredAt = now();
       const figures = meter.look(totalsOf(options), stage.revision, now());
@@ -193,6 +193,11 @@ function totalsOf({ readers, xdpReader, loop }: ClusterServiceOptions): AnswerTo
 
 /** Answers to usual queries, by RCODE. */
 const ANSWER_COUNTERS = [
-  ...[COUNTER_NOERROR, COUNTER_FORMERR, COUNTER_SERVFAIL, COUNTER_NAME_ERROR],
-  ...[COUNTER_NOTIMP, COUNTER_REFUSED, COUNTER_YXDOMAIN],
+  COUNTER_NOERROR,
+  COUNTER_FORMERR,
+  COUNTER_SERVFAIL,
+  COUNTER_NAME_ERROR,
+  COUNTER_NOTIMP,
+  COUNTER_REFUSED,
+  COUNTER_YXDOMAIN,
 ];

@@ -30,7 +30,7 @@ import { createServedDigester } from "./served-digest.ts";
 
 /** Servers send each other their reports every second, so these must be short. */
 const REASONS_MAX = 10;
-/** A look visits all zones, and may take this part of the time at most. */
+/** A check visits all zones, and may take this part of the time at most. */
 const POLL_SHARE_MAX = 1 / 20;
 
 export interface Revisions {
@@ -45,7 +45,7 @@ export interface RevisionsParts {
   readonly cluster: Pick<ClusterService, "clockOffsetMs">;
   readonly certificates: Pick<ClusterCertificates, "warnings">;
   readonly strategies: Pick<Strategies, "versions">;
-  readonly post: (news: ClusterReport) => void;
+  readonly post: (message: ClusterReport) => void;
 }
 
 export function createRevisions(parts: RevisionsParts, reload: () => Promise<unknown>): Revisions {
@@ -57,11 +57,11 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
   /** The revision that the cluster has sent last. */
   let wanted = 0;
   let loading = 0;
-  /** What the last complete look has depended on. */
+  /** The inputs of the last complete check. */
   let seen: readonly unknown[] = [];
-  let nextLookAt = 0;
+  let nextCheckAt = 0;
 
-  const look = (): void => {
+  const check = (): void => {
     const { loaded, faults, credentialFaults } = state;
     if (!loaded.node.cluster) return;
     const expiring = parts.certificates.warnings();
@@ -95,7 +95,7 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     };
     post({ kind: "serving", report });
     if (!isCompared || digests !== null) seen = present;
-    nextLookAt = startedAt + (performance.now() - startedAt) / POLL_SHARE_MAX;
+    nextCheckAt = startedAt + (performance.now() - startedAt) / POLL_SHARE_MAX;
   };
   return {
     async load(revision) {
@@ -107,10 +107,10 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
       // Also if nothing has changed: the thread of the cluster may be a new one.
       post.forget();
       seen = [];
-      look();
+      check();
     },
     tick(): void {
-      if (performance.now() >= nextLookAt) look();
+      if (performance.now() >= nextCheckAt) check();
     },
   };
 }
@@ -157,13 +157,13 @@ function linesOf(faults: readonly Fault[]): readonly string[] {
   return [...first, `and ${errors.length - first.length} more errors`];
 }
 
-/** Posts news only if it differs from the last of its kind. */
-function onChange(post: (news: ClusterReport) => void) {
+/** Posts a report only if it differs from the last of its kind. */
+function onChange(post: (message: ClusterReport) => void) {
   const posted = new Map<ClusterReport["kind"], ClusterReport>();
-  const postNew = (news: ClusterReport): void => {
-    if (sameValue(posted.get(news.kind), news)) return;
-    posted.set(news.kind, news);
-    post(news);
+  const postNew = (message: ClusterReport): void => {
+    if (sameValue(posted.get(message.kind), message)) return;
+    posted.set(message.kind, message);
+    post(message);
   };
   return Object.assign(postNew, { forget: () => posted.clear() });
 }

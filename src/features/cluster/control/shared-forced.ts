@@ -35,7 +35,7 @@ import type { ForcedPlan, ForcedService } from "../../drain/service.ts";
 import { createTurns } from "../thread/notifier.ts";
 
 export interface SharedForcedService {
-  order(wish: ForcedRequest): ForcedReply | Promise<ForcedReply>;
+  order(request: ForcedRequest): ForcedReply | Promise<ForcedReply>;
   /** The cluster has agreed on this list. */
   agreed(list: AgreedForced): void;
   /** The clock of the cluster is so much ahead of that of this server. */
@@ -65,19 +65,21 @@ export function createSharedForced(options: SharedForcedOptions): SharedForcedSe
   const { forced, ask, follows = [] } = options;
   const common = createCommonList(options);
   const inTurn = createTurns();
-  const orderShared = async (context: Context, wish: ForcedRequest): Promise<ForcedReply> => {
-    if (follows.length > 0) return orderFollowing(context, wish);
+  const orderShared = async (context: Context, request: ForcedRequest): Promise<ForcedReply> => {
+    if (follows.length > 0) return orderFollowing(context, request);
     // Without a majority each command waits for seconds, and must not wait for others too.
-    const said = await context.ask({ kind: "forced-list" });
-    if (said.kind !== "answer") return orderAlone(context, wish, said.detail);
-    return inTurn(() => orderForAll(context, wish));
+    const given = await context.ask({ kind: "forced-list" });
+    if (given.kind !== "answer") return orderAlone(context, request, given.detail);
+    return inTurn(() => orderForAll(context, request));
   };
   return {
-    order(wish) {
-      if (ask === null || wish.dryRun || wish.action === "resume") return forced.order(wish);
+    order(request) {
+      if (ask === null || request.dryRun || request.action === "resume")
+        return forced.order(request);
       // Its anycast address is withdrawn here, and goes on elsewhere.
-      if (wish.subject === SERVER.id && isAboutServer(forced.plan(wish))) return forced.order(wish);
-      return orderShared({ ...options, ask, common }, wish);
+      if (request.subject === SERVER.id && isAboutServer(forced.plan(request)))
+        return forced.order(request);
+      return orderShared({ ...options, ask, common }, request);
     },
     agreed: common.announced,
     setClock: common.setClock,
@@ -110,7 +112,7 @@ function createCommonList({ core, forced, name, unixNow = Date.now }: SharedForc
   };
   const common = {
     states,
-    /** Who ends states at the moment; "" if it is nobody on this server. */
+    /** The author of the request that is ending states; "" if there is none on this server. */
     author: "",
     /** `own`: the states of this server from now on. */
     put(own: States = core.forced): void {
@@ -156,34 +158,34 @@ function overlay(first: States, second: States): States {
 }
 
 /** F5. */
-async function orderForAll(context: Context, wish: ForcedRequest): Promise<ForcedReply> {
+async function orderForAll(context: Context, request: ForcedRequest): Promise<ForcedReply> {
   const { core, forced, ask, common } = context;
   for (let tries = 0; tries < TRIES_MAX; tries += 1) {
     const read = await ask({ kind: "forced-list" });
-    if (read.kind !== "answer") return orderAlone(context, wish, read.detail);
+    if (read.kind !== "answer") return orderAlone(context, request, read.detail);
     const { others, ...list } = read.value as ClusterAnswers["forced-list"];
     common.confirmed(list);
-    const plan = forced.plan(wish);
+    const plan = forced.plan(request);
     if ("refusal" in plan) return plan;
     const { subject } = plan;
     const state = plan.states.find((one) => subjectText(one) === subject) ?? null;
     const left = state === null ? remainingText(others, subject) : [];
     if (state === null && !common.states().some((one) => isMeant(one, subject))) {
-      const reply = forced.order(wish);
+      const reply = forced.order(request);
       return left.length === 0 ? reply : withScope(reply, false, left);
     }
-    const refusal = wish.force ? null : refusalElsewhere(context, others, subject, state);
+    const refusal = request.force ? null : refusalElsewhere(context, others, subject, state);
     if (refusal !== null) return refusal;
-    common.author = state === null ? wish.author : "";
+    common.author = state === null ? request.author : "";
     try {
-      const said = await ask({
+      const given = await ask({
         kind: "forced",
         subject: subject === "all" ? null : subject,
         state: state && common.toCluster(state),
         base: list.index,
       });
-      if (said.kind !== "answer") return orderAlone(context, wish, said.detail);
-      const outcome = said.value as ClusterAnswers["forced"];
+      if (given.kind !== "answer") return orderAlone(context, request, given.detail);
+      const outcome = given.value as ClusterAnswers["forced"];
       if (outcome.kind === "conflict") continue;
       common.confirmed(outcome, without(core.forced, subject));
       return withScope(plan.reply(), left.length === 0, left);
@@ -232,35 +234,35 @@ function remainingText(others: Others, subject: string): readonly string[] {
 }
 
 /** F4. */
-async function orderFollowing(context: Context, wish: ForcedRequest): Promise<ForcedReply> {
+async function orderFollowing(context: Context, request: ForcedRequest): Promise<ForcedReply> {
   const there = context.follows!.join(" or ");
-  if (!isEnd(wish)) {
+  if (!isEnd(request)) {
     const why = `it only follows the cluster. For all servers run the command on ${there}`;
-    return countsHere(context, context.forced.order(wish), why);
+    return countsHere(context, context.forced.order(request), why);
   }
-  const said = await context.ask({ kind: "fleet" });
-  const trouble = said.kind === "answer" ? (said.value as ClusterDocument).trouble : said.detail;
-  return endAlone(context, wish, trouble, `end it on ${there}`);
+  const given = await context.ask({ kind: "fleet" });
+  const trouble = given.kind === "answer" ? (given.value as ClusterDocument).trouble : given.detail;
+  return endAlone(context, request, trouble, `end it on ${there}`);
 }
 
 /** F1, F2. */
-function orderAlone(context: Context, wish: ForcedRequest, trouble: string): ForcedReply {
-  if (isEnd(wish))
-    return endAlone(context, wish, trouble, `they cannot agree on its end: ${trouble}`);
+function orderAlone(context: Context, request: ForcedRequest, trouble: string): ForcedReply {
+  if (isEnd(request))
+    return endAlone(context, request, trouble, `they cannot agree on its end: ${trouble}`);
   const why = `${trouble}. Repeat the command later for all servers`;
-  return countsHere(context, context.forced.order(wish), why);
+  return countsHere(context, context.forced.order(request), why);
 }
 
 /** F2. `trouble`: why the common list may be outdated; "" if it is not. */
 function endAlone(
   context: Context,
-  wish: ForcedRequest,
+  request: ForcedRequest,
   trouble: string,
   why: string,
 ): ForcedReply {
   const { core, forced, common, name } = context;
   // A common state returns that one of this server has hidden.
-  const plan = forced.plan(wish, (states) => overlay(states, common.states()));
+  const plan = forced.plan(request, (states) => overlay(states, common.states()));
   if ("refusal" in plan) return plan;
   const meant = core.forced.filter((one) => isMeant(one, plan.subject));
   if (meant.some((one) => one.shared === true)) {
@@ -271,7 +273,7 @@ function endAlone(
   if (meant.length === 0 && trouble !== "") {
     return refuse(`${name} has no such state, but cannot tell whether the cluster has: ${trouble}`);
   }
-  if (meant.length > 0) forced.replace(plan.states, `ended by ${wish.author}`);
+  if (meant.length > 0) forced.replace(plan.states, `ended by ${request.author}`);
   return trouble === "" ? plan.reply() : countsHere(context, plan.reply(), trouble);
 }
 

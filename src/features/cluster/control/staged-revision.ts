@@ -4,11 +4,11 @@
  *
  * Invariants
  *   R1  A staged revision that cannot be served changes nothing: it is withdrawn, and the cluster
- *       hears why.
+ *       gets the reason.
  *   R2  A restart goes on with the same revision and the same share, before the cluster can be asked.
  *       Otherwise these clients would go back and forth.
  *   R3  The report that it is served names the addresses that it loses, so no stage ends before these
- *       are known. Health changes, so they are looked for again until the rollout is over.
+ *       are known. Health changes, so they are checked again until the rollout is over.
  */
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -47,7 +47,7 @@ interface StagedRevisionOptions {
 
 type StageLoaded = Omit<Extract<ClusterReport, { readonly kind: "stage-loaded" }>, "kind">;
 
-/** From one look for lost addresses to the next. Milliseconds. */
+/** Between two checks for lost addresses. Milliseconds. */
 const LOSSES_MS = 5000;
 
 interface Current {
@@ -58,7 +58,7 @@ interface Current {
 export function createStagedRevision(options: StagedRevisionOptions): StagedRevisionService {
   const { apply, log, report, stateFolder } = options;
   const file = join(stateFolder, STAGE_FILE);
-  let current = kept(options, file);
+  let current = saved(options, file);
   let last: {
     readonly from: DesiredState;
     readonly by: Current;
@@ -76,13 +76,13 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
     apply();
   };
   let timer: NodeJS.Timeout | undefined;
-  /** R3. `told`: the losses of the last report. */
-  const reportServed = (served: Current, told: string | null = null): void => {
+  /** R3. `reported`: the losses of the last report. */
+  const reportServed = (served: Current, reported: string | null = null): void => {
     if (current !== served) return;
     const losses = last ? stagedLosses(options.core(), last.from, served.staged.state) : [];
     const { policies = [] } = last?.to ?? {};
     const loaded = { ...served.order, inForce: true, reasons: [], policies };
-    if (losses.join() !== told) report(losses.length === 0 ? loaded : { ...loaded, losses });
+    if (losses.join() !== reported) report(losses.length === 0 ? loaded : { ...loaded, losses });
     clearTimeout(timer);
     timer = setTimeout(reportServed, LOSSES_MS, served, losses.join()).unref();
   };
@@ -144,7 +144,7 @@ function read(
 }
 
 /** R2. What cannot be read any more is left out: the cluster sends it again. */
-function kept(options: StagedRevisionOptions, file: string): Current | null {
+function saved(options: StagedRevisionOptions, file: string): Current | null {
   try {
     const found = read(options, JSON.parse(readFileSync(file, "utf8")) as StagedRevision);
     return "staged" in found ? found : null;

@@ -33,11 +33,18 @@ const put = (query: string, body: string, headers: Record<string, string> = {}) 
 
 test("a file of any size and type arrives as it was sent", async () => {
   const report = {
-    ...{ clients: "networks", skippedLines: 0, gone: [], added: [] },
+    clients: "networks",
+    skippedLines: 0,
+    gone: [],
+    added: [],
     cases: [
       {
-        ...{ names: ["www.example.org."], policies: ["www", "www"], moved: 0.25 },
-        ...{ scopeBits: [20, 21], moves: [], moreMoves: 0 },
+        names: ["www.example.org."],
+        policies: ["www", "www"],
+        moved: 0.25,
+        scopeBits: [20, 21],
+        moves: [],
+        moreMoves: 0,
         pops: [{ pop: "fra", before: 0.75, after: 1, filled: null }],
       },
     ],
@@ -47,10 +54,15 @@ test("a file of any size and type arrives as it was sent", async () => {
   const done = await put(`sha256=${sha256.toUpperCase()}`, large);
   assert.equal(done.status, 200);
   assert.deepEqual(readers.databaseChange(done.json()), {
-    ...{ result: "updated", detail: "25 % move" },
+    result: "updated",
+    detail: "25 % move",
     cases: [
       {
-        ...{ names: ["www.example.org."], policy: "www", moved: 0.25, moves: [], moreMoves: 0 },
+        names: ["www.example.org."],
+        policy: "www",
+        moved: 0.25,
+        moves: [],
+        moreMoves: 0,
         pops: [{ pop: "fra", before: 0.75, after: 1 }],
       },
     ],

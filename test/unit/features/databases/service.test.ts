@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NOTHING_NOTED, writeNote } from "../../../../src/features/databases/files.ts";
-import { createDatabases, nextLookAt } from "../../../../src/features/databases/service.ts";
+import { createDatabases, nextPollAt } from "../../../../src/features/databases/service.ts";
 import type { LastGood } from "../../../../src/threads/messages.ts";
 import { createFolder } from "../../../support/control.ts";
 
@@ -10,7 +10,7 @@ const HOUR = 3_600_000;
 
 test("D2, D3: when the next look is due", () => {
   const at = (failures: number, part = 0, lookedAt = HOUR) =>
-    (nextLookAt({ everyMs: 24 * HOUR }, { failures, lookedAt }, part) - lookedAt) / HOUR;
+    (nextPollAt({ everyMs: 24 * HOUR }, { failures, lookedAt }, part) - lookedAt) / HOUR;
   assert.equal(at(0, 0, 0), 0);
   assert.deepEqual([at(0), at(0, 1)], [24, 18]);
   assert.deepEqual(
@@ -25,7 +25,10 @@ test("status and metrics say what became of the last look", (t) => {
   const other = write("other.mmdb", "none");
   const now = 1_700_000_100_000;
   const databases = createDatabases({
-    ...{ configFile: "", entry: new URL("file:///none"), name: "ns1", now: () => now },
+    configFile: "",
+    entry: new URL("file:///none"),
+    name: "ns1",
+    now: () => now,
     log: { info: () => {}, error: () => {} },
     transitions: { record: () => {} },
   });

@@ -50,7 +50,13 @@ const wish = (
   subject: string | null,
   fields = {},
 ): ForcedRequest => ({
-  ...{ action, subject, forMs: null, reason: "", author: "ops", force: false, dryRun: false },
+  action,
+  subject,
+  forMs: null,
+  reason: "",
+  author: "ops",
+  force: false,
+  dryRun: false,
   ...fields,
 });
 
@@ -64,9 +70,16 @@ test("an order is on the disk when it is confirmed, and in force in the next pro
   const { subject, done, saved, forced, warnings, lastLiving } = reply.result;
   assert.deepEqual([subject, done, saved, warnings, lastLiving], ["pop:fra", true, true, [], []]);
   assert.deepEqual(forced, {
-    ...{ subject: "pop:fra", state: "draining", source: "verb", author: "ops", reason: "r" },
-    ...{ since: "2026-11-22T12:00:00.000Z", until: "2026-11-22T13:00:00.000Z" },
-    ...{ configured: true, endpoints: 1, emptyAt: null },
+    subject: "pop:fra",
+    state: "draining",
+    source: "verb",
+    author: "ops",
+    reason: "r",
+    since: "2026-11-22T12:00:00.000Z",
+    until: "2026-11-22T13:00:00.000Z",
+    configured: true,
+    endpoints: 1,
+    emptyAt: null,
   });
   assert.deepEqual(readForced(folder).states, core.forced);
   assert.deepEqual(ids(open(t, folder).core), ["fra"]);

@@ -25,14 +25,20 @@ async function redirect(query: object, peer: string | null, addresses: object = 
 test("a client is sent to its own endpoint, by name if there is one", async () => {
   const name = "www.example.org";
   assert.deepEqual(await redirect({ name }, "198.51.100.7"), [
-    ...[302, "https://192.0.2.1/", "198.51.100.7"],
+    302,
+    "https://192.0.2.1/",
+    "198.51.100.7",
   ]);
   const path = "/a/b.mp4?part=2";
   assert.deepEqual(await redirect({ name, path, client: "203.0.113.9" }, "198.51.100.7"), [
-    ...[302, `https://192.0.2.1${path}`, "203.0.113.9"],
+    302,
+    `https://192.0.2.1${path}`,
+    "203.0.113.9",
   ]);
   assert.deepEqual(await redirect({ name, scheme: "http" }, "2001:db8::1", { v6: "2001:db8::9" }), [
-    ...[302, "http://[2001:db8::9]/", "2001:db8::1"],
+    302,
+    "http://[2001:db8::9]/",
+    "2001:db8::1",
   ]);
   const [, location] = await redirect({ name }, null, { target: "fra1.example.net." });
   assert.equal(location, "https://fra1.example.net/");

@@ -38,8 +38,13 @@ test("one that fails holds nobody up, and gets the same request until its file h
     server: "ns1",
     transitions: [
       {
-        ...{ sequence: 1, at: "1970-01-01T00:00:00.000Z", kind: "endpoint", subject: "web/fra1" },
-        ...{ from: "up", to: "down", reason: "status 503" },
+        sequence: 1,
+        at: "1970-01-01T00:00:00.000Z",
+        kind: "endpoint",
+        subject: "web/fra1",
+        from: "up",
+        to: "down",
+        reason: "status 503",
       },
     ],
   });
