@@ -15,8 +15,9 @@ export function files(): Record<string, string> {
 /** Reads the text and does not import it: the file may need a list that is not written yet. */
 function hasPart(feature: string, part: FeaturePart): boolean {
   const file = join(FOLDER, feature, `${part}.ts`);
-  const exported = new RegExp(`^export const ${part}\\b`, "m");
-  return existsSync(file) && exported.test(readFileSync(file, "utf8"));
+  if (!existsSync(file)) return false;
+  if (new RegExp(`^export const ${part}\\b`, "m").test(readFileSync(file, "utf8"))) return true;
+  throw new Error(`src/features/${feature}/${part}.ts must have \`export const ${part}\``);
 }
 
 function listText(part: FeaturePart): string {

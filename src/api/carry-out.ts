@@ -9,13 +9,6 @@ import type { Caller } from "./access.ts";
 import { auditEntry } from "./audit.ts";
 import { whyTooComplex } from "./body.ts";
 
-/** What the API logs; a pino logger is one. */
-export interface ApiLog {
-  info(fields: object, message: string): void;
-  warn(fields: object, message: string): void;
-  error(fields: object, message: string): void;
-}
-
 export interface Recorder {
   readonly view: ControlView;
   readonly log: ApiLog;

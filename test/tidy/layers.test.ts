@@ -91,6 +91,34 @@ test("the control plane is handed its plug-ins and does not fetch them", () => {
   );
 });
 
+/** Files and packages that are loaded together with the features' files of this name. */
+function loadedWith(name: string): readonly string[] {
+  const eager = Map.groupBy(
+    imports.filter((i) => !i.typeOnly && !i.lazy),
+    (i) => i.from,
+  );
+  const loaded = new Set(sources().filter((path) => partOf(path) === name));
+  assert.ok(loaded.size > 0);
+  for (const path of loaded) for (const { to } of eager.get(path) ?? []) loaded.add(to);
+  return [...loaded];
+}
+
+const partOf = (path: string) => /^src\/features\/[^/]+\/(\w+)\.ts$/.exec(path)?.[1] ?? "";
+
+test("commands load no services, and services neither commands nor routes", () => {
+  const isOfApi = (path: string) =>
+    partOf(path) === "routes" ||
+    /^(fastify$|src\/(http|control|revision)\/(schema|route))/.test(path);
+  assert.deepEqual(
+    loadedWith("commands").filter((path) => isOfApi(path) || partOf(path) === "service"),
+    [],
+  );
+  assert.deepEqual(
+    loadedWith("service").filter((path) => isOfApi(path) || partOf(path) === "commands"),
+    [],
+  );
+});
+
 test("the agent knows nothing of the server", () => {
   const wrong = imports
     .filter((i) => i.local && roomOf(i.from) === "agent")

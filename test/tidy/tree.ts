@@ -164,6 +164,8 @@ export interface Import {
   readonly local: boolean;
   /** Erased before it runs: it reaches nothing, but still binds two files. */
   readonly typeOnly: boolean;
+  /** `import()`: it is loaded only when that call runs. */
+  readonly lazy: boolean;
   readonly line: number;
 }
 
@@ -182,6 +184,7 @@ export function importsOf(path: string): readonly Import[] {
       to: local ? normalize(join(dirname(path), target)) : target,
       local,
       typeOnly: from !== undefined && isTypeOnly(clause),
+      lazy: /^import\s*\(/.test(match[0]),
       line: code.slice(0, match.index).split("\n").length,
     };
   });
