@@ -82,15 +82,15 @@ async function tapped(
 function dataToCome(): Promise<ReaderData> {
   const port = parentPort!;
   return new Promise((resolve, reject) => {
-    const heard = (message: ReaderData | ReadOrder): void => {
+    const onMessage = (message: ReaderData | ReadOrder): void => {
       if ("folder" in message) {
         readSaved(message).then((reply) => port.postMessage(reply), reject);
         return;
       }
-      port.off("message", heard);
+      port.off("message", onMessage);
       resolve(message);
     };
-    port.on("message", heard);
+    port.on("message", onMessage);
   });
 }
 
@@ -99,12 +99,12 @@ async function readSaved({ memory, folder }: ReadOrder): Promise<ReadReply> {
   return { kind: "read", read: readTable(mapMemory(memory), folder) };
 }
 
-/** From a look at the table to the next while another process answers. Milliseconds. */
+/** Between two polls of the table while another process answers. Milliseconds. */
 const RELIEF_POLL_MS = 5;
 
 /**
- * Has `open` bind the sockets and begin to receive, and tells the main thread. Where another process
- * answers until there is a table, the main thread is told first: it is to go on and make one.
+ * Has `open` bind the sockets and begin to receive, and notifies the main thread. Where another process
+ * answers until there is a table, the main thread is notified first: it is to go on and make one.
  */
 export async function openSockets<T>(
   { data, memory }: Reader,

@@ -31,7 +31,7 @@ const data = isMainThread ? null : (workerData as CompilerData);
 if (!isMainThread) guardThread("zones");
 giveWayToReaders();
 
-/** Gives way to those who answer, as soon as there is something to answer from. */
+/** Yields to the threads that answer, as soon as there is something to answer from. */
 function giveWayToReaders(): void {
   if (data === null) return;
   const { control } = data;

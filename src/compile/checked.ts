@@ -24,17 +24,17 @@ export interface CheckedZones {
   close(): void;
 }
 
-interface Kept {
+interface Cached {
   readonly job: ZoneJob;
   readonly result: ZoneResult;
   readonly timer: NodeJS.Timeout;
 }
 
 export function createCheckedZones(): CheckedZones {
-  const kept = new Map<string, Kept>();
+  const cache = new Map<string, Cached>();
   const drop = (apex: string): void => {
-    clearTimeout(kept.get(apex)?.timer);
-    kept.delete(apex);
+    clearTimeout(cache.get(apex)?.timer);
+    cache.delete(apex);
   };
   return {
     keep(job, result) {
@@ -42,10 +42,10 @@ export function createCheckedZones(): CheckedZones {
       if (result.built === null || job.octets !== undefined) return;
       const timer = setTimeout(() => drop(job.apex), KEEP_MS);
       timer.unref();
-      kept.set(job.apex, { job, result, timer });
+      cache.set(job.apex, { job, result, timer });
     },
     take(zone, inForce) {
-      const one = kept.get(zone.apex);
+      const one = cache.get(zone.apex);
       if (one === undefined) return null;
       const [first, ...others] = one.result.files;
       const stamp = stampOf(zone.file);
@@ -59,7 +59,7 @@ export function createCheckedZones(): CheckedZones {
       return isMeant ? { ...one.result, files } : null;
     },
     close() {
-      for (const apex of [...kept.keys()]) drop(apex);
+      for (const apex of [...cache.keys()]) drop(apex);
     },
   };
 }

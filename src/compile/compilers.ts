@@ -59,8 +59,8 @@ export interface Compilers {
   baseOf(apex: string): UpdateBase | null;
   /** A job for a zone runs. After a change during a job, its result is followed by another one (J1). */
   isRunning(): boolean;
-  /** Forgets what was kept for other zones than these. */
-  retain(isKept: (apex: string) => boolean): void;
+  /** Drops the cached data of all other zones. */
+  retain(isWanted: (apex: string) => boolean): void;
   close(): Promise<void>;
 }
 
@@ -206,7 +206,7 @@ export function createCompilers(
       await led;
     } catch (thrown) {
       error = thrown as Error;
-      // If no thread ever had it, nobody else closes it.
+      // If no thread ever had it, it must be closed here.
       port2.close();
     }
     await drained;
@@ -215,7 +215,7 @@ export function createCompilers(
     if (!closed) afterJob(job, error);
   };
 
-  /** J6: whoever waits for the other must not wait for ever. */
+  /** J6: neither thread may wait for the other for ever. */
   const callHelper = (link: WorkLink, abort: AbortController): void => {
     pool
       .get()
@@ -337,9 +337,9 @@ export function createCompilers(
       }),
     isRunning: () => running.size > 0,
     baseOf: updates.baseOf,
-    retain: (isKept) => {
-      sources.retain(isKept);
-      updates.retain(isKept);
+    retain: (isWanted) => {
+      sources.retain(isWanted);
+      updates.retain(isWanted);
     },
     close: () => {
       closed = true;

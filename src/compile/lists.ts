@@ -35,7 +35,7 @@ export interface ListKind<T> {
 }
 
 /** Where the last good version is. */
-export interface KeptList {
+export interface SavedList {
   /** "": none is kept. */
   readonly file: string;
   /** Only a server writes it, and not a command beside it. */
@@ -56,12 +56,12 @@ export function savedListFile(folder: string, list: "latency" | "resolvers", map
 export function readList<T extends Skipped>(
   file: string,
   kind: ListKind<T>,
-  kept: KeptList,
+  saved: SavedList,
   { files, faults }: Found,
 ): T | null {
   if (file === "") {
     // It would stand for another list one day.
-    if (kept.writes && kept.file !== "") rmSync(kept.file, { force: true });
+    if (saved.writes && saved.file !== "") rmSync(saved.file, { force: true });
     return null;
   }
   files.push({ file, stamp: stampOf(file) });
@@ -71,15 +71,15 @@ export function readList<T extends Skipped>(
   const list = typeof octets === "string" ? null : kind.read(text);
   const problem = typeof octets === "string" ? octets : problemIn(text, list!, kind);
   if (problem === null) {
-    const failure = kept.writes ? keep(kept.file, octets as Uint8Array) : null;
+    const failure = saved.writes ? keep(saved.file, octets as Uint8Array) : null;
     if (failure !== null) {
       const detail = `the list is used, but no copy of it can be kept: ${failure}`;
       faults.push(fault(kind.key, place, detail));
     }
   } else {
-    const before = kept.file === "" ? "" : readRegular(kept.file, kind.sizeMax);
+    const before = saved.file === "" ? "" : readRegular(saved.file, kind.sizeMax);
     if (typeof before !== "string") {
-      const day = statSync(kept.file).mtime.toISOString().slice(0, 10);
+      const day = statSync(saved.file).mtime.toISOString().slice(0, 10);
       faults.push(fault("MAP_LIST_REFUSED", place, `${problem}; the version of ${day} is used`));
       return kind.read(textOf(before));
     }

@@ -115,11 +115,16 @@ function readResolverList(
 ): ResolverList | null {
   const { id, resolverFile = "", learnsResolvers = false, listFolder = "" } = map;
   // What is learned may be nothing, and ends by itself.
-  const isKept = !learnsResolvers && listFolder !== "";
-  const kept = isKept ? savedListFile(listFolder, "resolvers", id) : "";
+  const isSaved = !learnsResolvers && listFolder !== "";
+  const savedFile = isSaved ? savedListFile(listFolder, "resolvers", id) : "";
   const isThere = !learnsResolvers || existsSync(resolverFile);
   const kind = learnsResolvers ? { ...RESOLVERS, problem: () => null } : RESOLVERS;
-  const list = readList(isThere ? resolverFile : "", kind, { file: kept, writes: keeps }, found);
+  const list = readList(
+    isThere ? resolverFile : "",
+    kind,
+    { file: savedFile, writes: keeps },
+    found,
+  );
   if (list === null || list.uses.length === 0) return list;
   const place = { file: resolverFile, line: 0, column: 0 };
   const doubt =

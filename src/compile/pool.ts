@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The threads that compile. A thread takes a tenth of a second to come up: where a start has much to
- * compile, the control thread begins the pool first and imports its own program meanwhile; whoever
- * makes the compilers then takes the pool that is there.
+ * compile, the control thread begins the pool first and imports its own program meanwhile.
+ * compilers.ts then takes that pool.
  *
  * Invariants
  *   T1  One thread does all that is small. Each other one takes 20 MiB and a second of processor time
@@ -28,7 +28,7 @@ const IDLE_MS = 30_000;
 
 /** While others wait, a thread that gives no result for so long gets help. Milliseconds. */
 const GROW_AFTER_MS = 1000;
-/** Between the last result and the look at who may end. Milliseconds. */
+/** From the last result until idle threads may end. Milliseconds. */
 const REST_MS = 1000;
 
 /** How many threads a pool may have. */
@@ -37,7 +37,7 @@ export const THREADS = Math.max(1, Math.min(THREADS_MAX, availableParallelism())
 /** What a thread is started with. */
 export interface CompilerData {
   readonly fingerprint: number;
-  /** The control block, by which it sees whether there is anybody to give way to. */
+  /** The control block, by which it sees whether it must yield to threads that answer. */
   readonly control: SharedArrayBuffer | null;
 }
 
@@ -93,10 +93,10 @@ export function createPool(
     workerData,
     resourceLimits: { maxOldGenerationSizeMb: HEAP_MIB_MAX },
   });
-  // Whoever waits for a job hears of its end. One that died idle is nobody's; without a listener it
+  // A job rejects when its thread dies. An idle thread has no job; without a listener its death
   // would end the control thread.
   pool.on("error", () => {});
-  // T2: what it began with is there, and ends if nobody comes.
+  // T2: the first thread is running, and ends if no job comes.
   pool.options.minThreads = 0;
   return pool;
 }
@@ -138,7 +138,7 @@ export function restPool(pool: Piscina | null): void {
   }, REST_MS).unref();
 }
 
-/** A pool looks at its limits when it is given something, or when that is done. */
+/** A pool applies its limits only when a job arrives or ends. */
 function nudge(pool: Piscina): void {
   pool.run(null, { name: "nothing" }).catch(() => {});
 }

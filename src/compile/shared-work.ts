@@ -12,7 +12,7 @@
  *   helper   waits for the bell, reads the work, takes parts, posts { part, result }, rings
  *
  * Invariants
- *   W1  Each part is done once: whoever got its number from the counter does it.
+ *   W1  Each part is done once: by the thread that got its number from the counter.
  *   W2  Each piece of work has a counter of its own, so a helper that is late takes nothing of the next.
  *   W3  A part that throws in the helper throws in the leader.
  *   W4  The leader waits for the helper only while the helper has a part; should its thread die then, who
@@ -20,7 +20,7 @@
  */
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 
-/** Words of the bell: counts what the leader said, what the helper said. */
+/** Words of the bell: they count the messages of the leader and of the helper. */
 const BELL_LEADER = 0;
 const BELL_HELPER = 1;
 const BELL_WORDS = 2;

@@ -97,7 +97,7 @@ export interface Sources {
   /** Keeps what came with a compiled zone; null forgets. */
   keep(apex: string, source: ZoneSource | null): void;
   /** Forgets all zones but these. */
-  retain(isKept: (apex: string) => boolean): void;
+  retain(isWanted: (apex: string) => boolean): void;
   /**
    * What the file's present text, which may lie elsewhere for now, makes of the zone in force; null
    * if the whole must be compiled. The views must not be reclaimed meanwhile, so this is for the
@@ -119,8 +119,8 @@ export function createSources(): Sources {
       if (source === null) sources.delete(apex);
       else sources.set(apex, source);
     },
-    retain(isKept) {
-      for (const apex of [...sources.keys()]) if (!isKept(apex)) sources.delete(apex);
+    retain(isWanted) {
+      for (const apex of [...sources.keys()]) if (!isWanted(apex)) sources.delete(apex);
     },
     edit({ apex, file, text, steered }, inForce) {
       const source = sources.get(apex);
@@ -202,11 +202,11 @@ export function readInto(memory: Uint8Array, file: string): Uint8Array | null {
         const octets = into.subarray(0, at);
         return masterText(octets) === octets ? octets : null;
       }
-      // Whoever reads it otherwise says what is wrong, and need not read all of it either.
+      // The normal reader reports the error, also without reading the whole file.
       if (got === READ_SIZE_MAX && refuseForm(into.subarray(at, at + got), at) !== null)
         return null;
       at += got;
-      // It grows while it is read: whoever writes it is not done.
+      // It grows while it is read: the writer has not finished.
       if (at === into.length) return null;
     }
   } catch {

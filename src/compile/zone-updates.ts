@@ -7,7 +7,7 @@
  * the file and its journal like any other change.
  *
  * What the first update stands on is the file, whose digest the journal names. It is noted when the
- * zone is compiled, so that nobody has to compile it once more to find out.
+ * zone is compiled, so that it need not be compiled again to find out.
  *
  * Invariants
  *   U1  An update is put on the very version that it speaks of, or not at all.
@@ -31,7 +31,7 @@ export interface ZoneUpdates {
   /** U3; null if it is not known. */
   baseOf(apex: string): UpdateBase | null;
   /** Forgets all zones but these. */
-  retain(isKept: (apex: string) => boolean): void;
+  retain(isWanted: (apex: string) => boolean): void;
 }
 
 const NOTHING_FIXED: ReadonlySet<string> = new Set();
@@ -61,9 +61,9 @@ export function createZoneUpdates(): ZoneUpdates {
       else known.set(apex, { digests: built.shards.digests, children });
       return built;
     },
-    retain(isKept) {
+    retain(isWanted) {
       for (const one of [known, bases]) {
-        for (const apex of [...one.keys()]) if (!isKept(apex)) one.delete(apex);
+        for (const apex of [...one.keys()]) if (!isWanted(apex)) one.delete(apex);
       }
     },
   };

@@ -71,7 +71,7 @@ export interface ZoneJob {
   readonly updatable?: boolean;
   /** Octets of a text that takes long; QUICK_SIZE_MAX unless given. */
   readonly quickSizeMax?: number;
-  /** Signatures must hold at this time, in seconds of UNIX time; left out, nobody looks. */
+  /** Signatures must hold at this time, in seconds of UNIX time; without it they are not checked. */
   readonly nowSecs?: number;
 }
 
@@ -80,7 +80,7 @@ export interface ZoneBatch {
   readonly jobs: readonly ZoneJob[];
   /** Gets [] when the first job is begun, then lists of ZoneResult; closed at the end. */
   readonly port: MessagePort;
-  /** The line to a helper, who is dismissed at the end; null without one. */
+  /** The channel to a helper thread, which is released at the end; null without one. */
   readonly link: WorkLink | null;
 }
 
@@ -89,7 +89,7 @@ export interface ZoneResult {
   /** Null if the zone cannot be used. */
   readonly built: BuiltZone | null;
   readonly faults: readonly Fault[];
-  /** Files read, with what tells whether they changed. */
+  /** The files that were read, with their stamps. */
   readonly files: readonly FileStamp[];
   readonly recordCount: number;
   /** For edits to come; null if the next one is to be compiled whole, too. */
@@ -113,7 +113,7 @@ export interface StoodOn {
 export interface FileStamp {
   readonly file: string;
   readonly stamp: string;
-  /** Its last octet ended a line; left out if nobody has looked. */
+  /** Its last octet ended a line; missing if that was not checked. */
   readonly endsLine?: boolean;
 }
 
@@ -166,7 +166,7 @@ interface Reading {
   readonly apex: Uint8Array;
   readonly text: Uint8Array;
   readonly files: FileStamp[];
-  /** Digests of the files in the order in which they were read; empty if nobody asks. */
+  /** Digests of the files in the order in which they were read; empty unless they were requested. */
   readonly digests: Uint8Array[];
   /** It is large, or its directives may bring much more than its own lines. */
   readonly isSlow: boolean;
@@ -184,7 +184,7 @@ interface Scanned {
 
 /**
  * Scans, checks and builds one zone. Never throws for what the file holds. `link`: the line to a
- * thread that helps with a large one. `onSlow` is told before anything is done that may take long.
+ * thread that helps with a large one. `onSlow` is called before anything is done that may take long.
  */
 export function compileZone(
   job: ZoneJob,
@@ -210,7 +210,7 @@ export function compileQuick(job: ZoneJob, sizeMax: number): ZoneResult | null {
       throw new Error("it may take long");
     });
   } catch {
-    // Whoever has time for it finds out why.
+    // The full compilation finds the reason.
     return null;
   }
 }
@@ -319,7 +319,7 @@ function withUpdates(
     return from < 0 ? null : rrsetValue(zone, index, from, rrsetEnd(zone, index, found, from));
   };
   const soa = at < 0 ? null : rrset(apex, Type.SOA);
-  // Whoever checks the zone says what is wrong with it.
+  // The check of the zone reports the error.
   if (soa === null) return scanned;
   const digest = sha256(Buffer.concat(digests));
   const stood = { digest, soa: copied(soa) };
@@ -386,10 +386,10 @@ function openReading(
     read(at, (found) => {
       first.stamp = stampText(found);
     });
-  // What cannot be opened can be looked at: its repair changes that.
+  // A file that cannot be opened still has a stamp, which its repair changes.
   if (first.stamp === "") first.stamp = stampOf(at);
   if ("key" in text) return text;
-  const more = lookForMore(job, text, files);
+  const more = estimateDirectives(job, text, files);
   if ("key" in more) return more;
   const { quickSizeMax = QUICK_SIZE_MAX } = job;
   const isSlow = text.length > quickSizeMax || more.records + more.octets > 0;
@@ -398,7 +398,7 @@ function openReading(
   return { job, apex: lowerName(apex), text, isSlow, files, digests, read };
 }
 
-/** So that whoever watches the file need not open it. */
+/** So that the watcher need not open the file. */
 function noteEnd(files: FileStamp[], file: string, octets: Uint8Array): void {
   const at = files.findLastIndex((one) => one.file === file);
   if (at >= 0) files[at] = { ...files[at]!, endsLine: octets.at(-1) === 0x0a };
@@ -407,8 +407,8 @@ function noteEnd(files: FileStamp[], file: string, octets: Uint8Array): void {
 /** Octets of a text that is compiled within some milliseconds. */
 export const QUICK_SIZE_MAX = 64 * 1024;
 
-/** What its directives bring; a fault if that fits into no table, and nobody has to begin. */
-function lookForMore(
+/** The size that its directives add; a fault, before any work, if that fits into no table. */
+function estimateDirectives(
   job: ZoneJob,
   text: Uint8Array,
   files: FileStamp[],
@@ -484,7 +484,7 @@ function readShared(file: string): Uint8Array | null {
     if (size < HELPER_SIZE_MIN || size > FILE_SIZE_MAX) return null;
     return readInto(new Uint8Array(new SharedArrayBuffer(size + 1)), file);
   } catch {
-    // Whoever reads it otherwise finds out what is wrong.
+    // The normal reader reports the error.
     return null;
   }
 }
@@ -505,7 +505,7 @@ function scanInChunks({ job, apex, text }: Reading, link: WorkLink | null): Scan
   const joined = joinChunks(options, chunks, scans, memory, sharedWords);
   if (joined === null) return null;
   const { zone, checkpoints, hashes } = joined;
-  // Whoever scans it in one go says where it is too large.
+  // A scan by one thread reports where it is too large.
   if (zone.octets.length + zone.records.byteLength > zoneSizeMax(job)) return null;
   return { zone, faults: [], checkpoints, index: indexZone(zone, sharedBuffer, hashes) };
 }

@@ -21,10 +21,10 @@ export interface Answerer {
   readonly answer: (slab: TableViews, at: number) => number;
   /** `count` slots, the first at octet `first`, each `stride` octets after the one before. */
   readonly answerBatch: (slab: TableViews, first: number, stride: number, count: number) => void;
-  /** Answers the slot at octet `at`, whose verdict is SLOW, when nobody takes it. */
+  /** Answers the slot at octet `at`, whose verdict is SLOW, when the slow path does not take it. */
   readonly refuseSlow: (slab: TableViews, at: number) => number;
   /**
-   * Wanted by whoever takes samples: to be called soon after answers have left, `agoMs` before. A pump that
+   * For samples: to be called soon after answers have left, `agoMs` before. A pump that
    * gives the event loop a turn after each batch need not.
    */
   readonly sent?: (agoMs: number) => void;

@@ -158,7 +158,7 @@ export type LoadedNative =
   | {
       readonly addon: null;
       readonly reason: string;
-      /** One is there, and is not taken: somebody may think that it serves. */
+      /** An addon exists but is refused, and the operator may assume that it is in use. */
       readonly isRefused?: true;
     };
 
@@ -173,8 +173,8 @@ export function loadNative(choice = process.env["AZIMUTH_NATIVE"] ?? ""): Loaded
     return checkAddon(createRequire(import.meta.url)(file), file);
   } catch (error) {
     // Another C library, another processor, no such file.
-    const said = (error as Error).message.split("\n")[0];
-    return refuse(`${file} cannot be loaded: ${said}`);
+    const firstLine = (error as Error).message.split("\n")[0];
+    return refuse(`${file} cannot be loaded: ${firstLine}`);
   }
 }
 
@@ -294,7 +294,7 @@ export interface NativePumpOptions {
   readonly spreadWorkers?: number;
   /** SO_BUSY_POLL, microseconds; 0 is off. Values above net.core.busy_read need CAP_NET_ADMIN. */
   readonly busyPollMicros?: number;
-  /** Looks for datagrams that long before it sleeps, microseconds; 0 sleeps at once. */
+  /** Polls for datagrams that long before it sleeps, microseconds; 0 sleeps at once. */
   readonly spinMicros?: number;
 }
 

@@ -94,7 +94,7 @@ export interface Publisher {
   /** Rows that a restored directory names, until the first publication replaces them. */
   orphans: readonly RowRun[];
   readonly holds: Set<Hold>;
-  /** Replaced by whoever saves the table (U5). */
+  /** Replaced when the table is saved (U5). */
   unsaved: Unsaved;
 }
 
@@ -128,7 +128,7 @@ export function planRuns({ held, groups, orphans }: Publisher): readonly RowRun[
   return [...held.values(), groups, ...orphans];
 }
 
-/** Takes a hold on what the root in force reaches, for one who reads it over several turns (U4). */
+/** Takes a hold on what the root in force reaches, for a reader that needs several turns (U4). */
 export function takeHold(p: Publisher): Hold {
   const hold = { epoch: currentEpoch(p.memory.control) };
   p.holds.add(hold);

@@ -19,7 +19,7 @@ import {
   NAME_SIZE_MAX,
 } from "../layout/limits.ts";
 
-/** What a node tells its kernels. Empty octets turn an option off. */
+/** The settings of a node that its kernels need. Empty octets turn an option off. */
 export interface SettingsValues {
   /** settingsFlags. */
   readonly flags: number;

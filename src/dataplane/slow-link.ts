@@ -57,7 +57,7 @@ export interface SlowLink {
   ask(question: SlowQuestion, asker: SlowAsker): number;
   /** The client of a request is gone. */
   gone(id: number): void;
-  /** Ends the line; nobody hears anything more, and nothing is taken. */
+  /** Closes the channel; no further reply is delivered and no request is taken. */
   close(): void;
 }
 
@@ -153,7 +153,7 @@ interface HeldRequests {
   takeAll(): readonly SlowRequest[];
 }
 
-/** `onTimeout` gets the id of each request that has waited for HELD_MS_MAX, `onAdd` hears of each. */
+/** `onTimeout` gets the id of each request that has waited for HELD_MS_MAX, `onAdd` is called for each. */
 function createHeld(onTimeout: (id: number) => void, onAdd: () => void): HeldRequests {
   const held = new Map<number, { readonly request: SlowRequest; readonly timer: NodeJS.Timeout }>();
   const take = (id: number): SlowRequest | null => {

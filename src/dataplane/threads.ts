@@ -50,7 +50,7 @@ export interface StreamSettings {
   readonly listenProxy: readonly ListenAddress[];
   /** For datagrams of the same balancers, if their sockets are taken over. */
   readonly listenProxyUdp?: readonly ListenAddress[];
-  /** Networks of those who may say whose connection they hand on. */
+  /** Networks of the balancers that may send PROXY headers. */
   readonly proxyAllow: readonly Prefix[];
 }
 
@@ -72,7 +72,7 @@ export interface UdpSettings {
   readonly spread: "hash" | "incoming-cpu" | "program";
   /** SO_BUSY_POLL, microseconds; 0 is off. Values above net.core.busy_read need CAP_NET_ADMIN. */
   readonly busyPollMicros: number;
-  /** Looks for datagrams that long before it sleeps, microseconds; 0 sleeps at once. */
+  /** Polls for datagrams that long before it sleeps, microseconds; 0 sleeps at once. */
   readonly spinMicros: number;
 }
 
@@ -92,7 +92,7 @@ export interface ReaderData {
   readonly udp: UdpSettings;
   readonly tcp: TcpLimits;
   readonly streams: StreamSettings;
-  /** Who gets samples of queries; nobody if it is missing. */
+  /** The receiver of samples of queries; none if it is missing. */
   readonly dnstap?: DnstapSettings | null;
   readonly otlp?: OtlpSettings | null;
 }

@@ -46,7 +46,7 @@ export function timeAnswerer(
     const size = answerTimed(slab, at, times);
     const endOf = (stage: number): number | null => (times[stage] ? beganAt + times[stage] : null);
     const stages = { foundAt: endOf(STAGE_FOUND), pickedAt: endOf(STAGE_PICKED) };
-    // Whoever sends in this turn of the event loop has done so at its end.
+    // The answers of this turn of the event loop have been sent at its end.
     if (answered.length === 0) process.nextTick(sent, 0);
     answered.push({ ...withAnswer(request, slab, at), beganAt, ...stages });
     return size;

@@ -40,7 +40,7 @@ export type TransferOrder =
   | { readonly kind: "wanted-zones"; readonly changes: ListChanges<WantedZone> }
   /** A table was published. */
   | { readonly kind: "published" }
-  /** What was kept in these files is nobody's any more: said after zones are wanted no longer. */
+  /** These files belong to no zone any more. Sent after their zones were removed. */
   | { readonly kind: "forget"; readonly files: readonly string[] }
   /** What is wrong with a zone that was to be checked, errors and all; null if it cannot be said. */
   | { readonly kind: "checked"; readonly id: number; readonly faults: readonly Fault[] | null }
@@ -70,7 +70,7 @@ export interface ZoneChange {
   readonly onlyNew?: boolean;
   /** Single records, as in the update section of an UPDATE (RFC 2136 §2.5). */
   readonly records: readonly ResourceRecord[];
-  /** Who asks, for the log. */
+  /** The client, for the log. */
   readonly by: string;
 }
 
@@ -178,7 +178,7 @@ export interface WantedZone {
   readonly steeredNames?: readonly SteeredName[];
   /** Warnings refuse it, too. */
   readonly strict?: boolean;
-  /** Who answers for the zone instead of us. */
+  /** The servers that queries for the zone are forwarded to. */
   readonly forward?: Forwarding;
   /** What a transfer shows of steered names; empty unless the zone says `flatten`. */
   readonly flattened: readonly RRset[];

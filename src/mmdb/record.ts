@@ -13,7 +13,7 @@ const ASN_MAX = 0xffffffff;
 /** IPinfo's name beside the code: rows of policies that were written by it must go on to hold. */
 const NAME_PATHS: readonly FieldPath[] = [["region"]];
 
-/** All that is looked at in a record. */
+/** All paths that are read from a record. */
 export const recordPaths: readonly FieldPath[] = [
   ...Object.values(fieldPaths).flat(),
   ...NAME_PATHS,

@@ -20,7 +20,7 @@
  */
 import { createList, push, toArray, type U32List } from "../geo/list.ts";
 
-/** Ends a walk; caught in mmdb.ts and told as a fault. */
+/** Ends a walk; caught in mmdb.ts and reported as a fault. */
 export class Corruption extends Error {
   override name = "Corruption";
 }

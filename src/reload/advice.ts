@@ -30,7 +30,7 @@ export function adviceOn(
 }
 
 export interface Adviser {
-  /** Steering was published: what is new to say is said soon. */
+  /** Steering was published: new advice is reported soon. */
   published(core: ControlCore): void;
   close(): void;
 }
@@ -39,23 +39,23 @@ export interface Adviser {
 const DELAY_MS = 2000;
 
 export function createAdviser(
-  say: (faults: readonly Fault[]) => void,
+  report: (faults: readonly Fault[]) => void,
   /** Of the configuration in force. */
   places: () => PlaceOf,
   delayMs = DELAY_MS,
 ): Adviser {
-  let said: ReadonlySet<string> = new Set();
+  let reported: ReadonlySet<string> = new Set();
   let timer: NodeJS.Timeout | undefined;
-  const look = (core: ControlCore): void => {
+  const check = (core: ControlCore): void => {
     const faults = adviceOn(core.desired, core.maps, places());
-    const fresh = faults.filter(({ detail }) => !said.has(detail));
-    said = new Set(faults.map(({ detail }) => detail));
-    if (fresh.length > 0) say(fresh);
+    const fresh = faults.filter(({ detail }) => !reported.has(detail));
+    reported = new Set(faults.map(({ detail }) => detail));
+    if (fresh.length > 0) report(fresh);
   };
   return {
     published(core) {
       clearTimeout(timer);
-      timer = setTimeout(look, delayMs, core);
+      timer = setTimeout(check, delayMs, core);
     },
     close: () => clearTimeout(timer),
   };

@@ -48,15 +48,15 @@ import { type CatalogList, readCatalogs, writeCatalogs } from "./catalog-file.ts
 
 export interface Catalogs {
   /** Reads the catalogs of `state` in the table of `root`; true if extend() gives something else now. */
-  look(state: DesiredState, views: TableViews, root: number): boolean;
+  check(state: DesiredState, views: TableViews, root: number): boolean;
   /**
-   * `state` and the members on top of it. Of a state that no look has seen, those that are members
+   * `state` and the members on top of it. Of a state that no check has seen, those that are members
    * now and would be so then.
    */
   extend(state: DesiredState): DesiredState;
   /** What extend() gave is in force. Removes what was kept of others, and gives those files. */
   handedOn(): readonly string[];
-  /** G5: the next look removes the members that the present versions no longer list. */
+  /** G5: the next check removes the members that the present versions no longer list. */
   confirm(): void;
   /** Null for a zone that is no member. */
   memberOf(apex: string): CatalogMembership | null;
@@ -76,7 +76,7 @@ export interface CatalogMembership {
 }
 
 export interface CatalogStatus {
-  /** Zones that are its own, and those of them that nobody is known to have. */
+  /** Zones that are its own, and those of them without known primaries. */
   readonly members: number;
   readonly withoutPrimaries: number;
   /** Why the version in force is none; null for a good one. */
@@ -100,7 +100,7 @@ interface Seen {
 interface CatalogState {
   readonly folders: { readonly state: string; readonly zones: string };
   readonly log: Pick<Log, "warn" | "info" | "error">;
-  readonly tell: ReturnType<typeof createTeller>;
+  readonly warnOnce: ReturnType<typeof createWarner>;
   /** What the last good version of each catalog lists. */
   readonly lists: Map<string, CatalogList>;
   readonly seen: Map<string, Seen>;
@@ -108,7 +108,7 @@ interface CatalogState {
   /** The same by zone. */
   owned: ReadonlyMap<string, Membership>;
   clashes: readonly Clash[];
-  /** Members that begin anew, and whether others have been told of their end. */
+  /** Members that begin anew, and whether their removal has been announced. */
   readonly leaving: Map<string, boolean>;
   /** Zones whose kept files are to go. */
   readonly forgotten: Set<string>;
@@ -122,7 +122,7 @@ interface CatalogState {
   /** By catalog, as long as `zones` holds. */
   readonly counts: Map<string, Pick<CatalogStatus, "members" | "withoutPrimaries">>;
   unsaved: boolean;
-  /** Why the last write failed. It is tried again at each look, and logged once. */
+  /** Why the last write failed. It is tried again at each check, and logged once. */
   failure: string | null;
   /** G5: catalogs whose present version may remove any members. */
   readonly confirmed: Set<string>;
@@ -136,7 +136,7 @@ export function createCatalogs(
   const s: CatalogState = {
     folders,
     log,
-    tell: createTeller(log),
+    warnOnce: createWarner(log),
     lists: new Map(lists),
     seen: new Map(),
     memberships,
@@ -155,7 +155,7 @@ export function createCatalogs(
   };
   const catalogsIn = createFilter<Zone>(apexOf, ({ transfer }) => Boolean(transfer.catalog));
   return {
-    look(given, views, root) {
+    check(given, views, root) {
       const isGiven = given.zones !== s.given?.zones;
       if (isGiven) s.apexes = [...catalogsIn(given.zones).keys()].sort();
       s.given = given;
@@ -168,7 +168,7 @@ export function createCatalogs(
         s.zones = null;
         s.counts.clear();
       }
-      if (isNew || isGiven) tellSettings(s);
+      if (isNew || isGiven) warnOfSettings(s);
       save(s);
       return changed || isBack;
     },
@@ -286,7 +286,7 @@ function settle(s: CatalogState): boolean {
   for (const zone of removed) leaving.delete(zone);
   for (const zone of [...reset, ...removed]) forgotten.add(zone);
   const taken = "catalogs list zones that already belong to another catalog or the configuration";
-  s.tell("clashes", clashes, taken);
+  s.warnOnce("clashes", clashes, taken);
   if (changed) log.info({ members: memberships.length }, "the members of catalogs have changed");
   if (reset.length > 0) {
     log.info({ zones: reset.slice(0, NAMED_MAX) }, "members were reset and are fetched again");
@@ -297,8 +297,8 @@ function settle(s: CatalogState): boolean {
 /** Those of which the table has nothing any more come back; true if there are any. */
 function takeBack({ leaving }: CatalogState, views: TableViews, root: number): boolean {
   let any = false;
-  for (const [zone, told] of leaving) {
-    if (!told || findZoneHeader(views, root, nameFromText(zone)!) !== 0) continue;
+  for (const [zone, isAnnounced] of leaving) {
+    if (!isAnnounced || findZoneHeader(views, root, nameFromText(zone)!) !== 0) continue;
     leaving.delete(zone);
     any = true;
   }
@@ -318,7 +318,7 @@ function memberOf(s: CatalogState, apex: string, given = s.given): CatalogMember
   return { catalog, groups, group: groupOf(groups, known) };
 }
 
-/** Null if nobody is known to have such members. */
+/** Null if such members have no known primaries. */
 function templateOf(s: CatalogState, apex: string, given = s.given): MemberTemplate | null {
   const { catalog, group } = memberOf(s, apex, given)!;
   const templates = templatesOf(given, catalog);
@@ -343,16 +343,16 @@ function zoneOf(s: CatalogState, apex: string, given: DesiredState): Zone | null
   return { apex, file, steered: [], transfer, strict };
 }
 
-function tellSettings(s: CatalogState): void {
+function warnOfSettings(s: CatalogState): void {
   const all = s.memberships.map(({ zone }) => ({ zone, ...memberOf(s, zone)! }));
   const unknown = all.filter(({ groups, group }) => groups.length > 0 && group === null);
-  s.tell(
+  s.warnOnce(
     "groups",
     unknown,
     "members are in groups without settings of their own; the settings for all members are used",
   );
   const nobodys = all.filter(({ zone }) => templateOf(s, zone) === null);
-  s.tell("members", nobodys, "members have no primaries and cannot be fetched");
+  s.warnOnce("members", nobodys, "members have no primaries and cannot be fetched");
 }
 
 /** G3. */
@@ -409,12 +409,12 @@ function isSame(a: readonly Membership[], b: readonly Membership[]): boolean {
 }
 
 /** Warns of a list when it is another one than the last time, and has something in it. */
-function createTeller(log: Pick<Log, "warn">) {
-  const said = new Map<string, string>();
+function createWarner(log: Pick<Log, "warn">) {
+  const logged = new Map<string, string>();
   return (kind: string, list: readonly unknown[], text: string): void => {
     const now = JSON.stringify(list);
-    if (now === (said.get(kind) ?? "[]")) return;
-    said.set(kind, now);
+    if (now === (logged.get(kind) ?? "[]")) return;
+    logged.set(kind, now);
     if (list.length === 0) return;
     log.warn({ count: list.length, [kind]: list.slice(0, NAMED_MAX) }, text);
   };

@@ -33,7 +33,7 @@ export function fileFaults(loaded: {
   ];
 }
 
-/** Those that cannot be used, of DNS and of the API. Who opens the listeners reads the files anew. */
+/** Those that cannot be used, of DNS and of the API. The listeners read the files again. */
 export function certificateFaults({
   tls,
   apiAccess = NO_ACCESS,

@@ -13,14 +13,14 @@ import type { Members } from "./folder-events.ts";
 import type { Loop } from "./loop.ts";
 import { AWAITED, createWatcher } from "./watch.ts";
 
-/** Jobs report what they have read one by one; the watcher hears it in groups. Milliseconds. */
+/** Jobs report what they have read one by one; the watcher gets it in batches. Milliseconds. */
 const GROUP_MS = 100;
-/** To find the files that nobody reads any more takes a look at all zones. So it waits for this part of their number. */
+/** Finding unused files takes a pass over all zones. So it waits for this part of their number. */
 const GONE_SHARE_MAX = 1 / 20;
 
 export interface ChangedFiles {
-  /** Looks at all files now, also at those that jobs have only just reported. */
-  look(): void;
+  /** Checks all files now, also those that jobs have only just reported. */
+  check(): void;
   /** Watches the files of the configuration in force, and all that jobs have read. */
   configured(): void;
   /** A job has read `files`, and the one before it `before`. */
@@ -37,7 +37,7 @@ export interface ChangedFilesOptions {
 }
 
 export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
-  const watcher = createWatcher((...news) => onChange(options, ...news), options.active);
+  const watcher = createWatcher((...change) => onChange(options, ...change), options.active);
   let timer: NodeJS.Timeout | null = null;
   let fresh: FileStamp[] = [];
   /** Files that may be watched in vain. */
@@ -65,12 +65,12 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     TRANSIENT_RETRY_MS,
   ).unref();
   return {
-    look() {
+    check() {
       if (timer !== null) {
         clearTimeout(timer);
         watchFresh();
       }
-      watcher.look();
+      watcher.check();
     },
     configured() {
       const { loaded } = options.configuration().state;
@@ -126,7 +126,7 @@ function onChange(options: ChangedFilesOptions, files: readonly string[], member
   }
 }
 
-/** Files that jobs will read. What is received is announced by who writes it. */
+/** Files that jobs will read. The transfer thread announces the files that it writes. */
 function awaitedFiles(zones: readonly Zone[]): readonly FileStamp[] {
   return zones
     .filter(({ transfer, forward }) => transfer.primaries.length === 0 && forward === undefined)

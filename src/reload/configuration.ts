@@ -2,7 +2,7 @@
 /**
  * The configuration in force, and the result of the last one that was read.
  *
- * A configuration with an error changes nothing. If nobody has asked for a reload, and only the
+ * A configuration with an error changes nothing. If no reload was requested, and only the
  * file has changed, it may not remove most of the zones either. A server of a cluster that has lost
  * its revisions keeps its saved table until it has one again.
  */
@@ -96,7 +96,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   };
   const keep = createKeeper(options, firstRefused ? good : null);
   const wanted = (): DesiredState => catalogs.extend(state.loaded.state);
-  const { desired, look } = createPeriods(wanted, () => apply());
+  const { desired, check } = createPeriods(wanted, () => apply());
   const apply = (): void => {
     state.isConfigured = true;
     const { loaded } = state;
@@ -106,7 +106,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
     state,
     desired,
     apply,
-    checkPeriods: look,
+    checkPeriods: check,
     refresh() {
       state.credentialFaults = readCredentials(state, log);
       if (state.isConfigured) apply();
@@ -153,7 +153,7 @@ function chooseFirst(
   before: LastGood | null,
   first: ReturnType<ReturnType<typeof createConfigReader>>,
 ) {
-  // After a restart of this thread alone nobody has asked for what the file says by now.
+  // After a restart of this thread alone, no reload of the present file was requested.
   const unasked =
     first.value && before && refuseRemoval(before.state, first.value.state, data.configFile);
   const good = first.value === null || unasked !== null ? before : first.value;
@@ -193,15 +193,15 @@ function nothingLoaded(node: NodeConfig, configFile: string): LastGood {
 
 /**
  * Writes each configuration once, for a start while the file has errors; gives it for a thread after
- * this one, or null if that has it. `kept` is on disk already.
+ * this one, or null if that has it. `onDisk` is on disk already.
  */
 function createKeeper(
   { data, log }: ConfigurationOptions,
-  kept: LastGood | null,
+  onDisk: LastGood | null,
 ): (loaded: LastGood) => Packed | null {
   const pack = createPacker(data.configFile);
   const write = createLastGoodWriter(data.node.stateFolder);
-  let last = kept;
+  let last = onDisk;
   let retry: NodeJS.Timeout | undefined;
   const save = (pieces: Packed, isRetry: boolean): void => {
     clearTimeout(retry);
@@ -274,7 +274,7 @@ function createPeriods(wanted: () => DesiredState, onChange: () => void) {
       endsAt = now.nextAt;
       return now.state;
     },
-    look(): void {
+    check(): void {
       if (Date.now() >= endsAt) onChange();
     },
   };

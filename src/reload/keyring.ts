@@ -34,7 +34,7 @@ export interface Keyring {
   read(keys: readonly TsigKey[]): readonly WantedKey[];
 }
 
-/** `warn` hears of keys whose secret could not be read. */
+/** `warn` is called for keys whose secret could not be read. */
 export function createKeyring(warn: (text: string) => void): Keyring {
   let inForce: ReadonlyMap<string, WantedKey> = new Map();
   return {

@@ -43,7 +43,7 @@ interface Verdict {
 /** No text has this digest, so the file is read again. */
 const NO_VERDICT: Verdict = { digest: "", faults: [] };
 
-interface Kept {
+interface Saved {
   /** FORMAT. */
   readonly version: string;
   readonly configFile: string;
@@ -51,16 +51,16 @@ interface Kept {
   readonly lastGood: LastGood;
   /** Missing in files of release 0.2.0. */
   readonly verdict?: Verdict | undefined;
-  /** Who read it, and where; older files do not say. */
+  /** The program that read it, and where; missing in older files. */
   readonly reader?: string;
   /** Its edit has the same. */
   readonly id?: string;
 }
 
 /** A configuration as the changes to an earlier one, whose octets follow or are in their own file. */
-interface KeptEdit extends Verdict {
+interface SavedEdit extends Verdict {
   readonly baseSize: number;
-  /** Older files do not say, and have the octets in them. */
+  /** Missing in older files, which contain the octets themselves. */
   readonly baseId?: string;
   readonly nodes?: number | undefined;
   readonly changes: StateChanges;
@@ -102,7 +102,7 @@ function stampsIn(path: string): readonly string[] {
   });
 }
 
-/** As octets, for the file and for the main thread, which keeps them without a look. */
+/** As octets, for the file and for the main thread, which stores them unread. */
 export function packLastGood(
   configFile: string,
   lastGood: LastGood,
@@ -120,7 +120,7 @@ export function packLastGood(
     awaitsRevision,
   } = lastGood;
   const own = { node, state, files, folders, ...NO_VERDICT, ...(nodes && { nodes }) };
-  const kept: Kept = {
+  const saved: Saved = {
     version: FORMAT,
     configFile,
     lastGood: { ...own, ...(revision && { revision }), ...(awaitsRevision && { awaitsRevision }) },
@@ -128,7 +128,7 @@ export function packLastGood(
     reader: thisReader(),
     id,
   };
-  return serialize(kept);
+  return serialize(saved);
 }
 
 /**
@@ -148,7 +148,7 @@ export function createPacker(configFile: string): (lastGood: LastGood) => Packed
     }
     const { digest, nodes, faults = [] } = lastGood;
     const base = { baseSize: whole.octets.length, baseId: whole.id };
-    const edit: KeptEdit = { ...base, ...NO_VERDICT, changes, nodes, verdict: { digest, faults } };
+    const edit: SavedEdit = { ...base, ...NO_VERDICT, changes, nodes, verdict: { digest, faults } };
     return [serialize(edit), whole.octets];
   };
 }
@@ -171,13 +171,13 @@ export function openLastGood(octets: Uint8Array, configFile: string): LastGood |
 /** `baseOf` gives the octets of the configuration that an edit refers to, unless they follow it. */
 function open(octets: Uint8Array, configFile: string, baseOf?: () => Uint8Array): LastGood | null {
   try {
-    const found = deserialize(octets) as Kept | KeptEdit;
-    const baseIn = ({ baseId, baseSize }: KeptEdit): Uint8Array =>
+    const found = deserialize(octets) as Saved | SavedEdit;
+    const baseIn = ({ baseId, baseSize }: SavedEdit): Uint8Array =>
       baseOf === undefined || baseId === undefined ? octets.subarray(-baseSize) : baseOf();
-    const kept = "baseSize" in found ? edited(found, baseIn(found)) : found;
-    if (kept.version !== FORMAT || kept.configFile !== configFile) return null;
-    const isOwn = kept.reader === thisReader();
-    return isOwn ? { ...kept.lastGood, ...kept.verdict } : adopt(kept.lastGood);
+    const saved = "baseSize" in found ? edited(found, baseIn(found)) : found;
+    if (saved.version !== FORMAT || saved.configFile !== configFile) return null;
+    const isOwn = saved.reader === thisReader();
+    return isOwn ? { ...saved.lastGood, ...saved.verdict } : adopt(saved.lastGood);
   } catch {
     return null;
   }
@@ -194,11 +194,11 @@ function adopt(lastGood: LastGood): LastGood {
   return { ...lastGood, ...NO_VERDICT, state: { ...state, maps }, files };
 }
 
-function edited({ baseId, changes, nodes, verdict }: KeptEdit, base: Uint8Array): Kept {
-  const kept = deserialize(base) as Kept;
-  if (kept.id !== baseId) throw new Error("the edit belongs to another configuration");
-  const state = changeState(kept.lastGood.state, changes);
-  return { ...kept, verdict, lastGood: { ...kept.lastGood, state, ...(nodes && { nodes }) } };
+function edited({ baseId, changes, nodes, verdict }: SavedEdit, base: Uint8Array): Saved {
+  const saved = deserialize(base) as Saved;
+  if (saved.id !== baseId) throw new Error("the edit belongs to another configuration");
+  const state = changeState(saved.lastGood.state, changes);
+  return { ...saved, verdict, lastGood: { ...saved.lastGood, state, ...(nodes && { nodes }) } };
 }
 
 /** Throws if it cannot be written. */

@@ -93,7 +93,7 @@ export interface LoopOptions {
   readonly places?: () => PlaceOf;
   readonly log: Log;
   readonly transitions: TransitionRing;
-  /** Null if nobody wants traces. */
+  /** Null if tracing is off. */
   readonly tracer?: Tracer | null;
   readonly now: () => number;
   /** What the first configuration need not compile; without it everything is compiled. */
@@ -169,7 +169,7 @@ export function createLoop(options: LoopOptions): Loop {
     isCompiling: compilers.isRunning,
     baseOf: (apex) => (isAsRead(state, apex) ? compilers.baseOf(apex) : null),
     update(update) {
-      // An edit by hand that nobody has seen yet is compiled with it.
+      // An edit by hand that has not been noticed yet is compiled with it.
       state.offered = isAsRead(state, update.apex) ? update : null;
       feed(state, { kind: "files-changed", now: now(), zones: [update.apex], maps: [] });
       state.offered = null;

@@ -65,15 +65,15 @@ export function createNodeSettings(words: Int32Array, chance: Uint8Array): NodeS
   const keys = keysOf(chance);
   return {
     apply(node, zones = { secondary: true, forwarded: true }) {
-      let said: string | null = null;
+      let refusal: string | null = null;
       try {
         inForce = secretsOf(node.edns.cookies, chance);
       } catch (error) {
-        said = `the cookie secrets are unchanged: ${reasonOf(error)}`;
+        refusal = `the cookie secrets are unchanged: ${reasonOf(error)}`;
       }
       const secrets = node.edns.cookies.enabled ? inForce : [];
       writeSettings(words, settingsOf(node, zones, secrets, keys));
-      return said;
+      return refusal;
     },
   };
 }

@@ -155,16 +155,16 @@ export async function explainPast(
   const node = value?.node ?? salvageNode(config);
   if (node === null) return { error: `${config} has errors`, faults };
   const atSecs = Math.floor(atMs / 1000);
-  const kept = tableAt(node.stateFolder, atSecs);
-  if (kept === null) {
+  const earlier = tableAt(node.stateFolder, atSecs);
+  if (earlier === null) {
     const oldest = earlierTables(node.stateFolder).at(-1);
     const since = oldest && new Date(oldest.savedAtSecs * 1000).toISOString();
     const what = since === undefined ? "there are none" : `the oldest is from ${since}`;
     return { error: `no table of that time is kept in ${node.stateFolder}: ${what}` };
   }
-  const memory = createMemory(Math.max(node.limits.tableMiB, Math.ceil(kept.octets / 2 ** 20)));
-  const { header, ...read } = readTableFile(memory, kept.file, atSecs);
-  if (header === null) return { error: `${kept.file} cannot be read`, ...read };
+  const memory = createMemory(Math.max(node.limits.tableMiB, Math.ceil(earlier.octets / 2 ** 20)));
+  const { header, ...read } = readTableFile(memory, earlier.file, atSecs);
+  if (header === null) return { error: `${earlier.file} cannot be read`, ...read };
   publishTable(memory, header);
   return createExplainer(memory, null, node.udpPayloadSizeMax).explain(query);
 }

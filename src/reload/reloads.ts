@@ -10,7 +10,7 @@
 
 /** Pause after a reading, in times of what it took. */
 const PAUSE_TIMES = 9;
-/** Nobody waits for longer. Milliseconds. */
+/** The longest wait. Milliseconds. */
 const PAUSE_MS_MAX = 5000;
 
 /** `carryOut` reads before it first waits for anything. What it gives is for all that it stands for. */

@@ -9,7 +9,7 @@ import type { ChangedFiles } from "./changed-files.ts";
 import { type Configuration, NEEDS_RESTART } from "./configuration.ts";
 import { faultLine, ONLY_SAVED, STILL_COMPILING } from "./unserved-text.ts";
 
-/** How long an order may take before its asker hears that it is still under way. Milliseconds. */
+/** How long an order may take before the reply says that it is still running. Milliseconds. */
 export const ORDER_WAIT_MS = 30_000;
 const POLL_MS = 20;
 
@@ -23,7 +23,7 @@ export async function isSettled(core: ControlCore, hasJobs = () => false): Promi
 
 interface Reloading {
   readonly configuration: Pick<Configuration, "state" | "reload">;
-  readonly files: Pick<ChangedFiles, "look">;
+  readonly files: Pick<ChangedFiles, "check">;
   readonly loop: { readonly core: ControlCore; readonly isCompiling: () => boolean };
 }
 
@@ -34,14 +34,14 @@ export async function reloadAll({ configuration, files, loop }: Reloading): Prom
   const isGood = configuration.reload(true);
   // The watcher cannot tell whether a job that runs now has read a file before or after its edit.
   const wasCompiling = isCompiling(core);
-  files.look();
+  files.check();
   if (!isGood) return { ok: false, inForce: false, reasons: state.faults.map(faultLine) };
   if (!state.isConfigured) return { ok: false, inForce: false, reasons: [ONLY_SAVED] };
   // Another reload may replace these meanwhile.
   const { faults, credentialFaults, unapplied } = state;
   let isDone = await isSettled(core, loop.isCompiling);
   if (isDone && wasCompiling) {
-    files.look();
+    files.check();
     isDone = await isSettled(core, loop.isCompiling);
   }
   const errors = [...faults, ...credentialFaults, ...faultsOf(core)]

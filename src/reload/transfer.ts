@@ -29,7 +29,7 @@ export interface ControlTransfer {
   published(): void;
   /** A zone could not be compiled. */
   refused(apex: string): void;
-  /** Files of zones that are wanted no more: to be said after the configuration. */
+  /** Files of zones that are wanted no more: sent after the configuration. */
   forget(files: readonly string[]): void;
   /** An operator asks. */
   ask(apex: string, action: TransferAction): void;
@@ -53,7 +53,7 @@ export interface TransferHandlers {
   baseOf(apex: string): UpdateBase | null;
   /** Whether the table has the zone as its source says, once what is under way is published. */
   isServed(apex: string): Promise<boolean>;
-  /** There is something to do, and nobody to do it: called until there is a channel. */
+  /** There is work, but no transfer thread: called until there is a channel. */
   onNeeded(): void;
 }
 
@@ -66,7 +66,7 @@ export function createControlTransfer(
   handlers: TransferHandlers,
 ): ControlTransfer {
   let link: MessagePort | null = null;
-  const hear = async (port: MessagePort, report: TransferReport): Promise<void> => {
+  const receive = async (port: MessagePort, report: TransferReport): Promise<void> => {
     if (report.kind === "changed") return changes.made(report);
     if (report.kind === "base") {
       const { id, apex } = report;
@@ -82,11 +82,11 @@ export function createControlTransfer(
     const faults = await handlers.check(apex, text);
     port.postMessage({ kind: "checked", id, faults } satisfies TransferOrder);
   };
-  const say = (order: TransferOrder): void => link?.postMessage(order);
-  /** Orders that wait for a transfer thread: said once, so they must find one. */
+  const post = (order: TransferOrder): void => link?.postMessage(order);
+  /** Orders that wait for a transfer thread: they are sent only once. */
   const waiting: TransferOrder[] = [];
   const insist = (order: TransferOrder): void => {
-    if (link !== null) say(order);
+    if (link !== null) post(order);
     else {
       waiting.push(order);
       handlers.onNeeded();
@@ -94,20 +94,20 @@ export function createControlTransfer(
   };
   const changes = createChanges(insist);
   /** What the other end has: a reload mostly wants the same again. */
-  let said: TransferWanted | null = null;
+  let sent: TransferWanted | null = null;
   const needing = createFilter<WantedZone>(apexOf, (zone) => needsTransfer([zone]));
   const orders = {
     configured: () => {
       const now = wanted();
-      if (now === null || now === said) return;
+      if (now === null || now === sent) return;
       if (link === null) {
         if (needing(now.zones).size > 0) handlers.onNeeded();
         return;
       }
-      say(orderFor(said, now));
-      said = now;
+      post(orderFor(sent, now));
+      sent = now;
     },
-    published: () => say({ kind: "published" }),
+    published: () => post({ kind: "published" }),
   };
   return {
     ...orders,
@@ -115,13 +115,13 @@ export function createControlTransfer(
       if (link !== null) changes.lose();
       link?.close();
       link = port;
-      said = null;
-      port.on("message", (report: TransferReport) => void hear(port, report));
+      sent = null;
+      port.on("message", (report: TransferReport) => void receive(port, report));
       orders.configured();
       orders.published();
-      for (const order of waiting.splice(0)) say(order);
+      for (const order of waiting.splice(0)) post(order);
     },
-    refused: (apex) => say({ kind: "refused", apex }),
+    refused: (apex) => post({ kind: "refused", apex }),
     forget: (files) => insist({ kind: "forget", files }),
     ask: (apex, action) => insist({ kind: "zone", apex, action }),
     change: changes.ask,
@@ -135,11 +135,11 @@ export function createControlTransfer(
 /** With more zones that differ, all are sent. */
 const CHANGED_ZONES_MAX = 256;
 
-/** What brings a thread that has `said` up to date. */
-function orderFor(said: TransferWanted | null, wanted: TransferWanted): TransferOrder {
-  if (said?.keys !== wanted.keys || said.remotes !== wanted.remotes)
+/** What brings a thread that has `sent` up to date. */
+function orderFor(sent: TransferWanted | null, wanted: TransferWanted): TransferOrder {
+  if (sent?.keys !== wanted.keys || sent.remotes !== wanted.remotes)
     return { kind: "wanted", wanted };
-  const changes = changesOf(said.zones, wanted.zones, apexOf);
+  const changes = changesOf(sent.zones, wanted.zones, apexOf);
   const isFew = changes.removed.length + changes.put.length <= CHANGED_ZONES_MAX;
   return isFew ? { kind: "wanted-zones", changes } : { kind: "wanted", wanted };
 }
@@ -167,7 +167,7 @@ function createChanges(order: (order: TransferOrder) => void) {
       }),
     made: ({ id, result }: Extract<TransferReport, { kind: "changed" }>): void =>
       waiting.get(id)?.(result),
-    /** Whether they were made is not known; who asks again finds out. */
+    /** Whether they were made is not known; the client must ask again. */
     lose(): void {
       for (const end of [...waiting.values()]) end(late("the transfer thread was restarted"));
     },

@@ -40,7 +40,7 @@ function wantedZones(state: DesiredState, zones: readonly Zone[]): readonly Want
   }));
 }
 
-/** The same value as long as state and keys are the same: whoever gets it can tell that it has it. */
+/** The same value as long as state and keys are the same: so the receiver can compare by identity. */
 export function createWants(): typeof wantedOf {
   let before: { readonly state: DesiredState; readonly wanted: TransferWanted } | null = null;
   const flattened = createFilter(apexOf, isFlattened);

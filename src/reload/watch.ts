@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Notices changed files. Events of the operating system say when to look, and stamps show what has
+ * Notices changed files. Events of the operating system trigger a check, and stamps show what has
  * changed.
  *
  * Folders are watched and not files: a file that is replaced by a rename takes its own watch with
@@ -15,7 +15,7 @@
  *       event shows, and half a zone is often a valid, shorter zone. So it is reported when its
  *       modification time and size have not changed for QUIET_MS.
  *   W3  A text with an incomplete last line is held back until it changes again, or for CUT_MS.
- *   W4  `look` reports everything that differs, without waiting.
+ *   W4  `check` reports everything that differs, without waiting.
  *   W5  A file that is in use and was renamed into place does not wait for W1, if there was no
  *       other such file within QUIET_RENAME_MS: a single edit is served at once, and a thousand
  *       edits arrive together.
@@ -44,8 +44,8 @@ export interface Watcher {
   setFiles(files: readonly FileStamp[], folders: readonly string[]): void;
   /** The same for files that are to be watched beside the others: it costs what they are, not all. */
   addFiles(files: readonly FileStamp[]): void;
-  /** Looks now; for SIGHUP. */
-  look(): void;
+  /** Checks now; for SIGHUP. */
+  check(): void;
   close(): void;
 }
 
@@ -61,7 +61,7 @@ const CUT_MS = 5000;
 /** Nor may a busy neighbour in the folder hold changes back for ever. Milliseconds. */
 const WAIT_MS_MAX = 2000;
 const POLL_INTERVAL_MS = 5000;
-/** The slow look may take this part of the time at most: with very many files it comes less often. */
+/** The slow poll may take this part of the time at most: with very many files it comes less often. */
 const POLL_SHARE_MAX = 1 / 100;
 /** Names that are being written and not watched: more are forgotten, as nothing depends on them. */
 const WRITTEN_MAX = 1000;
@@ -86,7 +86,7 @@ interface WatchState {
   readonly onChange: OnChange;
   readonly events: FolderEvents;
   readonly active: boolean;
-  readonly timers: LookTimers;
+  readonly timers: CheckTimers;
   readonly files: Map<string, Known>;
   readonly pending: Map<string, Pending>;
   /** W7: to be looked at as soon as the job has said what it was. */
@@ -95,23 +95,23 @@ interface WatchState {
   readonly written: Map<string, number>;
   /** Those among `files` that are folders. */
   folderNames: readonly string[];
-  /** W6: what the next look is about beside what waits; null for everything. */
+  /** W6: the files of the next check, beside those that wait; null for everything. */
   touched: Set<string> | null;
-  /** W6: files that nobody asked for and that were written since the last look at all. */
+  /** W6: unwatched files that were written since the last full check. */
   readonly strangers: Set<string>;
   /** W6: strangers that are behind no name of ours. */
   readonly unrelated: Set<string>;
-  /** Files that somebody has read, and when one of them was reported by itself. */
+  /** Files that a job has read, and when one of them was reported by itself. */
   readonly read: Set<string>;
   aloneAt: number;
 }
 
 /**
  * Calls `onChange` with the files whose stamps changed; a folder counts as changed by its members.
- * Not `active`, it looks only when it is told to.
+ * Unless it is `active`, it checks only on request.
  */
 export function createWatcher(onChange: OnChange, active = true): Watcher {
-  const timers = createTimers(active, (isSlow) => lookInTime(state, isSlow));
+  const timers = createTimers(active, (isSlow) => checkOnTimer(state, isSlow));
   const state: WatchState = {
     onChange,
     events: createFolderEvents(),
@@ -152,7 +152,7 @@ export function createWatcher(onChange: OnChange, active = true): Watcher {
       places.add(folders);
     },
     addFiles,
-    look: () => look(state, false),
+    check: () => check(state, false),
     close() {
       timers.close();
       places.close();
@@ -167,19 +167,19 @@ function retain({ files, pending, unsaid }: WatchState, wanted: ReadonlySet<stri
   for (const file of [...unsaid]) if (!wanted.has(file)) unsaid.delete(file);
 }
 
-/** W6. A file that was written aside is gone by now, and that of a new zone is known after the first look. */
-function lookInTime(s: WatchState, isSlow: boolean): void {
+/** W6. A file that was written aside is gone by now, and that of a new zone is known after the first check. */
+function checkOnTimer(s: WatchState, isSlow: boolean): void {
   if (s.touched !== null && !isSlow) {
     const named = [...s.touched];
-    look(s, true);
+    check(s, true);
     if (named.every((path) => s.files.has(path) || isGone(path))) return;
   }
   s.touched = null;
-  look(s, true);
+  check(s, true);
 }
 
 /** Looks at `only` these, or at all that may differ; `careful`: at what may be half written, later. */
-function look(s: WatchState, careful: boolean, only: Iterable<string> | null = null): void {
+function check(s: WatchState, careful: boolean, only: Iterable<string> | null = null): void {
   const { events, files, pending, written } = s;
   const now = performance.now();
   const wanted = only ?? (careful ? candidates(s) : [...files.keys()]);
@@ -189,13 +189,13 @@ function look(s: WatchState, careful: boolean, only: Iterable<string> | null = n
   const changed: string[] = [];
   let wait = Number.POSITIVE_INFINITY;
   let leftOut = 0;
-  // Such a look does not see the folders.
+  // Such a check does not see the folders.
   let holdsFolder = only !== null;
   for (const file of wanted) {
     const known = files.get(file);
     if (known === undefined) continue;
     if (known.stamp === AWAITED && !named?.has(file) && !written.has(file)) {
-      // The slow look comes again by itself.
+      // The slow poll comes again by itself.
       if (!careful) s.unsaid.add(file);
       leftOut += 1;
       continue;
@@ -287,7 +287,7 @@ function onEvent(
   else s.touched?.add(path);
   if (event === "rename" || path === null) {
     s.timers.soon();
-    if (path !== null) lookAlone(s, path);
+    if (path !== null) checkOne(s, path);
     return;
   }
   const { written } = s;
@@ -296,7 +296,7 @@ function onEvent(
 }
 
 /** W5. */
-function lookAlone(s: WatchState, file: string): void {
+function checkOne(s: WatchState, file: string): void {
   const now = performance.now();
   const known = s.files.get(file);
   if (known === undefined || !s.read.has(file) || now - s.aloneAt < QUIET_RENAME_MS) return;
@@ -327,7 +327,7 @@ function addFile(s: WatchState, { file, stamp, endsLine: ends }: FileStamp): voi
   }
   if (before !== undefined && before.stamp !== AWAITED) return;
   const known = knownAs(file, stampOf(file), false);
-  // For a job "" means that there was no file; one that has come since is news.
+  // For a job "" means that there was no file; one that has come since is a change.
   const isOther = stamp !== known.stamp && (stamp !== "" || before !== undefined);
   files.set(file, isOther ? { ...known, stamp } : known);
   if (!isOther) return;
@@ -335,40 +335,40 @@ function addFile(s: WatchState, { file, stamp, endsLine: ends }: FileStamp): voi
   s.timers.soon();
 }
 
-/** W7: whoever asked for a look wants to know, and may not ask again. */
+/** W7: a requested check must report it, because there may be no second one. */
 function checkUnsaid(s: WatchState, list: readonly FileStamp[]): void {
   if (s.unsaid.size === 0) return;
   const late = list.filter(({ file, stamp }) => stamp !== AWAITED && s.unsaid.delete(file));
   const files = late.map(({ file }) => file);
-  if (files.length > 0) look(s, false, files);
+  if (files.length > 0) check(s, false, files);
 }
 
-/** When to look next. */
-interface LookTimers {
+/** When to check next. */
+interface CheckTimers {
   /** When an event is followed by none for QUIET_RENAME_MS. */
   soon(): void;
-  /** For what waits; the earliest wish counts. */
+  /** For what waits; the earliest request counts. */
   within(waitMs: number): void;
   close(): void;
 }
 
-/** Calls `onTime` for each wish, and slowly by itself; never if it is not `active`. */
-function createTimers(active: boolean, onTime: (isSlow: boolean) => void): LookTimers {
+/** Calls `onTime` for each request, and for the slow poll; never if it is not `active`. */
+function createTimers(active: boolean, onTime: (isSlow: boolean) => void): CheckTimers {
   if (!active) return { soon() {}, within() {}, close() {} };
   let timer: NodeJS.Timeout | null = null;
   let waitingSince = 0;
   let later: NodeJS.Timeout | null = null;
   let laterAt = Number.POSITIVE_INFINITY;
   let slow: NodeJS.Timeout;
-  const lookSlowly = (pauseMs: number): void => {
+  const poll = (pauseMs: number): void => {
     slow = setTimeout(() => {
       const startedAt = performance.now();
       onTime(true);
-      lookSlowly(Math.max(POLL_INTERVAL_MS, (performance.now() - startedAt) / POLL_SHARE_MAX));
+      poll(Math.max(POLL_INTERVAL_MS, (performance.now() - startedAt) / POLL_SHARE_MAX));
     }, pauseMs);
     slow.unref();
   };
-  lookSlowly(POLL_INTERVAL_MS);
+  poll(POLL_INTERVAL_MS);
   return {
     soon() {
       if (timer === null) waitingSince = performance.now();
@@ -434,7 +434,7 @@ function createPlaces(
       watchers.set(place, watcher);
       onGap(place);
     } catch {
-      // A folder that is not there, or too many watches: the slow look serves alone.
+      // A folder that is not there, or too many watches: the slow poll serves alone.
     }
   };
   return {

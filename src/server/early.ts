@@ -20,16 +20,16 @@ import { beginLoading, type Loading } from "./loading.ts";
 export interface Early {
   /** What this configuration file says, if it has not changed since it was in force last. */
   unchanged(file: string): LastGood | null;
-  /** The saved table of this folder, if it was the one that was guessed; for whoever asks first. */
+  /** The saved table of this folder, if it was the one that was guessed; only the first call gets it. */
   take(folder: string, tableMiB: number): Loading | null;
   /**
    * What the control thread has read in this configuration file, at a start without a saved table; null
    * if none reads it.
    */
   read(file: string): Promise<ConfigurationRead | null>;
-  /** The thread of this name without data, if there is one; for whoever asks first. */
+  /** The thread of this name without data, if there is one; only the first call gets it. */
   spare(name: string): Worker | null;
-  /** Ends what nobody took. */
+  /** Ends the threads that were not taken. */
   end(): void;
 }
 

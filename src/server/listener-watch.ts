@@ -9,13 +9,13 @@ import type { ListeningReport } from "../threads/messages.ts";
 import type { Listeners } from "./listeners.ts";
 import type { ReaderThreads } from "./threads/readers.ts";
 
-/** The longest that a new address waits. A look costs less than a millisecond. */
+/** The longest that a new address waits. A poll costs less than a millisecond. */
 const POLL_MS = 2000;
 
 export interface ListenerWatch {
   /** What was found last. */
   report(): ListeningReport;
-  /** Begins to look; to be called when all threads have bound their sockets. */
+  /** Begins to poll; to be called when all threads have bound their sockets. */
   start(readers: Pick<ReaderThreads, "listen">, onChange: () => void): void;
   close(): void;
 }
@@ -36,7 +36,7 @@ export function createListenerWatch(listeners: Listeners, log: Log): ListenerWat
     report,
     start(readers, onChange) {
       let before = report();
-      const look = (): void => {
+      const check = (): void => {
         if (isClosed) return;
         const now = report();
         readers.listen(listeners.addresses(), listeners.streams);
@@ -49,7 +49,7 @@ export function createListenerWatch(listeners: Listeners, log: Log): ListenerWat
       };
       // Without a free descriptor the addresses stay as they are.
       const wait = (): void => {
-        timer = setTimeout(() => listeners.update().then(look, wait), POLL_MS).unref();
+        timer = setTimeout(() => listeners.update().then(check, wait), POLL_MS).unref();
       };
       wait();
     },

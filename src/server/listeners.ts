@@ -40,7 +40,7 @@ export interface Listeners {
   readonly absent: readonly string[];
   /** Records the ports that the system chose for the addresses of a role, in their order. */
   usePorts(role: Role, bound: readonly BoundAddress[]): void;
-  /** Looks at the machine again. Rejects if no descriptor is free. */
+  /** Reads the addresses of the machine again. Rejects if no descriptor is free. */
   update(): Promise<void>;
 }
 
@@ -73,7 +73,7 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
     all
       .filter((one) => one.role === role)
       .map((one) => ({ ...one.address, port: ports.get(one.key)! }));
-  const look = async (machine: readonly MachineAddress[], isStart: boolean): Promise<void> => {
+  const check = async (machine: readonly MachineAddress[], isStart: boolean): Promise<void> => {
     const [next, errors]: [Candidate[], Error[]] = [[], []];
     for (const one of candidatesOf(node, machine, noTls === null)) {
       try {
@@ -90,7 +90,7 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
     if (next.some(({ role }) => role === "udp")) served = next;
   };
   const machine = machineAddresses();
-  await look(machine, true);
+  await check(machine, true);
   if (served.length === 0) throw refusals[0] ?? noAddress(node);
   return {
     addresses: () => ({
@@ -117,7 +117,7 @@ export async function openListeners(options: ListenerOptions): Promise<Listeners
     },
     async update() {
       if (noTls !== null) noTls = tlsProblem();
-      await look(machineAddresses(), false);
+      await check(machineAddresses(), false);
     },
   };
 }
@@ -189,7 +189,7 @@ async function requireAddress({ address, role }: Candidate): Promise<void> {
   if (error !== null) refuseAddress(address, transportsOf(role)[0], error);
 }
 
-/** Makes sure that nobody else listens there, and gives the port; 0 if the start chooses it. */
+/** Makes sure that no other process listens there, and gives the port; 0 if the start chooses it. */
 async function claim(
   { address, role }: Candidate,
   isStart: boolean,

@@ -52,7 +52,7 @@ export function beginLoading(
   }
   const { promise: read, resolve } = Promise.withResolvers<TableRead>();
   const lost = (detail: string): void => resolve({ header: null, faults: [damage(detail)] });
-  // A promise is told once: all this is heard by nobody when the table was read.
+  // A promise settles once, so these have no effect after the table was read.
   reader.on("message", (message: ReaderMessage | ReadReply) => {
     if (message.kind === "read") resolve(message.read);
   });

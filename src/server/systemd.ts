@@ -68,8 +68,8 @@ export function connectServiceManager(
     ready: async (addresses, isRelief = false) => {
       if (isEnding) return;
       // One message: systemd must not take the end of the old process for that of the service.
-      const who = isRelief ? [`MAINPID=${process.pid}`] : [];
-      await notify(...who, ...ANSWERING);
+      const mainPid = isRelief ? [`MAINPID=${process.pid}`] : [];
+      await notify(...mainPid, ...ANSWERING);
       const limitMs = watchdogMs(env);
       if (limitMs === null || isEnding) return;
       timer = setInterval(async () => {
@@ -81,7 +81,7 @@ export function connectServiceManager(
     upgrading: ({ state, to }) => {
       if (state === "failed") void notify(...ANSWERING);
       if (state === "running" && to === "") void notify("RELOADING=1", "STATUS=Upgrading");
-      // What this process says from now on would be taken for the word of the new one.
+      // Further messages of this process would be taken for those of the new one.
       if (state !== "done") return;
       isEnding = true;
       clearInterval(timer);

@@ -35,7 +35,7 @@ export async function claimAddresses(
   }
 }
 
-/** Null if the machine has the address, whoever listens there; else the error of the system. */
+/** Null if the machine has the address, even if it is in use; else the error of the system. */
 export function whyMissing(address: ListenAddress): Promise<Error | null> {
   return tryUdp({ ...address, port: 0 }).then(
     () => null,
@@ -176,12 +176,12 @@ function removeQuietly(file: string): void {
   try {
     rmSync(file, { force: true });
   } catch {
-    // What is left behind holds nobody up.
+    // Leftovers do not block the next start.
   }
 }
 
-function taken(folder: string, who: string): Taken {
-  return new Taken(`another server uses the state folder ${folder}: ${who}`);
+function taken(folder: string, holder: string): Taken {
+  return new Taken(`another server uses the state folder ${folder}: ${holder}`);
 }
 
 /** The process that claimed the folder, if it lives; null for what it left behind. */
@@ -219,7 +219,7 @@ function answers(socketPath: string): Promise<boolean> {
       socket.destroy();
       resolve(true);
     });
-    // Whatever else is wrong with it is found by who binds it.
+    // Other errors are found when it is bound.
     socket.once("error", () => resolve(false));
   });
 }

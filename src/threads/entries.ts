@@ -40,18 +40,18 @@ export function threadEntries(): Entries {
 /** A thread that waits for a message with its work. It keeps no process alive. */
 export function spareThread(entry: URL, name: string): Worker {
   const worker = new Worker(entry, { workerData: null, name });
-  // Whoever wants it then sees that it is gone.
+  // A later user of the thread sees that it has ended.
   worker.on("error", () => {});
   worker.unref();
   return worker;
 }
 
-/** Threads that are started in advance, by name, each for whoever takes it first. */
+/** Threads that are started in advance, by name, each of which can be taken once. */
 export interface Spares {
   /** Starts it, unless that is done. */
   start(name: SpareName): Worker;
   take(name: string): Worker | null;
-  /** Ends those that nobody took. */
+  /** Ends those that were not taken. */
   end(): void;
 }
 

@@ -94,7 +94,7 @@ export type ControlCommand =
   /** What is forced on all servers of the cluster. */
   | ({ readonly kind: "shared-forced" } & AgreedForced)
   | ClusterClockReport
-  /** What the other servers believe of endpoints; null while nobody can tell. */
+  /** What the other servers believe of endpoints; null while that is unknown. */
   | { readonly kind: "vantages"; readonly vantages: Vantages | null }
   /** A revision for a part of the clients; null: there is none any more. */
   | { readonly kind: "staged"; readonly staged: StagedRevision | null }
@@ -189,7 +189,7 @@ export type ClusterReport =
       readonly share: number;
       /** Those that it changes; clients get nothing else of it yet. */
       readonly policies: readonly string[];
-      /** Names that it leaves without addresses. The news is sent again when they change. */
+      /** Names that it leaves without addresses. The report is sent again when they change. */
       readonly losses?: readonly string[];
     } & RevisionLoaded)
   /** What this server measures for a staged revision; sent every few seconds while there is one. */

@@ -14,7 +14,7 @@ const RESTART_MS_MAX = 5000;
 /** A thread that lived so long is sound again. Milliseconds. */
 const SOUND_MS = 10_000;
 const STOP_MS_MAX = 5000;
-/** A thread that is blocked outside JavaScript cannot be terminated; then nobody waits longer for it. */
+/** A thread that is blocked outside JavaScript cannot be terminated; the wait for it then ends. */
 const TERMINATE_MS_MAX = 10_000;
 /** The same where another process waits for what a thread saves at its end. */
 const HOLD_MS_MAX = 30_000;
@@ -52,11 +52,11 @@ export interface SupervisedThreads {
   hold(names: readonly string[]): Promise<void>;
   /** Starts again what was held, in the same order. */
   release(): void;
-  /** Gives all an order after which they end; who does not in time is ended. */
+  /** Gives all an order after which they end; late ones are terminated. */
   finish(order: object, limitMs: number): Promise<void>;
-  /** Asks all to stop, those of `first` before the others; who does not in time is ended. */
+  /** Asks all to stop, those of `first` before the others; late ones are terminated. */
   stop(first: readonly string[]): Promise<void>;
-  /** For who would start a thread later, which would keep the process alive. */
+  /** For callers that would start a thread later, which would keep the process alive. */
   throwIfStopping(): void;
   /** Ends all at once: for a start that failed. */
   terminate(): Promise<void>;
@@ -71,7 +71,7 @@ interface State {
   held: readonly SupervisedThread[] | null;
 }
 
-/** `onChange` hears how all threads fare whenever one fares otherwise. */
+/** `onChange` gets the states of all threads whenever one of them changes. */
 export function createSupervisedThreads(
   log: Log,
   onChange: (threads: readonly ThreadReport[]) => void,
@@ -204,7 +204,7 @@ async function stopOne(
   limitMs = STOP_MS_MAX,
   order: object = { kind: "stop" },
 ): Promise<void> {
-  // One that has ended already will not say so again.
+  // One that has ended already sends no further exit event.
   if (worker === null) return;
   const { promise: ended, resolve } = Promise.withResolvers<void>();
   worker.once("exit", () => resolve());

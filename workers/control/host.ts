@@ -94,7 +94,7 @@ export function openHost(
   const checkCatalogs = (): void => {
     const { isConfigured, loaded } = configuration.state;
     const root = currentRoot(memory.control);
-    if (isConfigured && catalogs.look(loaded.state, memory.table, root)) configuration.apply();
+    if (isConfigured && catalogs.check(loaded.state, memory.table, root)) configuration.apply();
   };
   const files = createChangedFiles({
     configFile: data.configFile,
@@ -242,7 +242,7 @@ function createApply(host: ControlHost): ConfigurationOptions["onApply"] {
   return (loaded, keep) => {
     const root = currentRoot(memory.control);
     // Members of a saved table's catalogs are wanted from the first moment.
-    catalogs.look(loaded.state, memory.table, root);
+    catalogs.check(loaded.state, memory.table, root);
     const state = configuration.desired();
     const refusal = settings.apply(loaded.node, kindsOf(state.zones));
     if (refusal !== null) log.error(refusal);

@@ -16,7 +16,7 @@ import { goOffline, observeRoot } from "../../src/table/publish.ts";
 import { tableViews } from "../../src/table/reader.ts";
 import { countTurn, type Reader } from "../boot.ts";
 
-/** Who asks, and how. */
+/** The client and its transport. */
 export interface Asker {
   /** As in a slot: 16 octets, the first 4 if IPv4. */
   readonly client: Uint8Array;

@@ -65,7 +65,7 @@ export interface Connections {
   idleMs(): number;
   /**
    * Takes a new connection in, beyond the bound if need be: `identify` says whose it is, and only
-   * who may stay drives the idlest out.
+   * a connection that may stay replaces the idlest.
    */
   open(socket: Socket, transport: number): Connection;
   /** Says whose it is; false if that client has enough, and then it is closed. */
@@ -120,8 +120,8 @@ export function createConnections(
     isDraining: false,
   };
   const { byUse, all } = state;
-  const lookMs = Math.min(POLL_MS_MAX, Math.max(10, limits.idleMs / 20, limits.totalMs / 20));
-  const timer = setInterval(() => expire(state), lookMs);
+  const pollMs = Math.min(POLL_MS_MAX, Math.max(10, limits.idleMs / 20, limits.totalMs / 20));
+  const timer = setInterval(() => expire(state), pollMs);
   timer.unref();
   return {
     get size() {
@@ -144,7 +144,7 @@ export function createConnections(
     makeRoom: () => makeRoom(state),
     dismiss: (connection) => {
       const { stream, socket } = connection;
-      // Of HTTP/2 several requests may hear of it.
+      // With HTTP/2, several requests may listen for it.
       if (!connection.open || stream.writableEnded) return;
       count(COUNTER_TCP_LIMITED);
       // One that does not read what it is sent is idle from now on.
@@ -170,13 +170,13 @@ export function createConnections(
   };
 }
 
-const NOBODY = new Uint8Array(16);
+const NO_CLIENT = new Uint8Array(16);
 
 function open(state: State, socket: Socket, transport: number): Connection {
   const { all, byUse, byAge, now } = state;
   const at = now();
   const connection: TrackedConnection = {
-    client: NOBODY,
+    client: NO_CLIENT,
     family: 4,
     port: 0,
     transport,
@@ -200,7 +200,7 @@ function open(state: State, socket: Socket, transport: number): Connection {
   return connection;
 }
 
-/** Who has asked nothing for longest gives way to who came last. */
+/** The newest connection replaces the one that was idle the longest. */
 function makeRoom(state: State): void {
   const { all, byUse, limits, count } = state;
   if (all.size <= limits.connectionsMax || byUse.first === null) return;
@@ -253,14 +253,14 @@ function expire(state: State): void {
   }
 }
 
-/** A connection with nothing to say is closed; one that does not listen is cut off. */
+/** An idle connection is closed; one that does not read is cut off. */
 function end(state: State, connection: TrackedConnection): void {
   const { socket, stream } = connection;
   leave(state, connection);
   if (stream.writableLength > 0) resetSocket(socket, stream);
   else if (stream === socket) socket.destroy();
   else {
-    // TLS says that it ends, and nobody waits for an answer to that.
+    // TLS sends its closing alert, and no reply is awaited.
     stream.end(() => socket.destroy());
     setTimeout(() => socket.destroy(), 1000).unref();
   }

@@ -71,7 +71,7 @@ export function serveFrames(
 
   const take = (chunk: Uint8Array): void => {
     if (!time.may(connection)) {
-      // Half of a transfer helps nobody, and would be asked for again.
+      // Half of a transfer is useless, and would be asked for again.
       isHeld = connection.inFlight > 0;
       if (isHeld) backlog = chunk;
       else {

@@ -89,7 +89,7 @@ export function createHttps(context: DnsContext, path: string): HttpsServer {
         stream.respond({ ":status": status, ...fields, "content-length": body.length });
         stream.end(body);
       });
-      // What is left of a body that nobody wants is read and forgotten.
+      // The rest of an unwanted body is read and discarded.
       stream.resume();
     });
   };

@@ -56,11 +56,11 @@ export function acceptProxy(context: DnsContext, allow: readonly Prefix[], socke
   }
   const connection = connections.open(socket, TRANSPORT_TCP);
   connections.makeRoom();
-  let kept: Uint8Array = new Uint8Array(0);
+  let buffered: Uint8Array = new Uint8Array(0);
   const onData = (chunk: Buffer): void => {
-    kept = kept.length === 0 ? chunk : Buffer.concat([kept, chunk]);
-    const header = readProxyHeader(kept);
-    if (header.kind === "more" && kept.length < PROXY_HEADER_SIZE_MAX) return;
+    buffered = buffered.length === 0 ? chunk : Buffer.concat([buffered, chunk]);
+    const header = readProxyHeader(buffered);
+    if (header.kind === "more" && buffered.length < PROXY_HEADER_SIZE_MAX) return;
     socket.removeListener("data", onData);
     if (header.kind !== "header") {
       count(COUNTER_PROXY_MALFORMED);
@@ -74,7 +74,7 @@ export function acceptProxy(context: DnsContext, allow: readonly Prefix[], socke
       connections.dismiss(connection);
       return;
     }
-    serveFrames(context, connection, socket, kept.subarray(header.size));
+    serveFrames(context, connection, socket, buffered.subarray(header.size));
   };
   socket.on("data", onData);
 }

@@ -59,26 +59,26 @@ function afterHello(
   then: () => void,
 ) {
   const { socket } = connection;
-  let kept: Buffer = Buffer.alloc(0);
+  let buffered: Buffer = Buffer.alloc(0);
   const fail = (): void => count(COUNTER_TLS_FAILED);
-  const look = (): void => {
+  const onReadable = (): void => {
     const since = time.begin();
     const chunk: Buffer | null = socket.read();
     if (chunk === null) return;
-    kept = kept.length === 0 ? chunk : Buffer.concat([kept, chunk]);
-    const isWhole = isHelloWhole(kept);
+    buffered = buffered.length === 0 ? chunk : Buffer.concat([buffered, chunk]);
+    const isWhole = isHelloWhole(buffered);
     time.end(connection, since);
     if (!isWhole) return;
-    socket.removeListener("readable", look);
+    socket.removeListener("readable", onReadable);
     socket.removeListener("close", fail);
     if (!time.may(connection)) {
       connections.dismiss(connection);
       return;
     }
-    socket.unshift(kept);
+    socket.unshift(buffered);
     then();
   };
-  socket.on("readable", look);
+  socket.on("readable", onReadable);
   socket.once("close", fail);
 }
 

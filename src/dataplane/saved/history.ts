@@ -11,7 +11,7 @@ import { makeFolder } from "../../system/folder.ts";
 const HISTORY_FOLDER = "history";
 const NAME = /^(\d{10,})\.azimuth$/;
 
-interface Kept {
+interface EarlierTable {
   readonly file: string;
   readonly savedAtSecs: number;
   readonly octets: number;
@@ -32,19 +32,19 @@ export function keepTable(
   rmSync(name, { force: true });
   linkSync(file, name);
   let octets = 0;
-  for (const kept of earlierTables(stateFolder)) {
-    octets += kept.octets;
-    if (octets > octetsMax) rmSync(kept.file, { force: true });
+  for (const earlier of earlierTables(stateFolder)) {
+    octets += earlier.octets;
+    if (octets > octetsMax) rmSync(earlier.file, { force: true });
   }
 }
 
 /** The file with the table that was in force at a time; null if it is not kept any more. */
-export function tableAt(stateFolder: string, atSecs: number): Kept | null {
+export function tableAt(stateFolder: string, atSecs: number): EarlierTable | null {
   return earlierTables(stateFolder).find(({ savedAtSecs }) => savedAtSecs <= atSecs) ?? null;
 }
 
 /** The newest first. */
-export function earlierTables(stateFolder: string): readonly Kept[] {
+export function earlierTables(stateFolder: string): readonly EarlierTable[] {
   const folder = join(stateFolder, HISTORY_FOLDER);
   let names: readonly string[];
   try {

@@ -78,7 +78,7 @@ export function doorsOf(
   const outside = all
     .filter((one) => !one.internal && !one.address.startsWith("fe80:"))
     .map(({ address }) => address);
-  const heard = (host: string): readonly string[] =>
+  const addressesOf = (host: string): readonly string[] =>
     outside.filter((one) => one === host || host === (own.get(one) === 4 ? "0.0.0.0" : "::"));
   const doors: Door[] = [...own].map(([address, family]) => ({ address, family, ...NOWHERE }));
   for (const { address, netmask, family } of all) {
@@ -92,7 +92,7 @@ export function doorsOf(
       .map((index) => ({ ...one, index })),
   ]);
   const open = listen
-    .flatMap(({ host, port }) => heard(host).map((address) => ({ address, port })))
+    .flatMap(({ host, port }) => addressesOf(host).map((address) => ({ address, port })))
     .flatMap(({ address, port }) =>
       entrances.map(({ index, hardware, mtu, place }) => {
         const family = own.get(address)!;

@@ -68,7 +68,7 @@ export interface XdpProgram {
   detach(): void;
   /** Adds what was counted since the last call to the block of a reader, and by interface. */
   addCounters(counters: Float64Array, outcomes: Float64Array): void;
-  /** Tells the time, for cookies; to be said again and again. */
+  /** Sets the time, for cookies; must be called regularly. */
   setTime(unixSecs: number): void;
   /** Returns when every run that has begun is over. */
   waitForRuns(): void;

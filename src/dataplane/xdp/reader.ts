@@ -72,7 +72,7 @@ export function startXdpReader(
   let status = keepInterfaces();
 
   let isOpen = true;
-  let lookedAt = performance.now();
+  let checkedAt = performance.now();
   const follow = async (): Promise<void> => {
     while (isOpen) {
       await changed(control, seen);
@@ -82,11 +82,11 @@ export function startXdpReader(
       program.addCounters(counters, settings.outcomes);
       if (epoch !== seen) observeEpoch(control, reader, epoch);
       seen = epoch;
-      if (!isOpen || performance.now() - lookedAt < DOORS_MS) continue;
+      if (!isOpen || performance.now() - checkedAt < DOORS_MS) continue;
       const before = status;
       status = keepInterfaces();
       if (!isDeepStrictEqual(status.interfaces, before.interfaces)) onChange(status);
-      lookedAt = performance.now();
+      checkedAt = performance.now();
     }
   };
   const following = follow();

@@ -24,42 +24,42 @@ export interface RaftThread {
   start(): void;
   /** The control thread takes commands now. */
   controlIsUp(): void;
-  send(news: ClusterReport): void;
+  send(report: ClusterReport): void;
 }
 
 export function createRaftThread(
   entry: URL,
   { name, cluster = null, stateFolder, logLevel }: NodeConfig,
   supervised: SupervisedThreads,
-  tellControl: (command: ControlCommand) => void,
+  sendToControl: (command: ControlCommand) => void,
 ): RaftThread {
   let post: SupervisedThread | null = null;
   /** The last of each kind, for a cluster thread to come. */
-  const news = new Map<ClusterReport["kind"], ClusterReport>();
+  const reports = new Map<ClusterReport["kind"], ClusterReport>();
   /** The last of each kind, for a control thread to come. */
   const last = new Map<ControlCommand["kind"], ControlCommand>();
-  const tell = (command: ControlCommand): void => {
+  const sendAndCache = (command: ControlCommand): void => {
     last.set(command.kind, command);
-    tellControl(command);
+    sendToControl(command);
   };
   const create = (): Worker => {
     const data: RaftData = { name, cluster: cluster!, stateFolder, logLevel };
     const worker = new Worker(entry, { workerData: data, name: "raft" });
     worker.on("message", (report: RaftReport) => {
-      if (report.kind === "rollout-moved") tellControl(report);
-      else if (isKept(report)) tell(report);
-      else if (report.kind === "forced") tell({ ...report, kind: "shared-forced" });
-      else if (report.kind === "cluster-clock") tell(report);
+      if (report.kind === "rollout-moved") sendToControl(report);
+      else if (isCached(report)) sendAndCache(report);
+      else if (report.kind === "forced") sendAndCache({ ...report, kind: "shared-forced" });
+      else if (report.kind === "cluster-clock") sendAndCache(report);
       else {
         supervised.running(post!);
         noteFailure(stateFolder, null);
-        for (const one of news.values()) worker.postMessage(one satisfies RaftCommand);
-        tell({ kind: "cluster-figures", figures: report.figures });
+        for (const one of reports.values()) worker.postMessage(one satisfies RaftCommand);
+        sendAndCache({ kind: "cluster-figures", figures: report.figures });
       }
     });
     worker.on("error", (error) => noteFailure(stateFolder, error));
     // What the others believed then is not what they believe now.
-    worker.on("exit", () => tell({ kind: "vantages", vantages: null }));
+    worker.on("exit", () => sendAndCache({ kind: "vantages", vantages: null }));
     return worker;
   };
   return {
@@ -69,10 +69,10 @@ export function createRaftThread(
       supervised.run(post);
     },
     controlIsUp() {
-      for (const command of last.values()) tellControl(command);
+      for (const command of last.values()) sendToControl(command);
     },
     send(one) {
-      if (KEPT_NEWS.includes(one.kind)) news.set(one.kind, one);
+      if (CACHED_REPORTS.includes(one.kind)) reports.set(one.kind, one);
       post?.worker?.postMessage(one satisfies RaftCommand);
     },
   };
@@ -87,7 +87,7 @@ function forgetCluster(stateFolder: string): void {
   }
 }
 
-/** For commands, which find nobody at the socket of the cluster meanwhile. */
+/** For commands, because the socket of the cluster is closed meanwhile. */
 function noteFailure(stateFolder: string, error: Error | null): void {
   const file = join(stateFolder, CLUSTER_FAILURE_NAME);
   try {
@@ -98,8 +98,8 @@ function noteFailure(stateFolder: string, error: Error | null): void {
   }
 }
 
-/** What a cluster thread to come has to hear. */
-const KEPT_NEWS: readonly ClusterReport["kind"][] = [
+/** Reports that are sent again to a restarted cluster thread. */
+const CACHED_REPORTS: readonly ClusterReport["kind"][] = [
   "loaded",
   "serving",
   "vantage",
@@ -107,8 +107,11 @@ const KEPT_NEWS: readonly ClusterReport["kind"][] = [
   "stage-loaded",
 ];
 
-type Kept = Extract<RaftReport, { readonly kind: "revision" | "vantages" | "staged" | "followed" }>;
+type Cached = Extract<
+  RaftReport,
+  { readonly kind: "revision" | "vantages" | "staged" | "followed" }
+>;
 
-function isKept(report: RaftReport): report is Kept {
+function isCached(report: RaftReport): report is Cached {
   return ["revision", "vantages", "staged", "followed"].includes(report.kind);
 }

@@ -30,7 +30,7 @@ const SILENCE_MS_MAX = 30_000;
 const POLL_MS = 2000;
 
 export interface ControlThread {
-  /** Says it to the control thread, if there is one at the moment. */
+  /** Sends it to the control thread, if there is one at the moment. */
   send(command: ControlCommand, transfer?: readonly MessagePort[]): void;
   /** Starts the control thread; resolves with the addresses of the API when that listens. */
   start(
@@ -41,11 +41,11 @@ export interface ControlThread {
   ): Promise<readonly string[]>;
   /** What the thread could not save when it was stopped, in words; null if it has saved everything. */
   unsaved(): string | null;
-  /** No more looks after them, and starts no prober. */
+  /** Stops watching them, and starts no prober. */
   close(): void;
 }
 
-/** What the main thread does when the control thread says something. */
+/** The handlers of the main thread for reports of the control thread. */
 export interface ControlHandlers {
   /** A table is in force; called again and again. */
   readonly onServing: () => void;
@@ -57,8 +57,8 @@ export interface ControlHandlers {
   readonly onConfigured?: () => void;
   /** A transfer thread is missing. */
   readonly onTransfers?: () => void;
-  /** There is news for the other servers of the cluster. */
-  readonly toCluster?: (news: ClusterReport) => void;
+  /** A report for the other servers of the cluster. */
+  readonly toCluster?: (report: ClusterReport) => void;
   readonly onUpgrade?: (order: UpgradeOrder) => void;
 }
 
@@ -103,7 +103,7 @@ export function createControlThread(
     spare: Worker | null,
   ): SupervisedThread => {
     let { node } = given;
-    const kept: SavedForNext = { lastGood: before };
+    const saved: SavedForNext = { lastGood: before };
     let isConfigured = false;
     const post = supervised.add("control", () => {
       let port = forControl;
@@ -113,7 +113,7 @@ export function createControlThread(
         port = channel.port1;
         forProber = channel.port2;
       }
-      const data: ControlData = { ...given, ...kept, node, prober: port };
+      const data: ControlData = { ...given, ...saved, node, prober: port };
       const worker = startWorker(entries.control, data, spare);
       unsaved = "the control thread did not end in order";
       silentMs = 0;
@@ -127,11 +127,11 @@ export function createControlThread(
           // The first is what the threads were started with.
           if (isConfigured) handlers.onConfigured?.();
           isConfigured = true;
-          kept.lastGood = report.lastGood ?? kept.lastGood;
+          saved.lastGood = report.lastGood ?? saved.lastGood;
         } else if (report.kind === "probes" && prober === null && !closed) {
           prober = supervised.add("prober", () => startProber(node.controls));
           supervised.run(prober);
-        } else if (report.kind === "forced") kept.forced = report.states;
+        } else if (report.kind === "forced") saved.forced = report.states;
         else if (report.kind === "stopped") unsaved = report.unsaved;
         else passOn(report, handlers);
       });
@@ -141,8 +141,8 @@ export function createControlThread(
     return post;
   };
 
-  const look = (): void => {
-    // One that is not there says nothing.
+  const checkAlive = (): void => {
+    // A thread that is not running sends no sign of life.
     silentMs = supervised.isHolding ? 0 : silentMs + POLL_MS;
     if (silentMs <= silenceMs) return;
     silentMs = 0;
@@ -157,7 +157,7 @@ export function createControlThread(
       control = addControl(data, lastGood, spare);
       const first = supervised.run(control);
       const api = await firstMessage(first, apiOf);
-      watchdog = setInterval(look, POLL_MS);
+      watchdog = setInterval(checkAlive, POLL_MS);
       watchdog.unref();
       return api;
     },

@@ -83,7 +83,7 @@ export function createReaderThreads(
 ): ReaderThreads {
   const books = createSocketBooks();
   const { infos, counting, reserve, numberOf } = createNumbers(memory, inheritance);
-  const tell = (name: string, order: ReaderOrder): void =>
+  const sendTo = (name: string, order: ReaderOrder): void =>
     supervised.threads.get(name)?.postMessage(order);
   return {
     infos,
@@ -94,14 +94,14 @@ export function createReaderThreads(
     receiving: books.receiving,
     listen(wanted, streams) {
       for (const { name } of infos.filter((one) => lacksSocket(books.of(one.name), wanted))) {
-        tell(name, { kind: "listen", listen: wanted.udp, streams: streams() });
+        sendTo(name, { kind: "listen", listen: wanted.udp, streams: streams() });
       }
     },
     reloadTls() {
-      for (const { name } of infos) tell(name, { kind: "tls" });
+      for (const { name } of infos) sendTo(name, { kind: "tls" });
     },
     count(thread, words) {
-      if (infos.some(({ name }) => name === thread)) tell(thread, { kind: "count", words });
+      if (infos.some(({ name }) => name === thread)) sendTo(thread, { kind: "count", words });
     },
     start(name, entry, listen, { stream = 0, spare = null, streams = () => NO_STREAMS } = {}) {
       const reader = numberOf(name);
@@ -174,7 +174,7 @@ interface SocketBook {
   write(sockets: readonly OpenSocket[]): void;
 }
 
-/** Who has which sockets. */
+/** The sockets of each thread. */
 function createSocketBooks(): Pick<ReaderThreads, "sockets" | "receiving"> & {
   open(thread: string): SocketBook;
   of(thread: string): readonly OpenSocket[];
@@ -263,7 +263,7 @@ function readerData(
   };
 }
 
-/** Part `index` of `total` in `count` parts; at least one, since nobody could connect with none. */
+/** Part `index` of `total` in `count` parts; at least one, because no client could connect with none. */
 export function shareOf(total: number, count: number, index: number): number {
   return Math.max(1, Math.floor(total / count) + (index < total % count ? 1 : 0));
 }

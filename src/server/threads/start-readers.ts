@@ -82,7 +82,7 @@ export async function startReaders(
     );
     return { tcp: bound("udp"), tls: bound("tls"), https: bound("https"), proxy: bound("proxy") };
   });
-  // Whoever waits for them meets their failure, which may come earlier.
+  // The caller gets their failure when it awaits them, which may be later.
   others.catch(() => {});
   await settled;
   return { udp: bound("udp"), others };
@@ -138,7 +138,7 @@ function namesOf(kind: string, count: number): readonly string[] {
   return Array.from({ length: count }, (_, i) => `${kind}-${i}`);
 }
 
-/** Waits until the table that is in force is verified, or is so no more; says what came of it. */
+/** Waits until the table that is in force is verified, or is so no more; logs the result. */
 async function settle(
   loading: Loading,
   read: TableRead,

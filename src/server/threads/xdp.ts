@@ -41,13 +41,13 @@ export function prepareXdp(
 }
 
 export interface XdpThread {
-  /** Begins to load the program; nobody waits for it. `reader` is its number among the readers. */
+  /** Begins to load the program; the start does not wait for it. `reader` is its number among the readers. */
   start(reader: number, listen: readonly BoundAddress[]): void;
   /** The control thread takes messages now. */
   controlIsUp(): void;
 }
 
-/** `tell` speaks to the control thread. */
+/** `sendStatus` sends to the control thread. */
 export function createXdpThread(
   entry: URL,
   { xdp, udpPayloadSizeMax }: Pick<NodeConfig, "xdp" | "udpPayloadSizeMax">,
@@ -55,14 +55,14 @@ export function createXdpThread(
   supervised: SupervisedThreads,
   log: Log,
   { refusal, waitForRuns }: XdpGround,
-  tell: (status: XdpStatus) => void,
+  sendStatus: (status: XdpStatus) => void,
 ): XdpThread {
   let status: XdpStatus | null = null;
   // Kept here: a counter must not begin anew with the thread.
   const outcomes = new Float64Array(new SharedArrayBuffer(XDP_OUTCOME_WORDS * 8));
-  const say = (next: XdpStatus): void => {
+  const setStatus = (next: XdpStatus): void => {
     status = next;
-    tell(next);
+    sendStatus(next);
     if (next.refusal !== null) log.error(`XDP is not used: ${next.refusal}`);
     for (const { name, refusal: why } of next.interfaces) {
       if (why === null) log.info({ interface: name, mode: next.mode }, "answering at XDP");
@@ -72,7 +72,7 @@ export function createXdpThread(
   return {
     start(reader, listen) {
       if (xdp.interfaces.length === 0) return;
-      if (refusal !== null) return say({ mode: xdp.mode, refusal, interfaces: [] });
+      if (refusal !== null) return setStatus({ mode: xdp.mode, refusal, interfaces: [] });
       const data: XdpData = {
         memory: memory.shared,
         reader,
@@ -87,7 +87,7 @@ export function createXdpThread(
           const worker = new Worker(entry, { workerData: data, name: "xdp" });
           worker.on("message", (report: XdpReport) => {
             supervised.running(thread);
-            say(report.status);
+            setStatus(report.status);
           });
           return worker;
         },
@@ -100,7 +100,7 @@ export function createXdpThread(
       supervised.run(thread);
     },
     controlIsUp() {
-      if (status !== null) tell(status);
+      if (status !== null) sendStatus(status);
     },
   };
 }

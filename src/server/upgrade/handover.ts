@@ -68,21 +68,21 @@ export interface Link<Out, In> {
 export function createLink<Out extends object, In extends { readonly kind: string }>(
   stream: Duplex,
 ): Link<Out, In> {
-  const heard = new Map<string, In>();
+  const received = new Map<string, In>();
   const waiting = new Map<string, (message: In | null) => void>();
-  const { promise: whenEnded, resolve: tellEnded } = Promise.withResolvers<void>();
+  const { promise: whenEnded, resolve: resolveEnded } = Promise.withResolvers<void>();
   let [text, ended] = ["", false];
   const take = (line: string): void => {
     const message = JSON.parse(line) as In;
-    const tell = waiting.get(message.kind);
+    const deliver = waiting.get(message.kind);
     waiting.delete(message.kind);
-    if (tell === undefined) heard.set(message.kind, message);
-    else tell(message);
+    if (deliver === undefined) received.set(message.kind, message);
+    else deliver(message);
   };
   const end = (): void => {
     ended = true;
-    tellEnded();
-    for (const tell of waiting.values()) tell(null);
+    resolveEnded();
+    for (const deliver of waiting.values()) deliver(null);
     waiting.clear();
   };
   stream.setEncoding("utf8");
@@ -103,9 +103,9 @@ export function createLink<Out extends object, In extends { readonly kind: strin
       }),
     next: (kind) =>
       new Promise((resolve) => {
-        const told = heard.get(kind) ?? null;
-        heard.delete(kind);
-        if (told !== null || ended) resolve(told as never);
+        const arrived = received.get(kind) ?? null;
+        received.delete(kind);
+        if (arrived !== null || ended) resolve(arrived as never);
         else waiting.set(kind, resolve as (message: In | null) => void);
       }),
     close: () => stream.destroy(),
@@ -131,7 +131,7 @@ export async function meetPredecessor(env: NodeJS.ProcessEnv): Promise<Predecess
   const link = createLink<ToPredecessor, ToSuccessor>(socket);
   const offer = await link.next("offer");
   if (offer === null) throw new Error("the server that started this program has ended");
-  // If it ends from here on, nobody else answers: then this one goes on all the more.
+  // If it ends from here on, this process is the only one left and must go on.
   return {
     offer,
     async take(version) {

@@ -27,7 +27,7 @@ export function renumbered(sockets: readonly OpenSocket[]): readonly OpenSocket[
 export interface Successor {
   readonly link: Link<ToSuccessor, ToPredecessor>;
   /** Its next message of that kind; rejects if it gives up, ends or takes too long. */
-  hear<K extends "prepared" | "serving">(
+  receive<K extends "prepared" | "serving">(
     kind: K,
   ): Promise<Extract<ToPredecessor, { readonly kind: K }>>;
   kill(): void;
@@ -75,19 +75,19 @@ export function startSuccessor(
   };
   return {
     link,
-    async hear(kind) {
+    async receive(kind) {
       const { promise: late, reject } = Promise.withResolvers<never>();
       const text = `the new program was not ready within ${Math.round(waitMs / 1000)} s`;
       const since = performance.now();
       const timer = setTimeout(() => reject(new Error(text)), leftMs);
       const failed = link.next("failed").then((message) => {
-        // Without a message it has ended: that is said below.
+        // Without a message it has ended: that is reported below.
         if (message === null) return new Promise<never>(() => {});
         throw new Error(`the new program cannot take over: ${message.reason}`);
       });
       try {
-        const heard = await Promise.race([link.next(kind), failed, late]);
-        if (heard !== null) return heard as never;
+        const received = await Promise.race([link.next(kind), failed, late]);
+        if (received !== null) return received as never;
         throw new Error(failure());
       } finally {
         clearTimeout(timer);

@@ -55,7 +55,7 @@ export interface Upgrader {
    * is over; never rejects. Another one that is asked for meanwhile is ignored.
    */
   upgrade(order?: UpgradeOrder): Promise<void>;
-  /** Tells the server before, if there is one, that this one answers. Resolves when it has ended. */
+  /** Notifies the previous server, if there is one, that this one answers. Resolves when it has ended. */
   relieve(): Promise<void>;
   /** Resolves when another program has taken over, and this one has nothing left to do. */
   readonly handedOver: Promise<void>;
@@ -71,15 +71,15 @@ export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader
   const { control, readers } = estate;
   let status = noUpgrade;
   let successor: Successor | null = null;
-  const tell = (): void => control.send({ kind: "upgrade", status });
-  const say = (next: Partial<UpgradeStatus>): void => {
+  const sendStatus = (): void => control.send({ kind: "upgrade", status });
+  const setStatus = (next: Partial<UpgradeStatus>): void => {
     status = { ...status, ...next };
-    tell();
+    sendStatus();
     onUpgrade?.(status);
   };
   return {
     handedOver,
-    controlIsUp: tell,
+    controlIsUp: sendStatus,
     close() {
       if (status.state === "running") successor?.kill();
     },
@@ -89,7 +89,7 @@ export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader
       const { id, version: from } = predecessor.offer;
       const ended = predecessor.relieve();
       status = { state: "done", id, from, to: version, reason: "" };
-      tell();
+      sendStatus();
       for (const [thread, counts] of Object.entries(await ended)) {
         const words = new Float64Array(COUNTER_BLOCK_WORDS);
         addCounters(words, counts);
@@ -98,21 +98,21 @@ export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader
     },
     async upgrade(order = usualOrder()) {
       if (successor !== null) return;
-      say({ state: "running", id: order.id, from: version, to: "", reason: "" });
+      setStatus({ state: "running", id: order.id, from: version, to: "", reason: "" });
       log.info({ program: order.program }, "upgrade: starting the new program");
       const offer = offerOf(options, estate, order.id);
       const counts = createCounting(estate);
       try {
         if (process.pid === 1) throw new Error(FIRST_PROCESS);
         successor = startSuccessor(configFile, order, offer.sockets);
-        await handOver(successor, offer, estate, counts, (to) => say({ to }));
+        await handOver(successor, offer, estate, counts, (to) => setStatus({ to }));
       } catch (error) {
         await successor?.end();
         successor = null;
         await goOn(options, estate);
         const reason = reasonOf(error);
         log.error({ reason }, "the upgrade failed, and this program goes on");
-        say({ state: "failed", reason });
+        setStatus({ state: "failed", reason });
         return;
       }
       log.info({ to: status.to }, "upgrade: the new program answers");
@@ -132,14 +132,14 @@ function usualOrder(): UpgradeOrder {
 
 /** Resolves when the new program answers; rejects with a reason. */
 async function handOver(
-  { link, hear }: Successor,
+  { link, receive }: Successor,
   offer: Offer,
   { supervised, control, claim }: Estate,
   counts: () => Counts,
   onVersion: (version: string) => void,
 ): Promise<void> {
   await link.send({ ...offer, sockets: renumbered(offer.sockets) });
-  const prepared = await hear("prepared");
+  const prepared = await receive("prepared");
   onVersion(prepared.version);
   if (!claim.isTaken()) throw new Error("the state folder cannot be written");
   // U4
@@ -149,7 +149,7 @@ async function handOver(
   if (unsaved !== null) throw new Error(`the table cannot be handed over: ${unsaved}`);
   claim.giveBack();
   await link.send({ kind: "yours", counts: counts() });
-  await hear("serving");
+  await receive("serving");
 }
 
 /** Takes the state folder back, and starts what was ended for the new program. */

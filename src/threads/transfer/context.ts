@@ -28,6 +28,6 @@ export interface TransferContext extends Asked {
   /** Keys by their name, as octets in lower case. */
   keyOf(name: Uint8Array): TsigKey | null;
   count(counter: number, by?: number): void;
-  /** Says it to the control thread; lost if there is none at the moment, which then asks anew. */
+  /** Sends it to the control thread; lost if there is none at the moment, which then asks anew. */
   report(report: TransferReport): void;
 }

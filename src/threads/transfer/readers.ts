@@ -12,7 +12,7 @@ import { type SlowHandler, serveReader } from "./slow-jobs.ts";
 export interface Readers {
   /** Instead of the port that it had before. */
   connect(name: string, port: MessagePort): void;
-  /** Tells the readers which networks may transfer these zones. */
+  /** Sends the readers the networks that may transfer these zones. */
   wanted(zones: readonly WantedZone[]): void;
   haveEnded(): boolean;
   close(): void;
@@ -20,7 +20,7 @@ export interface Readers {
 
 export function createReaders(handle: SlowHandler, log: Log): Readers {
   const ports = new Map<string, MessagePort>();
-  let told = "";
+  let sent = "";
   let secondaries: SlowSecondaries | null = null;
   return {
     connect(name, port) {
@@ -35,8 +35,8 @@ export function createReaders(handle: SlowHandler, log: Log): Readers {
     },
     wanted(zones) {
       const texts = networksOf(zones);
-      if (texts.join() === told) return;
-      told = texts.join();
+      if (texts.join() === sent) return;
+      sent = texts.join();
       const networks = texts.map(parsePrefix).filter((one) => typeof one !== "string");
       secondaries = { kind: "secondaries", networks: networks.filter(({ length }) => length > 0) };
       for (const port of ports.values()) port.postMessage(secondaries);

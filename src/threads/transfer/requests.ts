@@ -60,7 +60,7 @@ export interface RequestHandlerOptions {
   nowSecs(): number;
   /** Largest datagram that we send. */
   readonly udpSizeMax: number;
-  /** Hears of signatures that are not good; the error of RFC 8945, or 0 for a malformed record. */
+  /** Called for bad signatures; the error of RFC 8945, or 0 for a malformed record. */
   onBadSignature(error: number): void;
 }
 

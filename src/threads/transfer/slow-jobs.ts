@@ -19,7 +19,7 @@ export interface SlowJob {
   readonly request: SlowRequest;
   /** The client is gone, or the thread of its socket. */
   isGone(): boolean;
-  /** Sends one message; resolves with false if nobody is left to send to. */
+  /** Sends one message; resolves with false if the client is gone. */
   send(octets: Uint8Array, last: boolean): Promise<boolean>;
 }
 

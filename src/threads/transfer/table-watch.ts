@@ -19,12 +19,12 @@ import {
 
 export interface TableWatch {
   /** Reads the root in force, without an end of the turn in between. 0 is none. */
-  read<T>(look: (root: number) => T): T;
+  read<T>(visit: (root: number) => T): T;
   /**
-   * Compares the root that is held with the one in force, and holds that one from now on. `look`
+   * Compares the root that is held with the one in force, and holds that one from now on. `visit`
    * gets 0 for the old root the first time.
    */
-  advance(look: (before: number, now: number) => void): void;
+  advance(visit: (before: number, now: number) => void): void;
   /** Holds nothing any more: what is published is not compared until `advance` begins anew. */
   release(): void;
 }
@@ -32,26 +32,26 @@ export interface TableWatch {
 export function createTableWatch(control: Int32Array, reader: number): TableWatch {
   let held = 0;
   return {
-    read(look) {
-      if (held !== 0) return look(currentRoot(control));
+    read(visit) {
+      if (held !== 0) return visit(currentRoot(control));
       const root = observeRoot(control, reader);
       try {
-        return look(root);
+        return visit(root);
       } finally {
         goOffline(control, reader);
       }
     },
-    advance(look) {
+    advance(visit) {
       if (held === 0) {
         const root = observeRoot(control, reader);
         if (root === 0) goOffline(control, reader);
         held = root;
-        if (root !== 0) look(0, root);
+        if (root !== 0) visit(0, root);
         return;
       }
       const epoch = currentEpoch(control);
       const root = currentRoot(control);
-      if (root !== held) look(held, root);
+      if (root !== held) visit(held, root);
       held = root;
       observeEpoch(control, reader, epoch);
     },

@@ -59,17 +59,17 @@ function createBench(t: TestContext, given: DesiredState = state) {
       revision += 1;
       assert.ok("epoch" in publish(publisher, { revision, ...change }));
     },
-    look: () => bench.catalogs.look(bench.state, memory.table, currentRoot(memory.control)),
+    check: () => bench.catalogs.check(bench.state, memory.table, currentRoot(memory.control)),
     /** As the control thread does it. */
     handOn(): readonly string[] {
-      bench.look();
+      bench.check();
       bench.zones();
       return bench.catalogs.handedOn();
     },
     put(apex: string, ...lines: readonly string[]): boolean {
       const text = `${apexText(revision + 1)}${lines.join("\n")}\n`;
       bench.publish({ put: [builtZone(apex, text)] });
-      const changed = bench.look();
+      const changed = bench.check();
       if (changed) bench.handOn();
       return changed;
     },
@@ -108,7 +108,7 @@ test("members of the catalog in the table, until it says otherwise and not when 
     [member.transfer.primaries, member.transfer.notify, member.file],
     [["p"], ["n"], `${bench.folder}/zones/z.example.zone`],
   );
-  assert.equal(bench.look(), false);
+  assert.equal(bench.check(), false);
   assert.equal(bench.put("catalog.example.", 'version TXT "7"'), false);
   assert.equal(bench.said.length, 2);
   const broken = 'version "7" is not supported';
@@ -116,7 +116,7 @@ test("members of the catalog in the table, until it says otherwise and not when 
   assert.ok(bench.zones().includes("z.example."));
   bench.publish({ remove: [name("catalog.example.")] });
   bench.publish({ hold: [name("catalog.example.")] });
-  assert.equal(bench.look(), false, "it has expired");
+  assert.equal(bench.check(), false, "it has expired");
   assert.equal(bench.put("catalog.example.", V2), true);
   assert.deepEqual(bench.zones(), ["catalog.example.", "own.example."]);
 });
@@ -183,12 +183,12 @@ test("§5.6: one that begins anew is away until the table has nothing of it, ove
   assert.equal(bench.put("catalog.example.", V2, "b.zones PTR z.example."), true);
   assert.deepEqual(bench.zones(), ["catalog.example.", "own.example."]);
   assert.equal(existsSync(file), false);
-  assert.equal(bench.look(), false, "the table has it still");
+  assert.equal(bench.check(), false, "the table has it still");
   bench.kept("z.example.");
   bench.restart();
   assert.equal(existsSync(file), false, "what was not finished is done again");
   bench.publish({ remove: [name("z.example.")] });
-  assert.equal(bench.look(), true);
+  assert.equal(bench.check(), true);
   assert.ok(bench.zone("z.example."));
   bench.kept("z.example.");
   bench.restart();
@@ -260,10 +260,10 @@ test("members that cannot be saved are logged once, and saved later", (t) => {
   const file = join(bench.folder, "catalogs.json");
   mkdirSync(file);
   bench.put("catalog.example.", V2, "a.zones PTR a.example.");
-  for (let i = 0; i < 3; i += 1) bench.look();
+  for (let i = 0; i < 3; i += 1) bench.check();
   assert.equal(bench.said.filter(({ text }) => text.includes("not be saved")).length, 1);
   rmSync(file, { recursive: true });
-  bench.look();
+  bench.check();
   assert.ok(existsSync(file));
 });
 

@@ -54,7 +54,7 @@ test("W8: a folder is reported with the members that came or went; on request, w
   renameSync(to, from);
   await until("it is reported", () => reports.length === 2);
   write("new", "");
-  watcher.look();
+  watcher.check();
   assert.deepEqual(reports, [null, [to, from], null]);
 });
 
@@ -91,14 +91,14 @@ test("W7: what a job is about to read is known from its word, and compared when 
   const awaited = [file, edited].map((one) => ({ file: one, stamp: AWAITED }));
   watcher.setFiles(awaited, []);
   const read = [file, edited].map((one) => ({ file: one, stamp: stampOf(one), endsLine: true }));
-  watcher.look();
+  watcher.check();
   assert.deepEqual(seen, []);
   write("b", "22\n");
-  watcher.look();
+  watcher.check();
   assert.deepEqual(seen, [edited], "a repair does not wait for the job");
   watcher.addFiles(read);
   write("a", "22\n");
-  watcher.look();
+  watcher.check();
   assert.deepEqual(seen, [edited, file]);
 
   const late = join(dirname(file), "late");
@@ -116,16 +116,16 @@ test("not active, it looks when it is told to, and not before", (t) => {
   const file = write("a", "1");
   const { seen, watcher } = watching(t, false);
   watcher.setFiles([unread(file), unread(join(folder, "not-there"))], []);
-  watcher.look();
+  watcher.check();
   assert.deepEqual(seen, []);
   write("a", "22");
   write("not-there", "");
-  watcher.look();
+  watcher.check();
   assert.deepEqual(seen.toSorted(), [file, join(folder, "not-there")].toSorted());
   watcher.setFiles([], []);
   write("a", "333");
   seen.length = 0;
-  watcher.look();
+  watcher.check();
   assert.deepEqual(seen, []);
 });
 
@@ -202,7 +202,7 @@ test("W3: a text whose last line was cut is held until the rest comes; W4: unles
   await until("the whole", () => seen.includes(file));
   seen.length = 0;
   write("a", "1");
-  watcher.look();
+  watcher.check();
   assert.deepEqual(seen, [file]);
 });
 
@@ -356,7 +356,7 @@ test("files that are added are looked at, and not those that are watched already
   const count = await looks(t, () => watcher.addFiles([unread(more)]));
   assert.equal(count, 1);
   write("more", "22\n");
-  watcher.look();
+  watcher.check();
   assert.deepEqual(seen, [more]);
 });
 
@@ -369,10 +369,10 @@ test("an edit that keeps size and modification time is seen by who looks", (t) =
   watcher.setFiles([{ file, stamp: "" }], []);
   const { atime, mtime } = statSync(file);
   utimesSync(file, atime, mtime);
-  watcher.look();
+  watcher.check();
   changed.length = 0;
   write("same.zone", "a A 192.0.2.2\n");
   utimesSync(file, atime, mtime);
-  watcher.look();
+  watcher.check();
   assert.deepEqual(changed, [file]);
 });

@@ -18,8 +18,8 @@ test("the time that the old program takes is not taken from the new one", async 
   t.mock.method(performance, "now", () => now);
   const successor = startSuccessor("azimuth.yaml", { program, node: null, waitMs: 60_000 }, []);
   t.after(() => successor.end());
-  assert.equal((await successor.hear("prepared")).version, "9.9.9");
+  assert.equal((await successor.receive("prepared")).version, "9.9.9");
   now += 100_000;
   await successor.link.send({ kind: "yours", counts: {} });
-  assert.equal((await successor.hear("serving")).kind, "serving");
+  assert.equal((await successor.receive("serving")).kind, "serving");
 });

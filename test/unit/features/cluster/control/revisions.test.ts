@@ -36,7 +36,7 @@ function openServer(t: TestContext) {
   const news: ClusterReport[] = [];
   const parts = {
     configuration: { state, reload: () => true },
-    files: { look() {} },
+    files: { check() {} },
     loop: {
       core,
       last,
