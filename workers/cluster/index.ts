@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Thread raft: agrees with other servers on a configuration. Its work is in
- * src/features/cluster/raft/run.ts, in src/features/cluster/etcd/run.ts if an etcd keeps it, or in src/features/cluster/follow/run.ts if this server has no
- * vote.
+ * The cluster thread: agrees with other servers on a configuration, by Raft or through etcd, or
+ * follows such a cluster (src/features/cluster). Logs and metrics call it `raft`.
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { runRaft } from "../../src/features/cluster/raft/run.ts";

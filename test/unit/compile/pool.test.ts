@@ -50,7 +50,9 @@ test("T1: one thread does all until the pool may grow", async (t) => {
 });
 
 test("T2: no thread stays without work, and the next job finds one", async (t) => {
-  const pool = createPool(pathToFileURL(createFolder(t).write("wait.mjs", WAIT)), { idleMs: 10 });
+  const entry = pathToFileURL(createFolder(t).write("wait.mjs", WAIT));
+  // Its first thread can end only if piscina follows a change of `minThreads`.
+  const pool = createPool(entry, { idleMs: 10, minThreads: 1 });
   t.after(() => pool.destroy());
   for (let i = 0; i < 2; i += 1) {
     wakePool(pool);
