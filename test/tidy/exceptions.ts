@@ -208,6 +208,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "workers/transfer/handlers.ts":
     "test/unit/workers/transfer/index.test.ts starts the whole thread",
   "workers/transfer/run.ts": "test/unit/workers/transfer/index.test.ts starts the whole thread",
+  "workers/stream/https.ts": "test/rfc/rfc8484.test.ts, of a whole stream thread",
   "workers/stream/tls.ts": "test/rfc/rfc7858.test.ts, of a whole stream thread",
   "src/api/page/api.ts": "test/e2e/api-try.test.ts sends requests with it, in a browser",
   "src/api/page/ask.ts": "test/e2e/api-page.test.ts restarts the server behind it, in a browser",

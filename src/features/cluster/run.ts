@@ -349,7 +349,7 @@ async function showChanges(
   };
   if (context.json) return paths.length > 0;
   const colour = isColoured(context.terminal, "out", context.color);
-  const { diffTexts } = await import("./text-diff.ts");
+  const { diffTexts } = await import("./line-diff.ts");
   for (const path of paths) {
     const lines = diffTexts(await textOf(old.get(path)), await textOf(next.get(path)));
     context.terminal.out(diffText(path, lines, colour));

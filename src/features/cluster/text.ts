@@ -3,8 +3,8 @@
 import type { ClusterDocument, ClusterMember, HistoryRow } from "../../revision/documents.ts";
 import { type Cell, cell, paint, type Style, tableText } from "../../terminal/table.ts";
 import { followersText, followingText } from "./follow-text.ts";
+import type { DiffLine } from "./line-diff.ts";
 import { differenceLines, localForcedLines, warningLines } from "./served-text.ts";
-import type { DiffLine } from "./text-diff.ts";
 
 const ROLES: Readonly<Record<ClusterMember["role"], Style>> = {
   leader: "good",

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { diffTexts } from "../../../../src/features/cluster/text-diff.ts";
+import { diffTexts } from "../../../../src/features/cluster/line-diff.ts";
 
 const signs = (before: string, after: string): readonly string[] =>
   diffTexts(before, after).map(({ sign, text }) => `${sign}${text}`);
