@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { longFiles, longFunctions, untestedFiles } from "./exceptions.ts";
-import { codeOf, exists, filesIn, isFolder, isGenerated, read, sources } from "./tree.ts";
+import { codeOf, exists, filesIn, isFolder, isGenerated, read, roomOf, sources } from "./tree.ts";
 
 const LINES_WARN = 400;
 const LINES_MAX = 600;
@@ -126,8 +126,10 @@ test("every unit test has a file to test", () => {
 });
 
 test("every room has a README that can be read in a minute", () => {
-  const inSrc = new Set(filesIn("src").map((path) => path.split("/").slice(0, 2).join("/")));
-  const rooms = [...inSrc, "workers", "native", "bench", "k6", "deploy"].filter(isFolder);
+  const inSrc = new Set(sources().map((path) => `src/${roomOf(path)}`));
+  const rooms = [...inSrc, "src/features", "workers", "native", "bench", "k6", "deploy"].filter(
+    isFolder,
+  );
   const wrong: string[] = [];
   for (const room of rooms) {
     const readme = `${room}/README.md`;
