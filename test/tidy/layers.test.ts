@@ -44,12 +44,15 @@ test("imports point down", () => {
   assert.equal(wrong.length, 0, list(wrong));
 });
 
-/** Files that `start` reaches when it runs, each with the file that leads to it. */
-function reachedFrom(start: string): Map<string, string> {
-  const next = Map.groupBy(
-    imports.filter((i) => i.local && !i.typeOnly),
-    (i) => i.from,
-  );
+const local = imports.filter((i) => i.local);
+const allImports = Map.groupBy(local, (i) => i.from);
+const runtimeImports = Map.groupBy(
+  local.filter((i) => !i.typeOnly),
+  (i) => i.from,
+);
+
+/** Files that `start` reaches, each with the file that leads to it. */
+function reachedFrom(start: string, next = runtimeImports): Map<string, string> {
   const via = new Map<string, string>();
   const open = [start];
   for (let path = open.pop(); path !== undefined; path = open.pop()) {
@@ -72,8 +75,15 @@ function assertNeverReaches(starts: readonly string[], rooms: readonly string[])
   assert.equal(wrong.length, 0, list(wrong));
 }
 
-test("no two files need each other when they run", () => {
-  const wrong = sources().filter((path) => reachedFrom(path).has(path));
+test("imports form no circle, not even through types", () => {
+  const wrong = sources().flatMap((start) => {
+    const via = reachedFrom(start, allImports);
+    if (!via.has(start)) return [];
+    const circle = [start];
+    do circle.unshift(via.get(circle[0]!)!);
+    while (circle[0] !== start);
+    return [circle.join(" -> ")];
+  });
   assert.equal(wrong.length, 0, `circles of imports:${list(wrong)}`);
 });
 

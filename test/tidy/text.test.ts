@@ -83,6 +83,30 @@ test("no function is longer than a screen, and those that are may only shrink", 
   assert.equal(wrong.length, 0, list(wrong));
 });
 
+/** Lines with `...{ a, b }` or `...[a, b]`: a spread of a literal, with no call or index after it. */
+function literalSpreadsIn(text: string): readonly number[] {
+  const code = codeOf(text);
+  return [...code.matchAll(/\.\.\.[{[]/g)].flatMap(({ index }) => {
+    let end = index + "...".length;
+    let depth = 0;
+    do {
+      if ("{[".includes(code[end]!)) depth += 1;
+      if ("}]".includes(code[end]!)) depth -= 1;
+      end += 1;
+    } while (depth > 0 && end < code.length);
+    return /^\s*[,)}\]]/.test(code.slice(end)) ? [code.slice(0, index).split("\n").length] : [];
+  });
+}
+
+test("no literal is spread only to keep the formatter from wrapping it", () => {
+  const sample = "f({\n...{ a, b: [1] },\n...c,\n}, [\n...[1].map(g),\n...[2, 3]]);";
+  assert.deepEqual(literalSpreadsIn(sample), [2, 6]);
+  const wrong = sources().flatMap((path) =>
+    literalSpreadsIn(read(path)).map((line) => `${path}:${line}`),
+  );
+  assert.equal(wrong.length, 0, `write the elements out:${list(wrong)}`);
+});
+
 /** Nothing of it is there at run time: interfaces and types have no behaviour to test. */
 function holdsOnlyTypes(path: string): boolean {
   const statement = /^(export\s+)?(default|const|let|function|async|class|for|if|switch|throw)\b/m;
