@@ -42,7 +42,7 @@ import { indexEndpoints } from "../steer/endpoints.ts";
 import { countAnswers } from "./answers.ts";
 import { inheritStates } from "./delays.ts";
 import { recallTargets } from "./earlier.ts";
-import { type ControlEffect, noteEffect, type TransitionNote } from "./effect.ts";
+import type { ControlEffect, TransitionNote } from "./effect.ts";
 import type {
   Configured,
   ControlEvent,
@@ -58,6 +58,7 @@ import { recallLearned } from "./learned.ts";
 import { ageLoads, createLoadTable, reportLoads, wantLoads } from "./loads.ts";
 import { judgeAll, noteOverload, replan, retime } from "./plan.ts";
 import {
+  noteEffect,
   onTurnEnded,
   publishIfReady,
   publishSaved,

@@ -100,7 +100,3 @@ export type ControlEffect =
       readonly rows: readonly RowChange[];
     }
   | { readonly kind: "note"; readonly notes: readonly TransitionNote[] };
-
-export function noteEffect(notes: readonly TransitionNote[]): ControlEffect[] {
-  return notes.length === 0 ? [] : [{ kind: "note", notes }];
-}

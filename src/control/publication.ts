@@ -7,7 +7,7 @@ import { planTargets } from "../health/targets.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import type { BuiltMap } from "../table/build-map.ts";
-import type { ControlEffect, SteeringChange } from "./effect.ts";
+import type { ControlEffect, SteeringChange, TransitionNote } from "./effect.ts";
 import type { PublicationDone } from "./event.ts";
 import {
   groupContents,
@@ -231,4 +231,8 @@ export function onTurnEnded(core: ControlCore, now: number): readonly ControlEff
   // What else is compiled right now may be one slow zone or five thousand quick ones.
   if (leftMs > 0 && isCompiling(core)) return callAgain(core, leftMs);
   return publishIfReady(core, now);
+}
+
+export function noteEffect(notes: readonly TransitionNote[]): ControlEffect[] {
+  return notes.length === 0 ? [] : [{ kind: "note", notes }];
 }

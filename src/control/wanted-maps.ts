@@ -4,9 +4,9 @@
 import { mainFault } from "../base/faults.ts";
 import { sameValue } from "../base/same-value.ts";
 import type { GeoMap } from "../resource/types.ts";
-import { type ControlEffect, noteEffect, type TransitionNote } from "./effect.ts";
+import type { ControlEffect, TransitionNote } from "./effect.ts";
 import type { MapCompiled } from "./event.ts";
-import { callAgain } from "./publication.ts";
+import { callAgain, noteEffect } from "./publication.ts";
 import type { ControlCore, MapRecord } from "./state.ts";
 
 /** Maps that are new, or made of other things than before. */

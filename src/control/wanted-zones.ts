@@ -8,9 +8,9 @@ import { mainFault } from "../base/faults.ts";
 import type { ListChanges } from "../base/sorted-list.ts";
 import { isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
-import { type ControlEffect, noteEffect, type TransitionNote } from "./effect.ts";
+import type { ControlEffect, TransitionNote } from "./effect.ts";
 import type { Configured, ZoneCompiled, ZoneExpired, ZonesKnown } from "./event.ts";
-import { callAgain } from "./publication.ts";
+import { callAgain, noteEffect } from "./publication.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
 import { dropZone, isSameZone, putForwarded, putZone } from "./zone-table.ts";
 

@@ -66,7 +66,6 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "test/unit/features/databases/run.test.ts runs each command",
   "src/config/node/schema-databases.ts": "rows; test/unit/config/node/databases.test.ts reads them",
   "workers/databases/index.ts": "a thread entry; test/e2e/reload.test.ts runs it",
-  "src/features/cluster/text.ts": "test/unit/features/cluster/run.test.ts prints all of them",
   "src/features/cluster/commands.ts":
     "run.test.ts and run-rollout.test.ts of the feature run each command",
   "src/config/node/schema-cluster.ts": "rows; test/unit/config/node/cluster.test.ts reads them",

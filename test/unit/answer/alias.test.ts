@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { composeQuery } from "../../../src/dns/compose.ts";
-import * as slot from "../../../src/layout/gen/slab.ts";
 import { ALIAS_DEPTH_MAX } from "../../../src/layout/limits.ts";
 import { createWorld, replyOf } from "../../support/world.ts";
 

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { composeQuery } from "../../../src/dns/compose.ts";
 import { type CounterName, counters } from "../../../src/layout/counters.ts";
-import * as slot from "../../../src/layout/gen/slab.ts";
 import { ask, createWorld } from "../../support/world.ts";
 
 const HEAD = "@ 300 SOA ns1 h 1 7200 1800 259200 120\n@ 300 NS ns.example.com.\n$TTL 60\n";

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { settingsOff, writeSettings } from "../../../src/dataplane/settings.ts";
 import { composeQuery } from "../../../src/dns/compose.ts";
-import { counters } from "../../../src/layout/counters.ts";
 import { VERDICT_SLOW } from "../../../src/layout/gen/enums.ts";
 import * as slot from "../../../src/layout/gen/slab.ts";
 import { settingsFlags } from "../../../src/layout/settings.ts";
