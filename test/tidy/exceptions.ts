@@ -40,6 +40,7 @@ export const longFunctions: Readonly<Record<string, readonly [lines: number, rea
 
 /** Files without a test of their own name; those that hold only types need no entry. */
 export const untestedFiles: Readonly<Record<string, string>> = {
+  "src/features/cluster/text.ts": "test/unit/features/cluster/run.test.ts prints all of them",
   "src/features/anycast/announcer.ts": "test/e2e/anycast.test.ts runs it with a server and BIRD",
   "src/features/anycast/local-address.ts":
     "test/slow/anycast.test.ts removes addresses and adds local routes",
