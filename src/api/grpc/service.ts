@@ -9,6 +9,7 @@
  *   R1  The messages of a call are read only after the checks of gate.ts, and only up to `sizeMax`.
  *   R2  Every call ends with a gRPC status; a refusal has the text of its problem document.
  *   R3  Nothing is decompressed: health may be open to all, and a kilobyte can expand to a megabyte.
+ *   R4  The deadline of a call is left to its client, which cancels the call then.
  */
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
@@ -85,6 +86,7 @@ function guard(
   call: ServerInterceptingCallInterface,
   socketOf: SocketFinder,
 ): ServerInterceptingCall {
+  ignoreDeadline(call);
   let timer: NodeJS.Timeout | undefined;
   const onReceiveMetadata = (metadata: Metadata, pass: (metadata: Metadata) => void): void => {
     const ends = call.getConnectionInfo();
@@ -124,6 +126,14 @@ function guard(
  */
 function isCompressed(call: ServerInterceptingCallInterface): boolean {
   return Reflect.get(call, "incomingEncoding") !== "identity";
+}
+
+/**
+ * R4. The library counts the milliseconds of a deadline in 32 bits, so one of more than 24 days may
+ * end the call at once. Its timer is a private field too.
+ */
+function ignoreDeadline(call: ServerInterceptingCallInterface): void {
+  clearTimeout(Reflect.get(call, "deadlineTimer"));
 }
 
 function serve(options: GrpcOptions, method: GrpcMethod, stream: OneRequest | ManyRequests): void {

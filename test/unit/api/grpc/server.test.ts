@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
 import { type TestContext, test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import type { GrpcOptions } from "../../../../src/api/grpc/call.ts";
 import { createGrpcServer } from "../../../../src/api/grpc/server.ts";
@@ -41,14 +42,19 @@ function frame(message: Uint8Array, flag = 0): Buffer {
 const EMPTY = frame(Buffer.alloc(0));
 
 /** The status and the body of a reply. Without `body`, the request stays open. */
-function call(session: ClientHttp2Session, body: Buffer | null, more: OutgoingHttpHeaders = {}) {
+function call(
+  session: ClientHttp2Session,
+  body: Buffer | Promise<Buffer> | null,
+  more: OutgoingHttpHeaders = {},
+) {
   const head = { ":method": "POST", ":path": CHECK, "content-type": "application/grpc" };
   const stream = session.request({ ...head, ...more });
   const fields: Record<string, unknown> = {};
   const parts: Buffer[] = [];
   for (const event of ["response", "trailers"]) stream.on(event, (it) => Object.assign(fields, it));
   stream.on("data", (part: Buffer) => parts.push(part));
-  if (body !== null) stream.end(body);
+  if (body instanceof Promise) void body.then((late) => stream.end(late));
+  else if (body !== null) stream.end(body);
   return once(stream, "end").then(() => {
     stream.close();
     return { code: Number(fields["grpc-status"]), body: Buffer.concat(parts) };
@@ -106,4 +112,17 @@ test("a connection beyond the limit replaces the oldest", async (t) => {
   const others = [open(), open()];
   await closed;
   for (const session of others) assert.equal((await call(session, EMPTY)).code, 0);
+});
+
+test("R4: a deadline of 30 days does not end a call", async (t) => {
+  const admitted = Promise.withResolvers<void>();
+  const open = await start(t, {
+    admit() {
+      admitted.resolve();
+      return { name: "", role: "read" };
+    },
+  });
+  // Timers fire in the order of their ends, so an overflowed one comes before this pause is over.
+  const body = admitted.promise.then(() => pause(5, EMPTY));
+  assert.equal((await call(open(), body, { "grpc-timeout": "720H" })).code, 0);
 });
