@@ -51,7 +51,6 @@ const STREAMS_MAX = 256;
 const SESSION_MB_MAX = 10;
 
 const TOO_SLOW = { code: status.DEADLINE_EXCEEDED, details: "The request did not arrive in time." };
-const COMPRESSED = { code: status.UNIMPLEMENTED, details: "Compression is not supported." };
 
 /** The result of the gate, by the metadata of a call, which both interceptor and handler get. */
 const admitted = new WeakMap<Metadata, Pick<Call, "caller" | "peer">>();
@@ -86,6 +85,7 @@ function guard(
   call: ServerInterceptingCallInterface,
   socketOf: SocketFinder,
 ): ServerInterceptingCall {
+  refuseCompression(call);
   ignoreDeadline(call);
   let timer: NodeJS.Timeout | undefined;
   const onReceiveMetadata = (metadata: Metadata, pass: (metadata: Metadata) => void): void => {
@@ -96,7 +96,6 @@ function guard(
     const tls = socket instanceof TLSSocket ? socket : null;
     const caller = admit({ headers, method: "POST", peer, tls }, row);
     if (!("role" in caller)) call.sendStatus(statusOf(caller.reply));
-    else if (isCompressed(call)) call.sendStatus(COMPRESSED);
     else {
       admitted.set(metadata, { caller, peer });
       timer = setTimeout(() => call.sendStatus(TOO_SLOW), timeoutMs).unref();
@@ -121,11 +120,12 @@ function guard(
 }
 
 /**
- * R3. The library has no option for it and hides the header, so this reads a private field, and the
- * version is pinned. Without the field, every call is refused.
+ * R3. The library has no option for it. With an encoding that it does not know, it refuses compressed
+ * messages and takes the others, such as short ones of a client with gzip. The field is private, so
+ * the version is pinned.
  */
-function isCompressed(call: ServerInterceptingCallInterface): boolean {
-  return Reflect.get(call, "incomingEncoding") !== "identity";
+function refuseCompression(call: ServerInterceptingCallInterface): void {
+  Reflect.set(call, "incomingEncoding", "any");
 }
 
 /**

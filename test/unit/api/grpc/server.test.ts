@@ -80,6 +80,7 @@ test("R1, R3: large and compressed messages are refused", async (t) => {
   assert.equal((await call(session, frame(Buffer.alloc(101)))).code, 8);
   const compressed = frame(gzipSync(""), 1);
   assert.equal((await call(session, compressed, { "grpc-encoding": "gzip" })).code, 12);
+  assert.equal((await call(session, EMPTY, { "grpc-encoding": "gzip" })).code, 0);
 });
 
 test("R2: a missing message, a bad one and a failure each end with a status", async (t) => {
