@@ -7,5 +7,7 @@ import fc from "fast-check";
 
 fc.configureGlobal({ seed: Number(process.env["SEED"] ?? 20_261_219) });
 
-const files = globSync("unit/{features,reload,workers}/**/*.test.ts", { cwd: import.meta.dirname }).sort();
+const files = globSync("unit/{features,reload,workers}/**/*.test.ts", {
+  cwd: import.meta.dirname,
+}).sort();
 for (const file of files) await import(pathToFileURL(join(import.meta.dirname, file)).href);
