@@ -14,7 +14,7 @@ import { outputOf, readPage } from "./sources.ts";
 
 export interface Fetched {
   /**
-   * Looks once. Null if nothing is new; rejects with the reason if that was refused.
+   * Polls once. Null if nothing is new; rejects with the reason if that was refused.
    * `hookError`: why the hook failed, if it did.
    */
   poll(): Promise<{ readonly hookError: string | null } | null>;

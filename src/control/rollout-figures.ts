@@ -25,7 +25,7 @@ export interface RolloutMeter {
   /** Results of probes. */
   probed(outcomes: readonly Outcome[], now: number): void;
   /** To be called often; figures only during a rollout. `revision`: the staged one, null for none. */
-  look(totals: AnswerTotals, revision: number | null, now: number): StageFigures | null;
+  sample(totals: AnswerTotals, revision: number | null, now: number): StageFigures | null;
 }
 
 const WINDOW_MS = 300_000;
@@ -92,7 +92,7 @@ export function createRolloutMeter(core: Measured): RolloutMeter {
         count(role.isNew ? slice.staged : slice.others, role, outcome);
       }
     },
-    look(totals, revision, now) {
+    sample(totals, revision, now) {
       const sample: Sample = { at: now, ...totals, load: highestLoad(core.loads) };
       if (revision !== null && revision !== staged) {
         // One that follows another at once is compared with what was before both.

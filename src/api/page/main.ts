@@ -57,7 +57,7 @@ let seen: Seen | null = null;
 let chosen: string | null = null;
 let timer = 0;
 
-async function look(): Promise<Seen> {
+async function poll(): Promise<Seen> {
   const [status, caller, pops, changes] = await Promise.all([
     ask<StatusDocument>("/api/v1/status"),
     ask<CallerDocument>("/api/v1/caller"),
@@ -136,7 +136,7 @@ async function run(): Promise<void> {
   const began = performance.now();
   if (!document.hidden) {
     try {
-      seen = await look();
+      seen = await poll();
       draw(seen);
     } catch (error) {
       byId("ready").textContent = "no answer";

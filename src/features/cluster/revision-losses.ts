@@ -47,17 +47,19 @@ export interface LossRequest {
   readonly forced: readonly ForcedStatus[];
 }
 
-export async function revisionLosses(wish: LossRequest): Promise<readonly AddressLoss[] | Refusal> {
+export async function revisionLosses(
+  request: LossRequest,
+): Promise<readonly AddressLoss[] | Refusal> {
   const scratch = createScratch();
   try {
-    const old = await openRevision(wish.before, wish.read, scratch, "before");
-    const next = await openRevision(wish.after, wish.read, scratch, "after");
+    const old = await openRevision(request.before, request.read, scratch, "before");
+    const next = await openRevision(request.after, request.read, scratch, "after");
     if (old === null) return { error: "the revision in force has errors" };
     if (next === null) return { error: "the new revision has errors" };
     const owners = unevenlySteered(old.state, next.state);
     const before = await versionOf(old, owners, false);
     const after = await versionOf(next, owners, true);
-    return lostAddresses(before, after, healthOf(wish.endpoints, wish.forced));
+    return lostAddresses(before, after, healthOf(request.endpoints, request.forced));
   } catch (error) {
     // A full disk must not keep an operator from changing the cluster.
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;

@@ -45,7 +45,7 @@ export interface DatabaseNote {
   readonly lookedAt: number;
   /** Why the last check had no result; "" if it had one. */
   readonly error: string;
-  /** Looks in a row without a result. */
+  /** Polls in a row without a result. */
   readonly failures: number;
   /** SHA-256 of the last version that was checked, as it was offered, in hexadecimal; "" for none. */
   readonly seen: string;

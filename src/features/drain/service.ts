@@ -484,16 +484,16 @@ function scheduledDrains(
   unixMs: number,
 ): ReadonlyMap<string, number | null> {
   const found = new Map<string, number | null>();
-  const lookAt = periodsAt(unixMs);
-  const look = (subject: string, { active, drain }: Pick<Pool, "active" | "drain">): void => {
+  const periodOf = periodsAt(unixMs);
+  const check = (subject: string, { active, drain }: Pick<Pool, "active" | "drain">): void => {
     if (active === undefined || drain !== true) return;
-    const { isActive, nextAt } = lookAt(active);
+    const { isActive, nextAt } = periodOf(active);
     if (!isActive) found.set(subject, Number.isFinite(nextAt) ? nextAt : null);
   };
-  for (const pop of pops) look(`pop:${pop.id}`, pop);
+  for (const pop of pops) check(`pop:${pop.id}`, pop);
   for (const pool of pools) {
-    look(`pool:${pool.id}`, pool);
-    for (const endpoint of pool.endpoints) look(`${pool.id}/${endpoint.id}`, endpoint);
+    check(`pool:${pool.id}`, pool);
+    for (const endpoint of pool.endpoints) check(`${pool.id}/${endpoint.id}`, endpoint);
   }
   return found;
 }

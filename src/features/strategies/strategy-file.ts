@@ -164,7 +164,8 @@ function take(file: StrategyFile, runner: Runner, answers: readonly StrategyAnsw
     fail(file, runner, reason);
     return;
   }
-  const isNews = (isNew && (file.isChanged || file.refusal !== null)) || !file.error !== !reason;
+  const mustReport =
+    (isNew && (file.isChanged || file.refusal !== null)) || !file.error !== !reason;
   if (isNew) {
     void end(file, file.current);
     Object.assign(file, { current: runner, next: null, isChanged: false, refusal: null });
@@ -173,7 +174,7 @@ function take(file: StrategyFile, runner: Runner, answers: readonly StrategyAnsw
   const holds = failed[0]?.scores === null ? "the last good scores stay" : "the scorer decides";
   const effect = `${holds} for ${failed.length === 1 ? "this region" : "such regions"}`;
   file.error = reason === null ? null : { state: "failing", reason, effect };
-  if (isNews) file.host.report(file, file.error);
+  if (mustReport) file.host.report(file, file.error);
   file.host.scored(asked, answers);
 }
 
@@ -181,14 +182,14 @@ function fail(file: StrategyFile, runner: Runner, reason: string): void {
   if (runner !== file.current && runner !== file.next) return;
   void end(file, runner);
   file.retryAt = file.host.now() + Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** file.failures);
-  const isNews = file.refusal === null || file.failures === 0;
+  const mustReport = file.refusal === null || file.failures === 0;
   file.failures += 1;
   const effect =
     file.current === null
       ? "its last good scores stay in use, if it has any"
       : "the previous version stays in use";
   file.refusal = { state: "put aside", reason, effect };
-  if (isNews) file.host.report(file, file.refusal);
+  if (mustReport) file.host.report(file, file.refusal);
 }
 
 async function end(file: StrategyFile, runner: Runner | null): Promise<void> {

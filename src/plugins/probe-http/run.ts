@@ -124,16 +124,16 @@ function judge(
   let body = Buffer.alloc(0);
   let size = 0;
   let found = expect === "";
-  const look = () => {
+  const search = () => {
     found ||= body.includes(wanted);
     if (found) settle.passed(reason);
   };
-  look();
+  search();
   // The rest is read as well, since the connection can only be used again after it.
   response.on("data", (chunk: Buffer) => {
     if (!found) body = Buffer.concat([body, chunk.subarray(0, BODY_SIZE_MAX - size)]);
     size += chunk.length;
-    if (!found) look();
+    if (!found) search();
     if (size < BODY_SIZE_MAX) return;
     settle.failed(
       `${reason}, but the first ${BODY_SIZE_MAX} bytes do not contain the expected text${why}`,

@@ -41,7 +41,7 @@ export interface Successor {
  */
 const ORPHAN = '"$0" "$@" &';
 
-/** Starts the program that is wished for, with the sockets of this one. */
+/** Starts the program that is requested, with the sockets of this one. */
 export function startSuccessor(
   configFile: string,
   { program, node, waitMs }: UpgradeRequest,
@@ -146,12 +146,12 @@ function launch(
 }
 
 /**
- * The Node.js for a program: its own, else the one that is wished for, else that of this process. Any of
+ * The Node.js for a program: its own, else the one that is requested, else that of this process. Any of
  * them may have been removed, or belong to another user.
  */
-function nodeOf(script: string, wished: string | null): string {
+function nodeOf(script: string, requested: string | null): string {
   const own = join(dirname(dirname(realpathOr(script))), "node_modules/node/bin/node");
-  return [own, wished ?? "", process.execPath].find(isExecutable) ?? "node";
+  return [own, requested ?? "", process.execPath].find(isExecutable) ?? "node";
 }
 
 function realpathOr(path: string): string {

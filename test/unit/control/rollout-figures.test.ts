@@ -50,9 +50,9 @@ test("only endpoints that the staged revision alone has are compared with the ot
   const { meter, stage, ask } = world();
   const totals = { answers: 0, servfail: 0 };
   ask(0, 2, false, 1);
-  assert.equal(meter.look(totals, null, 0), null);
+  assert.equal(meter.sample(totals, null, 0), null);
   stage();
-  meter.look(totals, 7, 0);
+  meter.sample(totals, 7, 0);
   ask(0, 4, false, 0);
   ask(0, 5, false, 0);
   for (let now = 0; now < 25_000; now += 1000) {
@@ -60,23 +60,27 @@ test("only endpoints that the staged revision alone has are compared with the ot
     ask(now, 2, true, 12);
     ask(now, 3, now > 2000, 40);
   }
-  const figures = meter.look(totals, 7, 25_000)!;
+  const figures = meter.sample(totals, 7, 25_000)!;
   assert.deepEqual(figures.staged, { passed: 22, failed: 4 });
   assert.deepEqual(figures.others, { passed: 50, failed: 1 });
   assert.deepEqual(figures.latency, { pop: "fra", stagedMs: 40, othersMs: 12 });
   // What is older than five minutes does not count any more.
   for (let now = 25_000; now < 340_000; now += 1000) ask(now, 3, true, 10);
-  assert.equal(meter.look(totals, 7, 340_000)?.staged.failed, 0);
+  assert.equal(meter.sample(totals, 7, 340_000)?.staged.failed, 0);
 });
 
 test("a revision that follows a withdrawn one at once is not judged by its probes", () => {
   const { meter, stage, ask } = world();
-  meter.look({ answers: 0, servfail: 0 }, null, 0);
+  meter.sample({ answers: 0, servfail: 0 }, null, 0);
   stage();
-  meter.look({ answers: 100, servfail: 1 }, 7, 1000);
+  meter.sample({ answers: 100, servfail: 1 }, 7, 1000);
   ask(2000, 3, false, 0);
-  assert.equal(meter.look({ answers: 200, servfail: 90 }, 7, 5000)?.staged.failed, 1);
-  const { staged, servfail, servfailBefore } = meter.look({ answers: 300, servfail: 90 }, 8, 9000)!;
+  assert.equal(meter.sample({ answers: 200, servfail: 90 }, 7, 5000)?.staged.failed, 1);
+  const { staged, servfail, servfailBefore } = meter.sample(
+    { answers: 300, servfail: 90 },
+    8,
+    9000,
+  )!;
   assert.deepEqual([staged.failed, servfail, servfailBefore], [0, 0, 0.01]);
 });
 
@@ -84,11 +88,11 @@ test("SERVFAIL and load are compared with what they were before the rollout", ()
   const { meter, loads } = world();
   loads.set("www/a", { load: 60, capacity: 100 });
   loads.set("www/b", { load: 900, capacity: 0 });
-  meter.look({ answers: 1000, servfail: 10 }, null, 0);
-  meter.look({ answers: 2000, servfail: 30 }, null, 60_000);
-  meter.look({ answers: 2000, servfail: 30 }, 7, 65_000);
+  meter.sample({ answers: 1000, servfail: 10 }, null, 0);
+  meter.sample({ answers: 2000, servfail: 30 }, null, 60_000);
+  meter.sample({ answers: 2000, servfail: 30 }, 7, 65_000);
   loads.set("www~7/a", { load: 90, capacity: 100 });
-  const figures = meter.look({ answers: 2500, servfail: 80 }, 7, 70_000)!;
+  const figures = meter.sample({ answers: 2500, servfail: 80 }, 7, 70_000)!;
   const { answers, servfail, servfailBefore } = figures;
   assert.deepEqual([answers, servfail, servfailBefore], [500, 50, 0.02]);
   assert.deepEqual(figures.load, { endpoint: "www/a", ratio: 0.9, before: 0.6 });
@@ -97,7 +101,7 @@ test("SERVFAIL and load are compared with what they were before the rollout", ()
 test("a server that starts during a rollout does not judge what it cannot compare", () => {
   const { meter, loads } = world();
   loads.set("www/a", { load: 160, capacity: 100 });
-  meter.look({ answers: 0, servfail: 0 }, 7, 0);
-  const figures = meter.look({ answers: 100, servfail: 100 }, 7, 5000);
+  meter.sample({ answers: 0, servfail: 0 }, 7, 0);
+  const figures = meter.sample({ answers: 100, servfail: 100 }, 7, 5000);
   assert.deepEqual([figures?.answers, figures?.load], [0, null]);
 });

@@ -150,7 +150,7 @@ function createStageMeter(options: ClusterServiceOptions) {
     measure(): void {
       if (now() < measuredAt + MEASURE_MS) return;
       measuredAt = now();
-      const figures = meter.look(totalsOf(options), stage.revision, now());
+      const figures = meter.sample(totalsOf(options), stage.revision, now());
       if (figures !== null) post({ kind: "stage-figures", figures });
     },
   };
