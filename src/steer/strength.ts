@@ -60,8 +60,13 @@ export const ways = {
 const WAYS = 4;
 /** Between up and unknown: a lingering endpoint serves as if it were up, if none of the group is. */
 const LINGERING = 0.5;
-/** After down: it is up in no other family either. */
+/** After down: it works in no other family either. */
 const DEAD = 3.5;
+
+/** A drained endpoint works, and keeps serving a family that no other endpoint has. */
+function isWorking(status: HealthStatus | null): boolean {
+  return status === "up" || status === "draining";
+}
 
 /** What a member of a group takes now. */
 export interface MemberShare {
@@ -118,7 +123,7 @@ export function strengthOf(
     if (has !== 0 && ((lingers >> kind) & 1) !== 0) return LINGERING;
     const way = ways[(kind === 0 ? v4 : kind === 1 ? v6 : null) ?? status];
     if (has === 0 || (way === ways.down && forced?.state === "down")) return -1;
-    return way === ways.down && v4 !== "up" && v6 !== "up" ? DEAD : way;
+    return way === ways.down && !isWorking(v4) && !isWorking(v6) ? DEAD : way;
   };
   const best = Array.from({ length: PLAN_FAMILIES }, (_, kind) =>
     group.endpoints.reduce((way, one) => betterWay(way, wayOf(one, kind)), -1),

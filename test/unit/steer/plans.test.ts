@@ -166,6 +166,13 @@ test("a successor without IPv6 gives NODATA for it, rather than the address of a
   }
 });
 
+test("a drain does not take AAAA from the last endpoint that works over IPv4", () => {
+  const pools = [pool("p", [endpoint("fra1", "fra", dual), endpoint("iad1", "iad", dual)])];
+  const drained = { status: "draining", v4: "draining", v6: "down" } as const;
+  const planned = planOf({ allDown: "all" }, pools, { "p/fra1": drained, "p/iad1": DOWN });
+  assert.deepEqual(both(planned), [{ "p/fra1": 100 }, { "p/fra1": 100 }]);
+});
+
 test("families together: one site for both, the nearest that has both", () => {
   const pools = [
     pool("p", [
