@@ -4,13 +4,13 @@ import assert from "node:assert/strict";
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
+  appendFileSync,
   closeSync,
   constants,
   mkdirSync,
   openSync,
   readFileSync,
   rmSync,
-  writeFileSync,
   writeSync,
 } from "node:fs";
 import { connect } from "node:net";
@@ -195,10 +195,13 @@ test("an upgrade with a full state folder keeps a drain that could not be saved"
   site.atEnd(async () => execFileSync("umount", ["--lazy", site.path("state")]));
   await example.start();
   await example.serves("www", NEAR);
-  assert.throws(() => writeFileSync(site.path("state/ballast"), new Uint8Array(5 << 20)), /ENOSPC/);
+  const fill = () => appendFileSync(site.path("state/ballast"), new Uint8Array(5 << 20));
+  assert.throws(fill, /ENOSPC/);
   await runVerb(site, "drain", "fra", "--socket", site.socket);
   await example.serves("www", FAR);
-  await refusesUpgrade(site, /the state folder cannot be written: no space left/);
+  // A save that was running at the first fill has freed the space of its former file.
+  assert.throws(fill, /ENOSPC/);
+  await refusesUpgrade(site, /cannot be (written|handed over): no space left/);
   assert.equal((await get(site, "/api/v1/forced")).body.length, 1);
   rmSync(site.path("state/ballast"));
   await until("it is saved", () =>
