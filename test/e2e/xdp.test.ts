@@ -211,9 +211,10 @@ for (const mode of ["native", "generic"]) {
     // The other server has that zone, and this one asks it.
     assert.match(await ask(net.server.v4, 53, FORWARDED), /c000025a$/);
     await askByOtherWays(net, ask);
+    // There may be more: the client repeats the forwarded query while the transfer thread starts.
     await until("the sockets have counted them", async () => {
       const { threads } = await server.status();
-      return threads.reduce((sum, thread) => sum + thread.queries, 0) === 2 * QUERIES.length + 2;
+      return threads.reduce((sum, thread) => sum + thread.queries, 0) >= 2 * QUERIES.length + 2;
     });
     assert.equal((await server.status()).xdp!.answers, 2 * KNOWN);
   });
