@@ -89,7 +89,11 @@ async function changeRoles(t: TestContext, restarts: boolean): Promise<void> {
 
   for (const side of ["from", "to", "from"] as const) {
     roles = new Map(PAIRS.map((pair) => [pair.name, pair[side]]));
-    for (const one of [lasting, brief, catalog]) one.serial += 3;
+    // Not while a zone has its former primary: it would get the new serial with the timers of that one.
+    const raiseSerials = (): void => {
+      for (const one of [lasting, brief]) one.serial += 3;
+    };
+    catalog.serial += 3;
     brief.manner = () => "answers";
     if (restarts) await server?.stop();
     const rows = [...roles].map(([name, role]) => [`${name}.example`, rowOf(name, role)]);
@@ -103,10 +107,13 @@ async function changeRoles(t: TestContext, restarts: boolean): Promise<void> {
         ...Object.fromEntries(rows),
       },
     });
-    if (server === null || restarts) server = await startTestDaemon(site);
-    else {
+    if (server === null || restarts) {
+      raiseSerials();
+      server = await startTestDaemon(site);
+    } else {
       await server.api("/api/v1/reload", "POST");
       await server.api("/api/v1/zones/catalog/refresh", "POST");
+      raiseSerials();
     }
     const running: TestDaemon = server;
     const answers = (name: string, text: string) =>
