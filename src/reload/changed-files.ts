@@ -44,7 +44,8 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
   let gone = 0;
   let watched: LastGood | null = null;
   const watchAll = (): void => {
-    const { loaded } = options.configuration().state;
+    const { loaded, readAt } = options.configuration().state;
+    const before = new Set(watched?.files);
     watched = loaded;
     gone = 0;
     const { zones, maps } = options.loop().filesRead;
@@ -53,6 +54,10 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     for (const files of zones.all()) list.push(...files);
     for (const files of maps.all()) list.push(...files);
     watcher.setFiles(list, loaded.folders);
+    const added = [resolve(options.configFile), ...loaded.folders].filter(
+      (one) => !before.has(one),
+    );
+    watcher.recheck(added, readAt);
   };
   const watchFresh = (): void => {
     timer = null;

@@ -39,6 +39,8 @@ export interface ConfigurationState {
   readonly isRefused: boolean;
   /** Keys of section `node` that wait for the next start. */
   readonly unapplied: readonly string[];
+  /** When the last reading began. Milliseconds of UNIX time. */
+  readonly readAt: number;
 }
 
 export interface Configuration {
@@ -82,6 +84,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   const { data, catalogs, log } = options;
   const before = lastGoodOf(data);
   const read = createConfigReader(data.configFile, AS_SERVED, before);
+  const readAt = Date.now();
   const { good, first, unasked } = chooseFirst(options, before, read());
   const firstRefused = first.value === null || unasked !== null;
   const loaded = good ?? nothingLoaded(data.node, data.configFile);
@@ -93,14 +96,14 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
     credentialFaults: fileFaults(loaded),
     isRefused: firstRefused,
     unapplied: [],
+    readAt,
   };
   const keep = createKeeper(options, firstRefused ? good : null);
   const wanted = (): DesiredState => catalogs.extend(state.loaded.state);
   const { desired, check } = createPeriods(wanted, () => apply());
   const apply = (): void => {
     state.isConfigured = true;
-    const { loaded } = state;
-    options.onApply(loaded, () => keep(loaded));
+    options.onApply(state.loaded, keep.bind(null, state.loaded));
   };
   return {
     state,
@@ -121,6 +124,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       if (state.isConfigured) apply();
     },
     reload(asked, members) {
+      state.readAt = Date.now();
       // The folders of a refused configuration are not watched.
       const next = read(state.isRefused ? null : members);
       // A catalog's row that goes takes its members along, and what was kept of them.

@@ -26,6 +26,7 @@
  *   W7  A job that is about to read a file reports its stamp, so that the file is not opened twice.
  *       If it changes before, it counts as changed.
  *   W8  With each report go the members of folders that may have come or gone (folder-events.ts).
+ *   W9  The configuration is read before it can be watched. What changes in between counts as changed.
  */
 import { closeSync, type FSWatcher, fstatSync, lstatSync, readSync, watch } from "node:fs";
 import { basename, dirname, join, sep } from "node:path";
@@ -44,6 +45,8 @@ export interface Watcher {
   setFiles(files: readonly FileStamp[], folders: readonly string[]): void;
   /** The same for files that are to be watched beside the others: it costs what they are, not all. */
   addFiles(files: readonly FileStamp[]): void;
+  /** W9: these watched files or folders were read at `readAt`, in milliseconds of UNIX time. */
+  recheck(files: readonly string[], readAt: number): void;
   /** Checks now; for SIGHUP. */
   check(): void;
   close(): void;
@@ -63,6 +66,8 @@ const WAIT_MS_MAX = 2000;
 const POLL_INTERVAL_MS = 5000;
 /** The slow poll may take this part of the time at most: with very many files it comes less often. */
 const POLL_SHARE_MAX = 1 / 100;
+/** The times of files come from a clock that moves in steps. Milliseconds. */
+const CLOCK_LAG_MS = 20;
 /** Names that are being written and not watched: more are forgotten, as nothing depends on them. */
 const WRITTEN_MAX = 1000;
 
@@ -152,12 +157,25 @@ export function createWatcher(onChange: OnChange, active = true): Watcher {
       places.add(folders);
     },
     addFiles,
+    recheck: (files, readAt) => recheck(state, files, readAt),
     check: () => check(state, false),
     close() {
       timers.close();
       places.close();
     },
   };
+}
+
+/** W9. */
+function recheck(s: WatchState, files: readonly string[], readAt: number): void {
+  for (const file of files) {
+    const known = s.files.get(file);
+    if (known === undefined || !(changeTimeOf(known.stamp) >= readAt - CLOCK_LAG_MS)) continue;
+    // With its inode, so that a writer who has not finished is waited for (W2).
+    s.files.set(file, { ...known, stamp: `unread-${inodeOf(known.stamp)}` });
+    s.touched?.add(file);
+    s.timers.soon();
+  }
 }
 
 /** Forgets all files but these. */
@@ -474,6 +492,11 @@ function isGone(path: string): boolean {
 
 function inodeOf(stamp: string): string {
   return stamp.slice(stamp.lastIndexOf("-") + 1);
+}
+
+/** Milliseconds of UNIX time; NaN for a file that is not there. */
+function changeTimeOf(stamp: string): number {
+  return Number(stamp.split("-").at(-2)) / 1e6;
 }
 
 /** Whether the last octet of a file is a newline; not so for what cannot be read. */

@@ -174,7 +174,6 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "a thread entry of ten lines; test/e2e/serve.test.ts and threads.test.ts run it",
   "workers/stream/answer.ts": "test/rfc/rfc7766.test.ts asks it, of a whole stream thread",
   "workers/stream/dns.ts": "test/rfc/rfc7766.test.ts, of a whole stream thread",
-  "src/reload/changed-files.ts": "test/e2e/reload.test.ts edits every kind of file",
   "src/features/cluster/service.ts": "test/e2e/cluster.test.ts runs it in three servers",
   "src/features/drain/routes.ts": "test/unit/api/routes.test.ts sends good and bad requests",
   "src/features/explain/routes.ts": "test/unit/api/routes.test.ts sends good and bad queries",

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { renameSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { loadConfig } from "../../../src/config/load.ts";
+import { createCore } from "../../../src/control/core.ts";
+import { createChangedFiles } from "../../../src/reload/changed-files.ts";
+import { openConfiguration } from "../../../src/reload/configuration.ts";
+import { createFilesRead } from "../../../src/reload/files-read.ts";
+import type { Loop } from "../../../src/reload/loop.ts";
+import { createLog } from "../../../src/telemetry/log.ts";
+import { createFolder } from "../../support/control.ts";
+import { until, zoneText } from "../../support/daemon.ts";
+
+/** A configuration that was read, and whose files are not watched yet. */
+function readConfiguration(t: TestContext, configFile: string) {
+  const { node } = loadConfig(configFile, { defaultCountryFile: "" }).value!;
+  const configuration = openConfiguration({
+    data: { configFile, lastGood: null, node },
+    catalogs: { extend: (state) => state },
+    log: createLog({ thread: "control", level: "error" }),
+    transitions: { record: () => null as never },
+    servesSaved: false,
+    onApply: () => {},
+  });
+  const filesRead = { zones: createFilesRead(), maps: createFilesRead() };
+  const loop = { core: createCore(), filesRead } as Loop;
+  const files = createChangedFiles({
+    configFile,
+    active: true,
+    now: () => performance.now(),
+    configuration: () => configuration,
+    loop: () => loop,
+  });
+  t.after(files.close);
+  return { watch: files.configured, zones: () => configuration.desired().zones.map((z) => z.apex) };
+}
+
+test("W9: an edit between the first reading and the watch is loaded", async (t) => {
+  const { write } = createFolder(t);
+  const text = "zones:\n  example.org: { file: example.org.zone }\n";
+  const file = write("azimuth.yaml", text);
+  const { watch, zones } = readConfiguration(t, file);
+  renameSync(write("next.yaml", `${text}  plain.example: { file: plain.example.zone }\n`), file);
+  watch();
+  assert.deepEqual(zones(), ["example.org."]);
+  await until("the edit is loaded", () => zones().includes("plain.example."));
+});
+
+test("W9: so is a new file in a zone folder", async (t) => {
+  const { folder, write } = createFolder(t);
+  write("zones/example.org.zone", zoneText(1));
+  const { watch, zones } = readConfiguration(t, write("azimuth.yaml", "zoneFolders: [zones]\n"));
+  renameSync(join(folder, "plain.example.zone"), join(folder, "zones/plain.example.zone"));
+  watch();
+  assert.deepEqual(zones(), ["example.org."]);
+  await until("the zone is found", () => zones().includes("plain.example."));
+});
