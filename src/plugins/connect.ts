@@ -13,9 +13,10 @@ import {
   type PeerCertificate,
   type TLSSocket,
 } from "node:tls";
+import { resetSocket } from "../base/reset.ts";
 import { hasTls } from "../health/targets.ts";
 import type { CertificateDates, ProbeTarget } from "../health/types.ts";
-import { dropSocket, type ProbeTools, type Settle } from "./probe.ts";
+import type { ProbeTools, Settle } from "./probe.ts";
 
 /** A connection that a request can be made on. */
 export interface Connection {
@@ -47,7 +48,7 @@ export function openConnection(
   // Stays: what a kept or dropped connection reports later is of no interest.
   raw.on("error", settle.broken);
   if (context === null) {
-    const drop = () => dropSocket(raw);
+    const drop = () => resetSocket(raw);
     raw.once("connect", () => ready({ socket: raw, certificate: null, drop }));
     return drop;
   }

@@ -12,9 +12,7 @@
  * either side: src/health/abstain.ts decides by the results of the other targets.
  */
 
-import type { Socket } from "node:net";
 import type { SecureContext } from "node:tls";
-import { resetSocket } from "../base/reset.ts";
 import type { CertificateDates, LoadFigures, ProbeTarget } from "../health/types.ts";
 
 export interface ProbeResult {
@@ -135,11 +133,6 @@ export function attempt(
     // It may have ended before `begin` returned what drops it.
     if (ended) drop?.(hasPassed);
   });
-}
-
-/** Closes with RST: thousands of probes per second would leave as many sockets in TIME_WAIT. */
-export function dropSocket(socket: Socket): void {
-  resetSocket(socket);
 }
 
 /** Reported by the peer, or detected by us (RFC 7301 §3.2). */

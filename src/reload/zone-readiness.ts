@@ -50,5 +50,6 @@ function hasZoneInForce({ zones }: ControlCore): boolean {
 function hasZoneWithData({ index, views }: TableImage): boolean {
   const hasData = ({ header }: ZoneEntry): boolean =>
     readZoneHeader(views, header.ref).negativeSoa.length > 0;
-  return index.some(({ zones }) => [...zones.values()].some(hasData));
+  for (const { zones } of index) for (const zone of zones.values()) if (hasData(zone)) return true;
+  return false;
 }

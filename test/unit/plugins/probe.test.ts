@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { attempt, dropSocket, type Settle } from "../../../src/plugins/probe.ts";
+import { resetSocket } from "../../../src/base/reset.ts";
+import { attempt, type Settle } from "../../../src/plugins/probe.ts";
 import { serveSilence } from "./servers.ts";
 
 const failure = (code: string) => Object.assign(new Error("failed"), { code });
@@ -72,12 +73,12 @@ test("a connected socket is reset, a connecting one destroyed", async (t) => {
   const server = await serveSilence(t);
   const socket = connect(server.port, "127.0.0.1");
   await new Promise((resolve) => socket.on("connect", resolve));
-  dropSocket(socket);
+  resetSocket(socket);
   await server.gone(1);
   assert.equal(server.seen.resets, 1);
   const early = connect(server.port, "127.0.0.1");
   early.on("error", () => {});
-  dropSocket(early);
+  resetSocket(early);
   assert.ok(early.destroyed);
 });
 
