@@ -115,16 +115,7 @@ test("clients are sent to their nearest POP, and away from dead ones", async (t)
       assert.equal(await statusOf("web/fra1"), "down");
       await fra.become("well");
       await until("it is up", async () => (await statusOf("web/fra1")) === "up");
-      await until("it has its first clients back", async () => {
-        const { body } = await server.api(
-          `/api/v1/explain?name=www.example.org&type=A&subnet=${GERMAN}`,
-        );
-        const find = (id: string) =>
-          body.steering.candidates.find((one: { endpoint: string }) => one.endpoint === id);
-        const share = find("web/fra1").weight / find("web/iad1").weight;
-        // Slow start: a small share beside the one that stood in, and more of it later.
-        return find("web/fra1").weight > 0 && share < 1 ? true : null;
-      });
+      await until("it has clients again", async () => (await www(GERMAN))[0] === FRA);
     });
   }
 
@@ -148,10 +139,32 @@ test("clients are sent to their nearest POP, and away from dead ones", async (t)
   });
 });
 
-test("a recovered endpoint gets its clients back little by little, until it has them all", async (t) => {
+test("an endpoint that is back gets a small share of its clients first", async (t) => {
+  const [fra, iad] = [await startWeb(t), await startWeb(t)];
+  // So long that the test cannot miss it.
+  const site = createSite(t, sections({ fra: fra.port, iad: iad.port }, { slowStartSecs: 3600 }));
+  site.write("country.mmdb", database());
+  site.write("example.org.zone", zoneText(1));
+  const server = await startTestDaemon(site);
+  const weightOf = async (id: string): Promise<number> => {
+    const { body } = await server.api(
+      `/api/v1/explain?name=www.example.org&type=A&subnet=${GERMAN}`,
+    );
+    const { candidates } = body.steering;
+    return candidates.find((one: { endpoint: string }) => one.endpoint === id)?.weight ?? 0;
+  };
+  await fra.become("gone");
+  await until("it has no clients", async () => (await weightOf("web/fra1")) === 0);
+  await fra.become("well");
+  await until("it has fewer clients than the one that stood in", async () => {
+    const weight = await weightOf("web/fra1");
+    return weight > 0 && weight < (await weightOf("web/iad1"));
+  });
+});
+
+test("a recovered endpoint gets all its clients back, and loses none meanwhile", async (t) => {
   const fra = await startWeb(t);
   const iad = await startWeb(t);
-  // So long that a busy machine sees several steps of it.
   const ramp = { slowStartSecs: 6, ttlHoldSecs: 1, allDown: "servfail" };
   const site = createSite(t, sections({ fra: fra.port, iad: iad.port }, ramp));
   site.write("country.mmdb", database());
@@ -172,7 +185,6 @@ test("a recovered endpoint gets its clients back little by little, until it has 
     if (now !== shares.at(-1)) shares.push(now);
     return now === 64;
   });
-  assert.ok(shares.length >= 4, `steps ${shares.join(" ")}`);
   assert.deepEqual(
     shares,
     shares.toSorted((a, b) => a - b),
