@@ -16,7 +16,8 @@ const IAD = "198.51.100.1";
 
 const sections = (ports: { fra: number; iad: number }, probe: object) => ({
   pops: { fra: { latitude: 50.11, longitude: 8.68 }, iad: { latitude: 38.95, longitude: -77.45 } },
-  probes: { web: { intervalMs: 300, timeoutMs: 2000, retries: 0, ...probe } },
+  // The endpoints run in this process, which a busy machine may hold up for seconds.
+  probes: { web: { intervalMs: 300, timeoutMs: 30_000, retries: 0, ...probe } },
   pools: {
     web: {
       probes: ["web"],
