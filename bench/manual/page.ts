@@ -7,7 +7,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type HttpFigures, TRANSPORTS, WAYS } from "../http/result.ts";
 import { ROOT } from "../kit.ts";
-import type { PeersResult } from "../peers/result.ts";
+import { bestRun, type PeersResult } from "../peers/result.ts";
 import { barChart, type ChartRow } from "../svg.ts";
 import { comparisonTable, figureText, markdownTable, summaryTable } from "./comparison.ts";
 import { PART_NAMES } from "./parts.ts";
@@ -102,20 +102,20 @@ function rateChart(results: Results): string {
 
 const percentText = (part: number): string => `${figureText(100 * part)} %`;
 
-/** Latency counts answered queries only, so losses belong beside it. */
 /** How far the rounds of one server lie apart, which shows how much a ratio of medians is worth. */
 function spreadText(results: Results): string {
   const { cells } = (results.answers.results as PeersResult["results"]).peers;
   const ofServers = cells.filter(({ server }) => server in SERVER_OF);
   const rounds = Map.groupBy(ofServers, ({ server, workload }) => `${server} ${workload}`);
   const spreads = [...rounds.values()].flatMap((list) => {
-    const rates = list.flatMap(({ runs }) => runs?.closed64?.rate ?? []);
+    const rates = list.flatMap((cell) => bestRun(cell)?.rate ?? []);
     return rates.length === 0 ? [] : Math.max(...rates) / Math.min(...rates);
   });
   const factor = Math.max(1, ...spreads).toFixed(1);
   return `In the first two rows, a server's fastest round had up to ${factor} times the rate of its slowest. Smaller ratios may be noise.`;
 }
 
+/** Latency counts answered queries only, so losses belong beside it. */
 function lostText(results: Results): string {
   const losses = (["W1", "W2"] as const).flatMap((workload) =>
     mediansOf(results, workload)
