@@ -18,6 +18,8 @@ import type { UpstreamStatus } from "../control/upstreams.ts";
 import type { ResourceRecord } from "../dns/message.ts";
 import type { TsigAlgorithm } from "../dns/tsig.ts";
 import type { Forwarding, Remote, SteeredName, Zone, ZoneTransfer } from "../resource/types.ts";
+import type { Made, Progress, Unserved } from "../store/progress.ts";
+import type { Result, Transaction } from "../store/transaction.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
 import type { RRset } from "../zone/records.ts";
 
@@ -52,6 +54,9 @@ export type TransferOrder =
   | { readonly kind: "refused"; readonly apex: string }
   /** An operator asks something of a zone. */
   | { readonly kind: "zone"; readonly apex: string; readonly action: TransferAction }
+  /** How much of the store this server serves. */
+  | { readonly kind: "store-progress"; readonly progress: Progress }
+  | { readonly kind: "store-call"; readonly id: number; readonly call: StoreCall }
   /** The API changes records of a zone. */
   | {
       readonly kind: "change";
@@ -59,6 +64,18 @@ export type TransferOrder =
       readonly apex: string;
       readonly change: ZoneChange;
     };
+
+/** A call of the store's log (src/threads/transfer/store-log.ts) by the control thread. */
+export type StoreCall =
+  | { readonly method: "confirm" }
+  | { readonly method: "submit"; readonly transaction: Transaction }
+  | { readonly method: "served"; readonly change: Made };
+
+export interface StoreReturns {
+  readonly confirm: undefined;
+  readonly submit: Result;
+  readonly served: readonly Unserved[];
+}
 
 /** A change of records as the API asks for it: all of it is made, or nothing. */
 export interface ZoneChange {
@@ -98,6 +115,15 @@ export type TransferReport =
   | ({ readonly kind: "zone-updated" } & ZoneUpdate)
   /** A flush was asked for: it is done, or why it is not. */
   | { readonly kind: "flushed"; readonly apex: string; readonly reason: string | null }
+  /** This thread has written the file of the store. */
+  | { readonly kind: "store-changed" }
+  /** The result of a call; `error` is "" unless it has failed. */
+  | {
+      readonly kind: "store-returned";
+      readonly id: number;
+      readonly value: unknown;
+      readonly error: string;
+    }
   /** What came of a change over the API. */
   | { readonly kind: "changed"; readonly id: number; readonly result: ChangeResult }
   /** A zone may be served no longer, or may be again. */

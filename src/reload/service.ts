@@ -21,10 +21,11 @@ import type { Catalogs } from "./catalogs.ts";
 import type { Configuration } from "./configuration.ts";
 import type { Explainer } from "./explainer.ts";
 import type { Loop } from "./loop.ts";
+import type { ControlStore, StoreUser } from "./store.ts";
 import type { ControlTransfer, TransferNotice } from "./transfer.ts";
 
 /** The hooks of a service; all are optional. Its routes call its other methods. */
-export interface Service {
+export interface Service extends StoreUser {
   /** A configuration has come into force. `state` has the zones of catalogs too. */
   configured?(loaded: LastGood, state: DesiredState): void;
   /** The API listens, and ticks begin. */
@@ -74,6 +75,7 @@ export interface Host {
   readonly configuration: Configuration;
   readonly catalogs: Catalogs;
   readonly transfer: ControlTransfer;
+  readonly store: ControlStore;
   readonly transitions: TransitionRing;
   /** Query rates and answer times of the last run; saved in one file with its transitions. */
   readonly earlierPoints: HistoryPoints | null;
@@ -139,6 +141,8 @@ export function createServices(): Services {
     onCommand: (command) => each((one) => one.onCommand?.(command)),
     onProbes: (report) => each((one) => one.onProbes?.(report)),
     onTransfer: (report) => each((one) => one.onTransfer?.(report)),
+    onStore: (changes) => each((one) => one.onStore?.(changes)),
+    storeLags: () => all.flatMap((one) => one.storeLags?.() ?? []),
     onTransition: (transition) => each((one) => one.onTransition?.(transition)),
     metrics: () => all.flatMap((one) => one.metrics?.() ?? []),
     warnings: () => all.flatMap((one) => one.warnings?.() ?? []),

@@ -12,13 +12,14 @@ const SERVED_POLL_MS = 10;
 
 /** `targets` is called for each report, as they are made after the channel. */
 export function createTransferHandlers(
-  targets: () => Pick<Host, "loop" | "services">,
+  targets: () => Pick<Host, "loop" | "services" | "store">,
   now: () => number,
   onNeeded: () => void,
 ): TransferHandlers {
   return {
     onReport(report) {
-      const { loop, services } = targets();
+      const { loop, services, store } = targets();
+      if (report.kind === "store-changed") return store.poll();
       services.onTransfer(report);
       feedReport(loop, report, now());
     },

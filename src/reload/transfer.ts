@@ -10,6 +10,8 @@ import type { ChangeResult } from "../control/documents.ts";
 import {
   needsTransfer,
   type ReceivedText,
+  type StoreCall,
+  type StoreReturns,
   type TransferAction,
   type TransferOrder,
   type TransferReport,
@@ -19,6 +21,7 @@ import {
   type ZoneChange,
 } from "../dataplane/transfer-link.ts";
 import { apexOf } from "../resource/changes.ts";
+import type { Progress } from "../store/progress.ts";
 
 export interface ControlTransfer {
   /** A new transfer thread, or a new channel to it. */
@@ -35,13 +38,17 @@ export interface ControlTransfer {
   ask(apex: string, action: TransferAction): void;
   /** Resolves when the change is served, or refused. */
   change(apex: string, change: ZoneChange): Promise<ChangeResult>;
+  /** Rejects with a reason for people. */
+  store<C extends StoreCall>(call: C): Promise<StoreReturns[C["method"]]>;
+  /** This server serves so much of the store. */
+  progressed(progress: Progress): void;
   close(): void;
 }
 
 /** A report of the transfer thread that needs no reply. */
 export type TransferNotice = Exclude<
   TransferReport,
-  { kind: "check" | "base" | "served" | "changed" }
+  { kind: "check" | "base" | "served" | "changed" | "store-returned" }
 >;
 
 /** What control does upon the words of the transfer thread. */
@@ -66,21 +73,11 @@ export function createControlTransfer(
   handlers: TransferHandlers,
 ): ControlTransfer {
   let link: MessagePort | null = null;
+  let progress: TransferOrder | null = null;
   const receive = async (port: MessagePort, report: TransferReport): Promise<void> => {
-    if (report.kind === "changed") return changes.made(report);
-    if (report.kind === "base") {
-      const { id, apex } = report;
-      const base = handlers.baseOf(apex);
-      return port.postMessage({ kind: "base", id, base } satisfies TransferOrder);
-    }
-    if (report.kind === "served") {
-      const isServed = await handlers.isServed(report.apex);
-      return port.postMessage({ kind: "served", id: report.id, isServed } satisfies TransferOrder);
-    }
-    if (report.kind !== "check") return handlers.onReport(report);
-    const { id, apex, text } = report;
-    const faults = await handlers.check(apex, text);
-    port.postMessage({ kind: "checked", id, faults } satisfies TransferOrder);
+    if (report.kind === "changed") changes.made(report);
+    else if (report.kind === "store-returned") calls.returned(report);
+    else await answer(port, report, handlers);
   };
   const post = (order: TransferOrder): void => link?.postMessage(order);
   /** Orders that wait for a transfer thread: they are sent only once. */
@@ -93,6 +90,7 @@ export function createControlTransfer(
     }
   };
   const changes = createChanges(insist);
+  const calls = createStoreCalls(insist);
   /** What the other end has: a reload mostly wants the same again. */
   let sent: TransferWanted | null = null;
   const needing = createFilter<WantedZone>(apexOf, (zone) => needsTransfer([zone]));
@@ -112,24 +110,50 @@ export function createControlTransfer(
   return {
     ...orders,
     connect(port) {
-      if (link !== null) changes.lose();
+      if (link !== null) for (const one of [changes, calls]) one.lose();
       link?.close();
       link = port;
       sent = null;
       port.on("message", (report: TransferReport) => void receive(port, report));
       orders.configured();
       orders.published();
+      if (progress !== null) post(progress);
       for (const order of waiting.splice(0)) post(order);
     },
     refused: (apex) => post({ kind: "refused", apex }),
     forget: (files) => insist({ kind: "forget", files }),
     ask: (apex, action) => insist({ kind: "zone", apex, action }),
     change: changes.ask,
+    store: calls.call,
+    progressed(next) {
+      progress = { kind: "store-progress", progress: next };
+      post(progress);
+    },
     close() {
-      changes.lose();
+      for (const one of [changes, calls]) one.lose();
       link?.close();
     },
   };
+}
+
+async function answer(
+  port: MessagePort,
+  report: Exclude<TransferReport, { kind: "changed" | "store-returned" }>,
+  handlers: TransferHandlers,
+): Promise<void> {
+  if (report.kind === "base") {
+    const { id, apex } = report;
+    const base = handlers.baseOf(apex);
+    return port.postMessage({ kind: "base", id, base } satisfies TransferOrder);
+  }
+  if (report.kind === "served") {
+    const isServed = await handlers.isServed(report.apex);
+    return port.postMessage({ kind: "served", id: report.id, isServed } satisfies TransferOrder);
+  }
+  if (report.kind !== "check") return handlers.onReport(report);
+  const { id, apex, text } = report;
+  const faults = await handlers.check(apex, text);
+  port.postMessage({ kind: "checked", id, faults } satisfies TransferOrder);
 }
 
 /** With more zones that differ, all are sent. */
@@ -173,3 +197,33 @@ function createChanges(order: (order: TransferOrder) => void) {
     },
   };
 }
+
+/** Calls of the store's log that have not returned yet. */
+function createStoreCalls(order: (order: TransferOrder) => void) {
+  const waiting = new Map<number, (value: unknown, error: string) => void>();
+  let last = 0;
+  const call: ControlTransfer["store"] = (call) =>
+    new Promise((resolve, reject) => {
+      last += 1;
+      const id = last;
+      const end = (value: unknown, error: string): void => {
+        clearTimeout(timer);
+        waiting.delete(id);
+        if (error === "") resolve(value as never);
+        else reject(new Error(error));
+      };
+      const timer = setTimeout(end, CHANGE_MS_MAX, null, `the transfer thread did not answer${MAYBE}`);
+      waiting.set(id, end);
+      order({ kind: "store-call", id, call });
+    });
+  return {
+    call,
+    returned: ({ id, value, error }: Extract<TransferReport, { kind: "store-returned" }>): void =>
+      waiting.get(id)?.(value, error),
+    lose(): void {
+      for (const end of [...waiting.values()]) end(null, `the transfer thread was restarted${MAYBE}`);
+    },
+  };
+}
+
+const MAYBE = "; the change may have been made";

@@ -6,6 +6,7 @@
  * a control thread that dies while the file is being edited continues with the configuration in
  * force.
  */
+import type { Progress } from "../store/progress.ts";
 import type { MessagePort } from "node:worker_threads";
 import type { Fault } from "../base/faults.ts";
 import type { Loaded } from "../config/load.ts";
@@ -100,10 +101,16 @@ export type ControlCommand =
   | { readonly kind: "staged"; readonly staged: StagedRevision | null }
   | RolloutMoved
   | FollowedReport
+  | StoreChanged
   /** Metrics of the thread of the cluster, in shared memory. */
   | { readonly kind: "cluster-figures"; readonly figures: SharedArrayBuffer }
   /** The end of a new channel to the transfer thread (src/dataplane/transfer-link.ts). */
   | { readonly kind: "transfer"; readonly port: MessagePort };
+
+/** The cluster thread has written the file of the store. */
+export interface StoreChanged {
+  readonly kind: "store-changed";
+}
 
 /** Control → main. */
 export type ControlReport =
@@ -176,6 +183,8 @@ export type ClusterReport =
   | ({ readonly kind: "loaded" } & RevisionLoaded)
   /** What this server serves; sent when that changes. */
   | { readonly kind: "serving"; readonly report: ServerReport }
+  /** How much of the store this server serves; sent when that changes. */
+  | { readonly kind: "store-progress"; readonly progress: Progress }
   /** What this server believes of endpoints; sent when that changes. */
   | { readonly kind: "vantage"; readonly report: VantageReport }
   /**
@@ -218,6 +227,7 @@ export interface BeliefsReport {
 
 /** Cluster → main. */
 export type RaftReport =
+  | StoreChanged
   | FollowedReport
   /** `figures`: its metrics, which it goes on writing (src/features/cluster/thread/figures.ts). */
   | { readonly kind: "ready"; readonly figures: SharedArrayBuffer }
@@ -241,6 +251,9 @@ export interface TransferData {
   readonly stateFolder: string;
   readonly logLevel: NodeConfig["logLevel"];
   readonly udpSizeMax: number;
+  /** Of this server. */
+  readonly name: string;
+  readonly hasCluster: boolean;
 }
 
 /** Main → transfer. */

@@ -16,7 +16,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["control"],
   ["plugins"],
   ["system", "agent"],
-  ["net", "mmdb", "state"],
+  ["net", "mmdb", "state", "store"],
   ["config", "telemetry"],
   ["dataplane"],
   ["compile", "threads"],

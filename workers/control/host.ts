@@ -35,6 +35,7 @@ import {
   type Services,
 } from "../../src/reload/service.ts";
 import { reloadAll } from "../../src/reload/settled.ts";
+import { type ControlStore, createControlStore } from "../../src/reload/store.ts";
 import { createControlTransfer } from "../../src/reload/transfer.ts";
 import { createTransferHandlers } from "../../src/reload/transfer-reports.ts";
 import { createWants } from "../../src/reload/wanted-transfers.ts";
@@ -109,7 +110,8 @@ export function openHost(
     () => post({ kind: "transfers" }),
   );
   const transfer = createControlTransfer(wantedBy(configuration, log), handlers);
-  const parts = { ...basics, configuration, checkCatalogs, files, transfer };
+  const store = openStore({ ...basics, configuration, transfer });
+  const parts = { ...basics, configuration, checkCatalogs, files, transfer, store };
   const { loop, saver, firstTable } = openLoop(parts);
   const reloadFiles = createReloads(() => reloadAll(host));
   let explainer: Explainer | undefined;
@@ -130,6 +132,21 @@ export function openHost(
   for (const transition of sinceStart()) services.onTransition(transition);
   const apply = createApply(host);
   return host;
+}
+
+function openStore(
+  host: Pick<Host, "data" | "stateFolder" | "log" | "services" | "post" | "configuration" | "transfer">,
+): ControlStore {
+  const { data, transfer, post, configuration } = host;
+  return createControlStore({
+    ...host,
+    transfer: () => transfer,
+    isServing: () => configuration.state.isConfigured,
+    onProgress(progress) {
+      transfer.progressed(progress);
+      if (data.node.cluster) post({ kind: "store-progress", progress });
+    },
+  });
 }
 
 /** The ring of transitions, with those of the last run. The log and the services get each new one. */
@@ -190,6 +207,7 @@ function openLoop(
     | "checkCatalogs"
     | "files"
     | "transfer"
+    | "store"
   >,
 ) {
   const { data, entries, post, log, services, transitions, configuration, transfer } = host;
@@ -222,7 +240,10 @@ function openLoop(
       saver.soon();
       transfer.published();
       // Not at once: a publication is under way.
-      setImmediate(host.checkCatalogs);
+      setImmediate(() => {
+        host.checkCatalogs();
+        host.store.report();
+      });
     },
     onRefused: (apex) => transfer.refused(apex),
     onProbes: () => post({ kind: "probes" }),

@@ -63,6 +63,7 @@ export async function runControl(
       if (command.kind === "stop") stop();
       else if (command.kind === "reload") void host.reload();
       else if (command.kind === "prober") prober = listenToProber(host, command.port);
+      else if (command.kind === "store-changed") host.store.poll();
       else services.onCommand(command);
     });
   });
@@ -99,16 +100,18 @@ function listenToProber({ loop, reportProbes }: Host, port: MessagePort): Messag
   return port.on("message", reportProbes);
 }
 
-function tick({ configuration, loop, services, checkCatalogs, now }: ControlHost): void {
+function tick({ configuration, loop, services, store, checkCatalogs, now }: ControlHost): void {
   configuration.checkPeriods();
   loop.feed({ kind: "tick", now: now() });
   services.tick();
+  // A report of a change may be lost with its thread.
+  store.poll();
   // A member that begins anew may have had nothing in the table whose end would be published.
   checkCatalogs();
 }
 
 async function close(
-  { services, loop, transfer, files, saver }: ControlHost,
+  { services, loop, transfer, files, saver, store }: ControlHost,
   prober: MessagePort,
   api: { close(): Promise<void> },
 ): Promise<void> {
@@ -120,4 +123,5 @@ async function close(
   await api.close();
   await Promise.all([services.close(), compilersEnd]);
   await saver.close();
+  store.close();
 }

@@ -20,6 +20,9 @@ import { createQuestions } from "../../src/threads/transfer/questions.ts";
 import type { Readers } from "../../src/threads/transfer/readers.ts";
 import { createReaders } from "../../src/threads/transfer/readers.ts";
 import type { SlowHandler } from "../../src/threads/transfer/slow-jobs.ts";
+import { createLocalBackend, createStoreLog } from "../../src/threads/transfer/store-log.ts";
+import { createClusterBackend } from "../../src/features/cluster/store-backend.ts";
+import { reasonOf } from "../../src/base/reason.ts";
 import { createTableWatch } from "../../src/threads/transfer/table-watch.ts";
 import { createWantedState, type WantedState } from "../../src/threads/transfer/wanted.ts";
 import { createWork, type Work, waitUntil } from "../../src/threads/transfer/work.ts";
@@ -68,6 +71,7 @@ export async function runTransfer(
     post({ kind: "ready" });
   });
   readers.close();
+  context.storeLog.close();
   link.control?.close();
 }
 
@@ -78,9 +82,13 @@ function createThread(data: TransferData): Thread {
   const state = createWantedState();
   const link: Thread["link"] = { control: null };
   const questions = createQuestions(() => link.control);
+  const backend = data.hasCluster
+    ? createClusterBackend(data.stateFolder)
+    : createLocalBackend(data.stateFolder, () => context.report({ kind: "store-changed" }));
   const context: TransferContext = {
     memory,
     log,
+    storeLog: createStoreLog(data.name, backend),
     watch: createTableWatch(memory.control, data.reader),
     stateFolder: data.stateFolder,
     udpSizeMax: data.udpSizeMax,
@@ -126,6 +134,11 @@ function handleOrder(thread: Thread, order: TransferOrder): void {
     questions.answered(order);
     return;
   }
+  if (order.kind === "store-progress" || order.kind === "store-call") {
+    if (order.kind === "store-progress") context.storeLog.progressed(order.progress);
+    else void work.counted(() => callStore(context, order))(order);
+    return;
+  }
   if (order.kind === "wanted" || order.kind === "wanted-zones")
     configure(thread, thread.state.apply(order));
   else if (order.kind === "refused") updates.refused(order.apex);
@@ -164,6 +177,21 @@ async function changeZone(
     return { outcome: "unavailable", reason: "an internal error occurred", serial: 0 };
   });
   report({ kind: "changed", id, result });
+}
+
+async function callStore(
+  { storeLog, report }: TransferContext,
+  { id, call }: Extract<TransferOrder, { kind: "store-call" }>,
+): Promise<void> {
+  const run = (): Promise<unknown> => {
+    if (call.method === "confirm") return storeLog.confirm();
+    return call.method === "submit" ? storeLog.submit(call.transaction) : storeLog.served(call.change);
+  };
+  try {
+    report({ kind: "store-returned", id, value: await run(), error: "" });
+  } catch (error) {
+    report({ kind: "store-returned", id, value: null, error: reasonOf(error) });
+  }
 }
 
 async function leave(

@@ -46,7 +46,7 @@ export function createRaftThread(
     const data: RaftData = { name, cluster: cluster!, stateFolder, logLevel };
     const worker = new Worker(entry, { workerData: data, name: "raft" });
     worker.on("message", (report: RaftReport) => {
-      if (report.kind === "rollout-moved") sendToControl(report);
+      if (report.kind === "rollout-moved" || report.kind === "store-changed") sendToControl(report);
       else if (isCached(report)) sendAndCache(report);
       else if (report.kind === "forced") sendAndCache({ ...report, kind: "shared-forced" });
       else if (report.kind === "cluster-clock") sendAndCache(report);
@@ -102,6 +102,7 @@ function noteFailure(stateFolder: string, error: Error | null): void {
 const CACHED_REPORTS: readonly ClusterReport["kind"][] = [
   "loaded",
   "serving",
+  "store-progress",
   "vantage",
   "beliefs",
   "stage-loaded",

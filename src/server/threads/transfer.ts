@@ -73,6 +73,8 @@ export function createTransferThread(
         stateFolder: node.stateFolder,
         logLevel: node.logLevel,
         udpSizeMax: node.udpPayloadSizeMax,
+        name: node.name,
+        hasCluster: Boolean(node.cluster),
       };
       const create = (): Worker => {
         const worker = new Worker(entry, { workerData: data, name: "transfer" });

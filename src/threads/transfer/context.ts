@@ -7,6 +7,7 @@ import type { TsigKey } from "../../dns/tsig.ts";
 import type { Remote } from "../../resource/types.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { Asked } from "./questions.ts";
+import type { StoreLog } from "./store-log.ts";
 import type { TableWatch } from "./table-watch.ts";
 
 /** How the wanted zones differ from those before. */
@@ -19,6 +20,7 @@ export interface TransferContext extends Asked {
   readonly memory: Memory;
   readonly watch: TableWatch;
   readonly log: Log;
+  readonly storeLog: StoreLog;
   readonly stateFolder: string;
   readonly udpSizeMax: number;
   wanted(): TransferWanted;

@@ -109,7 +109,7 @@ export async function runBackend(
       else if (command.kind === "vantage") vantages.change(command.report);
       else if (command.kind === "beliefs") publishing?.change(command.beliefs);
       else if (command.kind === "loaded" || command.kind === "serving") backend.onServed(command);
-      else rollout.take(command);
+      else if (command.kind !== "store-progress") rollout.take(command);
     });
   });
   stopTimer();

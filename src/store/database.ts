@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The SQLite file of the store. Each thread has a connection of its own. With the write-ahead log,
+ * readers and the writer do not wait for each other.
+ *
+ * No other code of the process may open this file: closing any descriptor of it drops SQLite's locks.
+ */
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import type { DatabaseSync, StatementSync } from "node:sqlite";
+import { pathToFileURL } from "node:url";
+import type { Head } from "./transaction.ts";
+
+/** Below the state folder. */
+export const STORE_FILE = "store.db";
+/** `user_version` of the file. */
+const FORMAT = 1;
+/** During an upgrade two processes have the file open. Milliseconds. */
+const BUSY_MS = 5000;
+
+export interface LocalHead extends Head {
+  /** How often all rows were replaced by a copy. Versions before and after that are not comparable. */
+  readonly resets: number;
+  /** The last entry of a cluster's log that this store has; 0 for none. */
+  readonly position: number;
+}
+
+export const EMPTY_HEAD: LocalHead = { version: 0, digest: 0, resets: 0, position: 0 };
+
+export interface Connection {
+  /** The statement, prepared once. */
+  sql(text: string): StatementSync;
+  exec(text: string): void;
+  /** Runs `work` in one SQL transaction, or in the one that is open. */
+  atomically<T>(mode: "DEFERRED" | "IMMEDIATE", work: () => T): T;
+  head(): LocalHead;
+  /** It was opened without locks and does not see later changes, so it must not be kept. */
+  readonly isFrozen: boolean;
+  close(): void;
+}
+
+/** Null if nothing was ever stored. */
+export function openForReading(stateFolder: string): Connection | null {
+  const path = join(stateFolder, STORE_FILE);
+  if (sizeOf(path) === 0) return null;
+  const open = (isFrozen: boolean): Connection | null => {
+    const location = isFrozen ? `${pathToFileURL(path)}?immutable=1` : path;
+    const [connection, format] = connect(location, { readOnly: true, isFrozen });
+    if (format === FORMAT) return connection;
+    connection.close();
+    return null;
+  };
+  try {
+    return open(false);
+  } catch (error) {
+    // A full or read-only disk has no room for the files of the log. Without a log the file is complete.
+    if (sizeOf(`${path}-wal`) > 0) throw error;
+    return open(true);
+  }
+}
+
+/** Creates the file if there is none. `isDurable`: each transaction is forced to disk. */
+export function openForWriting(stateFolder: string, isDurable: boolean): Connection {
+  const path = join(stateFolder, STORE_FILE);
+  const [connection, format] = connect(path, { readOnly: false, isFrozen: false });
+  try {
+    connection.exec(`PRAGMA journal_mode = WAL; PRAGMA journal_size_limit = 16777216;
+      PRAGMA synchronous = ${isDurable ? "FULL" : "NORMAL"}`);
+    if (format === 0) connection.atomically("IMMEDIATE", () => createTables(connection));
+    return connection;
+  } catch (error) {
+    connection.close();
+    throw error;
+  }
+}
+
+function createTables({ sql, exec }: Connection): void {
+  // Another process may have been faster.
+  if (sql("PRAGMA user_version").get()!["user_version"] === FORMAT) return;
+  exec(`${rowsTable("rows", 0)};
+    CREATE TABLE head (version INTEGER, digest INTEGER, resets INTEGER, position INTEGER);
+    INSERT INTO head VALUES (0, 0, 0, 0);
+    PRAGMA user_version = ${FORMAT}`);
+}
+
+/** An index keeps its name when its table is renamed, so each reset has names of its own. */
+export function rowsTable(name: string, resets: number): string {
+  return `CREATE TABLE ${name} (
+      scope TEXT NOT NULL, key TEXT NOT NULL, value BLOB, version INTEGER NOT NULL,
+      hash INTEGER NOT NULL, PRIMARY KEY (scope, key)) WITHOUT ROWID;
+    CREATE INDEX by_version_${resets} ON ${name} (version)`;
+}
+
+function connect(
+  location: string,
+  { readOnly, isFrozen }: { readonly readOnly: boolean; readonly isFrozen: boolean },
+): readonly [Connection, number] {
+  // Not imported, so that a server without a store does not load it.
+  const sqlite = process.getBuiltinModule("node:sqlite");
+  const database = new sqlite.DatabaseSync(location, { readOnly, timeout: BUSY_MS });
+  try {
+    const format = Number(database.prepare("PRAGMA user_version").get()!["user_version"]);
+    if (format > FORMAT) throw new Error(`${STORE_FILE} was written by a later version of Azimuth`);
+    return [connectionOf(database, isFrozen), format];
+  } catch (error) {
+    database.close();
+    throw error;
+  }
+}
+
+function connectionOf(database: DatabaseSync, isFrozen: boolean): Connection {
+  const statements = new Map<string, StatementSync>();
+  const sql = (text: string): StatementSync => {
+    const statement = statements.get(text) ?? database.prepare(text);
+    statements.set(text, statement);
+    return statement;
+  };
+  return {
+    sql,
+    isFrozen,
+    exec: (text) => database.exec(text),
+    atomically(mode, work) {
+      if (database.isTransaction) return work();
+      sql(`BEGIN ${mode}`).run();
+      try {
+        const result = work();
+        sql("COMMIT").run();
+        return result;
+      } finally {
+        if (database.isTransaction) sql("ROLLBACK").run();
+      }
+    },
+    head: () => ({ ...(sql("SELECT * FROM head").get() as unknown as LocalHead) }),
+    close: () => database.close(),
+  };
+}
+
+function sizeOf(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the store, from any thread. A store that was never written is empty, and has no file. */
+import type { SQLInputValue } from "node:sqlite";
+import { type Connection, EMPTY_HEAD, type LocalHead, openForReading } from "./database.ts";
+import type { Key, Row } from "./transaction.ts";
+
+/** A row that is not deleted. */
+export interface LiveRow extends Row {
+  readonly value: Uint8Array;
+}
+
+/** The last row of a page of changes; or a version, for all rows after it. */
+export type Cursor = Pick<Row, "version" | "scope" | "key"> | number;
+
+/** All methods block the thread, and throw errors of SQLite. */
+export interface StoreReader {
+  head(): LocalHead;
+  /** Also a deleted row, as long as it is remembered. */
+  get(key: Key): Row | null;
+  /** The rows of a scope whose keys begin with `prefix`, by key. `after`: the last key of the page before. */
+  list(scope: string, prefix?: string, page?: { after: string; limit: number }): LiveRow[];
+  /** Rows in the order in which they were written, deleted ones too. */
+  changes(after: Cursor, limit: number): Row[];
+  /** The scopes that begin with `prefix` and have rows, deleted ones too. */
+  scopes(prefix: string): string[];
+  /** All that `read` reads is of one version. */
+  consistently<T>(read: () => T): T;
+  close(): void;
+}
+
+/** Greater than every text that begins with `prefix`. */
+export const endOf = (prefix: string): string => `${prefix}\u{10ffff}`;
+
+const COLUMNS = "SELECT scope, key, value, version FROM rows";
+
+export function openStoreReader(stateFolder: string): StoreReader {
+  let kept: Connection | null = null;
+  let isReading = false;
+  const use = <T>(read: (connection: Connection | null) => T): T => {
+    if (isReading) return read(kept);
+    kept ??= openForReading(stateFolder);
+    isReading = true;
+    try {
+      return read(kept);
+    } finally {
+      isReading = false;
+      if (kept?.isFrozen) close();
+    }
+  };
+  const close = (): void => {
+    kept?.close();
+    kept = null;
+  };
+  const select = <T>(text: string, ...values: SQLInputValue[]): T[] =>
+    use((connection) => (connection?.sql(text).all(...values) ?? []) as T[]);
+  const consistently: StoreReader["consistently"] = (read) =>
+    use((connection) => (connection === null ? read() : connection.atomically("DEFERRED", read)));
+  return {
+    head: () => use((connection) => connection?.head() ?? EMPTY_HEAD),
+    get: ({ scope, key }) =>
+      select<Row>(`${COLUMNS} WHERE scope = ? AND key = ?`, scope, key)[0] ?? null,
+    list(scope, prefix = "", page = undefined) {
+      const isLater = page !== undefined && page.after !== "" && page.after >= prefix;
+      const text = `${COLUMNS} WHERE scope = ? AND key ${isLater ? ">" : ">="} ? AND key < ?
+        AND value IS NOT NULL ORDER BY key LIMIT ?`;
+      return select(text, scope, isLater ? page.after : prefix, endOf(prefix), page?.limit ?? -1);
+    },
+    changes(after, limit) {
+      const { version, scope, key } =
+        typeof after === "number" ? { version: after, scope: endOf(""), key: "" } : after;
+      const text = `${COLUMNS} WHERE (version, scope, key) > (?, ?, ?)
+        ORDER BY version, scope, key LIMIT ?`;
+      return select(text, version, scope, key, limit);
+    },
+    scopes: (prefix) =>
+      select<{ scope: string }>(NEXT_SCOPES, prefix, endOf(prefix)).map(({ scope }) => scope),
+    consistently,
+    close,
+  };
+}
+
+/** Jumps from scope to scope, so that the size of each does not count. */
+const NEXT_SCOPES = `WITH RECURSIVE found (scope) AS (
+    SELECT min(scope) FROM rows WHERE scope >= ?1
+    UNION ALL
+    SELECT (SELECT min(scope) FROM rows WHERE rows.scope > found.scope) FROM found WHERE scope < ?2)
+  SELECT scope FROM found WHERE scope < ?2`;

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The rows of the store, and the transactions that change them.
+ *
+ * A change is prepared against one version of the store, on any server. It names what it has read, and
+ * counts only if none of that has changed since. So servers need to agree only on the order of
+ * transactions, and each one reaches the same result without knowing what the rows mean.
+ *
+ * Invariant
+ *   T1  A transaction counts as having read every row that it puts. So one that is sent twice is
+ *       made once, if it puts a row.
+ */
+
+export interface Key {
+  /** A group of rows that are read together, such as those of one zone. */
+  readonly scope: string;
+  readonly key: string;
+}
+
+export interface Row extends Key {
+  /** Null for a row that was deleted. */
+  readonly value: Uint8Array | null;
+  /** Of the transaction that has written it. */
+  readonly version: number;
+}
+
+/** One row, or all rows of a scope whose keys begin with `prefix`. */
+export type Range = Key | { readonly scope: string; readonly prefix: string };
+
+export type Write =
+  | ({ readonly kind: "put"; readonly value: Uint8Array | null } & Key)
+  /** Adds one to a counter, whatever its value is by then. A missing counter is a conflict. */
+  | ({ readonly kind: "increment" } & Key)
+  /** Deletes all rows of a scope, whatever they are by then. */
+  | { readonly kind: "clear"; readonly scope: string };
+
+export interface Transaction {
+  /** The version of the store that it was prepared against. */
+  readonly base: number;
+  readonly reads: readonly Range[];
+  readonly writes: readonly Write[];
+  /** In a cluster it counts only while this revision of the configuration is in force. */
+  readonly revision?: number;
+}
+
+export type Result =
+  /** `counters`: the new values of the increments, in their order. */
+  | { readonly kind: "done"; readonly version: number; readonly counters: readonly number[] }
+  /** Nothing has changed. The change may be prepared again. */
+  | { readonly kind: "conflict" };
+
+/** Two stores with the same head have the same rows. */
+export interface Head {
+  /** The number of transactions that were made. */
+  readonly version: number;
+  /** Sum of the hashes of all rows that are not deleted. It finds accidents, not forgeries. */
+  readonly digest: number;
+}
+
+/** Deleted rows are kept for so many versions at least, and are removed in steps. */
+const KEPT_VERSIONS = 100_000;
+export const PURGE_STEP = 1000;
+
+/** Deletions up to this version are forgotten: an older base conflicts, and an older copy is replaced. */
+export function horizonOf(version: number): number {
+  return Math.max(0, version - (version % PURGE_STEP) - KEPT_VERSIONS);
+}
+
+export function encodeCounter(count: number): Uint8Array {
+  const value = new Uint8Array(4);
+  new DataView(value.buffer).setUint32(0, count);
+  return value;
+}
+
+export function decodeCounter(value: Uint8Array): number {
+  return new DataView(value.buffer, value.byteOffset).getUint32(0);
+}
+
+/** Counters are the serials of zones, which wrap and skip zero (RFC 2136 §7.11). */
+export function nextCount(count: number): number {
+  return (count + 1) >>> 0 || 1;
+}
