@@ -212,7 +212,12 @@ function createStoreCalls(order: (order: TransferOrder) => void) {
         if (error === "") resolve(value as never);
         else reject(new Error(error));
       };
-      const timer = setTimeout(end, CHANGE_MS_MAX, null, `the transfer thread did not answer${MAYBE}`);
+      const timer = setTimeout(
+        end,
+        CHANGE_MS_MAX,
+        null,
+        `the transfer thread did not answer${MAYBE}`,
+      );
       waiting.set(id, end);
       order({ kind: "store-call", id, call });
     });
@@ -221,7 +226,8 @@ function createStoreCalls(order: (order: TransferOrder) => void) {
     returned: ({ id, value, error }: Extract<TransferReport, { kind: "store-returned" }>): void =>
       waiting.get(id)?.(value, error),
     lose(): void {
-      for (const end of [...waiting.values()]) end(null, `the transfer thread was restarted${MAYBE}`);
+      for (const end of [...waiting.values()])
+        end(null, `the transfer thread was restarted${MAYBE}`);
     },
   };
 }

@@ -126,7 +126,8 @@ function hasConflict(connection: Connection, { version }: Head, transaction: Tra
   const { base, reads, writes } = transaction;
   if (base < horizonOf(version) || base > version) return true;
   const isChanged = (range: Range): boolean => {
-    const [from, to] = "key" in range ? [range.key, range.key] : [range.prefix, endOf(range.prefix)];
+    const [from, to] =
+      "key" in range ? [range.key, range.key] : [range.prefix, endOf(range.prefix)];
     const text = "SELECT 1 FROM rows WHERE scope = ? AND key BETWEEN ? AND ? AND +version > ?";
     return base < version && connection.sql(text).get(range.scope, from, to, base) !== undefined;
   };
@@ -141,7 +142,9 @@ function hasConflict(connection: Connection, { version }: Head, transaction: Tra
 }
 
 function counterOf({ sql }: Connection, { scope, key }: Key): number | null {
-  const value = sql("SELECT value FROM rows WHERE scope = ? AND key = ?").get(scope, key)?.["value"];
+  const value = sql("SELECT value FROM rows WHERE scope = ? AND key = ?").get(scope, key)?.[
+    "value"
+  ];
   return value instanceof Uint8Array && value.length === 4 ? decodeCounter(value) : null;
 }
 
@@ -151,14 +154,9 @@ function put({ sql }: Connection, table: "rows" | "copy", digest: number, row: R
   const old = sql(`SELECT hash FROM ${table} WHERE scope = ? AND key = ?`).get(scope, key);
   const hash = hashOf(row);
   // An empty value may be bound as NULL, which means deleted.
-  sql(`INSERT OR REPLACE INTO ${table} VALUES (?1, ?2, iif(?6, NULL, ifnull(?3, x'')), ?4, ?5)`).run(
-    scope,
-    key,
-    value,
-    version,
-    hash,
-    Number(value === null),
-  );
+  sql(
+    `INSERT OR REPLACE INTO ${table} VALUES (?1, ?2, iif(?6, NULL, ifnull(?3, x'')), ?4, ?5)`,
+  ).run(scope, key, value, version, hash, Number(value === null));
   return (digest + hash + DIGEST_RANGE - Number(old?.["hash"] ?? 0)) % DIGEST_RANGE;
 }
 
@@ -190,7 +188,9 @@ function purge({ sql }: Connection, before: number, after: number): void {
 
 function beginCopy(change: <T>(work: (connection: Connection, head: Draft) => T) => T): Copy {
   let digest = 0;
-  change(({ exec }, { resets }) => exec(`DROP TABLE IF EXISTS copy; ${rowsTable("copy", resets + 1)}`));
+  change(({ exec }, { resets }) =>
+    exec(`DROP TABLE IF EXISTS copy; ${rowsTable("copy", resets + 1)}`),
+  );
   return {
     add(rows) {
       digest = change((connection) =>

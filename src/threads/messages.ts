@@ -6,7 +6,7 @@
  * a control thread that dies while the file is being edited continues with the configuration in
  * force.
  */
-import type { Progress } from "../store/progress.ts";
+
 import type { MessagePort } from "node:worker_threads";
 import type { Fault } from "../base/faults.ts";
 import type { Loaded } from "../config/load.ts";
@@ -22,6 +22,7 @@ import type { ForcedState } from "../health/verdict.ts";
 import type { AgreedForced } from "../revision/documents.ts";
 import type { StageFigures } from "../revision/rollout-guard.ts";
 import type { ServerReport } from "../revision/served.ts";
+import type { Progress } from "../store/progress.ts";
 
 /** A configuration that was in force; without what cannot pass between threads. */
 export interface LastGood extends Omit<Loaded, "placeOf"> {

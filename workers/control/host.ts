@@ -135,7 +135,10 @@ export function openHost(
 }
 
 function openStore(
-  host: Pick<Host, "data" | "stateFolder" | "log" | "services" | "post" | "configuration" | "transfer">,
+  host: Pick<
+    Host,
+    "data" | "stateFolder" | "log" | "services" | "post" | "configuration" | "transfer"
+  >,
 ): ControlStore {
   const { data, transfer, post, configuration } = host;
   return createControlStore({

@@ -9,9 +9,11 @@
  */
 import type { MessagePort } from "node:worker_threads";
 import { Breach } from "../../src/base/assert.ts";
+import { reasonOf } from "../../src/base/reason.ts";
 import type { ChangeResult } from "../../src/control/documents.ts";
 import { counterBlock, mapMemory } from "../../src/dataplane/memory.ts";
 import type { TransferAction, TransferOrder } from "../../src/dataplane/transfer-link.ts";
+import { createClusterBackend } from "../../src/features/cluster/store-backend.ts";
 import { createLog, type Log } from "../../src/telemetry/log.ts";
 import type { TransferCommand, TransferData, TransferMessage } from "../../src/threads/messages.ts";
 import type { TransferContext, WantedChanges } from "../../src/threads/transfer/context.ts";
@@ -21,8 +23,6 @@ import type { Readers } from "../../src/threads/transfer/readers.ts";
 import { createReaders } from "../../src/threads/transfer/readers.ts";
 import type { SlowHandler } from "../../src/threads/transfer/slow-jobs.ts";
 import { createLocalBackend, createStoreLog } from "../../src/threads/transfer/store-log.ts";
-import { createClusterBackend } from "../../src/features/cluster/store-backend.ts";
-import { reasonOf } from "../../src/base/reason.ts";
 import { createTableWatch } from "../../src/threads/transfer/table-watch.ts";
 import { createWantedState, type WantedState } from "../../src/threads/transfer/wanted.ts";
 import { createWork, type Work, waitUntil } from "../../src/threads/transfer/work.ts";
@@ -185,7 +185,9 @@ async function callStore(
 ): Promise<void> {
   const run = (): Promise<unknown> => {
     if (call.method === "confirm") return storeLog.confirm();
-    return call.method === "submit" ? storeLog.submit(call.transaction) : storeLog.served(call.change);
+    return call.method === "submit"
+      ? storeLog.submit(call.transaction)
+      : storeLog.served(call.change);
   };
   try {
     report({ kind: "store-returned", id, value: await run(), error: "" });

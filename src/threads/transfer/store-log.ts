@@ -76,7 +76,8 @@ export function createStoreLog(name: string, backend: StoreBackend): StoreLog {
   return {
     submit: createBatcher(backend),
     confirm: backend.confirm,
-    served: async (change) => (await Promise.all([servedHere(change), backend.served(change)])).flat(),
+    served: async (change) =>
+      (await Promise.all([servedHere(change), backend.served(change)])).flat(),
     progress: () => progress,
     progressed(next) {
       progress = next;
