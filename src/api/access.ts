@@ -5,9 +5,10 @@
  * Invariants
  *   A1  On an address that other machines can reach, a role requires a token or a certificate.
  *       Health and metrics are an exception if the operator has opened them.
- *   A2  A token or certificate never has more than its role. On a loopback address a client without
- *       one has the role that the operator has chosen. So has a client with a password that is no
- *       token, since a proxy may forward its own; a wrong `Bearer` token is refused if there are tokens.
+ *   A2  A token or certificate never has more than its role and its rights. On a loopback address a client
+ *       without one has the role that the operator has chosen. So has a client with a password that is no
+ *       token, since a proxy may forward its own; a wrong token in `Bearer` or `X-API-Key` is refused
+ *       if there are tokens.
  *   A3  No refusal, log line or metric contains a token or a part of one.
  *
  * RFC 6750 §2.1, §3; RFC 9110 §11.
@@ -16,11 +17,14 @@
 import type { TLSSocket } from "node:tls";
 import type { Role } from "../control/roles.ts";
 import { ANONYMOUS } from "../http/route.ts";
+import type { Rights } from "../resource/types.ts";
 
 export interface Caller {
   /** `token deploy`, `certificate ops.example.org`; "" for everybody on this machine. */
   readonly name: string;
   readonly role: Role;
+  /** Not given: all that the role allows. */
+  readonly rights?: Rights;
 }
 
 /** Whose token or certificate something is; null if nobody's. */
@@ -39,6 +43,8 @@ export interface Stranger {
 export interface Proof {
   /** The header Authorization. */
   readonly authorization: string | undefined;
+  /** The header X-API-Key, which clients of PowerDNS send. */
+  readonly apiKey?: string | undefined;
   /** The connection, if it is encrypted. */
   readonly tls: TLSSocket | null;
 }
@@ -74,13 +80,26 @@ export function identify(
 ): Caller | Stranger {
   const known = callerOf(proof, credentials);
   if ("role" in known || local === null || local.loopbackRole === null) return known;
-  if (local.hasTokens && /^Bearer\b/i.test(proof.authorization ?? "")) return known;
+  if (local.hasTokens && (isBearer(proof) || proof.apiKey !== undefined)) return known;
   return { name: "", role: local.loopbackRole };
 }
 
-function callerOf({ authorization, tls }: Proof, credentials: Credentials): Caller | Stranger {
-  if (authorization !== undefined) {
-    const token = tokenOf(authorization);
+const isBearer = ({ authorization = "" }: Proof): boolean => /^Bearer\b/i.test(authorization);
+
+/**
+ * The token of a request; undefined if it has none. A proxy may add either header for its own use, so
+ * X-API-Key counts unless Authorization has a `Bearer` token or a password that is a token.
+ */
+export function tokenIn(proof: Proof, credentials: Credentials): string | undefined {
+  const token = tokenOf(proof.authorization ?? "");
+  if (proof.apiKey === undefined || isBearer(proof)) return token;
+  return token !== undefined && credentials.ofToken(token) !== null ? token : proof.apiKey;
+}
+
+function callerOf(proof: Proof, credentials: Credentials): Caller | Stranger {
+  const { authorization, apiKey, tls } = proof;
+  if (authorization !== undefined || apiKey !== undefined) {
+    const token = tokenIn(proof, credentials);
     if (token === undefined) {
       return { detail: "The header Authorization must be `Bearer` and a token.", isGuess: false };
     }

@@ -30,6 +30,7 @@ import {
   DEFAULT_RULES,
   SOCKET_OWNER,
 } from "./access.ts";
+import { auditEntry } from "./audit.ts";
 import { carryOut, type Recorder } from "./carry-out.ts";
 import { boundConnections } from "./connections.ts";
 import {
@@ -130,7 +131,9 @@ export function createApp(options: AppOptions): FastifyInstance {
     inner.addContentTypeParser("*", (_, content, done) => done(null, content));
     for (const row of routes) if (row.upload !== undefined) addRoute(inner, row, options, callers);
   });
-  app.get(OPENAPI_PATH, { config: { role: "read" } }, (_, reply) => send(reply, describe()));
+  app.get(OPENAPI_PATH, { config: { role: "read", rights: "own" } }, (_, reply) =>
+    send(reply, describe()),
+  );
   for (const { path, reply: text } of pageRows) {
     app.get(path, { config: { role: "read" } }, (_, reply) => send(reply, text));
   }
@@ -185,7 +188,8 @@ function admitCallers(
   app.addHook("onRequest", (request, reply, done) => {
     const { headers, method } = request;
     const tls = "encrypted" in request.raw.socket ? (request.raw.socket as TLSSocket) : null;
-    const admitted = admit({ headers, method, peer: peerOf(request), tls }, configOf(request));
+    const who = { headers, method, peer: peerOf(request), tls };
+    const admitted = admit(who, configOf(request), request.params as Params);
     if ("role" in admitted) {
       callers.set(request, admitted);
       done();
@@ -198,14 +202,17 @@ function admitCallers(
   });
 }
 
+type Params = Readonly<Record<string, string>>;
+
 type Admit = (
   who: Pick<Knock, "headers" | "method" | "peer" | "tls">,
   row: Partial<RouteRow>,
+  params?: Params,
 ) => Caller | Refused;
 
 function createAdmission(
   address: string,
-  { access = null, log, onRefused, socketPath = null }: AppOptions,
+  { access = null, log, onRefused, onChange, socketPath = null }: AppOptions,
 ): Admit {
   const gate = createGate({
     address,
@@ -217,21 +224,30 @@ function createAdmission(
   });
   // A client that is refused all day long must not fill the disk.
   const lines = createPace({ rate: () => LINES.perSecond, size: () => LINES.atOnce });
-  return (who, { role = null, otherwise, body = null, upload, openAs }) => {
+  return (who, row, params = {}) => {
+    const { role = null, otherwise, body = null, upload, openAs, rights } = row;
     const { headers, peer } = who;
     const authorization = headers["authorization"] as string | undefined;
     const bodyMax = upload !== undefined ? Infinity : body === null ? 0 : JSON_MAX;
     const admitted = gate({
       ...who,
       authorization,
+      apiKey: headers["x-api-key"]?.toString(),
       role,
+      rights,
       bodyMax,
       openAs,
       otherwise: otherwise?.(),
     });
     if ("role" in admitted) return admitted;
-    const { why } = admitted;
+    const { why, caller } = admitted;
     onRefused?.(why);
+    if (caller !== undefined && row.id !== undefined && row.method !== "GET") {
+      const user = headers[USER_HEADER]?.toString();
+      const request = { operation: row.id, params, query: {}, user, caller, peer };
+      const entry = auditEntry(request, admitted.reply, new Date());
+      if (entry !== null) onChange?.(entry);
+    }
     if (lines.wait(peer) === 0) {
       lines.take(peer);
       const { host, origin } = headers;
@@ -282,7 +298,7 @@ function addRoute(
   { address, ...recorder }: AppOptions,
   callers: WeakMap<FastifyRequest, Caller>,
 ): void {
-  const { role, otherwise, body, upload, openAs } = row;
+  const { body, upload } = row;
   const serve = (request: FastifyRequest, reply: FastifyReply): void => {
     const { headers } = request;
     const document = body === null ? {} : readJson(request.body);
@@ -308,7 +324,7 @@ function addRoute(
   app.route({
     method: row.method,
     url: row.path,
-    config: { role, otherwise, body, upload, openAs },
+    config: { ...row },
     ...(body === null ? {} : { bodyLimit: JSON_MAX }),
     // Without a promise: most routes wait for nothing.
     handler: (request, reply) => {

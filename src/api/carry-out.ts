@@ -3,6 +3,7 @@
 import type { AuditDocument } from "../control/documents.ts";
 import { handleIf } from "../http/condition.ts";
 import { problemReply, type Reply } from "../http/problem.ts";
+import { refuseManage, refuseRead } from "../http/rights.ts";
 import { REPORTS, type RouteRequest, type RouteRow } from "../http/route.ts";
 import type { ControlView } from "../http/view.ts";
 import type { Caller } from "./access.ts";
@@ -16,7 +17,7 @@ export interface Recorder {
   readonly onChange?: (entry: AuditDocument) => void;
 }
 
-export interface Ask extends Omit<RouteRequest, "caller" | "role"> {
+export interface Ask extends Omit<RouteRequest, "caller" | "role" | "rights"> {
   readonly query: Readonly<Record<string, unknown>>;
   readonly caller: Caller;
   /** What the client calls its user; undefined without a word of it. */
@@ -50,8 +51,11 @@ export function carryOut(
 
 function handle(row: RouteRow, { view }: Recorder, ask: Ask): Reply | Promise<Reply> {
   const { caller, user: _, ...request } = ask;
-  const { name, role } = caller;
-  return handleIf(row, view, { ...request, caller: name, role });
+  const { name, role, rights } = caller;
+  const asked = { ...request, caller: name, role, rights };
+  const zone = request.params["zone"] ?? "";
+  const refuse = { read: refuseRead, manage: refuseManage, own: null }[row.rights ?? "own"];
+  return refuse?.(asked, zone) ?? handleIf(row, view, asked);
 }
 
 async function change(row: RouteRow, recorder: Recorder, ask: Ask): Promise<Reply> {

@@ -88,11 +88,11 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
       if (tls === null || own !== before || !isSame(trusted, authorities)) {
         tls = tlsOf(own!.loaded, authorities);
       }
-      tokens = access.tokens.flatMap(({ id, role, sha256, file }) => {
+      tokens = access.tokens.flatMap(({ id, role, rights, sha256, file }) => {
         const token = file === "" ? null : tokenOf(file);
         if (token instanceof Error) return [];
         const hash = token === null ? Buffer.from(sha256, "hex") : hashOf(token);
-        return [{ hash, caller: { name: `token ${id}`, role } }];
+        return [{ hash, caller: callerOf(`token ${id}`, role, rights) }];
       });
     },
     tls: () => tls!,
@@ -108,13 +108,17 @@ export function createApiCredentials(options: ApiCredentialsOptions): ApiCredent
     },
     ofCertificate(names) {
       const found = access.clients.find(({ name }) => names.includes(name));
-      return found === undefined ? null : { name: `certificate ${found.name}`, role: found.role };
+      return found ? callerOf(`certificate ${found.name}`, found.role, found.rights) : null;
     },
     certificate() {
       const { fingerprint, expiresAt } = own!.loaded;
       return { fingerprint, selfSigned: own!.selfSigned, expiresAt: expiresAt.toISOString() };
     },
   };
+}
+
+function callerOf(name: string, role: Caller["role"], rights: Caller["rights"]): Caller {
+  return rights === undefined ? { name, role } : { name, role, rights };
 }
 
 function rulesOf(access: ApiAccess): AccessRules {

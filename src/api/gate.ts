@@ -1,18 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Checks every request over TCP before its body is read: limits, origin, credentials, role.
+ * Checks every request over TCP before its body is read: limits, origin, credentials, role, rights.
  *
  * The cheapest check comes first. The limits on requests and wrong tokens apply only to addresses
  * that other machines can reach: a local program has easier ways to harm the server.
  *
- * Invariant
+ * Invariants
  *   T1  A network that has sent too many wrong tokens gets the same refusal for every short token,
  *       right or wrong, so guessing one takes longer than any token is in use. A valid token that is
  *       too long to be guessed still passes: other clients may share the address.
+ *   T2  A caller with rights passes only to routes that declare that they ask for them. So a new route
+ *       is closed to it until somebody has thought about it.
  */
 import { includesRole, type Role } from "../control/roles.ts";
 import { problemReply, type Reply } from "../http/problem.ts";
-import type { OpenKind } from "../http/route.ts";
+import type { OpenKind, RouteRow } from "../http/route.ts";
 import {
   type AccessRules,
   ANONYMOUS_CALLER,
@@ -21,13 +23,21 @@ import {
   DEFAULT_RULES,
   identify,
   type Proof,
-  tokenOf,
+  tokenIn,
 } from "./access.ts";
 import { type GuardedRequest, isLoopbackAddress, refuseMistaken, refuseStranger } from "./guard.ts";
 import { createPace } from "./pace.ts";
 
 /** Why requests are refused: the labels of `azimuth_api_refused_total`. */
-export const refusals = ["origin", "body", "rate", "token", "credentials", "role"] as const;
+export const refusals = [
+  "origin",
+  "body",
+  "rate",
+  "token",
+  "credentials",
+  "role",
+  "rights",
+] as const;
 export type Refusal = (typeof refusals)[number];
 
 export interface GateOptions {
@@ -50,6 +60,8 @@ export interface Knock extends GuardedRequest, Proof {
   readonly bodyMax?: number;
   /** Of a route that the operator may open to all. */
   readonly openAs?: OpenKind | undefined;
+  /** Of the route. */
+  readonly rights?: RouteRow["rights"];
   /** What somebody without that role can do instead; "" for nothing. */
   readonly otherwise?: string;
 }
@@ -57,6 +69,8 @@ export interface Knock extends GuardedRequest, Proof {
 export interface Refused {
   readonly why: Refusal;
   readonly reply: Reply;
+  /** Of a refusal for lack of rights, which the audit log gets. */
+  readonly caller?: Caller;
 }
 
 export type Gate = (knock: Knock) => Caller | Refused;
@@ -88,18 +102,25 @@ export function createGate(options: GateOptions): Gate {
     const tooLarge = refuseBody(knock);
     if (tooLarge !== null) return refuse("body", tooLarge);
     const caller = identify(knock, credentials, isLocal ? rules : null);
-    if (!isLocal && knock.authorization !== undefined) {
+    const hasToken = (knock.authorization ?? knock.apiKey) !== undefined;
+    const isPublic = knock.openAs !== undefined && isOpen(knock.openAs);
+    if (!isLocal && hasToken) {
       const wait = guesses.wait(peer);
-      const passes = "role" in caller && (tokenOf(knock.authorization) ?? "").length >= LONG_TOKEN;
+      const passes = "role" in caller && (tokenIn(knock, credentials) ?? "").length >= LONG_TOKEN;
       if (wait > 0 && !passes) return refuse("token", tooMany("Too many wrong tokens.", wait));
     }
     if (!("role" in caller)) {
-      const { authorization, openAs } = knock;
-      if (authorization === undefined && openAs && isOpen(openAs)) return ANONYMOUS_CALLER;
+      if (!hasToken && isPublic) return ANONYMOUS_CALLER;
       if (caller.isGuess) guesses.take(peer);
       const reply = problemReply(401, caller.detail);
       const headers = { "www-authenticate": challenge(knock) };
       return refuse(caller.isGuess ? "token" : "credentials", { ...reply, headers });
+    }
+    if (caller.rights !== undefined && knock.role !== null && knock.rights === undefined) {
+      const detail = `The ${caller.name} is limited to zones, and may not use this route.`;
+      return isPublic
+        ? ANONYMOUS_CALLER
+        : { ...refuse("rights", problemReply(403, detail)), caller };
     }
     const needed =
       knock.role === "report" && !rules.hasReporter && caller.name !== "" ? "read" : knock.role;

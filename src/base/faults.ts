@@ -107,6 +107,11 @@ export const faults = {
     text: "an API that other machines can reach refuses every request until it has tokens or clients",
     see: "docs/api.md",
   },
+  CONFIG_API_RIGHTS_OPEN: {
+    severity: "warning",
+    text: "rights protect nothing on a loopback address while requests without a token may operate",
+    see: "docs/rights.md",
+  },
   CONFIG_API_READ_REPORTS: {
     severity: "warning",
     text: "the role read may report latencies until a token or a client has the role report",

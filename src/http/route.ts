@@ -6,6 +6,7 @@ import type { Role } from "../control/roles.ts";
 import { isNameText } from "../dns/names.ts";
 import { requirementText } from "../resource/issues.ts";
 import { type Path, valueAt } from "../resource/place.ts";
+import type { Rights } from "../resource/types.ts";
 import { type FieldError, problemReply, type Reply } from "./problem.ts";
 import type { ShapeName } from "./schemas.ts";
 import type { ControlView, ServiceKey } from "./view.ts";
@@ -21,6 +22,8 @@ export interface RouteRequest {
   /** Name of its token or certificate; "" if it has none. */
   readonly caller: string;
   readonly role: Role;
+  /** Of the token or certificate; not given: all that the role allows. See rights.ts. */
+  readonly rights?: Rights | undefined;
   /** The header If-Match, or metadata of that name. */
   readonly ifMatch?: string | undefined;
   /** The header If-None-Match, or metadata of that name. */
@@ -54,6 +57,12 @@ export interface RouteRow {
   readonly doc: string;
   /** The role that is needed; each role includes those before it. */
   readonly role: Role;
+  /**
+   * Opens the route to callers with rights. `read`, `manage`: they need that right for the parameter
+   * `zone`. `own`: the handler asks by itself, or shows nothing about zones. A handler that changes
+   * records must call `refuseWrite` in any case.
+   */
+  readonly rights?: "read" | "manage" | "own" | undefined;
   readonly openAs?: OpenKind;
   /** A sentence with an alternative, for a caller without that role. */
   readonly otherwise?: () => string;

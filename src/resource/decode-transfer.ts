@@ -45,7 +45,7 @@ export function decodeKey(
   fields: KeyFields,
   context: Finding & { readonly resolvePath: (path: string) => string },
 ): TsigKey {
-  const { algorithm, secret, secretFile } = fields;
+  const { algorithm, secret, secretFile, rights } = fields;
   const path = ["keys", id];
   if ((secret === "") === (secretFile === undefined)) {
     add(
@@ -73,6 +73,7 @@ export function decodeKey(
     algorithm,
     secret,
     secretFile: secretFile === undefined ? "" : context.resolvePath(secretFile),
+    ...(rights === undefined ? {} : { rights }),
   };
 }
 

@@ -21,6 +21,7 @@ import {
   reference,
   text,
 } from "./fields.ts";
+import { rightsField } from "./schema-rights.ts";
 import { parseServer } from "./server-address.ts";
 
 /** Entries of a list: addresses of a remote, and the lists of a zone. */
@@ -42,6 +43,7 @@ export const keyFields = z
     secretFile: pathField(
       "File with the secret, instead of `secret`: base64, or the output of `tsig-keygen` or `keymgr -t`.",
     ).optional(),
+    rights: rightsField("Limits what the key may change in zones whose `allowUpdate` admits it."),
   })
   .meta({ description: "A TSIG key, which two servers share." });
 

@@ -304,7 +304,21 @@ export interface TsigKey {
   readonly secret: string;
   /** Absolute path; "" if it stands in `secret`. */
   readonly secretFile: string;
+  /** What it may change by UPDATE; not given: everything. */
+  readonly rights?: Rights;
 }
+
+/** As it is written; rights.ts decides by it. A list that is not given matches everything. */
+export interface RightsRule {
+  readonly zones: readonly string[];
+  readonly names?: readonly string[] | undefined;
+  readonly types?: readonly string[] | undefined;
+  readonly exceptTypes?: readonly string[] | undefined;
+  readonly deny?: boolean | undefined;
+  readonly manage?: boolean | undefined;
+}
+
+export type Rights = readonly RightsRule[];
 
 /** Another name server. */
 export interface Remote {

@@ -50,7 +50,7 @@ function watchMethod({ view }: GrpcOptions, { input, output }: ProtoMethod): Grp
 /** A request is read only when the previous reply is sent, because replies are much larger. */
 function reflectionMethod(reflect: (octets: Buffer) => Buffer | null): GrpcMethod {
   return {
-    row: { role: "read" },
+    row: { role: "read", rights: "own" },
     takesStream: true,
     handle({ replies }, octets, next) {
       const reply = reflect(octets);

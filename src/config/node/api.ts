@@ -3,6 +3,7 @@
 import { type Fault, fault } from "../../base/faults.ts";
 import type { Role } from "../../control/roles.ts";
 import type { PlaceOf } from "../../resource/place.ts";
+import type { Rights } from "../../resource/types.ts";
 import { isLoopback, type ListenAddress, parseListen } from "../listen.ts";
 import type { NodeFields } from "../schema.ts";
 import type { LoopbackRole, OpenToAll } from "./schema-api.ts";
@@ -13,7 +14,7 @@ export interface ApiAccess {
   readonly files: { readonly certificate: string; readonly key: string } | null;
   /** Absolute path, or "". */
   readonly clientCa: string;
-  readonly clients: readonly { readonly name: string; readonly role: Role }[];
+  readonly clients: readonly (Permission & { readonly name: string })[];
   readonly tokens: readonly ApiToken[];
   readonly requestsPerSecond: number;
   /** Missing in what a version without it has kept: nothing. */
@@ -24,9 +25,14 @@ export interface ApiAccess {
   readonly publicOrigin?: string;
 }
 
-export interface ApiToken {
-  readonly id: string;
+interface Permission {
   readonly role: Role;
+  /** Not given: all that the role allows. */
+  readonly rights?: Rights | undefined;
+}
+
+export interface ApiToken extends Permission {
+  readonly id: string;
   /** Hexadecimal, lower case, or "". */
   readonly sha256: string;
   /** Absolute path, or "". */
@@ -62,18 +68,20 @@ export function decodeApiAccess(
   if ((certificate === undefined) !== (key === undefined)) {
     faults.push(fault("CONFIG_KEY_MISSING", at(), key === undefined ? "key" : "certificate"));
   }
-  const clients = Object.entries(fields.clients).map(([name, role]) => ({ name, role }));
+  const clients = Object.entries(fields.clients).map(([name, row]) => {
+    return typeof row === "string" ? { name, role: row } : { name, ...row };
+  });
   if (clients.length > 0 && clientCa === undefined) {
     faults.push(fault("CONFIG_KEY_MISSING", at("clients"), "clientCa"));
   }
-  const tokens = Object.entries(fields.tokens).map(([id, { role, sha256, file }]): ApiToken => {
+  const tokens = Object.entries(fields.tokens).map(([id, { sha256, file, ...row }]): ApiToken => {
     if (sha256 === undefined && file === undefined) {
       faults.push(fault("CONFIG_KEY_MISSING", at("tokens", id), "sha256 or file"));
     } else if (sha256 !== undefined && file !== undefined) {
       const detail = "give either sha256 or file, not both";
       faults.push(fault("CONFIG_KEYS_EXCLUSIVE", at("tokens", id, "file"), detail));
     }
-    return { id, role, sha256: sha256?.toLowerCase() ?? "", file: absolute(file) };
+    return { id, ...row, sha256: sha256?.toLowerCase() ?? "", file: absolute(file) };
   });
   const listen = decodeApi(api);
   const isClosed = clients.length + tokens.length === 0 && fields.withoutToken === "nothing";
@@ -81,10 +89,16 @@ export function decodeApiAccess(
     const detail = "add tokens or clients to node.apiAccess";
     faults.push(fault("CONFIG_API_CLOSED", placeOf(["node", "api"]), detail));
   }
-  const reader = [
-    ...tokens.map(({ id, role }) => ({ role, path: ["tokens", id] })),
-    ...clients.map(({ name, role }) => ({ role, path: ["clients", name] })),
-  ].find(({ role }) => role === "read");
+  const holders = [
+    ...tokens.map((one) => ({ ...one, path: ["tokens", one.id] })),
+    ...clients.map((one) => ({ ...one, path: ["clients", one.name] })),
+  ];
+  const limited = holders.find(({ rights }) => rights !== undefined);
+  if (listen !== null && isLoopback(listen) && fields.loopbackRole === "operate" && limited) {
+    const detail = `${limited.path[1]} has rights, but requests without a token may change everything: set loopbackRole`;
+    faults.push(fault("CONFIG_API_RIGHTS_OPEN", at(...limited.path), detail));
+  }
+  const reader = holders.find(({ role, rights }) => role === "read" && rights === undefined);
   if (listen !== null && reader !== undefined && !hasReporter({ tokens, clients })) {
     const detail = `${reader.path[1]} has the role read and may report latencies, which move clients: add a token with the role report`;
     faults.push(fault("CONFIG_API_READ_REPORTS", at(...reader.path), detail));

@@ -9,6 +9,7 @@
 import * as z from "zod";
 import { roles } from "../../control/roles.ts";
 import { idField, integer, oneOf, pathField, push } from "../../resource/fields.ts";
+import { rightsField } from "../../resource/schema-rights.ts";
 
 /** Each includes those before it. */
 const openToAll = ["nothing", "health", "metrics"] as const;
@@ -50,8 +51,13 @@ const tokenFields = z
     role: roleField,
     sha256: hashField.optional(),
     file: pathField("File that contains the token. Read again when it changes.").optional(),
+    rights: rightsField("Limits the token to zones, names and types, and closes all other routes."),
   })
   .meta({ description: "A token." });
+
+const clientFields = z
+  .strictObject({ role: roleField, rights: rightsField("As for a token.") })
+  .meta({ description: "A client with a certificate." });
 
 export const apiAccessFields = z
   .strictObject({
@@ -62,11 +68,13 @@ export const apiAccessFields = z
     clientCa: pathField(
       "PEM file with the authorities that sign client certificates. Read again when it changes.",
     ).optional(),
-    clients: z.record(z.string().min(1).max(255), roleField).default({}).meta({
-      description:
-        "Roles of clients with a certificate, by its common name or one of its DNS names: `{ ops.example.org: operate }`.",
-      "x-type": "mapping of names to roles",
-    }),
+    clients: z
+      .record(z.string().min(1).max(255), z.union([roleField, clientFields]))
+      .default({})
+      .meta({
+        description:
+          "Roles of clients with a certificate, by its common name or one of its DNS names: `{ ops.example.org: operate }`. A mapping has `role` and `rights`.",
+      }),
     loopbackRole: oneOf(
       loopbackRoles,
       "Role of requests without a token if `api` is a loopback address. With `none` they need a token or a certificate.",
@@ -82,7 +90,8 @@ export const apiAccessFields = z
       "What other machines, such as load balancers, may read without a token: `nothing`, `health` (`/healthz` and `/readyz`, without details), or `metrics` (also `/metrics`).",
     ).default("nothing"),
     tokens: z.record(idField, tokenFields).default({}).meta({
-      description: "Tokens (`Authorization: Bearer …`), by the name that the audit log shows.",
+      description:
+        "Tokens (`Authorization: Bearer …` or `X-API-Key`), by the name that the audit log shows.",
     }),
   })
   .meta({ description: "Access to the HTTP API." });

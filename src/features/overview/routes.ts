@@ -70,6 +70,7 @@ export const routes: readonly RouteRow[] = [
     id: "getCaller",
     method: "GET",
     role: "read",
+    rights: "own",
     path: "/api/v1/caller",
     doc: "Who you are for this server, and your role.",
     query: noQuery,

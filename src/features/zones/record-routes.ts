@@ -18,6 +18,7 @@ import {
   problemReply,
   type Reply,
 } from "../../http/problem.ts";
+import { refuseWrite } from "../../http/rights.ts";
 import {
   ERRORS_MAX,
   errorsReply,
@@ -97,6 +98,7 @@ export const recordRoutes: readonly RouteRow[] = [
     id: "listRecords",
     method: "GET",
     role: "read",
+    rights: "read",
     path: "/api/v1/zones/:zone/records",
     doc: "The records that are served, by name and type. Steered names are not among them.",
     params: zoneParam,
@@ -123,6 +125,7 @@ export const recordRoutes: readonly RouteRow[] = [
     id: "changeRecords",
     method: "POST",
     role: "operate",
+    rights: "read",
     path: "/api/v1/zones/:zone/records",
     doc: "Replaces and deletes RRsets: all of them or none. The reply is sent when the change is served.",
     params: zoneParam,
@@ -138,6 +141,7 @@ export const recordRoutes: readonly RouteRow[] = [
     id: "putRecords",
     method: "PUT",
     role: "operate",
+    rights: "read",
     path: "/api/v1/zones/:zone/records/:name/:type",
     doc: "Replaces the records of a name and type, or adds them.",
     params: setParams,
@@ -152,6 +156,7 @@ export const recordRoutes: readonly RouteRow[] = [
     id: "deleteRecords",
     method: "DELETE",
     role: "operate",
+    rights: "read",
     path: "/api/v1/zones/:zone/records/:name/:type",
     doc: "Deletes the records of a name and type.",
     params: setParams,
@@ -180,10 +185,11 @@ function changeOne(
 /** `fieldOf` names a part of a change as the request has it. */
 async function change(
   zones: ZoneService,
-  { params, caller, ifMatch, ifNoneMatch }: RouteRequest,
+  request: RouteRequest,
   changes: readonly RecordSet[],
   fieldOf: (index: number, field: string) => string,
 ): Promise<Reply> {
+  const { params, caller, ifMatch, ifNoneMatch } = request;
   const zone = params["zone"] ?? "";
   const apex = nameFromText(zone);
   if (apex === null) return fieldReply("zone", `${JSON.stringify(zone)} is not a domain name.`);
@@ -200,6 +206,8 @@ async function change(
     if (errors.length > ERRORS_MAX) reading.return(undefined);
   });
   if (errors.length > 0) return errorsReply("A record is not valid.", errors);
+  const denied = refuseWrite(request, zone, sets.values());
+  if (denied !== null) return denied;
   const wanted = {
     serial,
     sets: [...sets.values()],

@@ -5,6 +5,7 @@ import { type ZoneAction, zoneActions } from "../../control/documents.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { pageQuery, pageReply } from "../../http/paging.ts";
 import { fieldReply, jsonReply, problemReply, type Reply, textReply } from "../../http/problem.ts";
+import { mayRead } from "../../http/rights.ts";
 import {
   CHANGED,
   list,
@@ -27,16 +28,21 @@ export const routes: readonly RouteRow[] = [
     id: "listZones",
     method: "GET",
     role: "read",
+    rights: "own",
     path: "/api/v1/zones",
     doc: "All zones, with serial and state.",
     query: pageQuery,
     replies: [list("Zone", "The zones.")],
-    handle: (zones, page) => pageReply(zones.zones(), ({ zone }) => zone, page, "/api/v1/zones"),
+    handle(zones, page, request) {
+      const visible = zones.zones().filter(({ zone }) => mayRead(request, zone));
+      return pageReply(visible, ({ zone }) => zone, page, "/api/v1/zones");
+    },
   }),
   route({
     id: "getZone",
     method: "GET",
     role: "read",
+    rights: "read",
     path: "/api/v1/zones/:zone",
     doc: "One zone.",
     params: { zone: "Name of the zone; the final dot may be left out." },
@@ -48,6 +54,7 @@ export const routes: readonly RouteRow[] = [
     id: "getZoneFile",
     method: "GET",
     role: "read",
+    rights: "read",
     path: "/api/v1/zones/:zone/file",
     doc: "The records that are served, as a master file. Steered names are comments in it.",
     params: { zone: "Name of the zone; the final dot may be left out." },
@@ -77,6 +84,8 @@ function zoneActionRoute(action: ZoneAction): RouteRow {
     tagOf: zoneTag,
     method: "POST",
     role: "operate",
+    // ACME clients ask for a NOTIFY after their change.
+    rights: action === "notify" ? "read" : "manage",
     path: `/api/v1/zones/:zone/${action}`,
     doc: docs[action],
     params: { zone: "Name of the zone; the final dot may be left out." },

@@ -150,3 +150,38 @@ test("the page behind the operator's proxy may change things, with or without it
   }
   assert.equal(post("127.0.0.1", "other.example", publicOrigin), "origin 421");
 });
+
+const acme = { name: "token acme", role: "operate", rights: [{ zones: ["**"] }] } as const;
+const gateOfAcme = (address: string) =>
+  createGate({
+    address,
+    socketPath: null,
+    credentials: { ...credentials, ofToken: (token) => (token === "acme" ? acme : null) },
+    requestsPerSecond: () => 1000,
+    isOpen: (what) => what === "health",
+    rules: () => ({ ...DEFAULT_RULES, hasTokens: true }),
+  });
+
+test("T2: a caller with rights passes only to routes that ask for them, also on loopback", () => {
+  for (const address of ["0.0.0.0", "127.0.0.1"]) {
+    const gate = gateOfAcme(address);
+    const asked = knock({ authorization: "Bearer acme", headers: {} });
+    assert.equal(outcome(gate(asked)), "rights 403");
+    assert.equal(outcome(gate({ ...asked, openAs: "metrics" })), "rights 403");
+    assert.deepEqual(gate({ ...asked, openAs: "health" }), { name: "anybody", role: "read" });
+    assert.equal(gate({ ...asked, rights: "own" }), acme);
+    assert.equal(outcome(gate({ ...asked, rights: "own", role: "admin" })), "role 403");
+  }
+});
+
+test("X-API-Key is a token, also beside the password of a proxy, and its guesses count", () => {
+  const asked = knock({ authorization: undefined, apiKey: "acme", headers: {}, rights: "own" });
+  const local = gateOfAcme("127.0.0.1");
+  assert.equal(local(asked), acme);
+  assert.equal(local({ ...asked, authorization: `Basic ${btoa("proxy:secret")}` }), acme);
+  assert.equal(local({ ...asked, authorization: "Bearer acme", apiKey: "of a gateway" }), acme);
+  assert.equal(outcome(local({ ...asked, apiKey: "wrong" })), "token 401");
+  const open = gateOfAcme("0.0.0.0");
+  for (let i = 0; i < 10; i += 1) open({ ...asked, apiKey: "wrong" });
+  assert.equal(outcome(open(asked)), "token 429");
+});

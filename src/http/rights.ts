@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * How a route asks for the rights of its caller. A route that does so declares it in `RouteRow.rights`;
+ * all other routes refuse callers with rights (src/api/gate.ts).
+ *
+ * A zone is given as text, in any case and with or without final dot. Routes ask before they look for
+ * the zone, so that a refusal does not reveal whether it exists.
+ */
+import { lowerName, nameFromText, nameToText } from "../dns/names.ts";
+import { rightsIn, type Target, type ZoneRights } from "../resource/rights.ts";
+import { problemReply, type Reply } from "./problem.ts";
+import type { RouteRequest } from "./route.ts";
+
+export type Holder = Pick<RouteRequest, "caller" | "rights">;
+
+const ALL: ZoneRights = { mayRead: true, mayManage: true, firstDenied: () => null };
+const NONE: ZoneRights = { mayRead: false, mayManage: false, firstDenied: () => "any record" };
+
+function rightsOf({ rights }: Holder, zone: string): ZoneRights {
+  if (rights === undefined) return ALL;
+  const apex = nameFromText(zone);
+  return apex === null ? NONE : rightsIn(rights, apex);
+}
+
+export function mayRead(request: Holder, zone: string): boolean {
+  return rightsOf(request, zone).mayRead;
+}
+
+export function refuseRead(request: Holder, zone: string): Reply | null {
+  return mayRead(request, zone) ? null : refusal(request, "has no rights in", zone);
+}
+
+export function refuseManage(request: Holder, zone: string): Reply | null {
+  return rightsOf(request, zone).mayManage ? null : refusal(request, "may not manage", zone);
+}
+
+/** `sets`: all RRsets that the request adds to, replaces or deletes. */
+export function refuseWrite(request: Holder, zone: string, sets: Iterable<Target>): Reply | null {
+  const denied = rightsOf(request, zone).firstDenied(sets);
+  if (denied === null) return refuseRead(request, zone);
+  return refusal(request, `may not change ${denied} in`, zone);
+}
+
+function refusal({ caller }: Holder, what: string, zone: string): Reply {
+  const apex = nameFromText(zone);
+  const name = apex === null ? `${JSON.stringify(zone)}.` : nameToText(lowerName(apex));
+  return problemReply(403, `The ${caller} ${what} the zone ${name}`);
+}

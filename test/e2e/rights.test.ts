@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Tokens and keys with rights, on a loopback address where requests without a token may operate. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { routes } from "../../src/api/routes.ts";
+import { createSite, startTestDaemon, zoneText } from "../support/daemon.ts";
+import { ask } from "../support/daemon-client.ts";
+import { requesterOf, tokensOf } from "../support/limited.ts";
+
+const ACME = [{ zones: ["example.org"], names: ["_acme-challenge.**"], types: ["TXT"] }];
+const RECORDS = "/api/v1/zones/example.org/records";
+const TXT = { ttl: 60, data: ["x"] };
+
+test("rights limit a caller on every route", async (t) => {
+  const site = createSite(t, {
+    node: { apiAccess: { tokens: tokensOf({ acme: ACME }) } },
+    zones: { "example.org": { file: "zone" }, "secret.example": { file: "zone" } },
+  });
+  site.write("zone", zoneText(1, "www A 192.0.2.1"));
+  const server = await startTestDaemon(site);
+  const acme = requesterOf(server, "acme");
+  const lastAudit = async () => (await server.api("/api/v1/audit?limit=1")).body[0];
+
+  await t.test("an ACME client writes its TXT records and nothing else", async () => {
+    const own = "_acme-challenge.www.example.org";
+    assert.equal((await acme("PUT", `${RECORDS}/${own}/TXT`, TXT)).status, 200);
+    assert.equal((await acme("PUT", `${RECORDS}/www.example.org/TXT`, TXT)).status, 403);
+    assert.equal((await acme("DELETE", `${RECORDS}/www.example.org/A`)).status, 403);
+    const changes = [
+      { name: own, type: "TXT", ttl: 0, data: [] },
+      { name: own, type: "A", ttl: 60, data: ["192.0.2.66"] },
+    ];
+    const { status, body } = await acme("POST", RECORDS, { changes });
+    assert.equal(status, 403);
+    assert.match(body.detail, /token acme may not change _acme-challenge.www.example.org. A /);
+    const { who, detail } = await lastAudit();
+    assert.deepEqual([who, detail], ["token acme", body.detail]);
+    assert.equal((await ask(server.v4, `${own}.`, "TXT")).length, 1);
+    assert.deepEqual(await ask(server.v4, "www.example.org."), ["192.0.2.1"]);
+  });
+
+  await t.test("it sees its own zones, and cannot manage them", async () => {
+    const { body } = await acme("GET", "/api/v1/zones?limit=1");
+    assert.deepEqual([body.length, body[0].zone], [1, "example.org."]);
+    assert.equal((await acme("GET", RECORDS)).status, 200);
+    assert.equal((await acme("POST", "/api/v1/zones/example.org/reload")).status, 403);
+    assert.equal((await acme("POST", "/api/v1/reload")).status, 403);
+    const { who, operation, status } = await lastAudit();
+    assert.deepEqual([who, operation, status], ["token acme", "reload", 403]);
+  });
+
+  await t.test("no route shows or changes another zone", async () => {
+    for (const { method, path, rights } of routes) {
+      const filled = path.replace(":zone", "secret.example").replaceAll(/:\w+/g, "x");
+      const { status, text } = await acme(method, filled);
+      if (rights !== "own" || path.includes(":zone")) assert.equal(status, 403, path);
+      else assert.doesNotMatch(text, /secret/, path);
+    }
+  });
+});

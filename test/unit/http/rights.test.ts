@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The refusals that routes get for a caller with rights. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Type } from "../../../src/dns/iana.ts";
+import { nameFromText } from "../../../src/dns/names.ts";
+import type { Problem, Reply } from "../../../src/http/problem.ts";
+import { mayRead, refuseManage, refuseRead, refuseWrite } from "../../../src/http/rights.ts";
+
+const acme = { caller: "token acme", rights: [{ zones: ["example.org"], types: ["TXT"] }] };
+const set = (type: number) => ({ owner: nameFromText("a.example.org")!, type });
+const text = (reply: Reply | null) =>
+  reply && `${reply.status} ${(reply.document as Problem).detail}`;
+
+test("a refusal names the caller, the zone and the first record that is denied", () => {
+  assert.equal(refuseWrite(acme, "EXAMPLE.org.", [set(Type.TXT)]), null);
+  assert.equal(
+    text(refuseWrite(acme, "example.org", [set(Type.TXT), set(Type.A)])),
+    "403 The token acme may not change a.example.org. A in the zone example.org.",
+  );
+  assert.equal(
+    text(refuseManage(acme, "example.org")),
+    "403 The token acme may not manage the zone example.org.",
+  );
+  assert.equal(
+    text(refuseRead(acme, "example.net")),
+    "403 The token acme has no rights in the zone example.net.",
+  );
+});
+
+test("an empty change of a foreign zone is refused, and so is a zone that is no name", () => {
+  assert.equal(refuseWrite(acme, "example.net", [])?.status, 403);
+  assert.equal(mayRead({ ...acme, rights: [{ zones: ["**"] }] }, "a..b"), false);
+});
+
+test("a caller without rights has no limits", () => {
+  assert.equal(refuseManage({ caller: "" }, "example.net"), null);
+});
