@@ -24,6 +24,21 @@ import type { Loop } from "./loop.ts";
 import type { ControlStore, StoreUser } from "./store.ts";
 import type { ControlTransfer, TransferNotice } from "./transfer.ts";
 
+/** A revision of a cluster that is not made yet, without the changes of the store. */
+export interface NextRevision {
+  readonly state: DesiredState;
+  /** Its sections as they are written. */
+  readonly raw: Readonly<Record<string, unknown>>;
+}
+
+/** What a revision would do to changes that were made at run time, as lines for people. */
+export interface RevisionEffects {
+  /** Changes that give way to its files. */
+  readonly overridden: readonly string[];
+  /** Changes that stay, and cannot be served with it. */
+  readonly broken: readonly string[];
+}
+
 /** The hooks of a service; all are optional. Its routes call its other methods. */
 export interface Service extends StoreUser {
   /** A configuration has come into force. `state` has the zones of catalogs too. */
@@ -46,6 +61,8 @@ export interface Service extends StoreUser {
   statusPart?(): Partial<Status>;
   /** Adds to the desired state. Returns the same object as long as nothing changes. */
   extend?(state: DesiredState): DesiredState;
+  /** For the preview of `apply` and `rollback`, if they change the configuration. Changes nothing. */
+  previewRevision?(next: NextRevision): RevisionEffects | Promise<RevisionEffects>;
   /** Saved health for the core, which takes it with the first configuration. */
   restored?(): Pick<Configured, "earlier" | "recalled">;
   /** Gets the spans of reloads, compilations and publications. Only the first one is used. */
@@ -148,6 +165,13 @@ export function createServices(): Services {
     warnings: () => all.flatMap((one) => one.warnings?.() ?? []),
     statusPart: () => Object.assign({}, ...all.map((one) => one.statusPart?.())),
     extend: (state) => all.reduce((wanted, one) => one.extend?.(wanted) ?? wanted, state),
+    async previewRevision(next) {
+      const effects = await Promise.all(all.map((one) => one.previewRevision?.(next)));
+      return {
+        overridden: effects.flatMap((one) => one?.overridden ?? []),
+        broken: effects.flatMap((one) => one?.broken ?? []),
+      };
+    },
     restored: () => Object.assign({}, ...all.map((one) => one.restored?.())),
     stopping: () => each((one) => one.stopping?.()),
     async close() {

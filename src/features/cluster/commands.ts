@@ -23,6 +23,7 @@ import {
   runDiff,
   runHistory,
   runMembership,
+  runRevision,
   runRollback,
 } from "./run.ts";
 import { type ClusterActions, ownActions } from "./run-context.ts";
@@ -40,6 +41,15 @@ const keepAddresses: OptionRow = {
   doc: "Refuse the change if a steered name would lose its IPv4 or IPv6 addresses.",
 };
 const force: OptionRow = { flags: "--force", doc: "Go on even if names lose addresses." };
+
+const base: OptionRow = {
+  flags: "--base <revision>",
+  check: must(
+    (text) => /^(0|[1-9]\d{0,8})$/.test(text),
+    "It must be the number of a revision, or 0.",
+  ),
+  doc: "Refuse the change if another revision is in force. `azimuth revision` prints the number.",
+};
 
 const revisionCheck = must(
   (text) => /^[1-9]\d{0,8}$/.test(text),
@@ -80,6 +90,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
       yes,
       reason,
       dryRun,
+      base,
       keepAddresses,
       force,
       {
@@ -109,6 +120,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
         doc: "change them for 5 % of the clients first",
       },
       { line: "azimuth apply azimuth.yaml --yes", doc: "the same from a script" },
+      { line: "azimuth apply new.yaml --base 12", doc: "only if revision 12 is still in force" },
     ],
     run: apply,
   },
@@ -119,7 +131,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
     arguments: [
       { name: "revision", required: true, check: revisionCheck, doc: "Number of the revision." },
     ],
-    options: [yes, reason, dryRun, keepAddresses, force, ...ofServer],
+    options: [yes, reason, dryRun, base, keepAddresses, force, ...ofServer],
     negative: refused,
     examples: [{ line: "azimuth rollback 11", doc: "return to revision 11" }],
     run: (call: ClusterCall) =>
@@ -175,6 +187,19 @@ const verbs: readonly Verb<ClusterActions>[] = [
     examples: [{ line: "azimuth rollout abort --reason weights", doc: "end the rollout" }],
     run: (call: ClusterCall) =>
       withServer(call, (server) => runRolloutMove(server, { percent: 0 }, call.options.reason)),
+  },
+  {
+    name: "revision",
+    summary: "print the number of the revision in force",
+    doc: "With a file, prints the latest revision that has exactly this configuration and its zone files. That is the number for `apply --base` after you have edited them.",
+    arguments: [{ name: "file", required: false, doc: "Configuration of a checkout." }],
+    options: ofServer,
+    negative: "no revision has these files, or no majority of the servers can be reached",
+    examples: [
+      { line: "azimuth revision", doc: "the revision in force; 0 before the first one" },
+      { line: "azimuth revision new.yaml", doc: "the revision that this checkout has" },
+    ],
+    run: (call) => withServer(call, (server) => runRevision(server, call.args[0] ?? null)),
   },
   {
     name: "history",

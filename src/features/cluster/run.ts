@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The handlers of apply, rollback, history, diff, fleet.
+ * The handlers of apply, rollback, revision, history, diff, fleet.
  *
  * A change applies only to the revision that was compared and shown. If there is a later one when
  * the change arrives, the servers refuse it.
@@ -9,12 +9,13 @@ import { setTimeout as pause } from "node:timers/promises";
 import { hasError } from "../../base/faults.ts";
 import type {
   ClusterDocument,
+  HistoryRow,
   RevisionFiles,
   RolloutDocument,
   StagesRequest,
 } from "../../revision/documents.ts";
 import { conditionOf, progressOf } from "../../revision/progress.ts";
-import type { FileDigest } from "../../revision/revision.ts";
+import { type FileDigest, treeText } from "../../revision/revision.ts";
 import { busyText } from "../../revision/rollout.ts";
 import { jsonText, printDocument, printFaults } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
@@ -30,6 +31,8 @@ export interface ChangeOptions extends GuardOptions {
   readonly yes?: true;
   readonly reason?: string;
   readonly dryRun?: true;
+  /** The number of the revision that must be in force. */
+  readonly base?: string;
 }
 
 /** The longest that a change is watched on its way into force. Milliseconds. */
@@ -86,6 +89,34 @@ export function runRollback(
     return propose(context, { files, contents: new Map(), reason, ends }, options);
   });
 }
+
+/** Prints the number of the revision in force, or of the latest one that has the files of `config`. */
+export function runRevision(context: ClusterContext, config: string | null): Promise<number> {
+  return endWith(async () => {
+    const { actions, terminal } = context;
+    const print = (revision: number): number => {
+      terminal.out(context.json ? jsonText({ revision }) : `${revision}\n`);
+      return exitCodes.GOOD;
+    };
+    const inForce = (await ask(context, { kind: "files", revision: null })).revision?.number ?? 0;
+    if (config === null) return print(inForce);
+    const shared = await actions.sharedFiles(config);
+    if ("error" in shared) {
+      terminal.err(`azimuth: ${printable(shared.error)}\n`);
+      return exitCodes.NEGATIVE;
+    }
+    const wanted = treeText(new Map(shared.files.map(({ path, digest }) => [path, digest])));
+    const history = await ask(context, { kind: "history" });
+    for (const { number } of history.filter(wasInForce).reverse()) {
+      const { files } = await ask(context, { kind: "files", revision: number });
+      if (treeText(new Map(files)) === wanted) return print(number);
+    }
+    terminal.err(`azimuth: no revision has the files of ${printable(config)}\n`);
+    return exitCodes.NEGATIVE;
+  });
+}
+
+const wasInForce = ({ rollout }: HistoryRow): boolean => (rollout?.percent ?? 100) === 100;
 
 export function runHistory(context: ClusterContext): Promise<number> {
   return endWith(async () => {
@@ -171,9 +202,7 @@ export function runDiff(
 /** The one that this one has replaced: revisions that were withdrawn do not count. */
 async function revisionBefore(context: ClusterContext, revision: number): Promise<number> {
   const history = await ask(context, { kind: "history" });
-  const before = history.findLast(
-    ({ number, rollout }) => number < revision && (rollout?.percent ?? 100) === 100,
-  );
+  const before = history.findLast((one) => one.number < revision && wasInForce(one));
   return before?.number ?? revision - 1;
 }
 
@@ -192,12 +221,13 @@ interface Proposal {
 async function propose(
   context: ClusterContext,
   next: Proposal,
-  { yes, dryRun, reason = next.reason, ...guards }: ChangeOptions,
+  { yes, dryRun, reason = next.reason, base: expected, ...guards }: ChangeOptions,
 ): Promise<number> {
   const { terminal } = context;
   const before = await ask(context, { kind: "files", revision: null });
   const base = before.revision?.number ?? 0;
   const { files, contents, staged, ends } = next;
+  if (isOutdated(context, before, files, expected)) return exitCodes.NEGATIVE;
   const isChange = await showChanges(context, before.files, files, contents);
   if (ends !== null && !context.json) {
     const { revision, percent } = ends;
@@ -242,6 +272,26 @@ async function propose(
   if (context.json) terminal.out(jsonText({ revision: result.revision, changed: true }));
   else terminal.out(`Revision ${number} is agreed on.\n`);
   return staged === undefined ? watch(context, number) : watchFirstStage(context, number);
+}
+
+/** With `--base`. A command that is repeated after its success changes nothing, and may pass. */
+function isOutdated(
+  { terminal }: ClusterContext,
+  inForce: RevisionFiles,
+  files: Files,
+  base: string | undefined,
+): boolean {
+  const number = inForce.revision?.number ?? 0;
+  if (base === undefined || Number(base) === number) return false;
+  if (treeText(new Map(files)) === treeText(new Map(inForce.files))) return false;
+  const hint =
+    Number(base) > 0 && Number(base) < number
+      ? ` \`azimuth diff ${base} ${number}\` shows what your files may lack`
+      : "";
+  terminal.err(
+    `azimuth: revision ${number} is in force, not ${base}. Nothing was changed.${hint}\n`,
+  );
+  return true;
 }
 
 async function isWanted({ terminal }: ClusterContext, isStaged: boolean): Promise<boolean> {

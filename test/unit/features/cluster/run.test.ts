@@ -52,6 +52,28 @@ test("a change that somebody else has made meanwhile is refused, with how to see
   assert.match(err, /revision 2 was made meanwhile\. `azimuth diff 1 2` shows it/);
 });
 
+test("--base refuses an old checkout, but not a command that is repeated", async () => {
+  const cluster = clusterOf(["a", "b"], "c");
+  const apply = (base: string) => run(`apply --socket s --yes --base ${base}`, cluster.actions);
+  const old = await apply("1");
+  assert.deepEqual([old.code, old.out, cluster.texts.length], [1, "", 2]);
+  assert.match(old.err, /revision 2 is in force, not 1\..*`azimuth diff 1 2`/);
+  assert.equal((await apply("0")).code, 1);
+  assert.equal((await apply("x")).code, 2);
+  assert.equal((await run("rollback 1 --base 1 --yes --socket s", cluster.actions)).code, 1);
+  assert.deepEqual([(await apply("2")).code, cluster.texts.length], [0, 3]);
+  assert.deepEqual([(await apply("2")).code, cluster.texts.length], [0, 3]);
+});
+
+test("revision prints the number in force, or the latest one that a checkout has", async () => {
+  const { actions } = clusterOf(["a", "b", "a", "c"], "a");
+  assert.equal((await run("revision --socket s", actions)).out, "4\n");
+  assert.equal((await run("revision new.yaml --socket s", actions)).out, "3\n");
+  assert.equal((await run("revision --socket s", clusterOf([]).actions)).out, "0\n");
+  const edited = await run("revision new.yaml --socket s", clusterOf(["a"], "z").actions);
+  assert.deepEqual([edited.code, edited.out], [1, ""]);
+});
+
 test("rollback, diff, history and fleet", async () => {
   const cluster = clusterOf(["a", "b"], "a");
   const back = await run("rollback 1 --yes --socket s", cluster.actions);
