@@ -609,6 +609,10 @@ export const faults = {
     text: "a zone with `strict: true` may have no warnings; a running server accepts those about likely typing errors",
     see: "RFC 2181 §5.2",
   },
+  ZONE_STORE_UNREADABLE: {
+    severity: "error",
+    text: "the store, which has the records that were changed at run time, must be readable",
+  },
   ZONE_UPDATES_BROKEN: {
     severity: "error",
     text: "the journal of accepted updates must be complete and readable",

@@ -51,7 +51,7 @@ export function* batches(all: readonly Wanted[]): Generator<Batch> {
   let batch = { zones: [] as Wanted[], size: 0, isLarge: false };
   for (const zone of all) {
     const text = textOf(zone);
-    const size = typeof text === "string" ? sizeOf(text) : text.length;
+    const size = typeof text === "string" && !zone.isFromStore ? sizeOf(text) : text.length;
     batch.zones.push(zone);
     batch.size += size;
     batch.isLarge ||= size >= HELPER_SIZE_MIN;

@@ -16,8 +16,8 @@
  *   J6  A large zone is compiled by two threads, a leader and a helper. Whatever ends one ends the other.
  *   J7  A received text is checked by compiling it like the zone, after the zone's own jobs. If it becomes
  *       the zone's file, the result is used for the zone (checked.ts).
- *   J8  Updates that were accepted are put into the zone in force, if nothing else is done to it. Those
- *       that come while it is compiled are put afterwards: its file may be refused.
+ *   J8  A zone with rows in the store is not edited by its text: src/reload/served-rows.ts needs to know
+ *       what the file says for them.
  *   J9  While no thread is up, a little work is done here: it takes less time than a thread needs to
  *       begin. What turns out to take long is given to the pool.
  */
@@ -25,8 +25,8 @@ import { MessageChannel } from "node:worker_threads";
 import type { Piscina } from "piscina";
 import { Breach } from "../base/assert.ts";
 import { type Fault, fault } from "../base/faults.ts";
-import type { ReceivedText, UpdateBase, ZoneUpdate } from "../dataplane/transfer-link.ts";
-import { hasOwnFile } from "../resource/roles.ts";
+import type { ReceivedText } from "../dataplane/transfer-link.ts";
+import { isPrimary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
 import type { UpdatesFinder } from "../state/updates-file.ts";
 import { sha256 } from "../system/digest.ts";
@@ -39,6 +39,7 @@ import { growLater, growPool, lazyPool, restPool, THREADS, wakePool } from "./po
 import { createWorkLinks, type WorkLink } from "./shared-work.ts";
 import {
   compileQuick,
+  digestOfFiles,
   type FileStamp,
   QUICK_SIZE_MAX,
   stampOf,
@@ -47,18 +48,16 @@ import {
   type ZoneResult,
 } from "./zone.ts";
 import { createSources, type SourceEdit, type ZoneInForce } from "./zone-source.ts";
-import { createZoneUpdates } from "./zone-updates.ts";
 
 export interface Compilers {
-  /** `update`: what has changed in one of them, if that is all. */
-  zones(zones: readonly Wanted[], update?: ZoneUpdate | null): void;
+  zones(zones: readonly Wanted[]): void;
   /** Compiles a zone from a received text that is not its file yet. */
   check(zone: Zone, text: ReceivedText): Promise<ZoneResult>;
   map(job: MapJob): void;
-  /** What the first update of a zone would stand on; null if that is not known. */
-  baseOf(apex: string): UpdateBase | null;
   /** A job for a zone runs. After a change during a job, its result is followed by another one (J1). */
-  isRunning(): boolean;
+  isRunning(apex?: string): boolean;
+  /** The zone in force is no longer that of its text. */
+  forgetText(apex: string): void;
   /** Drops the cached data of all other zones. */
   retain(isWanted: (apex: string) => boolean): void;
   close(): Promise<void>;
@@ -71,8 +70,13 @@ export interface CompilerReports {
   readonly tableOctets?: number;
   /** Octets of zones that may be compiled in this thread (J9); none unless given. */
   ownSizeMax?(): number;
-  /** Journals of accepted updates that there are. */
+  /** Journals of earlier versions that there are. */
   updates?(): UpdatesFinder;
+  /** What a job needs for the rows of the store, and whether a zone may have any. */
+  readonly rows?: {
+    jobOf(zone: Zone): Pick<ZoneJob, "store" | "updatable">;
+    mayHaveRows(apex: string): boolean;
+  };
   onZone(result: ZoneResult): void;
   onMap(result: MapResult): void;
 }
@@ -106,15 +110,6 @@ interface Job {
   end: "deadline" | "change" | null;
 }
 
-/** A zone that changed while it was compiled; `update`: if that is all that has changed. */
-type Changed = Zone & { readonly update?: ZoneUpdate };
-
-/** `waits`: what has come before. Another change than an update needs the file to be read. */
-function changedBy(zone: Zone, update: ZoneUpdate | null, waits: Changed | undefined): Changed {
-  const isAll = waits === undefined || waits.update !== undefined;
-  return update?.apex === zone.apex && isAll ? { ...zone, update } : zone;
-}
-
 export function createCompilers(
   entry: URL,
   reports: CompilerReports,
@@ -126,12 +121,11 @@ export function createCompilers(
   /** What a job may have taken when a change ends it, where that is not `patienceMs`. */
   const patience = new Map<string, number>();
   const mapJobs = new Map<string, AbortController>();
-  const again = new Map<string, Changed>();
+  const again = new Map<string, Wanted>();
   /** Texts that wait for a job of their zone. */
   const unchecked: Wanted[] = [];
   const sources = createSources();
   const checked = createCheckedZones();
-  const updates = createZoneUpdates();
   let closed = false;
   let updatesOf: UpdatesFinder = () => null;
 
@@ -141,7 +135,6 @@ export function createCompilers(
     running.delete(result.apex);
     patience.delete(result.apex);
     sources.keep(result.apex, result.source);
-    updates.note(result);
     reports.onZone(result);
     if ((result.built?.shards.at.at(-1) ?? 0) >= COLLECT_SIZE_MIN) collectLater(COLLECT_AFTER_MS);
     startNext(result.apex);
@@ -162,13 +155,13 @@ export function createCompilers(
     const next = again.get(apex);
     again.delete(apex);
     const at = unchecked.findIndex((zone) => zone.apex === apex);
-    if (next !== undefined) start([next], next.update);
+    if (next !== undefined) start([next]);
     else if (at >= 0) start(unchecked.splice(at, 1));
     else restIfDone();
   };
 
-  const runBatch = async (batch: Batch, update: ZoneUpdate | null, isAlone: boolean) => {
-    const edited = await editOne(batch.zones, update);
+  const runBatch = async (batch: Batch, isAlone: boolean) => {
+    const edited = await editOne(batch.zones);
     if (closed) return;
     if (edited !== null) return finishOne(batch.zones[0]!, edited);
     const isOwn = isAlone && (pool.made?.threads.length ?? 0) === 0;
@@ -270,20 +263,16 @@ export function createCompilers(
   };
 
   /** J3. Async only so that its result comes back as an event of its own. */
-  const editOne = async (
-    [zone, other]: readonly Wanted[],
-    update: ZoneUpdate | null,
-  ): Promise<ZoneResult | null> => {
+  const editOne = async ([zone, other]: readonly Wanted[]): Promise<ZoneResult | null> => {
     if (zone === undefined || other !== undefined) return null;
     const { apex, file } = zone;
-    const isUpdated = update?.apex === apex && hasOwnFile(zone);
-    const built = isUpdated ? updates.put(update, reports.zoneInForce(apex)) : null;
-    if (built !== null) return { apex, built, ...NOTHING_READ, updated: true };
+    // J8
+    if (isPrimary(zone) && reports.rows?.mayHaveRows(apex)) return null;
     const text = textOf(zone);
     if (updatesOf(zone) !== null || typeof text !== "string") return null;
     const files = [{ file, stamp: stampOf(text) }];
     const edit = sources.edit({ ...zone, text }, () => reports.zoneInForce(apex));
-    return edit === null ? null : editedZone(zone, edit, files);
+    return edit === null ? null : editedZone(jobOf(zone), edit, files);
   };
 
   /** J7. False if there is no result that fits. */
@@ -297,7 +286,7 @@ export function createCompilers(
     return true;
   };
 
-  const start = (zones: readonly Wanted[], update: ZoneUpdate | null = null): void => {
+  const start = (zones: readonly Wanted[]): void => {
     const ready = zones.filter((zone) => {
       const job = running.get(zone.apex);
       if (job !== undefined) {
@@ -305,7 +294,7 @@ export function createCompilers(
           unchecked.push(zone);
           return false;
         }
-        again.set(zone.apex, changedBy(zone, update, again.get(zone.apex)));
+        again.set(zone.apex, zone);
         if (job !== null && job.left[0]?.apex === zone.apex) arm(job);
         return false;
       }
@@ -316,7 +305,7 @@ export function createCompilers(
     const all = [...batches(ready)];
     if (isMuch(all, ready.length)) growPool(pool.get());
     for (const batch of all) {
-      runBatch(batch, update, all.length === 1).catch((error) => failBatch(batch, error));
+      runBatch(batch, all.length === 1).catch((error) => failBatch(batch, error));
     }
   };
 
@@ -335,12 +324,9 @@ export function createCompilers(
         if (!closed) reports.onMap(result);
         restIfDone();
       }),
-    isRunning: () => running.size > 0,
-    baseOf: updates.baseOf,
-    retain: (isWanted) => {
-      sources.retain(isWanted);
-      updates.retain(isWanted);
-    },
+    isRunning: (apex) => (apex === undefined ? running.size > 0 : running.has(apex)),
+    forgetText: (apex) => sources.keep(apex, null),
+    retain: sources.retain,
     close: () => {
       closed = true;
       checked.close();
@@ -353,9 +339,9 @@ export function createCompilers(
 function jobFor(
   zone: Wanted,
   updates: string | null,
-  { tableOctets, zoneInForce }: CompilerReports,
+  { tableOctets, zoneInForce, rows }: CompilerReports,
 ): ZoneJob {
-  const { apex, file, steered, strict = false, transfer } = zone;
+  const { apex, file, steered, strict = false } = zone;
   const text = textOf(zone);
   return {
     apex,
@@ -363,22 +349,22 @@ function jobFor(
     steered,
     strict,
     updates,
-    updatable: transfer.allowUpdate.length > 0,
+    ...rows?.jobOf(zone),
+    ...(zone.isFromStore ? { isFromStore: true } : {}),
     ...(typeof text === "string" ? { text } : { octets: text }),
     ...(tableOctets === undefined ? {} : { tableOctets }),
     known: zoneInForce(apex)?.header.shardDigests ?? null,
   };
 }
 
-const NOTHING_READ = { faults: [], files: [], recordCount: 0, source: null };
-
 /** The result of an edit (J3). */
-function editedZone(zone: Zone, edit: SourceEdit, files: readonly FileStamp[]): ZoneResult {
+function editedZone(job: ZoneJob, edit: SourceEdit, files: readonly FileStamp[]): ZoneResult {
   const { recordCount, text } = edit.source;
-  const result = { apex: zone.apex, ...edit, faults: [], files, recordCount };
-  // As zone.ts digests a file without includes.
-  const isUpdatable = zone.transfer.allowUpdate.length > 0;
-  return isUpdatable ? { ...result, base: sha256(sha256(text.octets)) } : result;
+  const result = { apex: job.apex, ...edit, faults: [], files, recordCount };
+  if (job.updatable !== true) return result;
+  const file = digestOfFiles([sha256(text.octets)]);
+  const basis = { file, version: 0, resets: 0, counter: null, serial: edit.built.serial };
+  return { ...result, basis };
 }
 
 /** J9: compiles zones in this thread until one of them may take long; gives those that are left. */
@@ -429,7 +415,7 @@ function runMap(
 function failedZone(zone: Zone, error: Error): ZoneResult {
   const faults: Fault[] = [compilerFault(zone.file, error)];
   // Its repair is a change of what was there.
-  const files = [{ file: zone.file, stamp: stampOf(zone.file) }];
+  const files = zone.isFromStore ? [] : [{ file: zone.file, stamp: stampOf(zone.file) }];
   return { apex: zone.apex, built: null, faults, files, recordCount: 0, source: null };
 }
 

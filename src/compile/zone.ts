@@ -11,18 +11,16 @@ import { type BigIntStats, statSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import type { MessagePort } from "node:worker_threads";
 import { type Fault, fault, hasError } from "../base/faults.ts";
-import { sameOctets } from "../base/octets.ts";
-import { reasonOf } from "../base/reason.ts";
-import { Type, typeNumber } from "../dns/iana.ts";
+import type { ZoneBasis } from "../dataplane/transfer-link.ts";
+import { typeNumber } from "../dns/iana.ts";
 import { lowerName, nameFromText } from "../dns/names.ts";
 import type { SteeredName } from "../resource/types.ts";
-import { readUpdatesFile } from "../state/updates-file.ts";
+import { STORE_FILE } from "../store/database.ts";
+import { NO_FILE } from "../store/zone-rows.ts";
 import { sha256 } from "../system/digest.ts";
 import { FILE_SIZE_MAX, readRegular, sizeOf } from "../system/file.ts";
 import { buildDenial } from "../table/build-denial.ts";
 import { type BuiltZone, buildZone, joinRanges, servedPart } from "../table/build-zone.ts";
-import { patchRRsets } from "../transfer/steps.ts";
-import { readUpdates, replayUpdates, type UpdateLog } from "../transfer/updates.ts";
 import { lookAhead } from "../zone/ahead.ts";
 import { checkFittedZone } from "../zone/check.ts";
 import { checkDates } from "../zone/check-dates.ts";
@@ -30,21 +28,16 @@ import { cutZone, joinChunks, pushPieces } from "../zone/chunks.ts";
 import type { Checkpoint } from "../zone/edit.ts";
 import { masterText, refuseForm } from "../zone/encoding.ts";
 import { fitZone } from "../zone/fit.ts";
-import {
-  findRRset,
-  indexZone,
-  rrsetEnd,
-  rrsetsOf,
-  rrsetValue,
-  type ZoneIndex,
-} from "../zone/owner-index.ts";
-import { packZone, type RRset, zoneOfRRsets } from "../zone/records.ts";
+import { indexZone, type ZoneIndex } from "../zone/owner-index.ts";
+import { packZone, zoneOfRRsets } from "../zone/records.ts";
 import { createScanner, type IncludedFile } from "../zone/scan.ts";
 import { FILES_MAX, POOL_SIZE_MAX } from "../zone/state.ts";
 import { refusesStrict } from "../zone/strict.ts";
 import { RECORD_WORDS, type SteeredOwner, type ZoneValue } from "../zone/value.ts";
 import { HELPER_SIZE_MIN } from "./pool.ts";
 import type { WorkLink } from "./shared-work.ts";
+import type { StoreJob } from "./stored-rows.ts";
+import { applyChanges, type Changes, findChanges } from "./zone-changes.ts";
 import { buildRanges, chunkMemory, examineZone, scanChunks, sharedWords } from "./zone-parts.ts";
 import { keepSource, readInto, steeringKey, type ZoneSource } from "./zone-source.ts";
 
@@ -65,9 +58,13 @@ export interface ZoneJob {
   readonly isCheck?: boolean;
   /** Octets of the table that the zone is for; no bound but the format's unless given. */
   readonly tableOctets?: number;
-  /** Journal of the updates on top of the file; null or left out for none. */
+  /** It has no file: all its records are in the store. */
+  readonly isFromStore?: boolean;
+  /** The store, if it may have rows of the zone. */
+  readonly store?: StoreJob | undefined;
+  /** Journal of an earlier version, which counts until the store has rows of the zone. */
   readonly updates?: string | null;
-  /** Updates may come: the result is to say what they would stand on. */
+  /** Changes may come: the result is to have a basis. */
   readonly updatable?: boolean;
   /** Octets of a text that takes long; QUICK_SIZE_MAX unless given. */
   readonly quickSizeMax?: number;
@@ -94,19 +91,10 @@ export interface ZoneResult {
   readonly recordCount: number;
   /** For edits to come; null if the next one is to be compiled whole, too. */
   readonly source: ZoneSource | null;
-  /** Nothing was read: it is the zone in force with updates on top. */
-  readonly updated?: boolean;
-  /** What the file says without its updates, if there may be any and the zone is good. */
-  readonly stood?: StoodOn;
-  /** Digest of that file, if no update is on top of it. */
-  readonly base?: Uint8Array;
-}
-
-/** A file that updates stand on. */
-export interface StoodOn {
-  /** Of the file with all that it includes. */
-  readonly digest: Uint8Array;
-  readonly soa: RRset;
+  /** What it was made from; left out for a zone that has no rows and is not `updatable`. */
+  readonly basis?: ZoneBasis;
+  /** The RRsets that were changed at run time and that a changed file overrides, as "name TYPE". */
+  readonly overridden?: readonly string[];
 }
 
 /** A file as it was when it was read; `stamp` is "" if it could not be. */
@@ -191,13 +179,46 @@ export function compileZone(
   link: WorkLink | null = null,
   onSlow: () => void = () => {},
 ): ZoneResult {
-  if (job.updates !== undefined && job.updates !== null) onSlow();
-  for (let left = READ_AGAIN_MAX; ; left -= 1) {
-    const updates = readLog(job);
-    const result = compileWith(job, updates, link, onSlow);
-    // Flushed meanwhile: the file may be of one time and the journal of another.
-    if (left === 0 || sameHead(updates, readLog(job))) return result;
+  const files: FileStamp[] = [];
+  const failed = (faults: readonly Fault[]): ZoneResult => ({
+    apex: job.apex,
+    built: null,
+    faults,
+    files,
+    recordCount: 0,
+    source: null,
+  });
+  const changes = findChanges(job, onSlow);
+  if ("key" in changes) {
+    if (!job.isFromStore) files.push({ file: job.file, stamp: stampOf(job.text ?? job.file) });
+    return failed([changes]);
   }
+  const reading = openReading(job, files, link, changes.needsDigest);
+  if ("key" in reading) return failed([reading]);
+  if (reading.isSlow) onSlow();
+  const steered = job.steered.map(steeredOwner);
+  const scanned = withChanges(scanText(reading, link), reading, { changes, steered, onSlow });
+  if ("key" in scanned) return failed([scanned]);
+  const { checkpoints, standing } = scanned;
+  const shared = scanned.zone.octets.buffer instanceof SharedArrayBuffer;
+  const fitting = fitZone(scanned.zone, scanned.index, steered, shared ? sharedBuffer : undefined);
+  const { zone, index } = fitting;
+  const scanFaults = [...scanned.faults, ...fitting.faults];
+  const finish = shared ? finishLarge : finishSmall;
+  const input = { zone, index, steered, known: job.known };
+  const { built, faults: found } = finish(input, scanFaults, link);
+  const dates = job.nowSecs === undefined ? [] : checkDates(zone, index, job.nowSecs);
+  const faults = [...scanFaults, ...found, ...dates];
+  if (built === null) return failed(faults);
+  const strict = job.strict === true;
+  const isRefused = strict && faults.some((one) => job.isCheck === true || refusesStrict(one));
+  if (isRefused) return failed([...faults, refusedByWarning(job, faults)]);
+  // An edit by span sees only what it changes, and a strict zone is looked at as a whole.
+  const hasSource = faults.length === 0 && !strict && !changes.hasRows && changes.journal === null;
+  const compiled = { file: job.file, text: reading.text, checkpoints, zone, index, steered, built };
+  const source = hasSource ? keepSource({ ...compiled, steering: steeringKey(job.steered) }) : null;
+  const { recordCount } = zone;
+  return { apex: job.apex, built, faults, files, recordCount, source, ...standing };
 }
 
 /**
@@ -215,142 +236,41 @@ export function compileQuick(job: ZoneJob, sizeMax: number): ZoneResult | null {
   }
 }
 
-/** How often a zone is compiled again because its journal has begun anew meanwhile. */
-const READ_AGAIN_MAX = 3;
-
-/** The journal of a job's zone, null for none, or why there should be one and is not. */
-function readLog({ updates, file }: ZoneJob): UpdateLog | Fault | null {
-  if (updates === undefined || updates === null) return null;
-  const broken = (detail: string): Fault =>
-    fault("ZONE_UPDATES_BROKEN", { file: updates, line: 0, column: 0 }, `${file}: ${detail}`);
-  try {
-    const octets = readUpdatesFile(updates);
-    const log = octets === null ? null : readUpdates(octets, sha256);
-    return typeof log === "string" ? broken(log) : log;
-  } catch (error) {
-    return broken(reasonOf(error));
-  }
-}
-
-function sameHead(a: UpdateLog | Fault | null, b: UpdateLog | Fault | null): boolean {
-  const headOf = (log: UpdateLog | Fault | null): Uint8Array => {
-    if (log === null || "key" in log) return new Uint8Array(0);
-    return Buffer.concat([log.base, log.flushed ?? log.base]);
-  };
-  return sameOctets(headOf(a), headOf(b));
-}
-
-function compileWith(
-  job: ZoneJob,
-  updates: UpdateLog | Fault | null,
-  link: WorkLink | null,
-  onSlow: () => void,
-): ZoneResult {
-  const files: FileStamp[] = [];
-  const failed = (faults: readonly Fault[]): ZoneResult => ({
-    apex: job.apex,
-    built: null,
-    faults,
-    files,
-    recordCount: 0,
-    source: null,
-  });
-  if (updates !== null && "key" in updates) {
-    files.push({ file: job.file, stamp: stampOf(job.text ?? job.file) });
-    return failed([updates]);
-  }
-  const hasJournal = job.updates !== undefined && job.updates !== null;
-  const reading = openReading(job, files, link, hasJournal || job.updatable === true);
-  if ("key" in reading) return failed([reading]);
-  const { text } = reading;
-  if (reading.isSlow) onSlow();
-  const scanned = withUpdates(scanText(reading, link), reading, updates);
-  if ("key" in scanned) return failed([scanned]);
-  const { checkpoints, standing } = scanned;
-  const steered = job.steered.map(steeredOwner);
-  const shared = scanned.zone.octets.buffer instanceof SharedArrayBuffer;
-  const fitting = fitZone(scanned.zone, scanned.index, steered, shared ? sharedBuffer : undefined);
-  const { zone, index } = fitting;
-  const scanFaults = [...scanned.faults, ...fitting.faults];
-  const finish = shared ? finishLarge : finishSmall;
-  const { built, faults: found } = finish(
-    { zone, index, steered, known: job.known },
-    scanFaults,
-    link,
-  );
-  const dates = job.nowSecs === undefined ? [] : checkDates(zone, index, job.nowSecs);
-  const faults = [...scanFaults, ...found, ...dates];
-  if (built === null) return failed(faults);
-  const strict = job.strict === true;
-  const isRefused = strict && faults.some((one) => job.isCheck === true || refusesStrict(one));
-  if (isRefused) return failed([...faults, refusedByWarning(job, faults)]);
-  // An edit by span sees only what it changes, and a strict zone is looked at as a whole.
-  const source =
-    faults.length > 0 || strict || hasJournal
-      ? null
-      : keepSource({
-          file: job.file,
-          text,
-          checkpoints,
-          zone,
-          index,
-          steered,
-          built,
-          steering: steeringKey(job.steered),
-        });
-  const { recordCount } = zone;
-  return { apex: job.apex, built, faults, files, recordCount, source, ...standing };
-}
-
-type Standing = Pick<ZoneResult, "stood" | "base">;
-
-/** What was scanned, with the updates on top; with what it stands on if there may be any. */
-function withUpdates(
+/** What was scanned, with the changes that were made at run time. */
+function withChanges(
   scanned: Scanned,
-  { job, apex, digests }: Reading,
-  updates: UpdateLog | null,
-): (Scanned & { readonly standing?: Standing }) | Fault {
-  if (digests.length === 0 || hasError(scanned.faults)) return scanned;
-  const { zone, index } = scanned;
-  const at = index.find(apex, 0, apex.length);
-  const rrset = (owner: Uint8Array, type: number): RRset | null => {
-    const found = index.find(owner, 0, owner.length);
-    const from = found < 0 ? -1 : findRRset(zone, index, found, type);
-    return from < 0 ? null : rrsetValue(zone, index, from, rrsetEnd(zone, index, found, from));
-  };
-  const soa = at < 0 ? null : rrset(apex, Type.SOA);
-  // The check of the zone reports the error.
-  if (soa === null) return scanned;
-  const digest = sha256(Buffer.concat(digests));
-  const stood = { digest, soa: copied(soa) };
-  const whole = { ...scanned, standing: { stood, base: digest } };
-  if (updates === null) return whole;
-  const replay = replayUpdates(updates, digest, soa, rrset);
-  if (replay.kind === "refused") {
-    return fault("ZONE_UPDATES_EDITED", { file: job.file, line: 0, column: 0 }, replay.detail);
-  }
-  if (replay.diff === null) return whole;
-  const value = zoneOfRRsets(apex, patchRRsets(rrsetsOf(zone, index), replay.diff), job.file);
-  return { ...scanned, zone: value, index: indexZone(value), standing: { stood } };
+  { job, digests }: Reading,
+  { changes, steered, onSlow }: { changes: Changes; steered: SteeredOwner[]; onSlow: () => void },
+): (Scanned & { readonly standing?: Pick<ZoneResult, "basis" | "overridden"> }) | Fault {
+  if (!changes.needsDigest || hasError(scanned.faults)) return scanned;
+  const digest = job.isFromStore ? NO_FILE : digestOfFiles(digests);
+  const file = { apex: job.apex, value: scanned.zone, index: scanned.index, digest, steered };
+  const changed = applyChanges(job, changes, file, onSlow);
+  if ("key" in changed) return changed;
+  const { value, index, ...standing } = changed;
+  return { ...scanned, zone: value, index, standing };
 }
 
-/** Without the octets of the whole zone, of which it is a view: it may go to another thread. */
-function copied({ owner, rdatas, ...rest }: RRset): RRset {
-  return { ...rest, owner: owner.slice(), rdatas: rdatas.map((one) => one.slice()) };
+/** Of a file with all that it includes, from the digests of each in the order in which they are read. */
+export function digestOfFiles(digests: readonly Uint8Array[]): string {
+  return Buffer.from(sha256(Buffer.concat(digests))).toString("hex");
 }
 
 /** The zone of a file as it stands there, checked; nothing is built of it. Null: not to be used. */
 export function readZone(job: Omit<ZoneJob, "known" | "strict">): {
   readonly zone: { readonly value: ZoneValue; readonly index: ZoneIndex } | null;
   readonly faults: readonly Fault[];
+  /** Of the file, as the store has it. */
+  readonly digest: string;
 } {
-  const reading = openReading({ ...job, known: null }, [], null);
-  if ("key" in reading) return { zone: null, faults: [reading] };
+  const reading = openReading({ ...job, known: null }, [], null, true);
+  if ("key" in reading) return { zone: null, faults: [reading], digest: "" };
   const scanned = scanText(reading, null);
   const steered = job.steered.map(steeredOwner);
   const { zone, index, faults: cut } = fitZone(scanned.zone, scanned.index, steered);
   const faults = [...scanned.faults, ...cut, ...checkFittedZone(zone, index, steered)];
-  return { zone: hasError(faults) ? null : { value: zone, index }, faults };
+  const digest = digestOfFiles(reading.digests);
+  return { zone: hasError(faults) ? null : { value: zone, index }, faults, digest };
 }
 
 /** Opens the file of a job, which becomes the first of `files`. */
@@ -373,6 +293,10 @@ function openReading(
     if (typeof text !== "string") return text;
     return fault("ZONE_FORMAT", { file, line: 0, column: 0 }, text);
   };
+  const apex = nameFromText(job.apex);
+  if (!(apex instanceof Uint8Array)) return unreadable(job.file, `bad name ${job.apex}`);
+  const opened = { job, apex: lowerName(apex), files, digests, read };
+  if (job.isFromStore) return { ...opened, text: new Uint8Array(0), isSlow: false };
   const at = job.text ?? job.file;
   const first = { file: job.file, stamp: link === null ? "" : stampOf(at) };
   files.push(first);
@@ -393,9 +317,7 @@ function openReading(
   if ("key" in more) return more;
   const { quickSizeMax = QUICK_SIZE_MAX } = job;
   const isSlow = text.length > quickSizeMax || more.records + more.octets > 0;
-  const apex = nameFromText(job.apex);
-  if (!(apex instanceof Uint8Array)) return unreadable(job.file, `bad name ${job.apex}`);
-  return { job, apex: lowerName(apex), text, isSlow, files, digests, read };
+  return { ...opened, text, isSlow };
 }
 
 /** So that the watcher need not open the file. */
@@ -490,7 +412,11 @@ function readShared(file: string): Uint8Array | null {
 }
 
 function scanText(reading: Reading, link: WorkLink | null): Scanned {
-  const { text } = reading;
+  const { job, apex, text } = reading;
+  if (job.isFromStore) {
+    const zone = zoneOfRRsets(apex, [], STORE_FILE);
+    return { zone, faults: [], checkpoints: [], index: indexZone(zone) };
+  }
   const shared = text.buffer instanceof SharedArrayBuffer;
   return (shared ? scanInChunks(reading, link) : null) ?? scanWhole(reading, shared);
 }

@@ -10,8 +10,10 @@
  *
  * Times are ISO 8601 in UTC, addresses and networks as RFC 5952 prints them.
  */
+
 import type * as z from "zod";
 import type { Plain } from "../base/plain.ts";
+import type { ZoneDiff } from "../zone/diff.ts";
 import type { ForcedOrder } from "./forced-order.ts";
 import type * as schemas from "./schemas.ts";
 
@@ -166,6 +168,18 @@ export interface ChangeResult {
   readonly reason: string;
   /** Of the version that has the change; 0 if it was not done. */
   readonly serial: number;
+  /** What it has changed, or would in a dry run; the SOA only if more than its serial differs. */
+  readonly diff?: ZoneDiff;
+  /** Servers and followers that do not serve it. If it was done, all of them are absent. */
+  readonly unserved?: readonly {
+    readonly name: string;
+    readonly reason: string;
+    readonly isAbsent: boolean;
+  }[];
+  /** With "unavailable": it is in the store, and will be served. */
+  readonly isSaved?: true;
+  /** With "conflict": other rows that it depends on have changed, so it has to be prepared again. */
+  readonly isOutdated?: true;
 }
 
 /** The records of a name and type. */

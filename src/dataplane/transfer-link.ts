@@ -20,7 +20,6 @@ import type { TsigAlgorithm } from "../dns/tsig.ts";
 import type { Forwarding, Remote, SteeredName, Zone, ZoneTransfer } from "../resource/types.ts";
 import type { Made, Progress, Unserved } from "../store/progress.ts";
 import type { Result, Transaction } from "../store/transaction.ts";
-import type { ZoneDiff } from "../zone/diff.ts";
 import type { RRset } from "../zone/records.ts";
 
 /** In the state folder: journals of zones that are transferred. */
@@ -46,12 +45,10 @@ export type TransferOrder =
   | { readonly kind: "forget"; readonly files: readonly string[] }
   /** What is wrong with a zone that was to be checked, errors and all; null if it cannot be said. */
   | { readonly kind: "checked"; readonly id: number; readonly faults: readonly Fault[] | null }
-  /** What the first update of a zone stands on; null if control does not know. */
-  | { readonly kind: "base"; readonly id: number; readonly base: UpdateBase | null }
+  /** What a change of a zone can be prepared against, or why there is nothing. */
+  | { readonly kind: "basis"; readonly id: number; readonly basis: ZoneBasis | string }
   /** Whether the table has a secondary as it was received. */
   | { readonly kind: "served"; readonly id: number; readonly isServed: boolean }
-  /** A zone could not be compiled: updates of it that wait to be served may wait in vain. */
-  | { readonly kind: "refused"; readonly apex: string }
   /** An operator asks something of a zone. */
   | { readonly kind: "zone"; readonly apex: string; readonly action: TransferAction }
   /** How much of the store this server serves. */
@@ -89,6 +86,18 @@ export interface ZoneChange {
   readonly records: readonly ResourceRecord[];
   /** The client, for the log. */
   readonly by: string;
+  /** It is only checked. */
+  readonly dryRun?: boolean;
+  /** Other rows of the store, written in the same transaction, also if no record changes. */
+  readonly also?: Omit<Transaction, "revision">;
+  /** The steered names of the zone once `also` is made, if that changes them. */
+  readonly steered?: readonly SteeredName[];
+  /** A SOA in `sets` need not have a newer serial: it gets the next one. */
+  readonly anySerial?: boolean;
+  /** The store is to have the serial in force, even without a change: any later file gets a newer one. */
+  readonly pin?: true;
+  /** The serial is to be newer than this one, even without a change. */
+  readonly serialAbove?: number;
 }
 
 /** What an operator may ask of the transfers of one zone. */
@@ -105,14 +114,12 @@ export type TransferReport =
       readonly apex: string;
       readonly text: ReceivedText;
     }
-  /** The first update of a zone has come: what does it stand on? */
-  | { readonly kind: "base"; readonly id: number; readonly apex: string }
+  /** A zone is to be changed: what is it served from? */
+  | { readonly kind: "basis"; readonly id: number; readonly apex: string }
   /** Differences of a secondary are to be fetched: does the table have what they build on? */
   | { readonly kind: "served"; readonly id: number; readonly apex: string }
   /** A zone is to be compiled: from its file, or from `unsaved` if the disk did not take that. */
   | { readonly kind: "zone-written"; readonly apex: string; readonly unsaved?: Uint8Array }
-  /** Updates of a zone were accepted: they are to be served. */
-  | ({ readonly kind: "zone-updated" } & ZoneUpdate)
   /** A flush was asked for: it is done, or why it is not. */
   | { readonly kind: "flushed"; readonly apex: string; readonly reason: string | null }
   /** This thread has written the file of the store. */
@@ -144,20 +151,32 @@ export type TransferReport =
 /** The master file of a received zone: its path, or its octets if it could not be written. */
 export type ReceivedText = string | Uint8Array;
 
-/** A version of a zone that is what its file says, without any update. */
-export interface UpdateBase {
-  /** Digest of the file with all that it includes. */
-  readonly file: Uint8Array;
-  /** Digests of the shards of the version. */
-  readonly shards: Uint8Array;
+/** What a version of a zone was made from. */
+export interface ZoneBasis {
+  /** Digest of its file, as the store has it; null if a journal of an earlier version is on top of it. */
+  readonly file: string | null;
+  /** The version of the store that had last changed the zone, 0 for none; and the resets of that store. */
+  readonly version: number;
+  readonly resets: number;
+  /** The serial in the store, null without rows; and the serial of this version. */
+  readonly counter: number | null;
+  readonly serial: number;
+  /** The rows belong to another file, or to another serial. */
+  readonly rebase?: Rebase;
+  /** The following are given only to the transfer thread. In a cluster: the revision in force. */
+  readonly revision?: number | undefined;
+  /** The file has changed since, and was refused. */
+  readonly isStale?: boolean;
+  /** Why later rows are not served. */
+  readonly trouble?: string | undefined;
 }
 
-/** What accepted updates change in a zone. */
-export interface ZoneUpdate {
-  readonly apex: string;
-  /** Digests of the shards of the version that `diff` speaks of. */
-  readonly base: Uint8Array;
-  readonly diff: ZoneDiff;
+/** What has to be written so that the rows of a zone belong to its changed file. */
+export interface Rebase {
+  /** As it is written in the file. */
+  readonly fileSerial: number;
+  /** Keys of the RRsets that give way to the file. */
+  readonly dropped: readonly string[] | "all";
 }
 
 /** How one secondary fares. Times are milliseconds of UNIX time. */
@@ -204,6 +223,8 @@ export interface WantedZone {
   readonly steeredNames?: readonly SteeredName[];
   /** Warnings refuse it, too. */
   readonly strict?: boolean;
+  /** It has no file. */
+  readonly isFromStore?: true;
   /** The servers that queries for the zone are forwarded to. */
   readonly forward?: Forwarding;
   /** What a transfer shows of steered names; empty unless the zone says `flatten`. */

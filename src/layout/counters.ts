@@ -38,7 +38,8 @@ const REFUSED = "Requests that were not answered from data, by reason.";
 
 const TSIG_BAD = "Requests with a wrong TSIG signature, by error (RFC 8945).";
 const TRANSFERS_OUT = "Requested transfers, by result.";
-const UPDATES = "Changes of the journals of accepted updates.";
+const UPDATES =
+  "Changes of records: appended to the store, folded into a changed zone file, flushed, or failed.";
 const JOURNAL = "Changes of the journals for IXFR.";
 const NOTIFY_OUT = "NOTIFY messages to other servers, by result.";
 

@@ -6,6 +6,7 @@ import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import type { FileStamp } from "../compile/zone.ts";
 import { credentialFiles } from "../config/load.ts";
 import { zoneChanges } from "../resource/changes.ts";
+import { hasOwnFile } from "../resource/roles.ts";
 import type { GeoMap, Zone } from "../resource/types.ts";
 import type { LastGood } from "../threads/messages.ts";
 import type { Configuration } from "./configuration.ts";
@@ -133,9 +134,7 @@ function onChange(options: ChangedFilesOptions, files: readonly string[], member
 
 /** Files that jobs will read. The transfer thread announces the files that it writes. */
 function awaitedFiles(zones: readonly Zone[]): readonly FileStamp[] {
-  return zones
-    .filter(({ transfer, forward }) => transfer.primaries.length === 0 && forward === undefined)
-    .map(({ file }) => ({ file, stamp: AWAITED }));
+  return zones.filter(hasOwnFile).map(({ file }) => ({ file, stamp: AWAITED }));
 }
 
 function filesOf(map: GeoMap): readonly string[] {

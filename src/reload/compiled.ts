@@ -3,10 +3,11 @@
  * Compiles a configuration as a server does, but without a server: the same jobs, core and
  * publisher work on separate memory, in one call. The time is an argument, and nothing is probed.
  */
-import { resolve } from "node:path";
+import { join, resolve } from "node:path";
 import { append } from "../base/append.ts";
 import type { Fault } from "../base/faults.ts";
 import { compileMap } from "../compile/map.ts";
+import type { StoreJob } from "../compile/stored-rows.ts";
 import { compileZone } from "../compile/zone.ts";
 import { type Loaded, loadConfig } from "../config/load.ts";
 import { createCore, step } from "../control/core.ts";
@@ -18,10 +19,13 @@ import { createPublisher, type Publisher, publish, writePlans } from "../datapla
 import { nameFromText } from "../dns/names.ts";
 import { applyPeriods, plannedEnds } from "../resource/periods.ts";
 import type { PlaceOf } from "../resource/place.ts";
+import { isPrimary } from "../resource/roles.ts";
 import type { GeoMap } from "../resource/types.ts";
 import { type UpdatesFinder, updatesFinder } from "../state/updates-file.ts";
+import { STORE_FILE } from "../store/database.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
 import { sha256 } from "../system/digest.ts";
+import { sizeOf } from "../system/file.ts";
 import { buildSteering } from "../table/build-steering.ts";
 import { fileFaults } from "./certificates.ts";
 
@@ -80,6 +84,7 @@ export function compileAll(
   const core = createCore();
   const updatesOf = updatesFinder(loaded.node.stateFolder);
   const sources = {
+    store: storeOf(loaded.node.stateFolder),
     updatesOf,
     isCheck,
     placeOf: loaded.placeOf,
@@ -100,7 +105,13 @@ export function compileAll(
   return { compiled: { loaded, core, memory, publisher, feed }, faults };
 }
 
+/** A user who may not look into the state folder can still check the files. */
+function storeOf(stateFolder: string): StoreJob | undefined {
+  return sizeOf(join(stateFolder, STORE_FILE)) > 0 ? { stateFolder } : undefined;
+}
+
 interface Sources {
+  readonly store: StoreJob | undefined;
   readonly updatesOf: UpdatesFinder;
   readonly isCheck: boolean;
   /** The core does not know where a map is configured, and its faults are to say so. */
@@ -113,7 +124,7 @@ function carryOut(
   core: ControlCore,
   publisher: Publisher,
   effect: ControlEffect,
-  { updatesOf, isCheck, placeOf, databases }: Sources,
+  { store, updatesOf, isCheck, placeOf, databases }: Sources,
   faults: Fault[],
 ): ControlEvent[] {
   if (effect.kind === "compile-zones") {
@@ -122,6 +133,7 @@ function carryOut(
         ...zone,
         isCheck,
         known: null,
+        store: isPrimary(zone) ? store : undefined,
         updates: updatesOf(zone),
         tableOctets: publisher.memory.shared.table.byteLength,
       });

@@ -6,7 +6,7 @@
  */
 
 import { zoneAt, zoneChanges } from "../resource/changes.ts";
-import { hasOwnFile, isSecondary } from "../resource/roles.ts";
+import { isPrimary, isSecondary } from "../resource/roles.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { removeSavedZone } from "../state/saved-zone.ts";
 
@@ -24,7 +24,7 @@ export function removeFormerCopies(
   if (before.zones.length === 0) return;
   for (const { apex, file } of zoneChanges(before, after).put.filter(isSecondary)) {
     const former = zoneAt(before, apex);
-    if (former === undefined || !hasOwnFile(former) || former.file === file) continue;
+    if (former === undefined || !isPrimary(former) || former.file === file) continue;
     if (isLoaded(apex)) removeSavedZone(file);
   }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Finds zones of the saved table that need no compilation at a start, because their files have not
- * changed (src/state/known-zones.ts).
+ * changed, nor their rows in the store (src/state/known-zones.ts).
  *
  * Large zones are compiled anyway, because their text must be in memory for quick edits.
  */
@@ -15,7 +15,9 @@ import { sizeOfStamp, stampOf } from "../compile/zone.ts";
 import { SOURCE_SIZE_MIN, steeringKey } from "../compile/zone-source.ts";
 import type { ZoneRecord } from "../control/state.ts";
 import { takeTouched } from "../control/zone-table.ts";
+import type { ZoneBasis } from "../dataplane/transfer-link.ts";
 import { nameFromText } from "../dns/names.ts";
+import { isPrimary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
 import {
   appendKnownZones,
@@ -24,13 +26,16 @@ import {
   writeKnownZones,
 } from "../state/known-zones.ts";
 import { updatesFinder } from "../state/updates-file.ts";
+import type { LocalHead } from "../store/database.ts";
+import { openStoreReader, type StoreReader } from "../store/reader.ts";
+import { readZoneHead, zoneScope } from "../store/zone-rows.ts";
 import { findZone, type TableImage } from "../table/table-image.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Loop, UnchangedZones } from "./loop.ts";
 
 export interface KnownZones extends UnchangedZones {
   /** Writes what the table was compiled from. To be called when it was saved; never rejects. */
-  save(loop: Pick<Loop, "core" | "filesRead" | "last">): Promise<void>;
+  save(loop: Pick<Loop, "core" | "filesRead" | "last" | "rows">): Promise<void>;
 }
 
 /** After so many rows the file is written anew. */
@@ -41,6 +46,7 @@ export function createKnownZones(
   compilerEntry: URL,
   image: () => TableImage,
   log: Log,
+  store: StoreReader = openStoreReader(stateFolder),
 ): KnownZones {
   let isTaken = false;
   let savedWith = 0;
@@ -55,19 +61,28 @@ export function createKnownZones(
       if (!isFirst) return { known: [], other: zones };
       const rows = readKnownZones(stateFolder, programNow());
       const updatesOf = updatesFinder(stateFolder);
-      const known: KnownZone[] = [];
-      const other = zones.filter((zone) => {
+      const isKnown = (zone: Zone, row: KnownZone, basis: ZoneBasis | undefined): boolean =>
+        row.settings === settingsOf(zone, basis) &&
+        row.digest === digestOf(image(), zone.apex) &&
+        updatesOf(zone) === null &&
+        row.files.every(({ file, stamp }) => stampOf(file) === stamp);
+      const known: (KnownZone & { basis?: ZoneBasis })[] = [];
+      const isOther = (zone: Zone, head: LocalHead): boolean => {
         const row = rows.get(zone.apex);
-        const isKnown =
-          row !== undefined &&
-          row.settings === settingsOf(zone) &&
-          row.digest === digestOf(image(), zone.apex) &&
-          updatesOf(zone) === null &&
-          row.files.every(({ file, stamp }) => stampOf(file) === stamp);
-        if (isKnown) known.push(row);
-        return !isKnown;
-      });
-      return { known, other };
+        const basis = row && storedBasis(store, head, zone);
+        if (row === undefined || !isKnown(zone, row, basis)) return true;
+        known.push(basis === undefined ? row : { ...row, basis });
+        return false;
+      };
+      try {
+        return store.consistently(() => {
+          const head = store.head();
+          return { known, other: zones.filter((zone) => isOther(zone, head)) };
+        });
+      } catch {
+        // The compilations report that the store cannot be read.
+        return { known: [], other: zones };
+      }
     },
     async save(loop) {
       const { core, last } = loop;
@@ -91,7 +106,7 @@ export function createKnownZones(
 /** Of zones that are served as their files say; others may change while these are written. */
 function* rowsOf(
   records: Iterable<ZoneRecord>,
-  { filesRead }: Pick<Loop, "filesRead">,
+  { filesRead, rows }: Pick<Loop, "filesRead" | "rows">,
   image: () => TableImage,
   stateFolder: string,
 ): Generator<KnownZone> {
@@ -103,8 +118,10 @@ function* rowsOf(
     if (!isServed || record.compiling || record.waiting !== null) continue;
     const files = filesRead.zones.get(apex) ?? [];
     const digest = digestOf(image(), apex);
-    if (digest === null || updatesOf(zone) !== null || !areSmall(files)) continue;
-    yield { apex, digest, settings: settingsOf(zone), files, owners, faults };
+    const basis = rows.served(apex) ?? undefined;
+    if (digest === null || updatesOf(zone) !== null || basis?.rebase !== undefined) continue;
+    if (!zone.isFromStore && !areSmall(files)) continue;
+    yield { apex, digest, settings: settingsOf(zone, basis), files, owners, faults };
   }
 }
 
@@ -113,8 +130,17 @@ function areSmall(files: KnownZone["files"]): boolean {
   return files.length > 0 && sizes.reduce((sum, size) => sum + size, 0) < SOURCE_SIZE_MIN;
 }
 
-function settingsOf({ file, strict = false, steered }: Zone): string {
-  return `${steeringKey(steered)} ${strict} ${file}`;
+function settingsOf({ file, strict = false, steered }: Zone, basis: ZoneBasis | undefined): string {
+  const rows = basis?.version ? ` ${basis.resets} ${basis.version} ${basis.serial}` : "";
+  return `${steeringKey(steered)} ${strict} ${file}${rows}`;
+}
+
+/** Of a version that has all rows of the zone, and the file that they belong to. */
+function storedBasis(store: StoreReader, head: LocalHead, zone: Zone): ZoneBasis | undefined {
+  if (head.version === 0 || !isPrimary(zone)) return undefined;
+  const { file, serial, version } = readZoneHead(store, zoneScope(zone.apex));
+  if (file === null) return undefined;
+  return { file: file.digest, version, resets: head.resets, counter: serial, serial };
 }
 
 /** Null if the zone is not in the table. */

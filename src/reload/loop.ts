@@ -22,7 +22,7 @@ import type { ControlEffect, TransitionNote } from "../control/effect.ts";
 import type { ControlEvent, PublicationDone } from "../control/event.ts";
 import { type ControlCore, isAwaited } from "../control/state.ts";
 import { type Publisher, publish, reclaimAll, writePlans } from "../dataplane/publisher.ts";
-import type { ReceivedText, UpdateBase, ZoneUpdate } from "../dataplane/transfer-link.ts";
+import type { ReceivedText, ZoneBasis } from "../dataplane/transfer-link.ts";
 import { nameFromText, nameToText } from "../dns/names.ts";
 import type { ProbeTarget } from "../health/types.ts";
 import { type PlaceOf, placeNowhere } from "../resource/place.ts";
@@ -31,6 +31,8 @@ import type { Zone } from "../resource/types.ts";
 import type { KnownZone } from "../state/known-zones.ts";
 import { peekSavedZone } from "../state/saved-zone.ts";
 import { updatesFinder } from "../state/updates-file.ts";
+import { EMPTY_HEAD } from "../store/database.ts";
+import { openStoreReader } from "../store/reader.ts";
 import { sha256 } from "../system/digest.ts";
 import { buildSteering } from "../table/build-steering.ts";
 import { digestText } from "../table/digest.ts";
@@ -41,16 +43,15 @@ import type { Tracer } from "../telemetry/tracer.ts";
 import type { TransitionRing } from "../telemetry/transitions.ts";
 import { type Adviser, createAdviser } from "./advice.ts";
 import { createFilesRead, type FilesRead } from "./files-read.ts";
+import { createServedRows, type ServedRows, type ServedRowsOptions } from "./served-rows.ts";
 
 export interface Loop {
   readonly core: ControlCore;
   readonly publisher: Publisher;
   /** Hands one event to the core and carries out what it asks for. */
   feed(event: ControlEvent): void;
-  /** Serves a zone with updates that were accepted: they are in its journal. */
-  update(update: ZoneUpdate): void;
-  /** What the first update of a zone stands on; null if its file is not what is served. */
-  baseOf(apex: string): UpdateBase | null;
+  /** The rows of the store that zones are served with. */
+  readonly rows: ServedRows;
   /** What is wrong with a text that is to become the file of a zone; no fault is an error if nothing. */
   check(zone: Zone, text: ReceivedText): Promise<readonly Fault[]>;
   /** The text of a secondary that could not be saved; null if its file is up to date. */
@@ -79,7 +80,7 @@ export interface LastPublication {
 export interface UnchangedZones {
   /** Splits off the zones that the saved table has unchanged. Only the first call finds any. */
   take(zones: readonly Zone[]): {
-    readonly known: readonly KnownZone[];
+    readonly known: readonly (KnownZone & { readonly basis?: ZoneBasis })[];
     readonly other: readonly Zone[];
   };
 }
@@ -87,8 +88,11 @@ export interface UnchangedZones {
 export interface LoopOptions {
   readonly publisher: Publisher;
   readonly compilerEntry: URL;
-  /** Where the journals of accepted updates are; without it there are none. */
+  /** Where the store and the journals of earlier versions are; without it there are none. */
   readonly stateFolder?: string;
+  readonly store?: ServedRowsOptions["store"];
+  /** In a cluster: the revision in force. */
+  readonly revision?: () => number | undefined;
   /** Where things stand in the configuration in force; without it faults of steering have no place. */
   readonly places?: () => PlaceOf;
   readonly log: Log;
@@ -102,8 +106,6 @@ export interface LoopOptions {
   readonly onTableChanged: () => void;
   /** A job has read these files; `before`: what the last job of the same zone or map has read. */
   readonly onFiles: (files: readonly FileStamp[], before: readonly FileStamp[]) => void;
-  /** A zone could not be compiled. */
-  readonly onRefused?: (apex: string) => void;
   /** There is something to probe, and there was nothing before. */
   readonly onProbes?: () => void;
 }
@@ -113,14 +115,13 @@ interface LoopState {
   readonly options: LoopOptions;
   readonly core: ControlCore;
   readonly compilers: Compilers;
+  readonly rows: ServedRows;
   readonly adviser: Adviser;
   readonly filesRead: { readonly zones: FilesRead; readonly maps: FilesRead };
   readonly last: LastPublication;
   prober: MessagePort | null;
   targets: readonly ProbeTarget[];
   closed: boolean;
-  /** The update whose zone is asked for right now. */
-  offered: ZoneUpdate | null;
   /** Apexes and ids that are to be read again soon. */
   retries: { readonly zones: Set<string>; readonly maps: Set<string> };
   /** By apex: texts of secondaries that are compiled in the place of their files. */
@@ -128,7 +129,7 @@ interface LoopState {
 }
 
 export function createLoop(options: LoopOptions): Loop {
-  const { publisher, log, now } = options;
+  const { publisher, log } = options;
   const core = createCore();
   const filesRead = { zones: createFilesRead(), maps: createFilesRead() };
   const last = { publications: 0, placedOctets: 0, refused: 0, wordsWritten: 0, compilations: 0 };
@@ -136,7 +137,9 @@ export function createLoop(options: LoopOptions): Loop {
     (faults) => logFaults(log, "steering", faults),
     options.places ?? (() => placeNowhere("")),
   );
+  const rows = openRows(options, core, () => state);
   const compilers = createCompilers(options.compilerEntry, {
+    rows,
     zoneInForce: (apex) => zoneInForce(publisher, core, apex),
     tableOctets: publisher.memory.shared.table.byteLength,
     updates: () => updatesFinder(options.stateFolder),
@@ -150,13 +153,13 @@ export function createLoop(options: LoopOptions): Loop {
     options,
     core,
     compilers,
+    rows,
     adviser,
     filesRead,
     last,
     prober: null,
     targets: [],
     closed: false,
-    offered: null,
     retries: { zones: new Set(), maps: new Set() },
     unsaved: new Map(),
   };
@@ -166,14 +169,8 @@ export function createLoop(options: LoopOptions): Loop {
     filesRead,
     last,
     feed: (event) => feed(state, event),
-    isCompiling: compilers.isRunning,
-    baseOf: (apex) => (isAsRead(state, apex) ? compilers.baseOf(apex) : null),
-    update(update) {
-      // An edit by hand that has not been noticed yet is compiled with it.
-      state.offered = isAsRead(state, update.apex) ? update : null;
-      feed(state, { kind: "files-changed", now: now(), zones: [update.apex], maps: [] });
-      state.offered = null;
-    },
+    isCompiling: () => compilers.isRunning(),
+    rows,
     check: async (zone, text) => (await compilers.check(zone, text)).faults,
     setUnsaved: (apex, text) =>
       void (text ? state.unsaved.set(apex, text) : state.unsaved.delete(apex)),
@@ -188,6 +185,38 @@ export function createLoop(options: LoopOptions): Loop {
       return compilers.close();
     },
   };
+}
+
+const NO_STORE: ServedRowsOptions["store"] = {
+  reader: openStoreReader("/dev/null"),
+  head: () => EMPTY_HEAD,
+  report() {},
+};
+
+function openRows(options: LoopOptions, core: ControlCore, state: () => LoopState): ServedRows {
+  const {
+    publisher,
+    now,
+    stateFolder = "",
+    store = NO_STORE,
+    revision = () => undefined,
+  } = options;
+  return createServedRows({
+    core,
+    stateFolder,
+    store,
+    revision,
+    inForce: (apex) => zoneInForce(publisher, core, apex),
+    isRunning: (apex) => state().compilers.isRunning(apex),
+    isAsRead: (apex) => isAsRead(state(), apex),
+    compile: (apex) =>
+      feed(state(), { kind: "files-changed", now: now(), zones: [apex], maps: [] }),
+    put(apex, built) {
+      state().compilers.forgetText(apex);
+      state().last.compilations += 1;
+      feed(state(), { kind: "zone-compiled", now: now(), apex, built, faults: [], updated: true });
+    },
+  });
 }
 
 /** Whether the files of a zone are those that its last job has read. */
@@ -218,19 +247,31 @@ function holdExpired(s: LoopState, zones: readonly Zone[]): void {
 function zoneCompiled(s: LoopState, result: ZoneResult): void {
   if (s.closed) return;
   const { core, options } = s;
-  const { apex, built, updated = false } = result;
+  const { apex, built, files } = result;
   s.last.compilations += 1;
   const before = versionBefore(options.publisher, core, apex);
   const readBefore = s.filesRead.zones.get(apex);
-  const files = updated ? (readBefore ?? []) : result.files;
   const faults = [...result.faults, ...serialFaults(before, readBefore, result)];
   s.filesRead.zones.set(apex, files);
   options.onFiles(files, readBefore ?? []);
   if (!isAwaited(core, result)) logFaults(options.log, `zone ${apex}`, faults);
   options.tracer?.compiled(`zone ${apex}`, built === null ? (faults[0]?.detail ?? "refused") : "");
-  feed(s, { kind: "zone-compiled", now: options.now(), apex, built, faults, updated });
-  if (built === null) options.onRefused?.(apex);
+  // The same file is compiled again until the store has followed it.
+  if (result.basis?.file !== s.rows.served(apex)?.file) logOverridden(options.log, result);
+  s.rows.compiled(result);
+  feed(s, { kind: "zone-compiled", now: options.now(), apex, built, faults });
   if (built === null) retryTransient(s, faults, "zones", apex);
+}
+
+/** A file from an old checkout may override any number of changes. */
+const LOGGED_OVERRIDES_MAX = 1000;
+
+function logOverridden(log: Log, { apex: zone, overridden = [] }: ZoneResult): void {
+  for (const rrset of overridden.slice(0, LOGGED_OVERRIDES_MAX)) {
+    log.warn({ zone, rrset }, "the zone file overrides an earlier change by API or UPDATE");
+  }
+  const more = overridden.length - LOGGED_OVERRIDES_MAX;
+  if (more > 0) log.warn({ zone, more }, "the zone file overrides more changes than are logged");
 }
 
 /** The watcher does not report a file again that met, say, a lack of descriptors. */
@@ -285,6 +326,10 @@ function carryOut(s: LoopState, effect: ControlEffect): void {
       s.prober?.postMessage({ kind: "targets", targets: effect.targets });
       break;
     case "publish":
+      s.rows.published([
+        ...effect.remove,
+        ...(s.core.publishing?.put.map(({ zone }) => zone.apex) ?? []),
+      ]);
       feed(s, { kind: "publication-done", now: now(), ...publishTraced(s, effect) });
       break;
     case "call-again":
@@ -305,9 +350,11 @@ function carryOut(s: LoopState, effect: ControlEffect): void {
 
 function compileZones(s: LoopState, zones: readonly Zone[]): void {
   const { known: knownZones, log, now, onFiles, tracer } = s.options;
+  s.rows.compiling(zones);
   const { known, other } = knownZones?.take(zones) ?? { known: [], other: zones };
   if (known.length > 0) {
-    for (const { apex, files } of known) {
+    for (const { apex, files, basis } of known) {
+      if (basis !== undefined) s.rows.known(apex, basis);
       s.filesRead.zones.set(apex, files);
       onFiles(files, []);
     }
@@ -320,7 +367,7 @@ function compileZones(s: LoopState, zones: readonly Zone[]): void {
     const unsaved = isSecondary(zone) ? s.unsaved.get(zone.apex) : undefined;
     return unsaved === undefined ? zone : { ...zone, unsaved };
   });
-  s.compilers.zones(wanted, s.offered);
+  s.compilers.zones(wanted);
 }
 
 /** What is said of a publication that was carried out or refused. */

@@ -101,10 +101,13 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
     reported = text;
   };
   const poll = (): void => {
+    const wasUnreadable = trouble !== "";
     const found = attempt(() => changesSince(reader, seen));
     if (found !== null) {
       seen = found.head;
-      if (found.changes?.length !== 0) services.onStore(found.changes);
+      // What the services have read by themselves meanwhile may have failed too.
+      if (wasUnreadable) services.onStore(null);
+      else if (found.changes?.length !== 0) services.onStore(found.changes);
     }
     report();
   };

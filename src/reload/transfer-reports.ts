@@ -28,7 +28,7 @@ export function createTransferHandlers(
       const zone = loop.core.zones.get(apex)?.zone;
       return zone === undefined ? null : loop.check(zone, text);
     },
-    baseOf: (apex) => targets().loop.baseOf(apex),
+    basisOf: (apex) => targets().loop.rows.basisOf(apex),
     async isServed(apex) {
       const { zones } = targets().loop.core;
       for (const until = now() + SERVED_MS_MAX; now() < until; ) {
@@ -52,9 +52,6 @@ function feedReport(loop: Loop, report: TransferNotice, now: number): void {
         const isKnown = expired || confirmedAt !== null;
         if (isKnown) loop.feed({ kind: "zone-expired", now, apex, expired });
       }
-      break;
-    case "zone-updated":
-      loop.update(report);
       break;
     case "zone-written":
       loop.setUnsaved(report.apex, report.unsaved ?? null);

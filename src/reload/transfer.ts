@@ -16,8 +16,8 @@ import {
   type TransferOrder,
   type TransferReport,
   type TransferWanted,
-  type UpdateBase,
   type WantedZone,
+  type ZoneBasis,
   type ZoneChange,
 } from "../dataplane/transfer-link.ts";
 import { apexOf } from "../resource/changes.ts";
@@ -30,8 +30,6 @@ export interface ControlTransfer {
   configured(): void;
   /** A table was published. */
   published(): void;
-  /** A zone could not be compiled. */
-  refused(apex: string): void;
   /** Files of zones that are wanted no more: sent after the configuration. */
   forget(files: readonly string[]): void;
   /** An operator asks. */
@@ -48,7 +46,7 @@ export interface ControlTransfer {
 /** A report of the transfer thread that needs no reply. */
 export type TransferNotice = Exclude<
   TransferReport,
-  { kind: "check" | "base" | "served" | "changed" | "store-returned" }
+  { kind: "check" | "basis" | "served" | "changed" | "store-returned" }
 >;
 
 /** What control does upon the words of the transfer thread. */
@@ -56,8 +54,8 @@ export interface TransferHandlers {
   onReport(report: TransferNotice): void;
   /** What is wrong with a text that is to become the file of a zone; null if there is no such zone. */
   check(apex: string, text: ReceivedText): Promise<readonly Fault[]> | null;
-  /** What the first update of a zone stands on; null if that is not known. */
-  baseOf(apex: string): UpdateBase | null;
+  /** What a change of a zone can be prepared against, or why there is nothing. */
+  basisOf(apex: string): Promise<ZoneBasis | string>;
   /** Whether the table has the zone as its source says, once what is under way is published. */
   isServed(apex: string): Promise<boolean>;
   /** There is work, but no transfer thread: called until there is a channel. */
@@ -120,7 +118,6 @@ export function createControlTransfer(
       if (progress !== null) post(progress);
       for (const order of waiting.splice(0)) post(order);
     },
-    refused: (apex) => post({ kind: "refused", apex }),
     forget: (files) => insist({ kind: "forget", files }),
     ask: (apex, action) => insist({ kind: "zone", apex, action }),
     change: changes.ask,
@@ -141,10 +138,9 @@ async function answer(
   report: Exclude<TransferReport, { kind: "changed" | "store-returned" }>,
   handlers: TransferHandlers,
 ): Promise<void> {
-  if (report.kind === "base") {
-    const { id, apex } = report;
-    const base = handlers.baseOf(apex);
-    return port.postMessage({ kind: "base", id, base } satisfies TransferOrder);
+  if (report.kind === "basis") {
+    const basis = await handlers.basisOf(report.apex);
+    return port.postMessage({ kind: "basis", id: report.id, basis } satisfies TransferOrder);
   }
   if (report.kind === "served") {
     const isServed = await handlers.isServed(report.apex);
@@ -184,7 +180,7 @@ function createChanges(order: (order: TransferOrder) => void) {
           resolve(result);
         };
         const timer = setTimeout(() => {
-          end(late("the transfer thread did not answer"));
+          end(late(`the transfer thread did not answer${MAYBE}`));
         }, CHANGE_MS_MAX);
         waiting.set(id, end);
         order({ kind: "change", id, apex, change });
@@ -193,7 +189,8 @@ function createChanges(order: (order: TransferOrder) => void) {
       waiting.get(id)?.(result),
     /** Whether they were made is not known; the client must ask again. */
     lose(): void {
-      for (const end of [...waiting.values()]) end(late("the transfer thread was restarted"));
+      for (const end of [...waiting.values()])
+        end(late(`the transfer thread was restarted${MAYBE}`));
     },
   };
 }

@@ -35,6 +35,7 @@ function wantedZones(state: DesiredState, zones: readonly Zone[]): readonly Want
     steered: zone.steered.length > 0,
     ...(zone.steered.length > 0 ? { steeredNames: zone.steered } : {}),
     ...(zone.strict === true ? { strict: true } : {}),
+    ...(zone.isFromStore === true ? { isFromStore: true } : {}),
     ...(zone.forward === undefined ? {} : { forward: zone.forward }),
     flattened: isFlattened(zone) ? flatten(zone, choiceOf) : [],
   }));

@@ -7,7 +7,12 @@ export function isSecondary({ transfer }: Pick<Zone, "transfer">): boolean {
   return transfer.primaries.length > 0;
 }
 
-/** It is read from the operator's file. Only such a zone has accepted updates on top. */
-export function hasOwnFile(zone: Pick<Zone, "transfer" | "forward">): boolean {
+/** Its records are made here. Only such a zone is served with the rows of the store. */
+export function isPrimary(zone: Pick<Zone, "transfer" | "forward">): boolean {
   return !isSecondary(zone) && zone.forward === undefined;
+}
+
+/** It is read from the operator's file. */
+export function hasOwnFile(zone: Pick<Zone, "transfer" | "forward" | "isFromStore">): boolean {
+  return isPrimary(zone) && zone.isFromStore !== true;
 }

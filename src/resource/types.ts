@@ -395,6 +395,8 @@ export interface Zone {
   readonly forward?: Forwarding;
   /** It has no row in `zones`, only a file in a zone folder. */
   readonly isFromFolder?: true;
+  /** All its records are in the store, and its `file` is empty. */
+  readonly isFromStore?: true;
 }
 
 /** Everything the operator wants, at one revision. Lists are sorted by id. */

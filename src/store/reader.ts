@@ -19,6 +19,10 @@ export interface StoreReader {
   get(key: Key): Row | null;
   /** The rows of a scope whose keys begin with `prefix`, by key. `after`: the last key of the page before. */
   list(scope: string, prefix?: string, page?: { after: string; limit: number }): LiveRow[];
+  /** The same without pages, and with the deleted rows. */
+  range(scope: string, prefix: string): Row[];
+  /** The keys that were written last, the latest first. */
+  latest(limit: number): Omit<Row, "value">[];
   /** Rows in the order in which they were written, deleted ones too. */
   changes(after: Cursor, limit: number): Row[];
   /** The scopes that begin with `prefix` and have rows, deleted ones too. */
@@ -65,6 +69,10 @@ export function openStoreReader(stateFolder: string): StoreReader {
         AND value IS NOT NULL ORDER BY key LIMIT ?`;
       return select(text, scope, isLater ? page.after : prefix, endOf(prefix), page?.limit ?? -1);
     },
+    range: (scope, prefix) =>
+      select(`${COLUMNS} WHERE scope = ? AND key >= ? AND key < ?`, scope, prefix, endOf(prefix)),
+    latest: (limit) =>
+      select("SELECT scope, key, version FROM rows ORDER BY version DESC LIMIT ?", limit),
     changes(after, limit) {
       const { version, scope, key } =
         typeof after === "number" ? { version: after, scope: endOf(""), key: "" } : after;

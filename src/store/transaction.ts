@@ -31,8 +31,8 @@ export type Write =
   | ({ readonly kind: "put"; readonly value: Uint8Array | null } & Key)
   /** Adds one to a counter, whatever its value is by then. A missing counter is a conflict. */
   | ({ readonly kind: "increment" } & Key)
-  /** Deletes all rows of a scope, whatever they are by then. */
-  | { readonly kind: "clear"; readonly scope: string };
+  /** Deletes all rows of a scope, or those whose keys begin with `prefix`, whatever they are by then. */
+  | { readonly kind: "clear"; readonly scope: string; readonly prefix?: string };
 
 export interface Transaction {
   /** The version of the store that it was prepared against. */

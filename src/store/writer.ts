@@ -109,7 +109,7 @@ function applyOne(connection: Connection, head: Draft, transaction: Transaction)
   const counters: number[] = [];
   for (const write of transaction.writes) {
     if (write.kind === "clear") {
-      head.digest = clear(connection, head.digest, write.scope, version);
+      head.digest = clear(connection, head.digest, write, version);
       continue;
     }
     const { scope, key } = write;
@@ -160,14 +160,19 @@ function put({ sql }: Connection, table: "rows" | "copy", digest: number, row: R
   return (digest + hash + DIGEST_RANGE - Number(old?.["hash"] ?? 0)) % DIGEST_RANGE;
 }
 
-function clear({ sql }: Connection, digest: number, scope: string, version: number): number {
+function clear(
+  { sql }: Connection,
+  digest: number,
+  { scope, prefix = "" }: { readonly scope: string; readonly prefix?: string },
+  version: number,
+): number {
+  const where = "WHERE scope = ? AND key BETWEEN ? AND ? AND value IS NOT NULL";
+  const range = [scope, prefix, endOf(prefix)];
   let left = digest;
-  for (const { hash } of sql("SELECT hash FROM rows WHERE scope = ?").iterate(scope)) {
+  for (const { hash } of sql(`SELECT hash FROM rows ${where}`).iterate(...range)) {
     left = (left + DIGEST_RANGE - Number(hash)) % DIGEST_RANGE;
   }
-  sql(
-    "UPDATE rows SET value = NULL, hash = 0, version = ? WHERE scope = ? AND value IS NOT NULL",
-  ).run(version, scope);
+  sql(`UPDATE rows SET value = NULL, hash = 0, version = ? ${where}`).run(version, ...range);
   return left;
 }
 

@@ -94,7 +94,9 @@ export function putOwner(
     if (rrsets.size > 0) addNode(tree, owner, flags, rrsets);
     return true;
   }
-  if (node.steered.length + node.signatures.length > 0) return false;
+  // A steered CNAME sets a flag that no record here stands for.
+  const isAlias = node.steered.some(({ type }) => type === Type.CNAME);
+  if (isAlias || node.signatures.length > 0) return false;
   tree.set(owner, { ...node, flags: (before & ~BY_TYPE) | flags, rrsets });
   prune(tree, owner);
   return true;

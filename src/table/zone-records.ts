@@ -9,9 +9,11 @@
 
 import { mixHash, nameHash } from "../base/hash.ts";
 import { Type } from "../dns/iana.ts";
+import { equalName } from "../dns/names.ts";
 import { SEGMENT_LENGTH } from "../layout/gen/table.ts";
 import type { RRset } from "../zone/records.ts";
 import { findZoneHeader } from "./find-zone.ts";
+import { readOverflow } from "./overflow.ts";
 import { type TableViews, viewsOf } from "./reader.ts";
 import { readDenial, readShard, readShardNode, type ShardNode } from "./shard-nodes.ts";
 import { shardOf } from "./slots.ts";
@@ -55,6 +57,19 @@ function* shardRRsets(views: TableViews, ref: number, apex: Uint8Array): Generat
 /** One owner, lower case, of a zone; null if it is no node. */
 export function zoneNode(views: TableViews, zone: ZonePlace, owner: Uint8Array): ShardNode | null {
   return readShardNode(views, zone.shardRefs[ownerShard(zone, owner)]!, zone.apex, owner);
+}
+
+/** The same with the records that no answer has room for. */
+export function wholeNode(views: TableViews, zone: ZonePlace, owner: Uint8Array): ShardNode | null {
+  const ref = zone.shardRefs[ownerShard(zone, owner)]!;
+  const node = readShardNode(views, ref, zone.apex, owner);
+  if (node === null) return null;
+  const rrsets = new Map(node.rrsets);
+  for (const more of readOverflow(views, ref, zone.apex)) {
+    const first = equalName(more.owner, owner) ? rrsets.get(more.type) : undefined;
+    if (first) rrsets.set(more.type, { ...first, rdatas: [...first.rdatas, ...more.rdatas] });
+  }
+  return { ...node, rrsets };
 }
 
 /** The number of the shard that has the apex, and so the SOA. */

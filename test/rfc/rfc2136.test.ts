@@ -8,7 +8,6 @@ import { spawn, spawnSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { createZoneUpdates } from "../../src/compile/zone-updates.ts";
 import { type Publication, publish } from "../../src/dataplane/publisher.ts";
 import { SAVED_TABLE_NAME } from "../../src/dataplane/saved/saved-name.ts";
 import type { WantedZone } from "../../src/dataplane/transfer-link.ts";
@@ -17,9 +16,8 @@ import { Opcode, Rcode } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
 import { signRequest, type TsigKey } from "../../src/dns/tsig.ts";
 import { tsigCrypto } from "../../src/net/tsig.ts";
-import { openUpdates, updatesPath } from "../../src/state/updates-file.ts";
-import { findZone, readZoneHeader } from "../../src/table/table-image.ts";
-import type { TransferRecord } from "../../src/transfer/receive.ts";
+import { openStoreReader } from "../../src/store/reader.ts";
+import { readRRsetRows, zoneScope } from "../../src/store/zone-rows.ts";
 import { linesOf } from "../../src/zone/master.ts";
 import {
   createSite,
@@ -296,11 +294,8 @@ async function threadWith(
     keys: [{ id: "one", name: "k1.", algorithm: "hmac-sha256", secret: new Uint8Array(32) }],
     zones: [wantedZone("example.org.", { allowUpdate }, { file, ...more })],
   });
-  return { thread, file, journal: updatesPath(thread.folder, "example.org.") };
+  return { thread, file, store: openStoreReader(thread.folder) };
 }
-
-const lineOf = ({ owner, type, ttl, rdata }: TransferRecord): string =>
-  linesOf({ owner, type, ttl, rdatas: [rdata] }).trim();
 
 test("§3.3: a steered name cannot be updated, its neighbours can", async (t) => {
   const zone = builtZone("example.org.", apexText(7), [["www.example.org.", "A", "m"]]);
@@ -314,7 +309,7 @@ test("§3.3: a steered name cannot be updated, its neighbours can", async (t) =>
   };
   const plans = { groups: [group], policies: [{ policy: "m", rule, rows: [row, row] }] };
   const place = { file: "", line: 0, column: 0 };
-  const { thread, journal } = await threadWith(
+  const { thread, store } = await threadWith(
     t,
     { put: [zone], maps: [map], steering, plans },
     {
@@ -323,25 +318,23 @@ test("§3.3: a steered name cannot be updated, its neighbours can", async (t) =>
     },
   );
   assert.equal(await addTo(thread, "WWW"), Rcode.REFUSED);
-  assert.equal(openUpdates(journal).log, null);
+  assert.equal(store.head().version, 0);
   const answer = addTo(thread, "b");
-  const update = await until(
-    "it is to be served",
-    () => thread.reports.find((one) => one.kind === "zone-updated") ?? null,
+  await until(
+    "it is stored",
+    () => thread.reports.find(({ kind }) => kind === "store-changed") ?? null,
   );
-  const { image } = thread.publisher;
-  const { header, policies } = findZone(image, nameFromText("example.org.")!)!;
-  const inForce = { views: image.views, header: readZoneHeader(image.views, header.ref), policies };
-  await thread.publish(createZoneUpdates().put(update, inForce)!);
+  thread.post({ kind: "store-progress", progress: { version: 1, lagging: [] } });
   assert.equal(await answer, Rcode.NOERROR);
-  const [step] = openUpdates(journal).log!.steps;
-  assert.deepEqual(step!.added.map(lineOf), ["b.example.org. 9 IN A 192.0.2.9"]);
+  const rows = [...readRRsetRows(store, zoneScope("example.org."))];
+  assert.deepEqual(rows.map(linesOf), ["b.example.org. 9 IN A 192.0.2.9\n"]);
+  store.close();
 });
 
 test("§3.3: a zone that was signed elsewhere is not changed here", async (t) => {
   const signature = "@ RRSIG SOA 13 2 300 20300101000000 20200101000000 1 example.org. AAAA";
   const zone = builtZone("example.org.", `${apexText(7)}${signature}\n`);
-  const { thread, journal } = await threadWith(t, { put: [zone] });
+  const { thread, store } = await threadWith(t, { put: [zone] });
   assert.equal(await addTo(thread, "b"), Rcode.REFUSED);
-  assert.equal(openUpdates(journal).log, null);
+  assert.equal(store.head().version, 0);
 });

@@ -58,6 +58,8 @@ export interface TransferThread {
   /** Publishes without a word to the thread. */
   publishUnseen(...zones: readonly BuiltZone[]): void;
   order(order: TransferOrder): Promise<void>;
+  /** For orders that the thread does not confirm. */
+  post(order: TransferOrder): void;
   want(wanted: Partial<TransferWanted>): Promise<void>;
   /** Has the control thread be gone: its end of the channel is closed. */
   loseControl(): void;
@@ -120,6 +122,7 @@ export async function startTransferThread(
     folder,
     reports,
     order,
+    post: (one) => running.control.postMessage(one),
     get worker() {
       return running.worker;
     },
@@ -191,9 +194,9 @@ async function begin(
   );
   control.port1.on("message", (report: TransferReport) => {
     reports.push(report);
-    if (report.kind === "base") {
-      const { id } = report;
-      control.port1.postMessage({ kind: "base", id, base: null } satisfies TransferOrder);
+    if (report.kind === "basis") {
+      const basis = { file: "00", version: 0, resets: 0, counter: null, serial: 0 };
+      control.port1.postMessage({ kind: "basis", id: report.id, basis } satisfies TransferOrder);
     }
     if (report.kind === "served") {
       const { id } = report;

@@ -218,7 +218,13 @@ function openLoop(
   const publisher = createPublisher(host.memory);
   // Only for this user: the control socket is in it.
   makeFolder(stateFolder, 0o700);
-  const known = createKnownZones(stateFolder, entries.compiler, () => publisher.image, log);
+  const known = createKnownZones(
+    stateFolder,
+    entries.compiler,
+    () => publisher.image,
+    log,
+    host.store.reader,
+  );
   const onSaved = (): Promise<void> => known.save(loop);
   const saver = createSaver(publisher, stateFolder, log, { historyMiB, onSaved });
   const { promise: firstTable, resolve: onFirstTable } = Promise.withResolvers<void>();
@@ -232,6 +238,8 @@ function openLoop(
     publisher,
     compilerEntry: entries.compiler,
     stateFolder,
+    store: host.store,
+    revision: () => (data.node.cluster ? (configuration.state.loaded.revision ?? 0) : undefined),
     places: () => configuration.placeOf,
     known,
     // A getter, since the services are created after the loop.
@@ -248,7 +256,6 @@ function openLoop(
         host.store.report();
       });
     },
-    onRefused: (apex) => transfer.refused(apex),
     onProbes: () => post({ kind: "probes" }),
     onFiles: host.files.read,
   });

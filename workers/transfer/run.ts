@@ -14,6 +14,7 @@ import type { ChangeResult } from "../../src/control/documents.ts";
 import { counterBlock, mapMemory } from "../../src/dataplane/memory.ts";
 import type { TransferAction, TransferOrder } from "../../src/dataplane/transfer-link.ts";
 import { createClusterBackend } from "../../src/features/cluster/store-backend.ts";
+import { openStoreReader } from "../../src/store/reader.ts";
 import { createLog, type Log } from "../../src/telemetry/log.ts";
 import type { TransferCommand, TransferData, TransferMessage } from "../../src/threads/messages.ts";
 import type { TransferContext, WantedChanges } from "../../src/threads/transfer/context.ts";
@@ -71,6 +72,7 @@ export async function runTransfer(
     post({ kind: "ready" });
   });
   readers.close();
+  context.store.close();
   context.storeLog.close();
   link.control?.close();
 }
@@ -88,6 +90,7 @@ function createThread(data: TransferData): Thread {
   const context: TransferContext = {
     memory,
     log,
+    store: openStoreReader(data.stateFolder),
     storeLog: createStoreLog(data.name, backend),
     watch: createTableWatch(memory.control, data.reader),
     stateFolder: data.stateFolder,
@@ -129,8 +132,8 @@ function connectControl(thread: Thread, port: MessagePort): void {
 }
 
 function handleOrder(thread: Thread, order: TransferOrder): void {
-  const { context, questions, secondaries, updates, versions, work } = thread;
-  if (order.kind === "checked" || order.kind === "base" || order.kind === "served") {
+  const { context, questions, secondaries, versions, work } = thread;
+  if (order.kind === "checked" || order.kind === "basis" || order.kind === "served") {
     questions.answered(order);
     return;
   }
@@ -141,25 +144,26 @@ function handleOrder(thread: Thread, order: TransferOrder): void {
   }
   if (order.kind === "wanted" || order.kind === "wanted-zones")
     configure(thread, thread.state.apply(order));
-  else if (order.kind === "refused") updates.refused(order.apex);
   else if (order.kind === "forget") secondaries.forget(order.files);
   else if (order.kind === "zone") actOnZone(thread, order.apex, order.action);
   else if (order.kind === "change") void work.counted(() => changeZone(thread, order))(order);
-  else for (const one of [versions, updates]) guard(context.log, one.published);
+  else guard(context.log, versions.published);
   context.report({ kind: "seen" });
 }
 
 function configure(thread: Thread, changes: WantedChanges): void {
-  const { context, versions, notifier, secondaries, updates } = thread;
-  for (const one of [versions, notifier, secondaries, updates])
+  const { context, versions, notifier, secondaries } = thread;
+  for (const one of [versions, notifier, secondaries])
     guard(context.log, () => one.wanted(changes));
   thread.readers.wanted(context.wanted().zones);
   thread.configured.resolve();
 }
 
 function actOnZone(thread: Thread, apex: string, action: TransferAction): void {
-  const { context, updates, secondaries, versions, notifier } = thread;
-  if (action === "flush") context.report({ kind: "flushed", apex, reason: updates.flush(apex) });
+  const { context, updates, secondaries, versions, notifier, work } = thread;
+  const flush = async (): Promise<void> =>
+    context.report({ kind: "flushed", apex, reason: await updates.flush(apex) });
+  if (action === "flush") void work.counted(flush)(apex);
   else if (action !== "notify") secondaries.ask(apex, action === "retransfer");
   else {
     const serial = versions.serialOf(apex);

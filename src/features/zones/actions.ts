@@ -7,6 +7,7 @@ import type { Loop } from "../../reload/loop.ts";
 import { isSettled, ORDER_WAIT_MS } from "../../reload/settled.ts";
 import type { ControlTransfer } from "../../reload/transfer.ts";
 import { faultLine, STILL_COMPILING } from "../../reload/unserved-text.ts";
+import { isPrimary } from "../../resource/roles.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
 
 export interface ZoneActions {
@@ -24,8 +25,10 @@ export interface ZoneActionsOptions {
   readonly hasCluster: boolean;
 }
 
-const NO_FLUSH =
-  "a flush is not possible in a cluster: the next revision would replace the zone file, and the updates would be lost. They are safe in their journal. To give them to all servers, add them to your zone file (`azimuth zone dump` prints them) and run `azimuth apply`";
+/** The next revision would replace a flushed file, and the rows would be gone by then. */
+const SHARED =
+  "The changes are in the store of the cluster, and the zone file is left as it is. `azimuth export` writes them as files.";
+const NO_FILE = "The zone has no file; all its records are in the store.";
 
 const refuse = (reason: string): Condition => ({ ok: false, reasons: [reason] });
 
@@ -62,7 +65,9 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
       const zone = desired().zones.find((one) => one.apex === apex);
       if (zone === undefined) return null;
       if (action === "reload") return reload(apex);
-      if (action === "flush" && options.hasCluster) return refuse(NO_FLUSH);
+      if (action === "flush" && zone.isFromStore) return { ok: true, reasons: [NO_FILE] };
+      if (action === "flush" && options.hasCluster && isPrimary(zone))
+        return { ok: true, reasons: [SHARED] };
       const refusal = whyNot(zone, action) ?? (action === "flush" ? whyShared(loop, zone) : null);
       if (refusal !== null) return refuse(refusal);
       const done = action === "flush" ? flush(apex) : Promise.resolve(null);

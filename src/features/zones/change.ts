@@ -1,136 +1,108 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Changes a zone for an UPDATE (update-in.ts) or the HTTP API. Both are checked, stored, served and
- * sent to secondaries in the same way.
+ * Evaluates one change of a zone, from an UPDATE or the API: what it makes of the zone, or why it is
+ * refused.
  *
- * Invariants
- *   D2  Each change sees all accepted changes before it, published or not.
- *   D3  A change after which the zone would have an error is refused and changes nothing. Errors
+ * Invariant
+ *   D1  A change after which the zone would have an error is refused and changes nothing. Errors
  *       always concern one owner, so only the changed owners are checked. A strict zone is checked
  *       as a whole, since warnings may concern others.
  */
-
 import { severityOf } from "../../base/faults.ts";
 import { steeredOwner } from "../../compile/zone.ts";
 import type { ChangeResult } from "../../control/documents.ts";
 import type { WantedZone, ZoneChange } from "../../dataplane/transfer-link.ts";
 import { Class, Rcode, rcodeText, Type, typeText } from "../../dns/iana.ts";
 import type { ResourceRecord } from "../../dns/message.ts";
-import {
-  equalName,
-  isSubdomain,
-  lowerName,
-  nameFromText,
-  nameToText,
-  parentName,
-} from "../../dns/names.ts";
+import { equalName, isSubdomain, lowerName, nameToText, parentName } from "../../dns/names.ts";
 import { equalRdata } from "../../dns/rdata.ts";
-import { findZoneHeader } from "../../table/find-zone.ts";
-import { readNames } from "../../table/shard-nodes.ts";
-import type { ZoneHeader } from "../../table/table-image.ts";
-import { servedZone, zoneNode, zoneRRsets } from "../../table/zone-records.ts";
-import type { TransferContext } from "../../threads/transfer/context.ts";
+import type { SteeredName } from "../../resource/types.ts";
+import { nextCount } from "../../store/transaction.ts";
+import { baseOf } from "../../store/zone-rows.ts";
+import { isSteeredAway, rrsetText } from "../../store/zone-rule.ts";
+import type { Log } from "../../telemetry/log.ts";
 import { patchRRsets } from "../../transfer/steps.ts";
 import { evaluateUpdate, type UpdateView } from "../../transfer/update.ts";
 import { checkZone } from "../../zone/check.ts";
 import type { ZoneDiff } from "../../zone/diff.ts";
 import { indexZone } from "../../zone/owner-index.ts";
-import { type RRset, zoneOfRRsets } from "../../zone/records.ts";
-import { soaSerial } from "../../zone/serial.ts";
+import { type RRset, rrsetKey, zoneOfRRsets } from "../../zone/records.ts";
+import { serialNewer, soaSerial, soaWithSerial } from "../../zone/serial.ts";
+import { createSteeredTypes, type SteeredTypes } from "../../zone/steered.ts";
 import { refusesStrict } from "../../zone/strict.ts";
-import type { ServedUpdates } from "./update-served.ts";
-import type { UpdateStore } from "./update-store.ts";
+import type { SteeredOwner } from "../../zone/value.ts";
+import type { StoredZone } from "./stored-zone.ts";
 
-/** What is asked of a zone: `sets` and `records` as a ZoneChange has them. */
-export interface ChangeRequest extends Pick<ZoneChange, "serial" | "sets" | "onlyNew" | "records"> {
+export interface ChangeRequest extends Omit<ZoneChange, "by"> {
   /** What must be so (RFC 2136 §2.4). */
   readonly prerequisites: readonly ResourceRecord[];
   /** What an UPDATE passes over in silence, such as an address beside a CNAME, refuses the change. */
   readonly isStrict: boolean;
   /** The requester, for the log. */
   readonly by: Readonly<Record<string, string | null>>;
+  /** Why the requester may not make this change of the zone; null if it may. */
+  readonly guard?: (view: UpdateView) => string | null;
 }
 
-/** What came of it; `serial` is the version that must be in force for it to be true, null for any. */
-export interface Applied {
+export interface Applied extends ChangeResult {
   readonly rcode: number;
-  readonly outcome: ChangeResult["outcome"];
-  readonly serial: number | null;
-  /** The serial that the zone has with it; 0 if it was refused. */
-  readonly version: number;
-  /** Why it was refused; "" if it was not. */
-  readonly reason: string;
+  /** It has changed the zone, and so its serial. */
+  readonly isChange: boolean;
 }
 
-export interface Journals {
-  readonly store: UpdateStore;
-  readonly served: ServedUpdates;
+/** What a change depends on beside the records. */
+export interface Setting {
+  readonly zone: WantedZone;
+  readonly isSigned: boolean;
+  /** Whether this server has a zone of this name. */
+  readonly isZone: (name: Uint8Array) => boolean;
+  readonly log: Log;
 }
 
-/**
- * Evaluates a change and, if it changes the zone, appends it to the journal. Nothing else runs
- * meanwhile (D2).
- */
-export function applyChange(
-  context: TransferContext,
-  { store, served }: Journals,
-  zone: WantedZone,
+/** Unless it is refused or a dry run, `stored` has the change afterwards. */
+export function evaluateChange(
+  stored: StoredZone,
+  setting: Setting,
   request: ChangeRequest,
 ): Applied {
-  const done = (serial: number | null, version: number): Applied => ({
-    rcode: Rcode.NOERROR,
-    outcome: "done",
-    serial,
-    version,
-    reason: "",
-  });
-  const apex = nameFromText(zone.apex)!;
-  const { table } = context.memory;
-  return context.watch.read((root) => {
-    const header = servedZone(table, root, apex);
-    if (header === null) return refuse(Rcode.SERVFAIL, "the zone has no data", "unavailable");
-    const closed = whyClosed(context, zone, header, request);
-    if (closed !== null) return refuse(Rcode.REFUSED, closed);
-    const waits = store.waiting(zone, header);
-    if (typeof waits === "string") {
-      context.log.warn({ zone: zone.apex, reason: waits }, "an update cannot be accepted");
-      return refuse(Rcode.SERVFAIL, waits, "unavailable");
-    }
-    const serial = serialIn(waits) ?? header.serial;
-    if (request.serial !== null && request.serial !== serial) {
-      return refuse(Rcode.NXRRSET, `the serial is ${serial}, not ${request.serial}`, "conflict");
-    }
-    const view = viewOf(context, header, [waits]);
-    const taken =
-      request.onlyNew && request.sets.find(({ owner, type }) => view.rrset(owner, type));
-    if (taken) return refuse(Rcode.YXRRSET, `${setText(taken)} exists already`, "conflict");
-    const records = [...recordsOfSets(view, request.sets), ...request.records];
-    const { rcode, diff } = evaluateUpdate(view, request.prerequisites, records);
-    if (rcode !== Rcode.NOERROR) return refuse(rcode, REASONS[rcode] ?? rcodeText(rcode));
-    const after = viewOf(context, header, [waits, diff]);
-    const isZone = (name: Uint8Array): boolean => findZoneHeader(table, root, name) !== 0;
-    const undone = request.isStrict
-      ? (findUndone(after, records) ?? findHidden(after, request.sets, isZone))
-      : null;
-    if (undone !== null) return refuse(Rcode.REFUSED, undone);
-    // What it asks for may be there, and wait to be served.
-    if (diff.added.length + diff.removed.length === 0) return done(serialIn(waits), serial);
-    const wrong = findError(context, zone, header, [waits, diff]);
-    if (wrong !== null) return refuse(Rcode.SERVFAIL, wrong);
-    const failed = store.append(zone, header, diff);
-    if (failed !== null) return refuse(Rcode.SERVFAIL, failed, "unavailable");
-    const version = serialIn(diff)!;
-    context.log.info({ zone: zone.apex, serial: version, ...request.by }, "zone updated");
-    served.check(zone, header, true);
-    return done(version, version);
-  });
+  const before = steeringOf(setting.zone.steeredNames);
+  const steering = request.steered === undefined ? before : steeringOf(request.steered);
+  const view = withoutResting(stored, before, steering);
+  const closed = request.guard?.(view) ?? whyClosed(setting, request, before, steering);
+  if (closed !== null) return refuse(Rcode.REFUSED, closed);
+  const serial = stored.serial();
+  if (dependsOnSerial(request)) stored.readSerial();
+  if (request.serial !== null && request.serial !== serial) {
+    return refuse(Rcode.NXRRSET, `the serial is ${serial}, not ${request.serial}`, "conflict");
+  }
+  const sets = setsOf(view, request);
+  const twice = findTwice(sets);
+  if (twice !== null) return refuse(Rcode.REFUSED, `${rrsetText(twice)} is given twice`);
+  const taken =
+    request.onlyNew && sets.find(({ owner, type }) => view.rrset(lowerName(owner), type));
+  if (taken) return refuse(Rcode.YXRRSET, `${rrsetText(taken)} exists already`, "conflict");
+  const records = [...recordsOfSets(view, sets), ...request.records];
+  const { rcode, diff } = evaluateUpdate(view, request.prerequisites, records);
+  if (rcode !== Rcode.NOERROR) return refuse(rcode, REASONS[rcode] ?? rcodeText(rcode));
+  const after = withDiff(view, diff);
+  const undone = request.isStrict
+    ? (findUndone(after, records) ?? findHidden(after, sets, setting.isZone))
+    : null;
+  if (undone !== null) return refuse(Rcode.REFUSED, undone);
+  const soa = diff.added.find(({ type }) => type === Type.SOA);
+  const done = { rcode, outcome: "done", reason: "", diff: withoutSerial(diff) } as const;
+  if (soa === undefined) return { ...done, serial, isChange: false };
+  const wrong = findError(setting, { stored, after, diff, steered: steering.owners });
+  if (wrong !== null) return refuse(Rcode.SERVFAIL, wrong);
+  if (!request.dryRun) stored.apply(diff);
+  return { ...done, serial: soaSerial(soa.rdatas[0]!), isChange: !request.dryRun };
 }
 
-const refuse = (
+export const refuse = (
   rcode: number,
   reason: string,
   outcome: ChangeResult["outcome"] = "refused",
-): Applied => ({ rcode, outcome, serial: null, version: 0, reason });
+): Applied => ({ rcode, outcome, serial: 0, reason, isChange: false });
 
 /** The RCODEs of `evaluateUpdate` in words, for clients of the API. */
 const REASONS: Readonly<Record<number, string>> = {
@@ -140,23 +112,85 @@ const REASONS: Readonly<Record<number, string>> = {
     "RRSIG, NSEC, NSEC3 and NSEC3PARAM cannot be changed, and a DNAME would hide records",
 };
 
-/** Why nothing of it may be changed so; null if it may. */
+interface Steering extends Pick<SteeredTypes, "typesOf"> {
+  readonly owners: readonly SteeredOwner[];
+}
+
+const NO_NAMES: readonly SteeredName[] = [];
+const steerings = new WeakMap<readonly SteeredName[], Steering>();
+
+function steeringOf(names = NO_NAMES): Steering {
+  const known = steerings.get(names);
+  if (known !== undefined) return known;
+  const owners = names.map(steeredOwner);
+  const steering = { owners, typesOf: createSteeredTypes(owners).typesOf };
+  steerings.set(names, steering);
+  return steering;
+}
+
+/** Why it may not be made; null if it may. `before`, `after`: the steering that goes with it. */
 function whyClosed(
-  { memory }: TransferContext,
-  zone: WantedZone,
-  header: ZoneHeader,
-  { sets, records }: ChangeRequest,
+  { isSigned }: Setting,
+  { sets, records, pin }: ChangeRequest,
+  before: Steering,
+  after: Steering,
 ): string | null {
-  if (zone.transfer.primaries.length > 0) return "the zone is received from a primary server";
-  // Signatures made elsewhere would no longer hold; nor is a steered name anybody else's to write.
   // Keys alone sign nothing, and an update may have brought them: the next one may remove them.
-  if (header.signed) return "the zone is signed elsewhere, and its signatures would no longer hold";
-  if (header.policies.length === 0) return null;
-  const steered = [...sets, ...records].find(({ owner }) => {
-    const node = zoneNode(memory.table, header, lowerName(owner));
-    return node !== null && node.steered.length > 0;
+  if (isSigned && !(pin && sets.length + records.length === 0)) {
+    return "the zone is signed elsewhere, and its signatures would no longer hold";
+  }
+  if (after.owners.length === 0) return null;
+  const steered = [...sets, ...records].find((one) => {
+    const [was, is] = [before.typesOf(lowerName(one.owner)), after.typesOf(lowerName(one.owner))];
+    const isAdded = "class" in one ? one.class === Class.IN : one.rdatas.length > 0;
+    if (isAdded) return isSteeredAway(is, one.type);
+    // Records go in the same change in which a policy takes their place.
+    return is.some((type) => was.includes(type) && (one.type === Type.ANY || one.type === type));
   });
-  return steered === undefined ? null : `${nameToText(steered.owner)} is answered by a policy`;
+  if (steered === undefined) return null;
+  const name = nameToText(steered.owner);
+  const types = after.typesOf(lowerName(steered.owner)).map(typeText).join(", ");
+  return `${name} is answered by a policy (${types})`;
+}
+
+function dependsOnSerial({
+  serial,
+  serialAbove,
+  sets,
+  records,
+  prerequisites,
+}: ChangeRequest): boolean {
+  const hasSoa = [...sets, ...records, ...prerequisites].some(({ type }) => type === Type.SOA);
+  return hasSoa || serial !== null || serialAbove !== undefined;
+}
+
+/** The sets of a request, with the SOA that `anySerial` and `serialAbove` ask for. */
+function setsOf(
+  view: UpdateView,
+  { sets, anySerial, serialAbove }: ChangeRequest,
+): readonly RRset[] {
+  if (!anySerial && serialAbove === undefined) return sets;
+  const present = view.rrset(view.apex, Type.SOA)!;
+  const serial = soaSerial(present.rdatas[0]!);
+  const isSoa = ({ owner, type, rdatas }: RRset): boolean =>
+    type === Type.SOA && rdatas.length === 1 && equalName(lowerName(owner), view.apex);
+  const soa = sets.find(isSoa) ?? present;
+  const others = sets.filter((one) => one !== soa);
+  const isTooLow = serialAbove !== undefined && !serialNewer(serial, serialAbove);
+  const floor = isTooLow ? serialAbove : serial;
+  if (serialNewer(soaSerial(soa.rdatas[0]!), floor)) return sets;
+  if (!isTooLow && baseOf(soa) === baseOf(present)) return others;
+  return [...others, { ...soa, rdatas: [soaWithSerial(soa.rdatas[0]!, nextCount(floor))] }];
+}
+
+function findTwice(sets: readonly RRset[]): RRset | null {
+  const seen = new Set<string>();
+  for (const set of sets) {
+    const key = rrsetKey({ owner: lowerName(set.owner), type: set.type });
+    if (seen.has(key)) return set;
+    seen.add(key);
+  }
+  return null;
 }
 
 /**
@@ -185,7 +219,7 @@ function recordsOfSets(view: UpdateView, sets: readonly RRset[]): readonly Resou
 function findUndone(after: UpdateView, records: readonly ResourceRecord[]): string | null {
   for (const { owner, type, class: cls, rdata } of records) {
     const now = after.rrset(lowerName(owner), type)?.rdatas ?? [];
-    const text = setText({ owner, type });
+    const text = rrsetText({ owner, type });
     const has = now.some((one) => equalRdata(type, one, rdata));
     if (cls === Class.IN && !has) {
       return type === Type.SOA
@@ -215,109 +249,102 @@ function findHidden(
       const servers = after.rrset(cut, Type.NS)?.rdatas ?? [];
       if (isZone(cut)) {
         if (isAddress && servers.some((one) => equalName(lowerName(one), owner))) continue;
-        return `${setText(set)} belongs into the zone ${nameToText(cut)} of this server`;
+        return `${rrsetText(set)} belongs into the zone ${nameToText(cut)} of this server`;
       }
       // Any address may be glue, for another delegation too.
       if (servers.length > 0 && !isAddress) {
-        return `${setText(set)} would not be served: ${nameToText(cut)} is delegated`;
+        return `${rrsetText(set)} would not be served: ${nameToText(cut)} is delegated`;
       }
     }
   }
   return null;
 }
 
-const setText = ({ owner, type }: Pick<RRset, "owner" | "type">): string =>
-  `${nameToText(owner)} ${typeText(type)}`;
-
-/** The serial that a difference leads to; null if it is empty. */
-function serialIn({ added }: ZoneDiff): number | null {
-  const soa = added.find((one) => one.type === Type.SOA);
-  return soa === undefined ? null : soaSerial(soa.rdatas[0]!);
+/** For the requester, who has not asked for the next serial. */
+function withoutSerial({ removed, added }: ZoneDiff): ZoneDiff {
+  const soaOf = (list: readonly RRset[]) => list.find(({ type }) => type === Type.SOA) ?? null;
+  if (baseOf(soaOf(removed)) !== baseOf(soaOf(added))) return { removed, added };
+  const others = (list: readonly RRset[]) => list.filter(({ type }) => type !== Type.SOA);
+  return { removed: others(removed), added: others(added) };
 }
 
-/** The zone in the table with differences on top of it. */
-function viewOf(
-  { memory }: TransferContext,
-  header: ZoneHeader,
-  diffs: readonly ZoneDiff[],
-): UpdateView {
-  /** RRsets by owner and type, null for those that went; and owners of the table as they are read. */
-  const changed = new Map<string, Map<number, RRset | null>>();
-  const nodes = new Map<string, ReadonlyMap<number, RRset>>();
-  const change = (owner: Uint8Array, type: number, rrset: RRset | null): void => {
-    const name = nameToText(owner);
-    const ofOwner = changed.get(name) ?? new Map<number, RRset | null>();
-    changed.set(name, ofOwner.set(type, rrset));
-  };
-  for (const { removed, added } of diffs) {
-    for (const { owner, type } of removed) change(owner, type, null);
-    for (const rrset of added) change(rrset.owner, rrset.type, rrset);
-  }
-  const inTable = (owner: Uint8Array, name: string): ReadonlyMap<number, RRset> => {
-    const known = nodes.get(name);
-    if (known !== undefined) return known;
-    const read = zoneNode(memory.table, header, owner)?.rrsets ?? new Map<number, RRset>();
-    nodes.set(name, read);
-    return read;
-  };
-  const rrset = (owner: Uint8Array, type: number): RRset | null => {
-    const name = nameToText(owner);
-    const over = changed.get(name)?.get(type);
-    return over !== undefined ? over : (inTable(owner, name).get(type) ?? null);
-  };
+/** Without the rows of types that policies answer, which are not served. */
+function withoutResting(view: UpdateView, before: Steering, after: Steering): UpdateView {
+  if (before.owners.length === 0) return view;
+  const rests = (owner: Uint8Array, type: number): boolean =>
+    [before, after].every(({ typesOf }) => isSteeredAway(typesOf(owner), type));
   return {
-    apex: header.apex,
-    rrset,
-    types(owner) {
-      const name = nameToText(owner);
-      const over = changed.get(name) ?? new Map<number, RRset | null>();
-      const types = new Set([...inTable(owner, name).keys(), ...over.keys()]);
-      return [...types].filter((type) => rrset(owner, type) !== null);
-    },
-    *below(owner) {
-      for (const ref of header.shardRefs) {
-        for (const labels of readNames(memory.table, ref)) {
-          const name = new Uint8Array([...labels, ...header.apex]);
-          if (name.length > owner.length && isSubdomain(name, owner)) yield name;
-        }
-      }
-      for (const text of changed.keys()) {
-        const name = nameFromText(text)!;
-        if (name.length > owner.length && isSubdomain(name, owner)) yield name;
-      }
-    },
+    apex: view.apex,
+    below: view.below,
+    rrset: (owner, type) => (rests(owner, type) ? null : view.rrset(owner, type)),
+    types: (owner) => view.types(owner).filter((type) => !rests(owner, type)),
   };
 }
 
-/** D3. What would be wrong with the zone after these differences; null if nothing would. */
-function findError(
-  context: TransferContext,
-  { apex, file, strict = false, steeredNames = [] }: WantedZone,
-  header: ZoneHeader,
-  diffs: readonly [ZoneDiff, ZoneDiff],
-): string | null {
-  const [waits, diff] = diffs;
-  const { table } = context.memory;
-  const rrsets = strict
-    ? patchRRsets(patchRRsets(zoneRRsets(table, header), waits), diff)
-    : touchedRRsets(viewOf(context, header, diffs), diff);
-  const value = zoneOfRRsets(header.apex, rrsets, file);
-  const faults = checkZone(value, indexZone(value), steeredNames.map(steeredOwner));
-  const wrong = faults.find((one) => (strict ? refusesStrict(one) : severityOf(one) === "error"));
-  if (wrong !== undefined) {
-    context.log.warn(
-      { zone: apex, detail: wrong.detail },
-      "an update was refused, because the zone would have an error",
-    );
-  }
-  return wrong?.detail ?? null;
+function withDiff(view: UpdateView, { removed, added }: ZoneDiff): UpdateView {
+  /** By owner and type; null for those that went. */
+  const changed = new Map<string, Map<number, RRset | null>>();
+  const change = ({ owner, type }: RRset, rrset: RRset | null): void => {
+    const name = nameToText(owner);
+    changed.set(name, (changed.get(name) ?? new Map<number, RRset | null>()).set(type, rrset));
+  };
+  for (const rrset of removed) change(rrset, null);
+  for (const rrset of added) change(rrset, rrset);
+  const rrset = (owner: Uint8Array, type: number): RRset | null => {
+    const over = changed.get(nameToText(owner))?.get(type);
+    return over === undefined ? view.rrset(owner, type) : over;
+  };
+  const types = (owner: Uint8Array): number[] => {
+    const all = new Set([...view.types(owner), ...(changed.get(nameToText(owner))?.keys() ?? [])]);
+    return [...all].filter((type) => rrset(owner, type) !== null);
+  };
+  return { apex: view.apex, below: view.below, rrset, types };
 }
 
-/** All records of the owners that a difference touches, and of the apex. */
-function* touchedRRsets(view: UpdateView, { removed, added }: ZoneDiff): Generator<RRset> {
-  const owners = new Map([[nameToText(view.apex), view.apex]]);
-  for (const { owner } of [...removed, ...added]) owners.set(nameToText(owner), owner);
-  for (const owner of owners.values()) {
-    for (const type of view.types(owner)) yield view.rrset(owner, type)!;
+interface Changed {
+  readonly stored: StoredZone;
+  readonly after: UpdateView;
+  readonly diff: ZoneDiff;
+  readonly steered: readonly SteeredOwner[];
+}
+
+/** D1. What would be wrong with the zone after the difference; null if nothing would. */
+function findError(
+  { zone, log }: Setting,
+  { stored, after, diff, steered }: Changed,
+): string | null {
+  const { apex, file, strict = false } = zone;
+  const owners = touchedOwners(diff);
+  const isNear = ({ owner }: SteeredOwner): boolean =>
+    owners.some((one) => isSubdomain(owner, one));
+  const isServed = ({ owner, type }: RRset): boolean =>
+    !steered.some((one) => equalName(one.owner, owner)) || after.rrset(owner, type) !== null;
+  const rrsets = strict
+    ? [...patchRRsets(stored.all(), diff)].filter(isServed)
+    : rrsetsAt(after, owners);
+  const value = zoneOfRRsets(after.apex, rrsets, file);
+  const faults = checkZone(value, indexZone(value), strict ? steered : steered.filter(isNear));
+  const wrong = faults.find((one) => (strict ? refusesStrict(one) : severityOf(one) === "error"));
+  if (wrong === undefined) return null;
+  const { detail } = wrong;
+  log.warn({ zone: apex, detail }, "an update was refused, because the zone would have an error");
+  return detail;
+}
+
+/** Each once. The next serial alone does not touch the apex. */
+function touchedOwners(diff: ZoneDiff): Uint8Array[] {
+  const { removed, added } = withoutSerial(diff);
+  return [
+    ...new Map([...removed, ...added].map(({ owner }) => [nameToText(owner), owner])).values(),
+  ];
+}
+
+/** All records of these owners, and those without which there is no zone. */
+function* rrsetsAt(view: UpdateView, owners: readonly Uint8Array[]): Generator<RRset> {
+  for (const owner of owners) for (const type of view.types(owner)) yield view.rrset(owner, type)!;
+  if (owners.some((owner) => equalName(owner, view.apex))) return;
+  for (const type of [Type.SOA, Type.NS]) {
+    const rrset = view.rrset(view.apex, type);
+    if (rrset !== null) yield rrset;
   }
 }

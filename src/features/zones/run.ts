@@ -128,7 +128,7 @@ export function runZoneAction(
     method: "POST",
     path: `${zonePath(zone)}/${action}`,
     read: ({ condition }) => condition,
-    print: () => `${CONFIRMATIONS[action]}\n`,
+    print: ({ reasons }) => `${reasons[0] ?? CONFIRMATIONS[action]}\n`,
     code: ({ ok }) => (ok ? exitCodes.GOOD : exitCodes.NEGATIVE),
   });
 }

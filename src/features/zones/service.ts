@@ -22,6 +22,7 @@ import type { Zone } from "../../resource/types.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 import type { RRset } from "../../zone/records.ts";
 import { createZoneActions } from "./actions.ts";
+import { createRebases } from "./rebases.ts";
 import { readRecords, zoneFile } from "./records.ts";
 
 /** RRsets of a zone as they are to be. */
@@ -58,7 +59,14 @@ export const service = defineService("zones", (host): ZoneService => {
   const actions = createZoneActions({ desired, loop, transfer, now, hasCluster });
   /** By apex. */
   const secondaries = new Map<string, SecondaryStatus>();
+  const rebase = createRebases(host);
   return {
+    onStore: loop.rows.changed,
+    storeLags: loop.rows.lags,
+    tick() {
+      loop.rows.tick();
+      rebase();
+    },
     onTransfer(report) {
       if (report.kind === "flushed") actions.flushed(report.apex, report.reason);
       if (report.kind !== "secondaries") return;

@@ -136,13 +136,13 @@ export const COUNTER_JOURNAL_APPENDED = 65;
 export const COUNTER_JOURNAL_RESTARTED = 66;
 /** azimuth_journal_total{event="damaged"}: Changes of the journals for IXFR. */
 export const COUNTER_JOURNAL_DAMAGED = 67;
-/** azimuth_update_journal_total{event="appended"}: Changes of the journals of accepted updates. */
+/** azimuth_update_journal_total{event="appended"}: Changes of records: appended to the store, folded into a changed zone file, flushed, or failed. */
 export const COUNTER_UPDATE_APPENDED = 68;
-/** azimuth_update_journal_total{event="folded"}: Changes of the journals of accepted updates. */
+/** azimuth_update_journal_total{event="folded"}: Changes of records: appended to the store, folded into a changed zone file, flushed, or failed. */
 export const COUNTER_UPDATE_FOLDED = 69;
-/** azimuth_update_journal_total{event="flushed"}: Changes of the journals of accepted updates. */
+/** azimuth_update_journal_total{event="flushed"}: Changes of records: appended to the store, folded into a changed zone file, flushed, or failed. */
 export const COUNTER_UPDATE_FLUSHED = 70;
-/** azimuth_update_journal_total{event="failed"}: Changes of the journals of accepted updates. */
+/** azimuth_update_journal_total{event="failed"}: Changes of records: appended to the store, folded into a changed zone file, flushed, or failed. */
 export const COUNTER_UPDATE_FAILED = 71;
 /** azimuth_transfers_in_unsound_total: Received zones that failed checks. */
 export const COUNTER_RECEIVED_UNSOUND = 72;

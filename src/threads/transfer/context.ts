@@ -5,6 +5,7 @@ import type { Memory } from "../../dataplane/memory.ts";
 import type { TransferReport, TransferWanted, WantedZone } from "../../dataplane/transfer-link.ts";
 import type { TsigKey } from "../../dns/tsig.ts";
 import type { Remote } from "../../resource/types.ts";
+import type { StoreReader } from "../../store/reader.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { Asked } from "./questions.ts";
 import type { StoreLog } from "./store-log.ts";
@@ -20,6 +21,7 @@ export interface TransferContext extends Asked {
   readonly memory: Memory;
   readonly watch: TableWatch;
   readonly log: Log;
+  readonly store: StoreReader;
   readonly storeLog: StoreLog;
   readonly stateFolder: string;
   readonly udpSizeMax: number;

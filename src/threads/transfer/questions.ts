@@ -6,22 +6,22 @@ import type {
   ReceivedText,
   TransferOrder,
   TransferReport,
-  UpdateBase,
+  ZoneBasis,
 } from "../../dataplane/transfer-link.ts";
 
 /** Each resolves with null if there is no control thread, or it ends before it answers. */
 export interface Asked {
   /** What is wrong with a received text; of its faults a warning is no reason to refuse it. */
   check(apex: string, text: ReceivedText): Promise<readonly Fault[] | null>;
-  /** What the first update of a zone stands on; null also if control does not know. */
-  baseOf(apex: string): Promise<UpdateBase | null>;
+  /** What a change of a zone can be prepared against, or why there is nothing. It waits for a compilation. */
+  basisOf(apex: string): Promise<ZoneBasis | string | null>;
   /** Whether the table has a secondary as it was received. It waits for a running compilation. */
   isServed(apex: string): Promise<boolean | null>;
 }
 
 export interface Questions {
   readonly asked: Asked;
-  answered(order: Extract<TransferOrder, { kind: "checked" | "base" | "served" }>): void;
+  answered(order: Extract<TransferOrder, { kind: "checked" | "basis" | "served" }>): void;
   /** The control thread is gone, or another one. */
   forsake(): void;
 }
@@ -44,12 +44,12 @@ export function createQuestions(control: () => MessagePort | null): Questions {
   return {
     asked: {
       check: (apex, text) => ask((id) => ({ kind: "check", id, apex, text })),
-      baseOf: (apex) => ask((id) => ({ kind: "base", id, apex })),
+      basisOf: (apex) => ask((id) => ({ kind: "basis", id, apex })),
       isServed: (apex) => ask((id) => ({ kind: "served", id, apex })),
     },
     answered(order) {
       if (order.kind === "served") answer(order.id, order.isServed);
-      else answer(order.id, order.kind === "checked" ? order.faults : order.base);
+      else answer(order.id, order.kind === "checked" ? order.faults : order.basis);
     },
     forsake() {
       for (const id of [...waiting.keys()]) answer(id, null);

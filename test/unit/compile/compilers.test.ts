@@ -13,13 +13,9 @@ import {
 import type { MapResult } from "../../../src/compile/map.ts";
 import { HELPER_SIZE_MIN } from "../../../src/compile/pool.ts";
 import { compileZone, type ZoneResult } from "../../../src/compile/zone.ts";
-import { findZone, readZoneHeader } from "../../../src/table/table-image.ts";
-import { diffZones } from "../../../src/zone/diff.ts";
-import { indexZone } from "../../../src/zone/owner-index.ts";
 import { createFolder, desiredState } from "../../support/control.ts";
 import { until, zoneText } from "../../support/daemon.ts";
 import { workerEntry } from "../../support/program.ts";
-import { apexText, applied, builtZone, name, newImage, zoneValue } from "../../support/tables.ts";
 
 const REAL = workerEntry("compiler");
 
@@ -171,31 +167,6 @@ test("a compiler of another version of the program compiles nothing, and says so
   await until("the zone has a fault", () => got.length === 1);
   assert.match(got[0]!.faults[0]!.detail, /restart the server/);
   await assert.rejects(other.run(null, { name: "map" }), /restart the server/);
-});
-
-test("J8: an update that comes while a file is compiled and refused is put into the zone in force", async (t) => {
-  const image = newImage();
-  const [before, after] = ["", "new A 192.0.2.1\n"].map((more, i) => `${apexText(i + 1)}${more}`);
-  applied(image, { revision: 1, put: [builtZone("example.org.", before!)] });
-  const { header, policies } = findZone(image, name("example.org."))!;
-  const inForce = { views: image.views, header: readZoneHeader(image.views, header.ref), policies };
-  const { compilers, next } = pool(t, REAL, undefined, 0, () => inForce);
-  const { folder, write } = createFolder(t);
-  const file = write("a.zone", "nothing");
-  const zone = { ...desiredState(folder).zones[0]!, apex: "example.org.", file, steered: [] };
-  const [a, b] = [before, after].map((text) => zoneValue("example.org.", text!));
-  const diff = diffZones(a!, b!, indexZone(a!), indexZone(b!));
-  compilers.zones([zone]);
-  compilers.zones([zone], { apex: zone.apex, base: inForce.header.shardDigests, diff });
-  assert.equal((await next()).built, null);
-  const { built } = (await next()) as ZoneResult;
-  assert.deepEqual(built?.shards.digests, builtZone("example.org.", after!).shards.digests);
-
-  compilers.zones([zone]);
-  compilers.zones([zone]);
-  compilers.zones([zone], { apex: zone.apex, base: inForce.header.shardDigests, diff });
-  assert.equal((await next()).built, null);
-  assert.equal((await next()).built, null, "an edit that came before the update is read");
 });
 
 test("J4, J5: a zone that never ends costs itself alone, and the others of its batch go on", async (t) => {

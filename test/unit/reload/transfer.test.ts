@@ -9,7 +9,7 @@ import { until } from "../../support/daemon.ts";
 test("whoever comes up is told all, whoever is left hears what changes", async (t) => {
   let keys = 0;
   const reports: TransferReport[] = [];
-  const base = { file: new Uint8Array(32), shards: new Uint8Array(16) };
+  const basis = { file: "00", version: 0, resets: 0, counter: null, serial: 1 };
   const wanted = () => ({
     remotes: [],
     zones: [],
@@ -20,7 +20,7 @@ test("whoever comes up is told all, whoever is left hears what changes", async (
   const link = createControlTransfer(wanted, {
     onReport: (report) => reports.push(report),
     check: (apex) => (apex === "a." ? Promise.resolve([]) : null),
-    baseOf: (apex) => (apex === "a." ? base : null),
+    basisOf: async (apex) => (apex === "a." ? basis : "none"),
     onNeeded: () => {},
   });
   t.after(() => link.close());
@@ -60,12 +60,12 @@ test("whoever comes up is told all, whoever is left hears what changes", async (
     { kind: "checked", id: 1, faults: null },
   ]);
   for (const [id, apex] of ["a.", "b."].entries()) {
-    second.port2.postMessage({ kind: "base", id, apex });
+    second.port2.postMessage({ kind: "basis", id, apex });
   }
   await until("it knows what updates stand on", () => second.got.length === 7);
   assert.deepEqual(second.got.slice(5), [
-    { kind: "base", id: 0, base },
-    { kind: "base", id: 1, base: null },
+    { kind: "basis", id: 0, basis },
+    { kind: "basis", id: 1, basis: "none" },
   ]);
 });
 
@@ -77,7 +77,7 @@ test("a transfer thread is asked for when there is something to do, and finds it
   const link = createControlTransfer(() => ({ keys: [], remotes: [], zones }), {
     onReport: () => {},
     check: () => null,
-    baseOf: () => null,
+    basisOf: async () => "none",
     onNeeded: () => {
       asked += 1;
     },

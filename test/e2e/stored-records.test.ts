@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The journal of accepted updates: kills, edits by hand beside it, and the way into the file.
+ * Accepted updates in the store: kills, edits by hand beside it, and the way into the file.
  */
 import assert from "node:assert/strict";
 import {
   chmodSync,
   chownSync,
-  existsSync,
   readFileSync,
   rmSync,
   statSync,
@@ -15,7 +14,8 @@ import {
 } from "node:fs";
 import { test } from "node:test";
 import { Rcode } from "../../src/dns/iana.ts";
-import { updatesPath } from "../../src/state/updates-file.ts";
+import { openStoreReader } from "../../src/store/reader.ts";
+import { readRRsetRows, zoneScope } from "../../src/store/zone-rows.ts";
 import { type Site, startProcess, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { dynamicSite, dynamicZone } from "../support/dynamic-zone.ts";
 import { rounds } from "../support/long.ts";
@@ -33,7 +33,7 @@ const ROUNDS = rounds(1, 3);
 /** Owners: so many that no compiler is done before the kill. */
 const OWNERS = rounds(20_000, 50_000);
 
-test("after a kill between journal and publication, acknowledged updates are served, none in part", async (t) => {
+test("after a kill between store and publication, acknowledged updates are served, none in part", async (t) => {
   const site = dynamicSite(t, ["many"], { log: { level: "info" } });
   site.write("many.zone", zoneText(1, `$GENERATE 0-${OWNERS - 1} x$ A 192.0.2.9`));
   const answered = new Set<number>();
@@ -111,7 +111,7 @@ test("updates of a running server, and its next start", async (t) => {
     }
     assert.equal(await zone.update("@ 60 DNAME example.net."), Rcode.REFUSED);
     assert.deepEqual(await zone.ask("a"), ["192.0.2.1"]);
-    // Names that only the journal has are hidden as well.
+    // Names that only the store has are hidden as well.
     assert.equal(await zone.update("x.b 60 A 192.0.2.2"), Rcode.NOERROR);
     assert.equal(await zone.update("b 60 DNAME example.net."), Rcode.REFUSED);
     assert.equal(await zone.update("x.b 0 ANY A", "b 60 DNAME example.net."), Rcode.NOERROR);
@@ -134,47 +134,37 @@ test("updates of a running server, and its next start", async (t) => {
   );
 
   const edited = dynamicZone(v4, "edited");
-  await t.test(
-    "an edit by hand meets updates: both are served, or the edit is refused",
-    async () => {
-      const { update, ask, serves, serial } = edited;
-      assert.equal(await update("b 300 A 192.0.2.2"), Rcode.NOERROR);
-      await serves("b", ["192.0.2.2"]);
-      assert.equal(await serial(), 8);
+  await t.test("an edit by hand meets updates: both are served, and the serial rises", async () => {
+    const { update, ask, serves, serial } = edited;
+    assert.equal(await update("b 300 A 192.0.2.2"), Rcode.NOERROR);
+    await serves("b", ["192.0.2.2"]);
+    assert.equal(await serial(), 8);
 
-      // Not yet taken up: an update goes on top of what is served, and the edit is not lost.
-      site.write("edited.zone", zoneText(10, "a A 192.0.2.1", "c A 192.0.2.3"));
-      assert.equal(await update("d 300 A 192.0.2.4"), Rcode.NOERROR);
-      await serves("d", ["192.0.2.4"]);
-      await serves("c", ["192.0.2.3"]);
-      assert.deepEqual(await ask("b"), ["192.0.2.2"]);
-      assert.equal(await serial(), 12);
-      assert.equal(await update("e 300 A 192.0.2.5"), Rcode.NOERROR);
-      await serves("e", ["192.0.2.5"]);
-      assert.equal(await serial(), 13);
+    // Not yet taken up: an update goes on top of what is served, and the edit is not lost.
+    site.write("edited.zone", zoneText(10, "a A 192.0.2.1", "c A 192.0.2.3"));
+    assert.equal(await update("d 300 A 192.0.2.4"), Rcode.NOERROR);
+    await serves("d", ["192.0.2.4"]);
+    await serves("c", ["192.0.2.3"]);
+    assert.deepEqual(await ask("b"), ["192.0.2.2"]);
+    assert.equal(await serial(), 11);
+    assert.equal(await update("e 300 A 192.0.2.5"), Rcode.NOERROR);
+    await serves("e", ["192.0.2.5"]);
+    assert.equal(await serial(), 12);
 
-      // A serial that stands still: refused, and told; what was served goes on, and updates as well.
-      site.write("edited.zone", zoneText(10, "f A 192.0.2.6"));
-      const refused = await zoneVerb(site, "reload", "edited.example");
-      assert.equal(refused.code, 1);
-      assert.match(refused.said, /ZONE_UPDATES_EDITED.*serial 10, which is not newer than 10/s);
-      assert.deepEqual(await ask("a"), ["192.0.2.1"]);
-      assert.deepEqual(await ask("f"), []);
-      assert.equal(await update("g 300 A 192.0.2.7"), Rcode.NOERROR);
-    },
-  );
+    site.write("edited.zone", zoneText(10, "f A 192.0.2.6"));
+    assert.equal((await zoneVerb(site, "reload", "edited.example")).code, 0);
+    assert.deepEqual([await ask("a"), await ask("f"), await serial()], [[], ["192.0.2.6"], 13]);
+    assert.equal(await update("g 300 A 192.0.2.7"), Rcode.NOERROR);
+  });
 
-  const journal = updatesPath(site.path("state"), "flushed.example.");
-  let kept = Buffer.alloc(0);
-  await t.test("zone flush writes the updates to the file, and the journal is gone", async () => {
-    const { update } = dynamicZone(v4, "flushed");
+  await t.test("zone flush writes the updates to the file, and their rows are gone", async () => {
+    const { update, serial } = dynamicZone(v4, "flushed");
     const count = async (event: string) =>
       (await metrics()).get(`azimuth_update_journal_total{event="${event}"}`) ?? 0;
     assert.equal((await zoneVerb(site, "flush", "flushed.example")).code, 0);
     const before = await count("appended");
     assert.equal(await update("b 300 A 192.0.2.2"), Rcode.NOERROR);
     assert.equal(await update("c 300 A 192.0.2.3"), Rcode.NOERROR);
-    kept = readFileSync(journal);
     const rights = () => {
       const { uid, gid, mode } = statSync(site.path("flushed.zone"));
       return { uid, gid, mode };
@@ -185,7 +175,10 @@ test("updates of a running server, and its next start", async (t) => {
     const flushed = await zoneVerb(site, "flush", "flushed.example");
     assert.deepEqual(rights(), rightsBefore);
     assert.deepEqual(flushed, { code: 0, said: "The file contains all updates.\n" });
-    assert.equal(existsSync(journal), false);
+    const store = openStoreReader(site.path("state"));
+    assert.deepEqual([...readRRsetRows(store, zoneScope("flushed.example."))], []);
+    store.close();
+    assert.equal(await serial(), 9);
     const text = readFileSync(site.path("flushed.zone"), "utf8");
     assert.match(text, /SOA ns1\.flushed\.example\. \S+ 9 /);
     assert.equal(text.match(/^[bc]\.flushed\.example\. 300 IN A 192\.0\.2\.[23]$/gm)?.length, 2);
@@ -194,11 +187,11 @@ test("updates of a running server, and its next start", async (t) => {
 
     // An edit that is not in force is not written over.
     assert.equal(await update("d 300 A 192.0.2.4"), Rcode.NOERROR);
-    site.write("flushed.zone", `${text}e.flushed.example. 300 IN A 192.0.2.5\n`);
+    site.write("flushed.zone", `${text}e.flushed.example. 300 IN A 192.0.2\n`);
     const refused = await zoneVerb(site, "flush", "flushed.example");
     assert.equal(refused.code, 1);
-    assert.match(refused.said, /has errors or does not fit its journal|was changed/);
-    assert.match(readFileSync(site.path("flushed.zone"), "utf8"), /192\.0\.2\.5/);
+    assert.match(refused.said, /was changed/);
+    assert.match(readFileSync(site.path("flushed.zone"), "utf8"), /IN A 192\.0\.2$/m);
   });
 
   await t.test("zone flush leaves a file alone that another zone reads", async () => {
@@ -215,17 +208,8 @@ test("updates of a running server, and its next start", async (t) => {
   });
 
   await stop();
-  await t.test("a journal that cannot be read is a fault, and not half a zone", async () => {
-    const broken = Buffer.from(kept);
-    broken[20]! ^= 1;
-    writeFileSync(journal, broken);
-    const check = await runVerb(site, "check", site.configFile);
-    assert.equal(check.code, 1);
-    assert.match(check.out + check.err, /ZONE_UPDATES_BROKEN/);
-  });
-
   await t.test(
-    "a file that was repaired while the server was down is served with its journal",
+    "a file that was edited while the server was down is served with its rows",
     async () => {
       site.write("edited.zone", zoneText(11, "f A 192.0.2.6"));
       rmSync(site.path(SAVED), { force: true });

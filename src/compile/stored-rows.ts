@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Puts the rows of the store on top of a zone that was read from its file, or of an empty one.
+ *
+ * Invariants
+ *   O1  The result depends on the file and on one version of the store, so it is the same on all
+ *       servers. Only `floor` is an exception.
+ *   O2  Beside the file that they belong to, all rows count. Beside another one src/store/zone-rule.ts
+ *       decides, and the result says what is to be written to the store (the rebase).
+ */
+
+import type { Rebase, ZoneBasis } from "../dataplane/transfer-link.ts";
+import { Type } from "../dns/iana.ts";
+import { STORE_FILE } from "../store/database.ts";
+import { openStoreReader, type StoreReader } from "../store/reader.ts";
+import { nextCount } from "../store/transaction.ts";
+import {
+  type RRsetRow,
+  readRRsetRows,
+  readZoneHead,
+  rowKey,
+  type ZoneHead,
+  zoneScope,
+} from "../store/zone-rows.ts";
+import {
+  isOverride,
+  isSignedFile,
+  isSteeredAway,
+  judgeRows,
+  laterSerial,
+  rrsetsAt,
+  rrsetText,
+  type ScannedFile,
+  serialOf,
+} from "../store/zone-rule.ts";
+import { findRRset, indexZone, rrsetEnd } from "../zone/owner-index.ts";
+import { type RRset, recordOwner, recordType, zoneOfRRsets } from "../zone/records.ts";
+import { soaSerial, soaWithSerial } from "../zone/serial.ts";
+import { createSteeredTypes } from "../zone/steered.ts";
+import {
+  RECORD_FILE_RDATA_SIZE,
+  RECORD_OWNER,
+  RECORD_RDATA,
+  RECORD_WORDS,
+  type SteeredOwner,
+  type ZoneValue,
+} from "../zone/value.ts";
+
+/** Where the rows of a zone are. */
+export interface StoreJob {
+  readonly stateFolder: string;
+  /** A version whose serial is served and not in the store yet: that serial is not used twice. */
+  readonly floor?: Pick<ZoneBasis, "file" | "counter" | "serial"> | undefined;
+}
+
+export interface Overlaid extends ScannedFile {
+  readonly basis: ZoneBasis;
+  /** The RRsets whose rows the file overrides, as "name TYPE". */
+  readonly overridden: readonly string[];
+}
+
+const readers = new Map<string, StoreReader>();
+
+/** The zones of a batch share one connection, and an idle thread has none. */
+function readerOf(stateFolder: string): StoreReader {
+  const known = readers.get(stateFolder);
+  if (known !== undefined) return known;
+  const reader = openStoreReader(stateFolder);
+  readers.set(stateFolder, reader);
+  queueMicrotask(() => {
+    readers.delete(stateFolder);
+    reader.close();
+  });
+  return reader;
+}
+
+/** Throws if the store cannot be read. */
+export function peekRows({ stateFolder }: StoreJob, apex: string): ZoneHead & { resets: number } {
+  const reader = readerOf(stateFolder);
+  return reader.consistently(() => {
+    const head = readZoneHead(reader, zoneScope(apex));
+    return { ...head, resets: head.version === 0 ? 0 : reader.head().resets };
+  });
+}
+
+export interface OverlayInput extends ScannedFile {
+  readonly apex: string;
+  /** As in a FileRow. */
+  readonly digest: string;
+  readonly steered: readonly SteeredOwner[];
+}
+
+/** Throws if the store cannot be read. `onMany` is called before a great many rows are read. */
+export function overlayRows(job: StoreJob, file: OverlayInput, onMany: () => void): Overlaid {
+  const reader = readerOf(job.stateFolder);
+  return reader.consistently(() => {
+    const head = peekRows(job, file.apex);
+    const rows = readRRsetRows(reader, zoneScope(file.apex), onMany);
+    const soa = rrsetsAt(file, file.value.apex).find(({ type }) => type === Type.SOA);
+    const fileSerial = soa === undefined ? 0 : soaSerial(soa.rdatas[0]!);
+    const serial = isSignedFile(file) ? fileSerial : serialFor(head, file.digest, fileSerial, job);
+    const isChanged = head.file !== null && head.file.digest !== file.digest;
+    const judged = { dropped: [] as string[], overridden: [] as string[], kept: 0 };
+    const value = merge(file, isChanged ? counting(file, rows, judged) : rows);
+    const index = indexZone(value);
+    writeSerial({ value, index }, serial);
+    const { version, resets } = head;
+    const counter = head.file === null ? null : head.serial;
+    const basis = { file: file.digest, version, resets, counter, serial };
+    const { dropped, overridden, kept } = judged;
+    const rebase: Rebase = { fileSerial, dropped: isChanged && kept === 0 ? "all" : dropped };
+    const isSettled = !isChanged && (counter ?? serial) === serial;
+    return { value, index, overridden, basis: isSettled ? basis : { ...basis, rebase } };
+  });
+}
+
+function serialFor(head: ZoneHead, digest: string, inFile: number, { floor }: StoreJob): number {
+  const serial = serialOf(head, { digest, serial: inFile });
+  if (floor === undefined || head.file === null) return serial;
+  const hasSameRows = head.file.digest === digest || floor.counter === head.serial;
+  const isSame = floor.file === digest && hasSameRows;
+  return laterSerial(serial, isSame ? floor.serial : nextCount(floor.serial));
+}
+
+/** The rows that count beside a changed file; `judged` gets the others. */
+function* counting(
+  file: ScannedFile,
+  rows: Iterable<RRsetRow>,
+  judged: { dropped: string[]; overridden: string[]; kept: number },
+): Generator<RRsetRow> {
+  for (const verdict of judgeRows(file, rows)) {
+    if (isOverride(verdict)) judged.overridden.push(rrsetText(verdict.row));
+    if (verdict.fate !== "counts") judged.dropped.push(rowKey(verdict.row));
+    else {
+      judged.kept += 1;
+      yield verdict.row;
+    }
+  }
+}
+
+/** The records of the file keep their lines, so that findings still point to them. */
+function merge({ value, index, steered }: OverlayInput, rows: Iterable<RRset>): ZoneValue {
+  const { typesOf } = createSteeredTypes(steered);
+  const isHidden = new Uint8Array(value.recordCount);
+  function* served(): Generator<RRset> {
+    for (const row of rows) {
+      const owner = index.find(row.owner, 0, row.owner.length);
+      const from = findRRset(value, index, owner, row.type);
+      const to = from < 0 ? from : rrsetEnd(value, index, owner, from);
+      for (let i = from; i < to; i += 1) isHidden[index.order[i]!] = 1;
+      if (!isSteeredAway(typesOf(row.owner), row.type)) yield row;
+    }
+  }
+  const added = zoneOfRRsets(value.apex, served());
+  const octets = new Uint8Array(value.octets.length + added.octets.length);
+  octets.set(value.octets);
+  octets.set(added.octets, value.octets.length);
+  const records = new Uint32Array((value.recordCount + added.recordCount) * RECORD_WORDS);
+  // The index does not list the second copy of a record.
+  for (const copy of index.duplicates) {
+    const name = recordOwner(value, copy);
+    const from = findRRset(value, index, index.find(name, 0, name.length), recordType(value, copy));
+    isHidden[copy] = isHidden[index.order[from]!]!;
+  }
+  let at = 0;
+  for (let i = 0; i < value.recordCount; i += 1) {
+    if (isHidden[i] === 1) continue;
+    for (let k = 0; k < RECORD_WORDS; k += 1)
+      records[at + k] = value.records[i * RECORD_WORDS + k]!;
+    at += RECORD_WORDS;
+  }
+  records.set(added.records, at);
+  const end = at + added.records.length;
+  for (; at < end; at += RECORD_WORDS) {
+    records[at + RECORD_OWNER]! += value.octets.length;
+    records[at + RECORD_RDATA]! += value.octets.length;
+    records[at + RECORD_FILE_RDATA_SIZE]! |= value.files.length << 16;
+  }
+  const files = [...value.files, STORE_FILE];
+  const recordCount = end / RECORD_WORDS;
+  return { apex: value.apex, octets, records: records.subarray(0, end), recordCount, files };
+}
+
+/** A zone without a SOA is left to the checks. */
+function writeSerial(zone: ScannedFile, serial: number): void {
+  const soa = rrsetsAt(zone, zone.value.apex).find(({ type }) => type === Type.SOA);
+  for (const rdata of soa?.rdatas ?? []) rdata.set(soaWithSerial(rdata, serial));
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Turns the waiting changes of one zone into one transaction of the store.
+ *
+ * Invariants
+ *   P1  Each change sees those before it, and is made as a whole or not at all.
+ *   P2  The serial is raised by increments, so writers on different servers do not conflict over it.
+ *       Only a transaction whose result depends on the serial reads it, and then writes its value.
+ *   P3  No change is prepared while the rows belong to another file than the one in force. The
+ *       transaction is then the rebase.
+ */
+import type { WantedZone, ZoneBasis } from "../../dataplane/transfer-link.ts";
+import { Rcode } from "../../dns/iana.ts";
+import { nameFromText } from "../../dns/names.ts";
+import type { StoreReader } from "../../store/reader.ts";
+import { horizonOf, type Range, type Transaction, type Write } from "../../store/transaction.ts";
+import {
+  FILE_KEY,
+  putFile,
+  putSerial,
+  RRSET_KEYS,
+  readZoneHead,
+  SERIAL_KEY,
+  type ZoneHead,
+  zoneScope,
+} from "../../store/zone-rows.ts";
+import { findZoneHeader } from "../../table/find-zone.ts";
+import { servedZone } from "../../table/zone-records.ts";
+import type { TransferContext } from "../../threads/transfer/context.ts";
+import {
+  type Applied,
+  type ChangeRequest,
+  evaluateChange,
+  refuse,
+  type Setting,
+} from "./change.ts";
+import { openStoredZone, type StoredZone, TableBehind } from "./stored-zone.ts";
+
+export type Prepared =
+  /** The zone in force is not as far as the store. */
+  | { readonly kind: "behind" }
+  | { readonly kind: "rebase"; readonly transaction: Transaction }
+  | PreparedChanges;
+
+export interface PreparedChanges {
+  readonly kind: "changes";
+  /** One for each request. They are true if the transaction is made. */
+  readonly results: readonly Applied[];
+  /** It has no writes if nothing changes. */
+  readonly transaction: Transaction;
+  readonly head: ZoneHead;
+}
+
+export function prepare(
+  context: TransferContext,
+  zone: WantedZone,
+  basis: ZoneBasis,
+  requests: readonly ChangeRequest[],
+): Prepared {
+  const { store, watch } = context;
+  try {
+    // In this order, so that the table has nothing that the store lacks.
+    return watch.read((root) =>
+      store.consistently(() => prepareAt(context, { zone, basis, root }, requests)),
+    );
+  } catch (error) {
+    if (error instanceof TableBehind) return { kind: "behind" };
+    throw error;
+  }
+}
+
+function prepareAt(
+  { store, memory: { table }, log }: TransferContext,
+  { zone, basis, root }: { zone: WantedZone; basis: ZoneBasis; root: number },
+  requests: readonly ChangeRequest[],
+): Prepared {
+  const scope = zoneScope(zone.apex);
+  const head = readZoneHead(store, scope);
+  const { version: base, resets } = store.head();
+  const { revision } = basis;
+  const against = revision === undefined ? { base } : { base, revision };
+  if (basis.version > head.version) throw new TableBehind();
+  if (basis.version > 0 && basis.resets !== resets) throw new TableBehind();
+  if (basis.rebase !== undefined) {
+    if (basis.version !== head.version) throw new TableBehind();
+    return { kind: "rebase", transaction: { ...against, ...rebase(scope, basis) } };
+  }
+  const header = servedZone(table, root, nameFromText(zone.apex)!);
+  const isOther = head.file === null ? basis.counter !== null : head.file.digest !== basis.file;
+  if (header === null || isOther) throw new TableBehind();
+  const stored = openStoredZone({ table, header, store, scope, head, basis });
+  const isZone = (name: Uint8Array): boolean => findZoneHeader(table, root, name) !== 0;
+  const setting = { zone, isSigned: header.signed, isZone, log };
+  const first = stored.serial();
+  const results = requests.map((request) => make(store, stored, setting, request));
+  const made = requests.filter(({ dryRun }, i) => !dryRun && results[i]!.outcome === "done");
+  // The step for signing belongs here: `stored` has the changes, and can take their signatures.
+  const writes = stored.writes();
+  const raises = results.filter(({ isChange }) => isChange).length;
+  const isPinned = !header.signed && made.some(({ pin }) => pin);
+  if (head.file === null && (raises > 0 || isPinned)) {
+    const file = putFile(scope, { digest: basis.file!, serial: first, revision });
+    writes.push(file, putSerial(scope, stored.serial()));
+  } else if (raises > 0) writes.push(...raiseSerial(scope, stored, raises, writes.length));
+  const others = made.flatMap(({ also }) => also ?? []);
+  const transaction = {
+    ...against,
+    reads: [...stored.reads(), ...others.flatMap(({ reads }) => reads)],
+    writes: [...writes, ...others.flatMap((one) => one.writes)],
+  };
+  return { kind: "changes", results, transaction, head };
+}
+
+/** P1 */
+function make(store: StoreReader, stored: StoredZone, setting: Setting, request: ChangeRequest) {
+  if (request.also !== undefined && isOutdated(store, request.also)) {
+    const refusal = refuse(Rcode.SERVFAIL, "another change was faster", "conflict");
+    return { ...refusal, isOutdated: true } as const;
+  }
+  return evaluateChange(stored, setting, request);
+}
+
+/** P2. Without a put, a transaction that is sent twice would be made twice. */
+function raiseSerial(scope: string, stored: StoredZone, raises: number, puts: number): Write[] {
+  if (stored.isSerialRead || puts === 0) return [putSerial(scope, stored.serial())];
+  return Array.from({ length: raises }, () => ({ kind: "increment", scope, key: SERIAL_KEY }));
+}
+
+/** Whether a transaction would conflict already. If not, it may have the present version as its base. */
+function isOutdated(store: StoreReader, { base, reads, writes }: Transaction): boolean {
+  const { version } = store.head();
+  if (base === version) return false;
+  const isChanged = (range: Range): boolean => {
+    const rows = "key" in range ? [store.get(range)] : store.range(range.scope, range.prefix);
+    return rows.some((row) => row !== null && row.version > base);
+  };
+  const puts = writes.filter((write) => write.kind === "put");
+  return base > version || base < horizonOf(version) || [...reads, ...puts].some(isChanged);
+}
+
+/** P3. The deleted rows cannot come back with the old file. */
+function rebase(scope: string, basis: ZoneBasis): Pick<Transaction, "reads" | "writes"> {
+  const { dropped, fileSerial } = basis.rebase!;
+  const deletions: Write[] =
+    dropped === "all"
+      ? [{ kind: "clear", scope, prefix: RRSET_KEYS }]
+      : dropped.map((key) => ({ kind: "put", scope, key, value: null }));
+  const file = putFile(scope, {
+    digest: basis.file!,
+    serial: fileSerial,
+    revision: basis.revision,
+  });
+  return {
+    reads: [FILE_KEY, SERIAL_KEY].map((key) => ({ scope, key })),
+    writes: [...deletions, file, putSerial(scope, basis.serial)],
+  };
+}

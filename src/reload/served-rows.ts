@@ -1,0 +1,451 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Brings the rows of zones into the table, and knows for each zone which file and which version of the
+ * store it is served from (its basis).
+ *
+ * Invariants
+ *   V1  A changed row is kept until a version with it was made. A compilation reads all rows by itself.
+ *   V2  Rows are put into a zone only while nothing else is done to it. Those that come meanwhile share
+ *       the next publication.
+ *   V3  A zone that fails is compiled once for each change, not again and again.
+ *   V4  Rows rest while their zone is a secondary, forwarded or not configured.
+ *   V5  In a cluster, rows that belong to the file of a later revision wait for that file.
+ */
+import { type Fault, mainFault, severityOf } from "../base/faults.ts";
+import { editRows, type RowEdit } from "../compile/row-edit.ts";
+import type { ZoneJob, ZoneResult } from "../compile/zone.ts";
+import type { ZoneInForce } from "../compile/zone-source.ts";
+import type { ControlCore, ZoneRecord } from "../control/state.ts";
+import type { ZoneBasis } from "../dataplane/transfer-link.ts";
+import { isPrimary } from "../resource/roles.ts";
+import type { Zone } from "../resource/types.ts";
+import { STORE_FILE } from "../store/database.ts";
+import type { Lag } from "../store/progress.ts";
+import type { Row } from "../store/transaction.ts";
+import {
+  apexOfScope,
+  FILE_KEY,
+  RRSET_KEYS,
+  readZoneHead,
+  SERIAL_KEY,
+  ZONE_SCOPES,
+  type ZoneHead,
+  zoneScope,
+} from "../store/zone-rows.ts";
+import type { BuiltZone } from "../table/build-zone.ts";
+import type { Children } from "../table/edit-tree.ts";
+import type { ControlStore, StoreChanges } from "./store.ts";
+
+export interface ServedRows {
+  /** The store has changed. */
+  changed(changes: StoreChanges): void;
+  lags(): readonly Lag[];
+  /** Looks again at all zones that wait for something. */
+  tick(): void;
+  /** What a change of the zone can be prepared against, or why there is nothing, in words. */
+  basisOf(apex: string): Promise<ZoneBasis | string>;
+  /** The basis of the version in force, if it is known. */
+  served(apex: string): ZoneBasis | null;
+  /** Zones that are served from another file than their rows belong to. */
+  readonly unsettled: ReadonlySet<string>;
+  /** What a compilation of the zone needs for its rows. */
+  jobOf(zone: Zone): Pick<ZoneJob, "store" | "updatable">;
+  /** False only if the zone is certain to have no rows, and no deleted ones. */
+  mayHaveRows(apex: string): boolean;
+  /** For the loop: these zones are about to be compiled. */
+  compiling(zones: readonly Zone[]): void;
+  /** For the loop, before the core gets the result. */
+  compiled(result: ZoneResult): void;
+  /** For the loop: the saved table has the zone as the store has it now. */
+  known(apex: string, basis: ZoneBasis): void;
+  /** For the loop: these zones were published or removed, or that has failed. */
+  published(apexes: Iterable<string>): void;
+}
+
+export interface ServedRowsOptions {
+  readonly core: ControlCore;
+  readonly stateFolder: string;
+  readonly store: Pick<ControlStore, "reader" | "head" | "report">;
+  /** In force; undefined without a cluster. */
+  readonly revision: () => number | undefined;
+  readonly inForce: (apex: string) => ZoneInForce | null;
+  /** A job for the zone runs. */
+  readonly isRunning: (apex: string) => boolean;
+  /** Its files are those that its last job has read. */
+  readonly isAsRead: (apex: string) => boolean;
+  readonly compile: (apex: string) => void;
+  /** Has the zone in force replaced. */
+  readonly put: (apex: string, built: BuiltZone) => void;
+}
+
+interface Versions {
+  /** In the table. */
+  served: ZoneBasis | null;
+  /** Waits for its publication. */
+  coming: ZoneBasis | null;
+  /** Of the later one, once an edit has needed them. */
+  children: Children | null;
+}
+
+/** A zone with changes that are not served. */
+interface Behind {
+  /** The version of the store that has last changed it. */
+  wanted: number;
+  /** `rows` lacks changes up to this version. */
+  missed: number;
+  readonly rows: Map<string, Row>;
+  /** V3: `wanted` when it was last compiled for that. */
+  tried: number;
+  reason: string | null;
+}
+
+interface State extends ServedRowsOptions {
+  readonly versions: Map<string, Versions>;
+  readonly behind: Map<string, Behind>;
+  readonly unsettled: Set<string>;
+  /** Zones that could not be compiled for want of the store. */
+  readonly unreadable: Set<string>;
+  /** Each returns true when it has its answer. */
+  readonly questions: Map<string, Set<() => boolean>>;
+  /** Zones to look at when the present event is over. */
+  readonly touched: Set<string>;
+}
+
+/** At a start, so many of the latest rows may belong to requests that still wait. */
+const LATEST_ROWS = 1000;
+/** A zone that has to be compiled as a whole may take seconds. Milliseconds. */
+const BASIS_MS_MAX = 25_000;
+
+export function createServedRows(options: ServedRowsOptions): ServedRows {
+  const s: State = {
+    ...options,
+    versions: new Map(),
+    behind: new Map(),
+    unsettled: new Set(),
+    unreadable: new Set(),
+    questions: new Map(),
+    touched: new Set(),
+  };
+  let isFirst = true;
+  return {
+    changed: (changes) => (changes === null ? compareAll(s) : takeRows(s, changes)),
+    lags: () => [...s.behind].map(([apex, behind]) => lagOf(s, apex, behind)),
+    tick: () => touch(s, [...s.behind.keys(), ...s.questions.keys()]),
+    basisOf: (apex) => askBasis(s, apex),
+    served: (apex) => s.versions.get(apex)?.served ?? null,
+    unsettled: s.unsettled,
+    jobOf: (zone) => jobOf(s, zone),
+    mayHaveRows: (apex) => !isEmpty(s) && headOf(s, apex)?.version !== 0,
+    compiling(zones) {
+      if (isFirst) awaitLatest(s);
+      else for (const zone of zones) if (isNewFromStore(s, zone)) want(s, zone.apex, 1, 1);
+      isFirst = false;
+    },
+    compiled: (result) => takeResult(s, result),
+    known(apex, basis) {
+      s.versions.set(apex, { served: basis, coming: null, children: null });
+      if (s.behind.has(apex)) touch(s, [apex]);
+    },
+    published: (apexes) =>
+      touch(
+        s,
+        [...apexes].filter((apex) => isTracked(s, apex)),
+      ),
+  };
+}
+
+const isTracked = (s: State, apex: string): boolean =>
+  s.versions.has(apex) || s.behind.has(apex) || s.questions.has(apex);
+
+const isNewFromStore = (s: State, { apex, isFromStore }: Zone): boolean =>
+  isFromStore === true && !isTracked(s, apex);
+
+/** A store that cannot be read has -1 resets. */
+function isEmpty({ store }: State): boolean {
+  const { version, resets } = store.head();
+  return version === 0 && resets === 0;
+}
+
+/** Null if the store cannot be read, which the next compilation reports. */
+function headOf({ store }: State, apex: string): ZoneHead | null {
+  try {
+    return readZoneHead(store.reader, zoneScope(apex));
+  } catch {
+    return null;
+  }
+}
+
+function jobOf(s: State, zone: Zone): ReturnType<ServedRows["jobOf"]> {
+  if (!isPrimary(zone)) return {};
+  const updatable = zone.transfer.allowUpdate.length > 0 || isTracked(s, zone.apex);
+  if (isEmpty(s) && zone.isFromStore !== true) return { updatable };
+  const { coming, served } = s.versions.get(zone.apex) ?? {};
+  const last = coming ?? served;
+  // In a cluster the serial must not depend on what one server has seen.
+  const isFloor = last?.rebase !== undefined && s.revision() === undefined;
+  const floor = isFloor
+    ? { file: last.file, counter: last.counter, serial: last.serial }
+    : undefined;
+  return { updatable, store: { stateFolder: s.stateFolder, floor } };
+}
+
+function want(s: State, apex: string, version: number, missed = 0): Behind {
+  const behind = s.behind.get(apex) ?? {
+    wanted: 0,
+    missed,
+    rows: new Map(),
+    tried: -1,
+    reason: null,
+  };
+  s.behind.set(apex, behind);
+  behind.wanted = Math.max(behind.wanted, version);
+  behind.missed = Math.max(behind.missed, missed);
+  touch(s, [apex]);
+  return behind;
+}
+
+/** Other features may keep rows in the scope of a zone. */
+function apexOfRow({ scope, key }: Omit<Row, "value">): string | null {
+  const isOwn = key === SERIAL_KEY || key === FILE_KEY || key.startsWith(RRSET_KEYS);
+  return isOwn ? apexOfScope(scope) : null;
+}
+
+function takeRows(s: State, rows: readonly Row[]): void {
+  for (const row of rows) {
+    const apex = apexOfRow(row);
+    if (apex !== null) want(s, apex, row.version).rows.set(row.key, row);
+  }
+}
+
+function awaitLatest(s: State): void {
+  if (isEmpty(s)) return;
+  try {
+    for (const row of s.store.reader.latest(LATEST_ROWS)) {
+      const apex = apexOfRow(row);
+      if (apex !== null) want(s, apex, row.version, row.version);
+    }
+  } catch {
+    // The compilations report it.
+  }
+}
+
+/** Any row may have changed. */
+function compareAll(s: State): void {
+  s.behind.clear();
+  const apexes = new Set(s.versions.keys());
+  try {
+    for (const scope of s.store.reader.scopes(ZONE_SCOPES)) apexes.add(apexOfScope(scope) ?? "");
+  } catch {
+    for (const apex of s.core.zones.keys()) apexes.add(apex);
+  }
+  for (const apex of apexes) {
+    const version = headOf(s, apex)?.version ?? s.store.head().version;
+    const { served = null, coming = null } = s.versions.get(apex) ?? {};
+    const isSame = coming === null && isCurrent(s, served, version);
+    if (!isSame && apex !== "") want(s, apex, version, Math.max(1, version));
+  }
+  for (const apex of [...s.unreadable]) s.compile(apex);
+  s.unreadable.clear();
+}
+
+/** Versions of the store count anew after a reset. */
+function isCurrent({ store }: State, basis: ZoneBasis | null, wanted: number): boolean {
+  if (basis === null || basis.version === 0) return wanted === 0;
+  return basis.resets >= store.head().resets && basis.version >= wanted;
+}
+
+function takeResult(s: State, { apex, built, basis, faults }: ZoneResult): void {
+  const record = s.core.zones.get(apex);
+  if (record === undefined) return;
+  promote(s, record);
+  if (built === null) takeFailure(s, record, faults);
+  else if (basis === undefined) forget(s, apex);
+  else {
+    const served = s.versions.get(apex)?.served ?? null;
+    s.versions.set(apex, { served, coming: basis, children: null });
+  }
+  const behind = s.behind.get(apex);
+  if (behind !== undefined) behind.reason = built === null ? reasonOf(faults) : null;
+  if (behind !== undefined || s.questions.has(apex)) touch(s, [apex]);
+}
+
+function takeFailure(s: State, { zone, inForce }: ZoneRecord, faults: readonly Fault[]): void {
+  const { apex } = zone;
+  if (faults.some(({ key }) => key === "ZONE_STORE_UNREADABLE")) s.unreadable.add(apex);
+  if (s.versions.has(apex) || !inForce || !isPrimary(zone) || isEmpty(s)) return;
+  // A start beside a file with errors. One serial stands for one content, so the saved table may do.
+  const { file = null, serial = 0, version = 0 } = headOf(s, apex) ?? {};
+  if (file === null || s.inForce(apex)?.header.serial !== serial) return;
+  const { resets } = s.store.head();
+  const served = { file: file.digest, version, resets, counter: serial, serial };
+  s.versions.set(apex, { served, coming: null, children: null });
+}
+
+const reasonOf = (faults: readonly Fault[]): string =>
+  `the zone cannot be compiled: ${mainFault(faults)?.detail}`;
+
+function forget(s: State, apex: string): void {
+  s.versions.delete(apex);
+  s.unsettled.delete(apex);
+}
+
+function promote(s: State, { zone: { apex }, waiting }: ZoneRecord): void {
+  const versions = s.versions.get(apex);
+  if (versions === undefined || versions.coming === null || waiting !== null) return;
+  versions.served = versions.coming;
+  versions.coming = null;
+  if (versions.served.rebase === undefined) s.unsettled.delete(apex);
+  else s.unsettled.add(apex);
+}
+
+/** Not at once: the core may be in the middle of an event, and other services may add or remove zones. */
+function touch(s: State, apexes: readonly string[]): void {
+  if (apexes.length === 0) return;
+  if (s.touched.size === 0) queueMicrotask(() => advanceTouched(s));
+  for (const apex of apexes) s.touched.add(apex);
+}
+
+function advanceTouched(s: State): void {
+  const apexes = [...s.touched];
+  s.touched.clear();
+  let isNews = false;
+  for (const apex of apexes) {
+    isNews ||= s.behind.has(apex);
+    advance(s, apex);
+    for (const answer of s.questions.get(apex) ?? []) answer();
+  }
+  if (isNews) s.store.report();
+}
+
+/** The table has refused the version that waits, as for want of room. */
+const isRefused = ({ core }: State, { waiting }: ZoneRecord): boolean =>
+  waiting !== null && core.refusal.length > 0 && !core.called;
+
+const isBusy = (s: State, record: ZoneRecord): boolean =>
+  record.compiling || s.isRunning(record.zone.apex);
+
+function advance(s: State, apex: string): void {
+  const record = s.core.zones.get(apex);
+  if (record === undefined || !isPrimary(record.zone)) {
+    // V4
+    forget(s, apex);
+    if (!s.core.removed.has(apex)) s.behind.delete(apex);
+    return;
+  }
+  promote(s, record);
+  const behind = s.behind.get(apex);
+  if (behind === undefined) return;
+  const versions = s.versions.get(apex);
+  const { served = null, coming = null } = versions ?? {};
+  if (isCurrent(s, served, behind.wanted) && (served !== null || record.waiting === null)) {
+    s.behind.delete(apex);
+    return;
+  }
+  // V2
+  if (isBusy(s, record) || (record.waiting !== null && !isRefused(s, record))) return;
+  if (isCurrent(s, coming, behind.wanted) && record.waiting !== null) return;
+  if (versions !== undefined && tryEdit(s, record, versions, behind)) return;
+  if (behind.tried === behind.wanted || awaitsFile(s, apex, served, behind)) return;
+  behind.tried = behind.wanted;
+  behind.reason = null;
+  s.compile(apex);
+}
+
+function tryEdit(s: State, record: ZoneRecord, versions: Versions, behind: Behind): boolean {
+  const { apex } = record.zone;
+  const { served } = versions;
+  const inForce = s.inForce(apex);
+  if (served === null || inForce === null || behind.tried === behind.wanted) return false;
+  if (served.file === null || !isCurrent(s, served, behind.missed)) return false;
+  // V1
+  for (const [key, { version }] of behind.rows)
+    if (version <= served.version) behind.rows.delete(key);
+  versions.children ??= { counts: null };
+  let edit: RowEdit | null = null;
+  try {
+    edit = editRows(inForce, served, behind.rows, versions.children);
+  } catch {
+    // The compilation reports the damaged row.
+  }
+  if (edit === null) return false;
+  versions.coming = { ...edit.basis, resets: s.store.head().resets };
+  behind.reason = null;
+  if (edit.built === null) advance(s, apex);
+  else s.put(apex, edit.built);
+  // The change may have removed what the file or the steering was refused for.
+  if (edit.built !== null && record.faults.some(mayBeOfRows)) s.compile(apex);
+  return true;
+}
+
+function mayBeOfRows(fault: Fault): boolean {
+  const { key, place, detail } = fault;
+  const isRelated = place.file === STORE_FILE || detail.includes(STORE_FILE);
+  return severityOf(fault) === "error" && (isRelated || key.startsWith("ZONE_STEERED"));
+}
+
+/** V5. Servers whose files differ within one revision would else replace each other's rows for ever. */
+function awaitsFile(s: State, apex: string, served: ZoneBasis | null, behind: Behind): boolean {
+  const revision = s.revision();
+  if (revision === undefined || served === null || served.file === null) return false;
+  const file = headOf(s, apex)?.file;
+  if (file?.revision === undefined || file.digest === served.file || !s.isAsRead(apex))
+    return false;
+  const differs = file.revision === revision && served.rebase === undefined;
+  if (differs) behind.reason ??= "its zone file differs from that of the other servers";
+  return differs || file.revision > revision;
+}
+
+function lagOf(s: State, apex: string, behind: Behind): Lag {
+  const served = s.versions.get(apex)?.served ?? null;
+  const since = served !== null && isCurrent(s, served, 0) ? served.version + 1 : 1;
+  const record = s.core.zones.get(apex);
+  const refusal = record !== undefined && isRefused(s, record) ? s.core.refusal[0]!.detail : null;
+  // A failure before the last change is no verdict on it.
+  const isFinal = record === undefined || (!isBusy(s, record) && !s.touched.has(apex));
+  const reason = isFinal ? (behind.reason ?? refusal) : null;
+  return reason === null
+    ? { scope: zoneScope(apex), since }
+    : { scope: zoneScope(apex), since, reason };
+}
+
+function askBasis(s: State, apex: string): Promise<ZoneBasis | string> {
+  const questions = s.questions.get(apex) ?? new Set();
+  s.questions.set(apex, questions);
+  return new Promise((resolve) => {
+    const until = performance.now() + BASIS_MS_MAX;
+    const answer = (): boolean => {
+      const isLate = performance.now() > until;
+      const found = isLate ? "the zone is still being compiled" : findBasis(s, apex);
+      if (found === null) return false;
+      questions.delete(answer);
+      if (questions.size === 0) s.questions.delete(apex);
+      resolve(found);
+      return true;
+    };
+    questions.add(answer);
+    answer();
+  });
+}
+
+/** Null while it has to be waited for. */
+function findBasis(s: State, apex: string): ZoneBasis | string | null {
+  const record = s.core.zones.get(apex);
+  if (record === undefined || !isPrimary(record.zone)) return "the zone is not served from here";
+  if (isBusy(s, record)) return null;
+  promote(s, record);
+  const { served = null, coming = null } = s.versions.get(apex) ?? {};
+  const isGood = record.phase === "loaded";
+  // An edit that has not been noticed yet is the earlier change. Most files are read without a digest.
+  if (!s.isAsRead(apex) || (isGood && served === null && coming === null)) {
+    s.compile(apex);
+    return null;
+  }
+  if (coming !== null && coming.file !== served?.file) {
+    return isRefused(s, record) ? s.core.refusal[0]!.detail : null;
+  }
+  // The other servers may have loaded the file that fails here.
+  if (served === null || (!isGood && s.revision() !== undefined)) return reasonOf(record.faults);
+  if (served.file === null) return "the journal of an earlier version is not in the store yet";
+  const trouble = s.behind.get(apex)?.reason ?? undefined;
+  return { ...served, revision: s.revision(), isStale: !isGood, trouble };
+}
