@@ -33,6 +33,7 @@ const ENTRIES = [
   ].map((one) => `workers/${one}/index.ts`),
   "workers/compiler.ts",
   "workers/verifier.ts",
+  "workers/trial.ts",
 ];
 
 /** Packages that find files of their own by their place, and what is used only where it is installed. */

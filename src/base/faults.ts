@@ -45,6 +45,11 @@ export const faults = {
     text: "in a cluster, only the section `node` of this file is used; `azimuth apply` changes the other sections on all servers",
     see: "docs/cluster.md",
   },
+  CONFIG_OVERRIDE: {
+    severity: "warning",
+    text: "the files should fit the steering resources that were changed by API; for each resource, the later change wins",
+    see: "docs/resources.md",
+  },
   CONFIG_TOO_LARGE: {
     severity: "error",
     text: "a configuration must keep within the limits for size, depth and aliases",

@@ -69,7 +69,7 @@ export const commandSets: readonly Commands[] = [
 /** Order of the help and the reference, by first word. `*` is every command that is not named. */
 const ORDER =
   `serve agent announce check explain what-if test select compile status top zones zone acme
-  database endpoints drain undrain resume force apply rollback rollout history diff fleet transitions
+  database endpoints endpoint pool policy steer resource drain undrain resume force apply rollback rollout history diff fleet transitions
   audit reload stop upgrade import * completion version`.split(/\s+/);
 
 function inOrder<Row extends { readonly name: string }>(rows: readonly Row[]): readonly Row[] {

@@ -13,10 +13,11 @@
 import { dirname, join, resolve } from "node:path";
 import type { Fault } from "../base/faults.ts";
 import { changesOf } from "../base/sorted-list.ts";
-import { changeState } from "../resource/changes.ts";
+import { changeState, resourceOf } from "../resource/changes.ts";
 import { type EditOptions, editPolicies, editZones, type Rows } from "../resource/edit.ts";
 import { type PlaceOf, placeNowhere, placesWhenAsked } from "../resource/place.ts";
 import type { DesiredState } from "../resource/types.ts";
+import { writtenRows } from "../resource/written.ts";
 import {
   countLines,
   type EditedRows,
@@ -156,7 +157,10 @@ function editedState(
   if (isPolicies) {
     const policies = editPolicies(state, ...rows, options);
     if (policies === null) return null;
-    state = changeState(state, { policies });
+    const put = writtenRows({ policies: rows[1] }).filter(
+      ({ id, text }) => resourceOf(state.written ?? [], id)?.text !== text,
+    );
+    state = changeState(state, { policies, written: { removed: [], put } });
   }
   const files = changesOf(loaded.zoneFiles ?? [], zoneFiles, (one) => one);
   if (edited?.section !== "zones" && files.removed.length + files.put.length === 0) {

@@ -30,6 +30,7 @@ import { describe, keysOf } from "../resource/issues.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { suggestionText } from "../resource/suggest.ts";
 import type { DesiredState } from "../resource/types.ts";
+import { writtenRows } from "../resource/written.ts";
 import { expandFolders } from "./folders.ts";
 import { NO_ACCESS } from "./node/api.ts";
 import { decodeNode, type Machine, type NodeConfig } from "./node.ts";
@@ -159,7 +160,16 @@ export function loadConfigText(
   const { revision } = sections;
   const digest = isShared ? stampedDigest(octets, revision?.stamp ?? "") : octetsDigest(octets);
   const listed = { folders: folders.folders, zoneFiles: folders.files };
-  const loaded: Loaded = { node: node.node, state, files, ...listed, digest, nodes, placeOf };
+  const whole = { ...state, written: writtenRows(raw) };
+  const loaded: Loaded = {
+    node: node.node,
+    state: whole,
+    files,
+    ...listed,
+    digest,
+    nodes,
+    placeOf,
+  };
   if (revision !== undefined) return good({ ...loaded, revision: revision.number }, faults);
   const isWaiting =
     isShared && !options.stagedFolder && (isOnlyNode(ownRaw) || hasJoined(stateFolder));

@@ -20,6 +20,7 @@ export const features = [
   "databases",
   "strategies",
   "latency",
+  "resources",
   "cluster",
   "zones",
   "transfers",

@@ -70,7 +70,7 @@ async function handleTagged(
 }
 
 /** Null for anything else than a list of ETags. A weak one is among them and matches nothing. */
-function tagsIn(ifMatch: string): readonly string[] | null {
+export function tagsIn(ifMatch: string): readonly string[] | null {
   const tags = ifMatch.match(/(?:W\/)?"[^"]*"/g) ?? [];
   return tags.length > 0 && /^[\s,]*$/.test(ifMatch.replaceAll(/(?:W\/)?"[^"]*"/g, ""))
     ? tags

@@ -51,7 +51,7 @@ export interface RouteRow {
   readonly id: string;
   /** Name of the service that handles it; null for a route of the whole server. */
   readonly service: string | null;
-  readonly method: "GET" | "POST" | "PUT" | "DELETE";
+  readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   /** A parameter is `:zone`. */
   readonly path: string;
   readonly doc: string;

@@ -28,6 +28,7 @@ import { sha256 } from "../system/digest.ts";
 import { sizeOf } from "../system/file.ts";
 import { buildSteering } from "../table/build-steering.ts";
 import { fileFaults } from "./certificates.ts";
+import { withStored } from "./stored-steering.ts";
 
 export interface Compiled {
   readonly loaded: Loaded;
@@ -54,39 +55,53 @@ export interface CompileOptions {
   readonly isCheck?: boolean;
   /** As if all probes passed; otherwise endpoints with probes are not confirmed yet. */
   readonly allUp?: boolean;
+  /** With the changes by API of this state folder, and not those of its own. */
+  readonly stateFolder?: string | undefined;
+  /** Stands for the file of every zone. */
+  readonly zoneText?: Uint8Array;
 }
 
-/** Loads and compiles everything; null if the configuration itself has errors. */
+/** Loads and compiles everything, with the changes by API; null if the configuration itself has errors. */
 export function compileAll(
   config: string,
-  {
-    atMs = Date.now(),
-    served = false,
-    anywhere = false,
-    databases,
-    allUp = false,
-    isCheck = false,
-  }: CompileOptions = {},
+  options: CompileOptions = {},
 ): {
   compiled: Compiled | null;
   faults: readonly Fault[];
 } {
+  const { served = false, anywhere = false } = options;
   const how = { defaultCountryFile: defaultCountryFile(), served, anywhere };
   const read = loadConfig(resolve(config), how);
   if (read.value === null) return { compiled: null, faults: read.faults };
-  const wanted = databases === undefined ? read.value : onlySteered(read.value);
-  const loaded = allUp ? withoutProbes(wanted) : wanted;
+  const { stateFolder = read.value.node.stateFolder } = options;
+  const stored = anywhere ? null : withStored(config, read.value, stateFolder);
+  const loaded = { ...read.value, state: stored?.state ?? read.value.state };
   // The others have certificates of their own, and whoever changes them may read none of them.
   const checked = anywhere ? { ...loaded, node: { ...loaded.node, cluster: null } } : loaded;
-  const faults = [...read.faults, ...fileFaults(checked)];
+  const { compiled, faults } = compileLoaded(loaded, options);
+  return {
+    compiled,
+    faults: [...read.faults, ...(stored?.faults ?? []), ...fileFaults(checked), ...faults],
+  };
+}
+
+export function compileLoaded(
+  given: Loaded,
+  options: CompileOptions,
+): { compiled: Compiled; faults: readonly Fault[] } {
+  const { atMs = Date.now(), databases, allUp = false, isCheck = false, zoneText } = options;
+  const wanted = databases === undefined ? given : onlySteered(given);
+  const loaded = allUp ? withoutProbes(wanted) : wanted;
+  const faults: Fault[] = [];
   const memory = createMemory(loaded.node.limits.tableMiB);
   const publisher = createPublisher(memory);
   const core = createCore();
   const updatesOf = updatesFinder(loaded.node.stateFolder);
   const sources = {
-    store: storeOf(loaded.node.stateFolder),
+    store: zoneText ? undefined : storeOf(options.stateFolder ?? loaded.node.stateFolder),
     updatesOf,
     isCheck,
+    zoneText,
     placeOf: loaded.placeOf,
     databases: databases ?? new Map(),
   };
@@ -114,6 +129,7 @@ interface Sources {
   readonly store: StoreJob | undefined;
   readonly updatesOf: UpdatesFinder;
   readonly isCheck: boolean;
+  readonly zoneText: Uint8Array | undefined;
   /** The core does not know where a map is configured, and its faults are to say so. */
   readonly placeOf: PlaceOf;
   readonly databases: ReadonlyMap<string, string>;
@@ -124,13 +140,14 @@ function carryOut(
   core: ControlCore,
   publisher: Publisher,
   effect: ControlEffect,
-  { store, updatesOf, isCheck, placeOf, databases }: Sources,
+  { store, updatesOf, isCheck, zoneText, placeOf, databases }: Sources,
   faults: Fault[],
 ): ControlEvent[] {
   if (effect.kind === "compile-zones") {
     return effect.zones.map((zone) => {
       const result = compileZone({
         ...zone,
+        ...(zoneText && { octets: zoneText }),
         isCheck,
         known: null,
         store: isPrimary(zone) ? store : undefined,

@@ -78,6 +78,7 @@ export interface ThreadEntries {
   readonly compiler: URL;
   readonly strategy: URL;
   readonly database: URL;
+  readonly trial: URL;
 }
 
 /** The parts of the control thread that a service may use. */

@@ -6,11 +6,12 @@
  * whatever follows the configuration can skip them.
  */
 import { changesOf, findRow, type ListChanges, withChanges } from "../base/sorted-list.ts";
-import type { DesiredState, Policy, Zone } from "./types.ts";
+import type { DesiredState, Policy, WrittenRow, Zone } from "./types.ts";
 
 export interface StateChanges {
   readonly zones: ListChanges<Zone>;
   readonly policies: ListChanges<Policy>;
+  readonly written?: ListChanges<WrittenRow>;
 }
 
 type Zones = Pick<DesiredState, "zones">;
@@ -29,12 +30,14 @@ export function policyChanges(before: Policies, after: Policies): ListChanges<Po
 
 /** Null unless all other lists are the same objects. */
 export function stateChanges(before: DesiredState, after: DesiredState): StateChanges | null {
-  const { zones: _zones, policies: _policies, ...others } = after;
+  const { zones: _zones, policies: _policies, written = [], ...others } = after;
   const isSame = Object.entries(others).every(([name, list]) => {
     return list === before[name as keyof typeof others];
   });
   if (!isSame) return null;
-  return { zones: zoneChanges(before, after), policies: policyChanges(before, after) };
+  const changes = { zones: zoneChanges(before, after), policies: policyChanges(before, after) };
+  if (before.written === after.written) return changes;
+  return { ...changes, written: changesOf(before.written ?? [], written, idOf) };
 }
 
 /** The same state if there are no changes. */
@@ -42,8 +45,9 @@ export function changeState(state: DesiredState, changes: Partial<StateChanges>)
   const none = { removed: [], put: [] };
   const zones = withChanges(state.zones, changes.zones ?? none, apexOf);
   const policies = withChanges(state.policies, changes.policies ?? none, idOf);
-  if (zones === state.zones && policies === state.policies) return state;
-  return { ...state, zones, policies };
+  const written = state.written && withChanges(state.written, changes.written ?? none, idOf);
+  const isSame = zones === state.zones && policies === state.policies && written === state.written;
+  return isSame ? state : { ...state, zones, policies, ...(written && { written }) };
 }
 
 export function zoneAt({ zones }: Zones, apex: string): Zone | undefined {

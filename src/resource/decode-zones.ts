@@ -237,8 +237,12 @@ function decodeSteers(
 ): WrittenSteer[] {
   const steers: WrittenSteer[] = [];
   const taken = new Map<string, Path>();
-  for (const [written, row] of Object.entries(rows)) {
-    const at = [...path, written];
+  const entries = Object.entries(rows).flatMap(([written, row]) =>
+    Array.isArray(row)
+      ? row.map((one, i) => ({ written, row: one, at: [...path, written, i] }))
+      : [{ written, row, at: [...path, written] }],
+  );
+  for (const { written, row, at } of entries) {
     const place = (): Place => options.placeOf(at, "key");
     const owner = ownerOf(written, origin);
     if (owner === null) {
@@ -265,7 +269,7 @@ function decodeSteers(
       if (before === undefined) taken.set(key, at);
       else {
         const { line } = options.placeOf(before, "key");
-        const detail = `${text} ${type} is already steered at line ${line}`;
+        const detail = `${text} ${type} is already steered${line > 0 ? ` at line ${line}` : ""}`;
         faults.push(fault("CONFIG_STEER_TWICE", place(), detail));
       }
     }

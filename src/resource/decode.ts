@@ -211,7 +211,7 @@ function fileAlone(row: unknown): string | null {
   return typeof file === "string" && PLAIN_PATH.test(file) ? file : null;
 }
 
-const ID_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
+export const ID_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 
 function idFaults(id: string, path: readonly string[], placeOf: PlaceOf): Fault[] {
   if (ID_PATTERN.test(id)) return [];

@@ -518,11 +518,14 @@ export const zoneFields = z
   .strictObject({
     file: pathField("Zone file (RFC 1035). Not needed if a zone folder has it.").optional(),
     steer: z
-      .record(text({ max: 1024, doc: "Owner." }), z.union([reference("Policy."), steerFields]))
+      .record(
+        text({ max: 1024, doc: "Owner." }),
+        z.union([reference("Policy."), steerFields, z.array(steerFields).min(1)]),
+      )
       .default({})
       .meta({
         description:
-          "Steered names, each with the id of its policy or a mapping. A name is relative, absolute (with a final dot, or ending in the zone's name), or @ for the apex.",
+          "Steered names, each with the id of its policy, a mapping, or a list of mappings for types with different policies. A name is relative, absolute (with a final dot, or ending in the zone's name), or @ for the apex.",
       }),
     primaries: primariesField(
       "Remotes from which the zone is transferred, instead of a file. This makes the server a secondary.",

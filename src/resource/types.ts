@@ -399,6 +399,14 @@ export interface Zone {
   readonly isFromStore?: true;
 }
 
+/** A POP, probe, map, pool or policy as it is written (written.ts). */
+export interface WrittenRow {
+  /** Section and id: `pools/edge`. */
+  readonly id: string;
+  /** JSON. */
+  readonly text: string;
+}
+
 /** Everything the operator wants, at one revision. Lists are sorted by id. */
 export interface DesiredState {
   readonly pops: readonly Pop[];
@@ -411,4 +419,6 @@ export interface DesiredState {
   readonly keys: readonly TsigKey[];
   readonly remotes: readonly Remote[];
   readonly zones: readonly Zone[];
+  /** What the files say. Not given: unknown, as in a state that was kept by an older release. */
+  readonly written?: readonly WrittenRow[];
 }

@@ -233,12 +233,14 @@ export const corePackages: Readonly<Record<string, readonly string[]>> = {
 
 /** The only features that import other features. */
 export const featureImports: Readonly<Record<string, readonly string[]>> = {
-  // A drain applies to all servers, and a staged revision runs its own strategies.
-  "features/cluster": ["features/drain", "features/strategies"],
+  // A drain applies to all servers, and a staged revision runs its own strategies and has the changes by API.
+  "features/cluster": ["features/drain", "features/resources", "features/strategies"],
   // The prefixes are announced only while the server is ready.
   "features/anycast": ["features/status"],
   // The list of endpoints shows the forced state of each.
   "features/probes": ["features/drain"],
   // A new database is refused if it moves too many clients.
   "features/databases": ["features/what-if"],
+  // A dry run prints what moves.
+  "features/resources": ["features/what-if"],
 };

@@ -30,6 +30,7 @@ const ending = import.meta.url.endsWith(".ts") ? "ts" : "js";
 const compiler = new URL(`../compiler.${ending}`, import.meta.url);
 const strategy = new URL(`../strategy/index.${ending}`, import.meta.url);
 const database = new URL(`../databases/index.${ending}`, import.meta.url);
+const trial = new URL(`../trial.${ending}`, import.meta.url);
 const waiting: ControlCommand[] = [];
 let handle = (command: ControlCommand): void => void waiting.push(command);
 const data = (workerData as ControlData | null) ?? (await dataToCome());
@@ -40,7 +41,7 @@ const { runControl } = await import("./run.ts");
 collectAfterStart();
 await runControl(
   data,
-  { compiler, strategy, database },
+  { compiler, strategy, database, trial },
   (report) => port.postMessage(report),
   (handler) => {
     handle = handler;

@@ -8,7 +8,7 @@
  *
  * JSON is mapped to messages as follows: null and a missing key are a field that is not set;
  * enumerated values are strings, since a newer server may send others; texts such as metrics are
- * the message Text.
+ * the message Text; a value of any shape (`x-json`) is a string with its JSON.
  */
 import * as z from "zod";
 import type { RouteRow } from "../../http/route.ts";
@@ -25,6 +25,8 @@ export interface ProtoField {
   readonly label: "plain" | "optional" | "repeated" | "map";
   /** Its document must have it. */
   readonly isRequired?: boolean;
+  /** A string with the JSON text of any value. */
+  readonly isJson?: true;
   readonly doc: string;
 }
 
@@ -53,6 +55,7 @@ interface Schema {
   readonly items?: Schema;
   readonly anyOf?: readonly Schema[];
   readonly additionalProperties?: Schema | boolean;
+  readonly "x-json"?: true;
 }
 
 export interface ProtoFile {
@@ -82,12 +85,14 @@ export function protoFile(
     );
     const fields = properties.map(([key, each]): ProtoField => {
       const { label, of } = labelOf(each);
-      const type = scalarOf(of) ?? messageOf(name + capital(key), of);
+      const isJson = each["x-json"];
+      const type = isJson ? "string" : (scalarOf(of) ?? messageOf(name + capital(key), of));
       const isOptional = isInput && label === "plain" && typeof type === "string";
       const number = order.indexOf(key) + 1;
       const doc = each.description ?? "";
       const isRequired = schema.required?.includes(key) ?? false;
-      return { name: key, number, type, label: isOptional ? "optional" : label, isRequired, doc };
+      const field = { name: key, number, type, isRequired, doc, ...(isJson && { isJson }) };
+      return { ...field, label: isOptional ? "optional" : label };
     });
     const message = { name, fields: fields.toSorted((a, b) => a.number - b.number) };
     messages.set(name, message);

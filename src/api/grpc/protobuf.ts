@@ -15,7 +15,7 @@ type Document = Record<string, unknown>;
 
 export function encodeMessage(message: ProtoMessage, document: Readonly<Document>): Buffer {
   const type = typeOf(message);
-  const octets = type.encode(type.fromObject(document)).finish();
+  const octets = type.encode(type.fromObject(withJson(message, document, JSON.stringify))).finish();
   return Buffer.from(octets.buffer, octets.byteOffset, octets.length);
 }
 
@@ -25,10 +25,44 @@ export function decodeMessage(message: ProtoMessage, octets: Uint8Array): Docume
   try {
     const document = type.toObject(type.decode(octets), { longs: Number });
     fillRequired(message, document);
-    return document;
+    return withJson(message, document, JSON.parse);
   } catch {
     return null;
   }
+}
+
+const jsonMessages = new WeakMap<ProtoMessage, boolean>();
+
+function hasJson(message: ProtoMessage): boolean {
+  if (!jsonMessages.has(message)) {
+    // A message may contain itself.
+    jsonMessages.set(message, false);
+    const { fields } = message;
+    const has = fields.some(
+      ({ isJson, type }) => isJson || (typeof type !== "string" && hasJson(type)),
+    );
+    jsonMessages.set(message, has);
+  }
+  return jsonMessages.get(message)!;
+}
+
+/** Converts the fields that are JSON text in a message. */
+function withJson(
+  message: ProtoMessage,
+  document: Readonly<Document>,
+  convert: (value: string) => unknown,
+): Document {
+  if (!hasJson(message)) return document;
+  const converted = { ...document };
+  for (const { name, type, label, isJson } of message.fields) {
+    const value = document[name];
+    if (value === undefined) continue;
+    if (isJson) converted[name] = convert(value as string);
+    if (typeof type === "string" || value === null || label === "map") continue;
+    const inner = (part: unknown): Document => withJson(type, part as Document, convert);
+    converted[name] = Array.isArray(value) ? value.map(inner) : inner(value);
+  }
+  return converted;
 }
 
 const ZEROS: Readonly<Record<ProtoScalar, unknown>> = {

@@ -4,6 +4,7 @@
 import { defineService, type Service } from "../../reload/service.ts";
 import type { ClusterQuestion, ClusterReply } from "../../revision/documents.ts";
 import { service as drainService } from "../drain/service.ts";
+import { service as resourceService } from "../resources/service.ts";
 import { service as strategyService } from "../strategies/service.ts";
 import { watchClusterCertificates } from "./control/certificates.ts";
 import { createClusterService } from "./control/cluster.ts";
@@ -24,6 +25,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     core: () => loop.core,
     apply: configuration.apply,
     report: (loaded) => post({ kind: "stage-loaded", ...loaded }),
+    withOverrides: services.get(resourceService).stage,
   });
   const drains = services.get(drainService);
   const cluster = createClusterService({

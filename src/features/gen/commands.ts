@@ -4,6 +4,7 @@ import { commands as acme_commands } from "../acme/commands.ts";
 import { commands as anycast_commands } from "../anycast/commands.ts";
 import { commands as what_if_commands } from "../what-if/commands.ts";
 import { commands as databases_commands } from "../databases/commands.ts";
+import { commands as resources_commands } from "../resources/commands.ts";
 import { commands as cluster_commands } from "../cluster/commands.ts";
 import { commands as zones_commands } from "../zones/commands.ts";
 import { commands as redirect_commands } from "../redirect/commands.ts";
@@ -17,6 +18,7 @@ export const commands = [
   anycast_commands,
   what_if_commands,
   databases_commands,
+  resources_commands,
   cluster_commands,
   zones_commands,
   redirect_commands,

@@ -6,6 +6,7 @@ import { routes as anycast_routes } from "../anycast/routes.ts";
 import { routes as probes_routes } from "../probes/routes.ts";
 import { routes as databases_routes } from "../databases/routes.ts";
 import { routes as latency_routes } from "../latency/routes.ts";
+import { routes as resources_routes } from "../resources/routes.ts";
 import { routes as cluster_routes } from "../cluster/routes.ts";
 import { routes as zones_routes } from "../zones/routes.ts";
 import { routes as explain_routes } from "../explain/routes.ts";
@@ -21,6 +22,7 @@ export const routes = [
   probes_routes,
   databases_routes,
   latency_routes,
+  resources_routes,
   cluster_routes,
   zones_routes,
   explain_routes,

@@ -9,6 +9,7 @@ import { service as probes_service } from "../probes/service.ts";
 import { service as databases_service } from "../databases/service.ts";
 import { service as strategies_service } from "../strategies/service.ts";
 import { service as latency_service } from "../latency/service.ts";
+import { service as resources_service } from "../resources/service.ts";
 import { service as cluster_service } from "../cluster/service.ts";
 import { service as zones_service } from "../zones/service.ts";
 import { service as resolve_service } from "../resolve/service.ts";
@@ -29,6 +30,7 @@ export const services = [
   databases_service,
   strategies_service,
   latency_service,
+  resources_service,
   cluster_service,
   zones_service,
   resolve_service,

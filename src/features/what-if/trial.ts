@@ -8,6 +8,7 @@
 import { explain } from "../../answer/explain.ts";
 import { createSelector, type Selection } from "../../answer/select.ts";
 import type { Fault } from "../../base/faults.ts";
+import type { NodeConfig } from "../../config/node.ts";
 import { atSite, serverPlace } from "../../config/site.ts";
 import { configuredSubjects, findSubject } from "../../control/forced-order.ts";
 import { composeQuery } from "../../dns/compose.ts";
@@ -16,11 +17,12 @@ import { isMessage, readMessage } from "../../dns/message.ts";
 import { nameToText } from "../../dns/names.ts";
 import { rdataToText } from "../../dns/rdata.ts";
 import type { ForcedState } from "../../health/verdict.ts";
-import { type Compiled, compileAll } from "../../reload/compiled.ts";
+import { type Compiled, compileAll, compileLoaded } from "../../reload/compiled.ts";
 import { kernelOver } from "../../reload/explainer.ts";
 import { createScorer } from "../../reload/offline-strategies.ts";
 import { applyPeriods } from "../../resource/periods.ts";
-import type { SteeredName } from "../../resource/types.ts";
+import { placeNowhere } from "../../resource/place.ts";
+import type { DesiredState, SteeredName } from "../../resource/types.ts";
 import { type MapNetworks, networksOf } from "../../table/map-networks.ts";
 import { currentRoot } from "../../table/publish.ts";
 import type { SampleClient } from "./samples.ts";
@@ -65,19 +67,44 @@ export interface Trial {
   close(): Promise<void>;
 }
 
+export interface Tried {
+  readonly trial: Trial | null;
+  readonly faults: readonly Fault[];
+}
+
+/** `stateFolder`: where the changes by API are, if not in the one that `config` names. */
 export function tryConfig(
   config: string,
   atMs?: number,
   served?: boolean,
   databases?: ReadonlyMap<string, string>,
-): {
-  readonly trial: Trial | null;
-  readonly faults: readonly Fault[];
-} {
-  const { compiled, faults } = compileAll(config, { atMs, served, databases, allUp: true });
+  stateFolder?: string,
+): Tried {
+  const options = { atMs, served, databases, stateFolder, allUp: true };
+  const { compiled, faults } = compileAll(config, options);
   // A comparison of databases ignores broken strategies: as in a server, distance counts then.
   const isStrict = databases === undefined;
   return { trial: compiled === null ? null : trialOf(compiled, isStrict), faults };
+}
+
+const ROOT_TEXT = ". 60 SOA a.invalid. a.invalid. 1 60 60 60 60\n. 60 NS a.invalid.\n";
+
+/** Steered names without their zones: they are the only names of a root zone. */
+export function trySteered(
+  node: NodeConfig,
+  state: DesiredState,
+  steered: readonly SteeredName[],
+): Tried {
+  const lists = { primaries: [], notify: [], allowTransfer: [], allowNotify: [], allowUpdate: [] };
+  const transfer = { ...lists, catalog: null, steered: "refuse" } as const;
+  const zones = [{ apex: ".", file: "", steered, transfer }];
+  const read = { files: [], folders: [], digest: "", placeOf: placeNowhere("") };
+  const options = { allUp: true, zoneText: Buffer.from(ROOT_TEXT) };
+  const { compiled, faults } = compileLoaded(
+    { ...read, node, state: { ...state, zones } },
+    options,
+  );
+  return { trial: trialOf(compiled, false), faults };
 }
 
 /** `isStrict`: a strategy that fails refuses all. */

@@ -12,16 +12,17 @@
  * Names with the same policies before and after are one case, because their results would be equal.
  */
 
+import type { NodeConfig } from "../../config/node.ts";
 import type { WhatIfCase, WhatIfMove, WhatIfReport } from "../../control/databases.ts";
 import { SITE_REGION } from "../../geo/location.ts";
-import type { SteeredName } from "../../resource/types.ts";
+import type { DesiredState, SteeredName } from "../../resource/types.ts";
 import type { MapNetworks } from "../../table/map-networks.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { asksSite } from "./expectations.ts";
 import { fullness, loadsOf } from "./fullness.ts";
 import { readQueryList } from "./query-list.ts";
 import { type SampleClient, sampleClients } from "./samples.ts";
-import { type Refused, type Trial, tryConfig } from "./trial.ts";
+import { type Refused, type Trial, type Tried, tryConfig, trySteered } from "./trial.ts";
 import { answersOf, changedPart, moveTexts, placesOf, plainAnswer } from "./trial-answers.ts";
 
 /** Two configurations that are to be compared. */
@@ -52,7 +53,36 @@ export async function whatIf(request: WhatIfRequest): Promise<WhatIfReport | Ref
   const { databases } = request;
   const before = tryConfig(request.before, at, true, databases && new Map());
   // With other databases it is the same configuration, and in a cluster the same shared sections count.
-  const after = tryConfig(request.after, at, databases !== undefined, databases);
+  const isServed = databases !== undefined;
+  const stateFolder = before.trial?.compiled.loaded.node.stateFolder;
+  return compareTried(
+    before,
+    tryConfig(request.after, at, isServed, databases, stateFolder),
+    request,
+  );
+}
+
+/** The same for two versions of some steered names, as a running server has them. */
+export function whatIfSteered(
+  node: NodeConfig,
+  versions: readonly { readonly state: DesiredState; readonly names: readonly SteeredName[] }[],
+): Promise<WhatIfReport | Refusal> {
+  const [before, after] = versions.map(({ state, names }) => trySteered(node, state, names));
+  const titles = { before: "before the change", after: "after the change" };
+  return compareTried(before!, after!, {
+    ...titles,
+    queries: null,
+    load: null,
+    down: [],
+    atMs: null,
+  });
+}
+
+async function compareTried(
+  before: Tried,
+  after: Tried,
+  request: WhatIfRequest,
+): Promise<WhatIfReport | Refusal> {
   for (const { trial, faults } of [before, after]) {
     const file = trial === before.trial ? request.before : request.after;
     if (trial === null) return { error: `${file} has errors`, faults };

@@ -13,6 +13,7 @@ import type { AnycastActions } from "../../../src/features/anycast/commands.ts";
 import type { ClusterActions } from "../../../src/features/cluster/run-context.ts";
 import type { DatabaseActions } from "../../../src/features/databases/run.ts";
 import type { ImportActions } from "../../../src/features/import/commands.ts";
+import type { ResourceActions } from "../../../src/features/resources/run.ts";
 import type { WhatIfActions } from "../../../src/features/what-if/commands.ts";
 import type { ZoneActions } from "../../../src/features/zones/run.ts";
 import { readers } from "../../../src/http/schemas.ts";
@@ -31,6 +32,7 @@ export type AllActions = Actions &
   DatabaseActions &
   ImportActions &
   WhatIfActions &
+  ResourceActions &
   ZoneActions;
 
 export interface Ran {
@@ -111,6 +113,7 @@ export function fakeActions(changes: Partial<AllActions> = {}): AllActions {
           : [{ file: "/etc/here/named.conf", line: 3, text: "view is not mapped" }],
     }),
     askCluster: async () => ({ kind: "unreachable", detail: "no cluster" }),
+    readYaml: async () => ({ value: {} }),
     sharedFiles: async () => ({ files: [] }),
     lostAddresses: async () => [],
     controlSocket: async () => null,

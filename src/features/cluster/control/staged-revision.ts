@@ -43,6 +43,8 @@ interface StagedRevisionOptions {
   /** Applies the configuration once more. */
   readonly apply: () => void;
   readonly report: (loaded: StageLoaded) => void;
+  /** Adds the changes by API. It gets null while nothing is staged. */
+  readonly withOverrides?: (staged: Staged | null) => Staged | null;
 }
 
 type StageLoaded = Omit<Extract<ClusterReport, { readonly kind: "stage-loaded" }>, "kind">;
@@ -62,6 +64,7 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
   let last: {
     readonly from: DesiredState;
     readonly by: Current;
+    readonly staged: DesiredState;
     readonly to: WithStaged;
   } | null = null;
   const put = (next: Current | null): void => {
@@ -79,7 +82,7 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
   /** R3. `reported`: the losses of the last report. */
   const reportServed = (served: Current, reported: string | null = null): void => {
     if (current !== served) return;
-    const losses = last ? stagedLosses(options.core(), last.from, served.staged.state) : [];
+    const losses = last ? stagedLosses(options.core(), last.from, last.staged) : [];
     const { policies = [] } = last?.to ?? {};
     const loaded = { ...served.order, inForce: true, reasons: [], policies };
     if (losses.join() !== reported) report(losses.length === 0 ? loaded : { ...loaded, losses });
@@ -93,9 +96,10 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
   };
   return {
     extend(from) {
-      if (current === null) return from;
-      if (last?.from !== from || last.by !== current) {
-        last = { from, by: current, to: withStaged(from, current.staged) };
+      const staged = options.withOverrides?.(current?.staged ?? null) ?? current?.staged;
+      if (current === null || staged === undefined) return from;
+      if (last?.from !== from || last.by !== current || last.staged !== staged.state) {
+        last = { from, by: current, staged: staged.state, to: withStaged(from, staged) };
       }
       return last.to.state;
     },

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Makes or tries changes of steering resources. It is imported at the first one. */
+import { createTurns } from "../../http/turns.ts";
+import type { Host } from "../../reload/service.ts";
+import { runTrial, trialJob } from "./dry-run.ts";
+import { NOT_COMBINED } from "./lags.ts";
+import { type Checked, type Present, prepareChange } from "./prepare.ts";
+import {
+  type Changed,
+  type ChangeOptions,
+  type DryRun,
+  type PreparedChange,
+  type Refused,
+  type ResourceChange,
+  refused,
+} from "./types.ts";
+
+type Method<T> = (
+  changes: readonly ResourceChange[],
+  options?: ChangeOptions,
+) => Promise<T | Refused>;
+
+export interface Changes {
+  /** Commits nothing. The result is for `host.store.commit`, or for `also` of a change of a zone. */
+  readonly prepare: Method<PreparedChange>;
+  /** Resolves when the change is served. */
+  readonly change: Method<Changed>;
+  readonly dryRun: Method<DryRun>;
+}
+
+export interface ChangesOptions {
+  /** Null if the configuration in force does not have the written form. */
+  present(): Present | null;
+  /** Resolves when the next rows of steering have come from the store. */
+  nextRows(): Promise<void>;
+  readonly stop: AbortSignal;
+}
+
+export function createChanges(host: Host, { present, nextRows, stop }: ChangesOptions): Changes {
+  const { store, data, configuration } = host;
+  const inTurn = createTurns();
+  const prepare = (
+    changes: readonly ResourceChange[],
+    options: ChangeOptions = {},
+  ): (Checked & PreparedChange) | Refused => {
+    const now = present();
+    if (now === null) return refused(503, `Nothing can be changed: ${NOT_COMBINED}.`);
+    const checked = prepareChange(now, changes, options);
+    if ("refusal" in checked) return checked;
+    const revision = data.node.cluster ? { revision: now.revision ?? 0 } : {};
+    return { ...checked, base: store.head().version, ...revision };
+  };
+  const commit: Changes["change"] = async (changes, options) => {
+    let last: PreparedChange | undefined;
+    const result = await store.commit<Refused | null>(() => {
+      const prepared = prepare(changes, options);
+      if ("refusal" in prepared) return { declined: prepared };
+      last = prepared;
+      const { reads, writes, revision } = prepared;
+      if (writes.length === 0) return { declined: null };
+      return { transaction: { reads, writes, ...(revision !== undefined && { revision }) } };
+    });
+    if (result.kind === "unavailable") return refused(503, `The change failed: ${result.reason}.`);
+    if (result.kind === "declined" && result.value !== null) return result.value;
+    const { resources, warnings } = last!;
+    return { resources, warnings, unserved: result.kind === "done" ? result.unserved : [] };
+  };
+  return {
+    prepare: async (changes, options) => prepare(changes, options),
+    // Any two changes conflict, so each begins when the one before it is stored.
+    change: (changes, options) =>
+      new Promise((resolve) => {
+        void inTurn("change", async () => {
+          const done = commit(changes, options);
+          resolve(done);
+          await Promise.race([done, nextRows()]).catch(() => {});
+        });
+      }),
+    dryRun: (changes, options) =>
+      inTurn("dry run", async () => {
+        store.poll();
+        const prepared = prepare(changes, options);
+        if ("refusal" in prepared) return prepared;
+        const { resources, warnings, states } = prepared;
+        const job = trialJob(configuration.state.loaded.node, states);
+        if (job === null) return { resources, warnings, report: null };
+        const report = await runTrial(host.entries.trial, job, stop);
+        if ("error" in report) return refused(503, `The dry run failed: ${report.error}.`);
+        const rest = job.leftOut === 0 ? [] : [`${job.leftOut} more names were not compared`];
+        return { resources, warnings: [...warnings, ...rest], report };
+      }),
+  };
+}

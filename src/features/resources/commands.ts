@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The commands that read and change steering resources. Each kind has the same five. */
+import { type ResourceKind, resourceKinds } from "../../resource/overlay/keys.ts";
+import { type Verb as AnyVerb, type Commands, lazy, withActions } from "../../terminal/command.ts";
+import { type ArgumentRow, type OptionRow, ofServer } from "../../terminal/verb-rows.ts";
+import type { Action, ChangeCall, ResourceActions } from "./run.ts";
+
+const run = lazy(async () => (await import("./run.ts")).runAction);
+const runChanges = lazy(async () => (await import("./run.ts")).runChanges);
+const runList = lazy(async () => (await import("./run.ts")).runList);
+
+const own: ResourceActions = { readYaml: lazy(async () => (await import("./run.ts")).readYaml) };
+
+type Verb = AnyVerb<ResourceActions>;
+
+interface Subject {
+  readonly name: string;
+  /** Null: the first argument names it. */
+  readonly kind: ResourceKind | null;
+  readonly one: string;
+  readonly many: string;
+  /** The argument of the examples. */
+  readonly id: string;
+  /** Arguments of `add` and of `set`, and what the second does. */
+  readonly examples: readonly [add: string, set: string, doc: string];
+}
+
+const subjects: readonly Subject[] = [
+  {
+    name: "endpoint",
+    kind: "endpoints",
+    one: "an endpoint",
+    many: "endpoints",
+    id: "edge/fra1",
+    examples: ["edge/fra2 pop=fra v4=192.0.2.12", "weight=50", "halve its share of the clients"],
+  },
+  {
+    name: "pool",
+    kind: "pools",
+    one: "a pool",
+    many: "pools",
+    id: "edge",
+    examples: ["spare --file spare.yaml", "minUpRatio=0.5", "require half of its weight to be up"],
+  },
+  {
+    name: "policy",
+    kind: "policies",
+    one: "a policy",
+    many: "policies",
+    id: "web",
+    examples: ["video pool=edge ttlSecs=60", "match.EU=spare", "send Europe to another pool"],
+  },
+  {
+    name: "steer",
+    kind: "names",
+    one: "a steered name",
+    many: "steered names",
+    id: "www.example.org",
+    examples: ["video.example.org policy=web", "policy=video", "answer it by another policy"],
+  },
+  {
+    name: "resource",
+    kind: null,
+    one: "a resource of any kind",
+    many: "steering resources of any kind, such as POPs, probes and maps",
+    id: "pops fra",
+    examples: ["pops ams latitude=52.4 longitude=4.9", "capacity=5000", "change its capacity"],
+  },
+];
+
+const changeOptions: readonly OptionRow[] = [
+  { flags: "--dry-run", doc: "Change nothing, only show which clients would move." },
+  { flags: "--force", doc: "Make the change even if names lose their addresses." },
+];
+const ifMatch: OptionRow = {
+  flags: "--if-match <etag>",
+  doc: "Make the change only if the resource still has this ETag, which `show` prints.",
+};
+const file: OptionRow = {
+  flags: "--file <file>",
+  doc: "YAML or JSON file with the whole resource. Fields on the command line change it.",
+};
+const fields: ArgumentRow = {
+  name: "fields...",
+  required: false,
+  doc: "Each is key=value, with the keys and values of azimuth.yaml. A dot leads into a mapping, and an empty value removes the key.",
+};
+
+const REFUSED = "the change was refused, or a server does not serve it";
+
+function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Verb[] {
+  const idRow = { name: "id", required: true, doc: `Such as ${id.split(" ").at(-1)}.` };
+  const kindRow = { name: "kind", required: true, values: resourceKinds, doc: "Kind of resource." };
+  const named = (row: ArgumentRow): ArgumentRow[] => (kind === null ? [kindRow, row] : [row]);
+  const verb = (
+    action: Action,
+    summary: string,
+    doc: string,
+    line: string,
+    does: string,
+  ): Verb => ({
+    name: `${name} ${action}`,
+    summary,
+    doc,
+    arguments: named(idRow),
+    options: [...changeOptions, ifMatch, ...ofServer],
+    negative: REFUSED,
+    examples: [{ line: `azimuth ${name} ${action} ${line}`, doc: does }],
+    run: (call: ChangeCall) => run(call, action, kind),
+  });
+  const waits = "Returns when every server serves the change.";
+  const shows =
+    "Prints it as in azimuth.yaml, with its source: the files or the API. Without an id, lists all.";
+  const resets = "Ends the change by API. If the files do not have the resource, it is removed.";
+  return [
+    {
+      ...verb("show", `show ${many} as they are written`, shows, id, "print it"),
+      arguments: named({ ...idRow, required: false }),
+      options: ofServer,
+      negative: "there is no such resource",
+    },
+    {
+      ...verb("add", `create ${one}`, waits, examples[0], "create it"),
+      arguments: [...named(idRow), fields],
+      options: [file, ...changeOptions, ...ofServer],
+    },
+    {
+      ...verb(
+        "set",
+        `change ${one}`,
+        `Other fields stay as they are. ${waits}`,
+        `${id} ${examples[1]}`,
+        examples[2],
+      ),
+      arguments: [...named(idRow), fields],
+      options: [file, ...changeOptions, ifMatch, ...ofServer],
+    },
+    verb("remove", `delete ${one}`, `It may be one of the files. ${waits}`, id, "delete it"),
+    verb("reset", `return ${one} to the files`, resets, id, "serve what the files say"),
+  ];
+}
+
+const ofAll: readonly Verb[] = [
+  {
+    name: "resource changes",
+    summary: "list the resources that differ from the files",
+    doc: "Lists what was created, changed or deleted by API.",
+    arguments: [],
+    options: ofServer,
+    negative: null,
+    examples: [{ line: "azimuth resource changes", doc: "list them" }],
+    run: (call) => runList(call, "changed=true"),
+  },
+  {
+    name: "resource apply",
+    summary: "change several resources together",
+    doc: `The file has the kinds as sections (${resourceKinds.join(", ")}), and in them whole resources by id. An id without a value is deleted. All changes are made, or none.`,
+    arguments: [{ name: "file", required: true, doc: "YAML or JSON file." }],
+    options: [...changeOptions, ...ofServer],
+    negative: REFUSED,
+    examples: [
+      { line: "azimuth resource apply video.yaml --dry-run", doc: "show what it would move" },
+    ],
+    run: (call: ChangeCall) => runChanges(call),
+  },
+];
+
+export const commands: Commands = {
+  heading: "Clients and endpoints",
+  groups: subjects.map(({ name, many }) => ({
+    name,
+    summary: `show and change ${many}`,
+    doc: `Shows and changes ${many} on a running server or cluster. For each resource, the later change wins: this one or an edit of the files.`,
+  })),
+  verbs: withActions(own, [...subjects.flatMap(verbsOf), ...ofAll]),
+};

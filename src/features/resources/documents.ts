@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The documents of the API about steering resources. */
+import * as z from "zod";
+import type { Plain } from "../../base/plain.ts";
+import { databaseChangeShape } from "../../control/schema-databases.ts";
+import { resourceKinds } from "../../resource/overlay/keys.ts";
+
+const text = z.string();
+
+/** Its schema is that of azimuth.yaml. Over gRPC it is JSON text (src/api/grpc/proto.ts). */
+export const writtenField = (doc: string) =>
+  z.unknown().meta({ description: `${doc} Over gRPC: JSON text.`, "x-json": true });
+
+export const kindField = z.enum(resourceKinds).describe("Kind of the resource.");
+export const ID_DOC =
+  "Such as `edge`, the endpoint `edge/fra1`, or the steered name `www.example.org`.";
+
+export const resourceShape = z.looseObject({
+  kind: text.describe(`One of ${resourceKinds.join(", ")}.`),
+  id: text.describe(ID_DOC),
+  zone: text.optional().describe("Zone of a steered name."),
+  source: z
+    .enum(["file", "api", "held"])
+    .describe(
+      "`held`: the files have removed or changed it, and a change by API needs it as it was.",
+    ),
+  etag: text,
+  value: writtenField("As in azimuth.yaml; null if it is deleted."),
+  problem: text.optional().describe("Why its change by API is not served."),
+});
+
+const caseShape = databaseChangeShape.shape.cases.element.extend({
+  policyBefore: text.describe("`(none)` stands for a name that is not steered."),
+});
+
+export const resultShape = z.looseObject({
+  dryRun: z.boolean(),
+  resources: z.array(resourceShape).describe("The changed resources afterwards."),
+  warnings: z.array(text),
+  absent: z.array(text).describe("Servers and followers that get the change when they are back."),
+  added: z.array(text).describe("Dry run: names that begin to be steered."),
+  gone: z.array(text).describe("Dry run: names that are no longer steered."),
+  cases: z.array(caseShape).describe("Dry run: the clients that move."),
+});
+
+export type ResourceDocument = Plain<z.infer<typeof resourceShape>> & { readonly value: unknown };
+export type ResultDocument = Omit<Plain<z.infer<typeof resultShape>>, "resources"> & {
+  readonly resources: readonly ResourceDocument[];
+};

@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What a change would move, by the comparison of `azimuth what-if`. That compiles maps and asks for
+ * thousands of clients, so it runs in a thread of its own, which gets only what the change concerns.
+ */
+import { once } from "node:events";
+import { Worker } from "node:worker_threads";
+import { reasonOf } from "../../base/reason.ts";
+import { sameValue } from "../../base/same-value.ts";
+import type { NodeConfig } from "../../config/node.ts";
+import type { WhatIfReport } from "../../control/databases.ts";
+import { reachOf } from "../../resource/chain.ts";
+import { resourceOf } from "../../resource/changes.ts";
+import type { DesiredState, SteeredName } from "../../resource/types.ts";
+import type { Refusal } from "../../terminal/actions.ts";
+
+type States = readonly [before: DesiredState, after: DesiredState];
+
+/** For workers/trial.ts. The states have no zones. */
+export interface TrialJob {
+  readonly node: NodeConfig;
+  readonly versions: readonly { state: DesiredState; names: readonly SteeredName[] }[];
+}
+
+/** Combinations of policies that are compared. Each takes a part of a second. */
+const CASES_MAX = 20;
+const DEADLINE_MS = 60_000;
+
+/** Null if no steered name is concerned. `leftOut`: the number of concerned names that it lacks. */
+export function trialJob(
+  node: NodeConfig,
+  states: States,
+): (TrialJob & { leftOut: number }) | null {
+  const reaches = states.map(createReach);
+  const byOwner = states.map(({ zones }) =>
+    Map.groupBy(
+      zones.flatMap(({ steered }) => steered),
+      ({ owner }) => owner,
+    ),
+  );
+  const namesOf = (owner: string) => byOwner.map((names) => names.get(owner) ?? []);
+  const owners = [...new Set(byOwner.flatMap((names) => [...names.keys()]))];
+  const cases = Map.groupBy(owners, (owner) =>
+    JSON.stringify(
+      namesOf(owner).map((names) => names.map(({ policy, types }) => [policy, types])),
+    ),
+  );
+  const concerned = [...cases.values()].filter(([owner]) => {
+    const [before, after] = namesOf(owner!).map((names, i) => [names, reaches[i]!(names)]);
+    return !sameValue(before, after);
+  });
+  if (concerned.length === 0) return null;
+  const compared = concerned.slice(0, CASES_MAX).flat();
+  const versions = byOwner.map((all, i) => {
+    const names = compared.flatMap((owner) => all.get(owner) ?? []);
+    return { names, state: reaches[i]!(names) };
+  });
+  return { node, versions, leftOut: concerned.slice(CASES_MAX).flat().length };
+}
+
+/** Gives the part of a state that answers for some names. */
+function createReach(state: DesiredState): (names: readonly SteeredName[]) => DesiredState {
+  const byId = new Map(state.policies.map((policy) => [policy.id, policy]));
+  const pick = <T extends { readonly id: string }>(list: readonly T[], ids: readonly string[]) =>
+    [...new Set(ids)].sort().map((id) => resourceOf(list, id)!);
+  return (names) => {
+    const reaches = [...new Set(names.map(({ policy }) => policy))].map((id) =>
+      reachOf(byId.get(id)!, byId),
+    );
+    const reached = reaches.flatMap(({ policies }) => [...policies]);
+    const ids = {
+      policies: reached.map(({ id }) => id),
+      maps: reached.map(({ map }) => map),
+      pools: reaches.flatMap(({ pools }) => [...pools]),
+    };
+    return {
+      pops: state.pops,
+      loads: state.loads ?? [],
+      policies: pick(state.policies, ids.policies),
+      maps: pick(state.maps, ids.maps),
+      pools: pick(state.pools, ids.pools),
+      probes: [],
+      keys: [],
+      remotes: [],
+      zones: [],
+    };
+  };
+}
+
+export async function runTrial(
+  entry: URL,
+  job: TrialJob,
+  stop: AbortSignal,
+): Promise<WhatIfReport | Refusal> {
+  const worker = new Worker(entry, { name: "trial", workerData: job });
+  worker.on("error", () => {});
+  try {
+    const signal = AbortSignal.any([stop, AbortSignal.timeout(DEADLINE_MS)]);
+    const [result] = await once(worker, "message", { signal });
+    return result;
+  } catch (error) {
+    return { error: reasonOf(error) };
+  } finally {
+    await worker.terminate();
+  }
+}

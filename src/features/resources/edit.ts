@@ -1,0 +1,239 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Turns the changes of a request into rows. Whether the result is valid is not checked here. */
+import { tagsIn } from "../../http/condition.ts";
+import { ID_PATTERN } from "../../resource/decode.ts";
+import { decodeName, lacksLoad } from "../../resource/overlay/combine.ts";
+import {
+  keyOf,
+  keyText,
+  type Override,
+  pathOfKey,
+  type ResourceKey,
+  resourceText,
+} from "../../resource/overlay/keys.ts";
+import { wholeOf } from "../../resource/overlay/merge.ts";
+import {
+  baseOf,
+  copySections,
+  endpointsOf,
+  putValue,
+  settingsOf,
+  type View,
+  valueIn,
+  writtenName,
+} from "../../resource/overlay/view.ts";
+import { pathText, valueAt } from "../../resource/place.ts";
+import { suggestionText } from "../../resource/suggest.ts";
+import { canonicalText, isMapping, mergePatch } from "../../resource/written.ts";
+import { keysIn, type Readable, tagOf } from "./read.ts";
+import { type Refused, type ResourceChange, refused } from "./types.ts";
+
+export interface EditInput extends Readable {
+  /** Of the files, in a cluster. */
+  readonly revision: number | undefined;
+  /** The revision that is being rolled out. */
+  readonly staged: { readonly revision: number; readonly files: View } | null;
+}
+
+export interface Edit {
+  /** By key; null deletes a row. */
+  readonly rows: ReadonlyMap<string, Override | null>;
+  /** The copies that are still served. */
+  readonly held: ReadonlyMap<string, unknown>;
+}
+
+interface Draft extends View {
+  readonly sections: ReturnType<typeof copySections>;
+  readonly names: Map<string, unknown>;
+}
+
+export function editResources(
+  input: EditInput,
+  changes: readonly ResourceChange[],
+): Edit | Refused {
+  const { view } = input;
+  const draft: Draft = {
+    ...view,
+    sections: copySections(view.sections),
+    names: new Map(view.names),
+  };
+  const asked = new Map<string, ResourceChange>();
+  const isEndpoint = ({ kind }: ResourceKey): number => Number(kind === "endpoints");
+  // An endpoint may belong to a pool that the same request creates.
+  for (const change of changes.toSorted((a, b) => isEndpoint(a) - isEndpoint(b))) {
+    const refusal = refuseKey(change, asked) ?? refuseCondition(change, valueIn(view, change));
+    const next = refusal ?? nextValue(input, draft, change);
+    if ("refusal" in next) return next;
+    put(draft, change, next.value);
+    asked.set(keyText(change), change);
+  }
+  const rows = new Map<string, Override | null>();
+  const held = new Map(input.held);
+  for (const text of new Set(changes.map((change) => keyText(wholeOf(change))))) {
+    const key = keyOf(text);
+    const own = key.kind === "pools" ? poolValues(input, draft, key, asked) : null;
+    for (const [one, value] of own ?? [[key, completed(input, draft, key)] as const]) {
+      const change = asked.get(keyText(one));
+      const isReset = (change ?? asked.get(text))?.reset === true;
+      const isKept = !isReset && value !== undefined;
+      rows.set(keyText(one), isKept ? overrideOf(input, one, value, change?.note) : null);
+    }
+    held.delete(text);
+  }
+  return { rows, held };
+}
+
+function fieldRefusal(status: 400 | 404, key: ResourceKey, detail: string, ...below: string[]) {
+  const field = pathText([...pathOfKey(key), ...below]);
+  return refused(status, detail, [{ field, detail }]);
+}
+
+function refuseKey(change: ResourceChange, asked: ReadonlyMap<string, unknown>): Refused | null {
+  const { kind, id } = change;
+  if (kind !== "names" && !ID_PATTERN.test(id)) {
+    const detail = `${JSON.stringify(id)} is not an id: use letters, digits, dot, hyphen and underscore.`;
+    return fieldRefusal(400, change, detail);
+  }
+  if (!asked.has(keyText(change))) return null;
+  return fieldRefusal(400, change, `The ${resourceText(change)} is changed twice.`);
+}
+
+function refuseCondition(change: ResourceChange, value: unknown): Refused | null {
+  const { ifMatch, ifNoneMatch } = change;
+  const what = `The ${resourceText(change)}`;
+  const tags = ifMatch === undefined || ifMatch.trim() === "*" ? [tagOf(value)] : tagsIn(ifMatch);
+  if (tags === null) {
+    const detail = 'If-Match must be an ETag, such as "7", or *.';
+    return refused(400, detail, [{ field: "If-Match", detail }]);
+  }
+  if (ifNoneMatch !== undefined && value !== null) return refused(412, `${what} exists already.`);
+  if (ifMatch === undefined) return null;
+  if (value === null) return refused(412, `${what} does not exist.`);
+  if (tags.includes(tagOf(value))) return null;
+  return refused(412, `${what} has changed since you read it: its ETag is ${tagOf(value)} now.`);
+}
+
+export function missing(merged: Readable, key: ResourceKey): Refused {
+  const known = keysIn(merged, key.kind, key.parent).filter((one) => one.id !== key.id);
+  const meant = suggestionText(key.id, new Set(known.map(({ id }) => id)));
+  return fieldRefusal(404, key, `There is no ${resourceText(key)}${meant || "."}`);
+}
+
+function nextValue(
+  input: EditInput,
+  draft: Draft,
+  change: ResourceChange,
+): { readonly value: unknown } | Refused {
+  const { kind, set, reset, ifExists = false } = change;
+  const now = valueIn(draft, change);
+  const value = set === undefined ? (change.value ?? null) : mergePatch(now, set);
+  const isStored = [input.rows, input.suspended].some((rows) => rows.has(keyText(change)));
+  const isKnown = now !== null || input.suspended.has(keyText(change)) || (reset && isStored);
+  if (set !== undefined ? now === null : value === null && !isKnown && !ifExists) {
+    return missing(input, change);
+  }
+  if (reset) return { value: valueIn(input.files, change) };
+  if (value === null) return { value };
+  if (valueIn(draft, wholeOf(change)) === null && kind === "endpoints") {
+    return missing(input, wholeOf(change));
+  }
+  if (kind === "names") {
+    if (set === undefined || !Array.isArray(now)) return { value };
+    return fieldRefusal(400, change, `${change.id} has several policies: replace it as a whole.`);
+  }
+  return refuseShape(input.view, change, value) ?? { value };
+}
+
+/** What has to be right before a value is taken apart into rows. */
+function refuseShape(view: View, key: ResourceKey, value: unknown): Refused | null {
+  if (!isMapping(value))
+    return fieldRefusal(400, key, `The ${resourceText(key)} must be a mapping.`);
+  if (key.kind !== "pools") return null;
+  const { endpoints = {}, load } = value;
+  if (!isMapping(endpoints)) {
+    return fieldRefusal(400, key, "The endpoints must be a mapping.", "endpoints");
+  }
+  for (const [id, endpoint] of Object.entries(endpoints)) {
+    const own = { kind: "endpoints", parent: key.id, id } as const;
+    const refusal = refuseKey(own, new Map()) ?? refuseShape(view, own, endpoint);
+    if (refusal !== null) return refusal;
+  }
+  if (!lacksLoad(view, value)) return null;
+  return fieldRefusal(400, key, `There is no load ${JSON.stringify(load)}.`, "load");
+}
+
+function put({ sections, names }: Draft, key: ResourceKey, value: unknown): void {
+  const { kind, parent, id } = key;
+  if (kind === "names") names.set(keyText(key), value);
+  else if (kind !== "endpoints") putValue(sections[kind], id, value);
+  else {
+    const pool = sections.pools.get(parent);
+    if (!isMapping(pool)) return;
+    const endpoints = endpointsOf(pool);
+    putValue(endpoints, id, value);
+    sections.pools.set(parent, { ...pool, endpoints: Object.fromEntries(endpoints) });
+  }
+}
+
+/** A name in the form in which those of the files are read, and a policy with its map. */
+function completed({ files }: EditInput, draft: Draft, key: ResourceKey): unknown {
+  const value = valueIn(draft, key);
+  if (key.kind === "names" && value !== null) return writtenName(decodeName(key, value)) ?? value;
+  if (key.kind !== "policies" || !isMapping(value) || "map" in value) return value;
+  const written = valueIn(files, key);
+  if (written !== null && valueAt(written, ["map"]) === undefined) return value;
+  // It must not depend on the number of maps that come later.
+  const [sole] = [files, draft].flatMap(({ sections: { maps } }) =>
+    maps.size === 1 ? [...maps.keys()] : [],
+  );
+  return sole === undefined ? value : { map: sole, ...value };
+}
+
+/** The settings and endpoints of a pool that need another row; undefined for those that need none. */
+function poolValues(
+  input: EditInput,
+  draft: Draft,
+  key: ResourceKey,
+  asked: ReadonlyMap<string, ResourceChange>,
+): (readonly [ResourceKey, unknown])[] {
+  const [before, pool] = [valueIn(input.view, key), valueIn(draft, key)];
+  const ids = new Set([
+    ...keysIn(input, "endpoints", key.id).map(({ id }) => id),
+    ...[pool, valueIn(input.files, key)].flatMap((one) => [...endpointsOf(one).keys()]),
+  ]);
+  const endpoints = [...ids].map((id) => ({ kind: "endpoints", parent: key.id, id }) as const);
+  if (pool === null) return [[key, null], ...endpoints.map((one) => [one, undefined] as const)];
+  const isWhole = before === null || input.held.has(keyText(key)) || asked.get(keyText(key))?.reset;
+  const rows = [
+    { key, old: settingsOf(before), value: settingsOf(pool) },
+    ...endpoints.map((one) => {
+      return { key: one, old: valueIn(input.view, one), value: valueIn(draft, one) };
+    }),
+  ];
+  return rows
+    .filter(({ key: one, old, value }) => {
+      const isOther = old !== value && canonicalText(old) !== canonicalText(value);
+      return isWhole || isOther || asked.has(keyText(one));
+    })
+    .map((row) => [row.key, row.value]);
+}
+
+/** Null if the files say the same. */
+function overrideOf(
+  { files, rows, revision, staged }: EditInput,
+  key: ResourceKey,
+  value: unknown,
+  note: string | undefined,
+): Override | null {
+  const base = baseOf(files, key, value);
+  const stagedBase = staged === null ? base : baseOf(staged.files, key, value);
+  const isOfFiles = base === canonicalText(value) && stagedBase === base;
+  if (isOfFiles && (note === undefined || value === null)) return null;
+  const old = rows.get(keyText(key));
+  const isSame = old?.base === base && canonicalText(old.value) === canonicalText(value);
+  if (isSame && old.note === note && stagedBase === base) return old;
+  const row = { value, base, ...(note !== undefined && { note }), ...(revision && { revision }) };
+  if (staged === null || stagedBase === base) return row;
+  // It is later than the revision that is being rolled out.
+  return { ...row, other: { base: stagedBase, from: staged.revision, until: staged.revision + 1 } };
+}

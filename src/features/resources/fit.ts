@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds before a change what otherwise only the compilers would find, when it is stored already: steered
+ * names that do not fit their zone, maps that cannot be built, and too many plans.
+ */
+import { type Fault, severityOf } from "../../base/faults.ts";
+import { compileMap } from "../../compile/map.ts";
+import { readZone } from "../../compile/zone.ts";
+import type { ControlCore } from "../../control/state.ts";
+import type { Memory } from "../../dataplane/memory.ts";
+import { nameFromText } from "../../dns/names.ts";
+import type { FieldError } from "../../http/problem.ts";
+import { resourceOf, zoneAt } from "../../resource/changes.ts";
+import { checkPlanRows } from "../../resource/check.ts";
+import { pathOfKey, type ResourceKey } from "../../resource/overlay/keys.ts";
+import { pathText, placeNowhere } from "../../resource/place.ts";
+import type { DesiredState, GeoMap } from "../../resource/types.ts";
+import { currentRoot } from "../../table/publish.ts";
+import { servedZone, zoneNode, zoneSoa } from "../../table/zone-records.ts";
+import { masterFile } from "../../zone/master.ts";
+
+const isError = (one: Fault): boolean => severityOf(one) === "error";
+
+/** Records of the name itself, which a change may replace. */
+const IN_THE_WAY: readonly Fault["key"][] = ["ZONE_STEERED_STATIC", "ZONE_STEERED_CNAME"];
+
+/** Runs the checks of a zone on the nodes from its apex to the name, so its size does not count. */
+export function nameErrors(
+  { table, control }: Pick<Memory, "table" | "control">,
+  key: ResourceKey,
+  states: readonly [before: DesiredState, after: DesiredState],
+  replacesRecords: boolean,
+): FieldError[] {
+  const header = servedZone(table, currentRoot(control), nameFromText(key.parent)!);
+  if (header === null) return [];
+  const rrsets = [];
+  let name = nameFromText(key.id)!;
+  for (; name.length >= header.apex.length; name = name.subarray(1 + name[0]!)) {
+    const node = zoneNode(table, header, name);
+    if (node !== null) rrsets.push(...node.rrsets.values(), ...node.signatures);
+  }
+  const octets = Buffer.from([...masterFile(zoneSoa(table, header), rrsets)].join(""));
+  const [before, after] = states.map((state) => {
+    const steered =
+      zoneAt(state, key.parent)?.steered.filter(({ owner }) => owner === key.id) ?? [];
+    const { faults } = readZone({ apex: key.parent, file: "zone", octets, steered });
+    return faults
+      .filter((one) => isError(one) && !(replacesRecords && IN_THE_WAY.includes(one.key)))
+      .map(({ detail }) => detail.replace(/( file)? at zone:\d+/, ""));
+  });
+  const field = pathText(pathOfKey(key));
+  return after!.filter((detail) => !before!.includes(detail)).map((detail) => ({ field, detail }));
+}
+
+/** A country database has fewer. */
+const COUNTRIES_MAX = 300;
+
+/** New maps are built from their rules alone: their databases are in use already. */
+export function steeringErrors(
+  core: Pick<ControlCore, "maps">,
+  before: DesiredState,
+  { maps, pops, policies }: DesiredState,
+): FieldError[] {
+  const errors: FieldError[] = [];
+  const report = (field: string, faults: readonly Fault[]): void => {
+    for (const { detail } of faults.filter(isError)) errors.push({ field, detail });
+  };
+  const counts = new Map<string, number>();
+  for (const map of maps) {
+    const compiled = core.maps.get(map.id)?.regions.length ?? 0;
+    counts.set(map.id, compiled);
+    if (map === resourceOf(before.maps, map.id)) continue;
+    const { id, granularity, networks, defaultLocation } = map;
+    const files = { cityFile: "", countryFile: "", asnFile: "" };
+    const bare: GeoMap = { id, ...files, granularity, networks, asns: [], defaultLocation };
+    const { faults, regions } = compileMap({ map: bare, pops, place: placeNowhere("")([]) });
+    report(pathText(["maps", id]), faults);
+    counts.set(id, regions.length + map.asns.length + regionsOfDatabase(core, map));
+  }
+  report("policies", checkPlanRows(policies, counts, placeNowhere("")));
+  return errors;
+}
+
+/** An estimate, by the maps that have the same database. */
+function regionsOfDatabase({ maps }: Pick<ControlCore, "maps">, map: GeoMap): number {
+  if (map.cityFile === "") return map.countryFile === "" ? 0 : COUNTRIES_MAX;
+  const alike = [...maps.values()].filter(({ source }) => source[0].cityFile === map.cityFile);
+  return Math.max(COUNTRIES_MAX, ...alike.map(({ regions }) => regions.length));
+}

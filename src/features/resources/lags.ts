@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Follows changes of steering resources from the store into the table, for `Service.storeLags`. */
+import { type Fault, severityOf } from "../../base/faults.ts";
+import { mapsComplete } from "../../control/plan.ts";
+import type { ControlCore } from "../../control/state.ts";
+import { keyOf } from "../../resource/overlay/keys.ts";
+import type { Merged } from "../../resource/overlay/merge.ts";
+import type { Lag } from "../../store/progress.ts";
+import { STEERING_SCOPE } from "../../store/steering-rows.ts";
+import type { Row } from "../../store/transaction.ts";
+
+export interface Lags {
+  /** These rows have come. */
+  note(rows: readonly Pick<Row, "key" | "version">[]): void;
+  /** `merged` gives null if the overrides cannot be combined with the files at all. */
+  list(core: ControlCore, merged: () => Pick<Merged, "suspended" | "early"> | null): readonly Lag[];
+}
+
+export const NOT_COMBINED =
+  "the configuration has errors, and the last good one was saved by an earlier version";
+
+export function createLags(): Lags {
+  let pending: { since: number; keys: Set<string>; reason?: string } | null = null;
+  return {
+    note(rows) {
+      // A failure that was reported is none of the next change.
+      if (pending === null || pending.reason !== undefined) {
+        pending = { since: Number.POSITIVE_INFINITY, keys: new Set() };
+      }
+      for (const { key, version } of rows) {
+        pending.since = Math.min(pending.since, version);
+        pending.keys.add(key);
+      }
+    },
+    list(core, merged) {
+      if (pending === null) return [];
+      const serving = servingOf(core, merged(), pending.keys);
+      const { since, keys } = pending;
+      const reason = typeof serving === "string" ? { reason: serving } : {};
+      pending = serving === true ? null : { since, keys, ...reason };
+      return serving === true ? [] : [{ scope: STEERING_SCOPE, since, ...reason }];
+    },
+  };
+}
+
+/** True if they are served, false if they are not yet, or the reason why they will not be. */
+function servingOf(
+  core: ControlCore,
+  merged: Pick<Merged, "suspended" | "early"> | null,
+  keys: ReadonlySet<string>,
+): boolean | string {
+  if (merged === null) return NOT_COMBINED;
+  const maps = [...core.maps.values()];
+  let isLate = core.steeringDirty || maps.some(({ compiling }) => compiling);
+  isLate ||= merged.early.some((text) => keys.has(text));
+  const failures: (string | undefined)[] = [];
+  for (const text of keys) {
+    const { kind, parent, id } = keyOf(text);
+    const zone = kind === "names" ? core.zones.get(parent) : undefined;
+    const map = kind === "maps" ? core.maps.get(id) : undefined;
+    isLate ||= zone !== undefined && (zone.compiling || zone.waiting !== null);
+    failures.push(merged.suspended.get(text)?.reason);
+    if (zone?.compiling === false && zone.phase !== "loaded") {
+      failures.push(errorIn(zone.faults) ?? `the zone ${parent} has no data`);
+    }
+    if (map?.compiling === false) failures.push(errorIn(map.faults));
+  }
+  if (isLate) failures.push(errorIn(core.refusal));
+  if (core.steeringDirty && !maps.some(({ compiling }) => compiling) && !mapsComplete(core)) {
+    failures.push(errorIn(maps.flatMap(({ faults }) => faults)));
+  }
+  return failures.find((one) => one !== undefined) ?? !isLate;
+}
+
+function errorIn(faults: readonly Fault[]): string | undefined {
+  return faults.find((one) => severityOf(one) === "error")?.detail;
+}

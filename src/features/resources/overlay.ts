@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Adds the overrides to each desired state of a running server. The result is kept while only zones
+ * without steered names come and go, and a server without overrides computes nothing.
+ */
+import { createFilter } from "../../base/sorted-list.ts";
+import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
+import { byCode } from "../../resource/decode-rows.ts";
+import { type CombineContext, withCombined } from "../../resource/overlay/combine.ts";
+import { keyOf, type Overrides } from "../../resource/overlay/keys.ts";
+import { type Merged, merge } from "../../resource/overlay/merge.ts";
+import { viewOfFiles } from "../../resource/overlay/view.ts";
+import type { DesiredState, Zone } from "../../resource/types.ts";
+
+export interface Overlay {
+  /** `state`: what the files and the zones of the API say. `revision`: that of the files in a cluster. */
+  merged(state: DesiredState, overrides: Overrides, revision: number | undefined): Merged;
+  /** The same object for the same arguments. */
+  extend(state: DesiredState, overrides: Overrides, revision: number | undefined): DesiredState;
+}
+
+export function createOverlay(context: CombineContext): Overlay {
+  const steeredIn = createFilter<Zone>(apexOf, ({ steered }) => steered.length > 0);
+  let last: {
+    readonly overrides: Overrides;
+    readonly revision: number | undefined;
+    /** Of the zones that overrides name. */
+    readonly apexes: ReadonlySet<string>;
+    readonly merged: Merged;
+  } | null = null;
+  const results = new WeakMap<Merged, DesiredState>();
+  const merged: Overlay["merged"] = (state, overrides, revision) => {
+    if (last?.overrides === overrides && last.revision === revision) {
+      const { files, view } = last.merged;
+      if (files.state === state) return last.merged;
+      if (isAlike(files.state, state, last.apexes)) {
+        const moved = { ...last.merged, files: { ...files, state }, view: { ...view, state } };
+        last = { ...last, merged: moved };
+        return moved;
+      }
+    }
+    const zones = [...steeredIn(state.zones).values()].sort((a, b) => byCode(a.apex, b.apex));
+    const names = [...overrides.rows.keys()].map(keyOf).filter(({ kind }) => kind === "names");
+    const apexes = new Set(names.map(({ parent }) => parent));
+    const found = merge(viewOfFiles(state, zones), overrides, revision, context);
+    last = { overrides, revision, apexes, merged: found };
+    return found;
+  };
+  return {
+    merged,
+    extend(state, overrides, revision) {
+      if (overrides.rows.size === 0 || state.written === undefined) return state;
+      const found = merged(state, overrides, revision);
+      if (!results.has(found)) results.set(found, withCombined(state, found));
+      return results.get(found)!;
+    },
+  };
+}
+
+/** They differ only in zones that have nothing to do with steering. */
+function isAlike(before: DesiredState, state: DesiredState, apexes: ReadonlySet<string>): boolean {
+  const parts = ["written", "pops", "probes", "loads", "maps", "pools", "policies"] as const;
+  if (parts.some((part) => before[part] !== state[part])) return false;
+  const { removed, put } = zoneChanges(before, state);
+  const isSteered = (apex: string): boolean =>
+    apexes.has(apex) || [before, state].some((one) => zoneAt(one, apex)?.steered.length);
+  return ![...removed, ...put.map(apexOf)].some(isSteered);
+}

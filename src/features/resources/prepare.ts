@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Checks a change of steering resources as a whole, and gives its transaction. */
+import { forcedTable } from "../../control/forced.ts";
+import { lostAddresses, type PresentHealth } from "../../control/lost-addresses.ts";
+import { believedTracks } from "../../control/plan.ts";
+import type { ControlCore } from "../../control/state.ts";
+import type { Memory } from "../../dataplane/memory.ts";
+import { changeState, zoneAt } from "../../resource/changes.ts";
+import { type CombineContext, combine, withCombined } from "../../resource/overlay/combine.ts";
+import { keyOf, type Overrides, pathOfKey } from "../../resource/overlay/keys.ts";
+import { type Merged, merge, wantedCopies } from "../../resource/overlay/merge.ts";
+import { type View, withOverrides } from "../../resource/overlay/view.ts";
+import { applyPeriods } from "../../resource/periods.ts";
+import { pathText } from "../../resource/place.ts";
+import type { DesiredState, Zone } from "../../resource/types.ts";
+import { STEERING_SCOPE, steeringWrites, withRows } from "../../store/steering-rows.ts";
+import type { Range } from "../../store/transaction.ts";
+import { type Edit, type EditInput, editResources } from "./edit.ts";
+import { nameErrors, steeringErrors } from "./fit.ts";
+import { refuseFiles, refuseRequests } from "./guards.ts";
+import { resourceIn } from "./read.ts";
+import {
+  type ChangeOptions,
+  type PreparedChange,
+  type Refused,
+  type ResourceChange,
+  refused,
+} from "./types.ts";
+
+/** What a change is prepared against. */
+export interface Present extends Pick<EditInput, "revision" | "staged"> {
+  readonly merged: Merged;
+  readonly overrides: Overrides;
+  readonly context: CombineContext;
+  readonly core: ControlCore;
+  readonly memory: Pick<Memory, "table" | "control">;
+}
+
+export interface Checked extends Omit<PreparedChange, "base" | "revision"> {
+  /** Of their zones they have only those with steered names. */
+  readonly states: readonly [before: DesiredState, after: DesiredState];
+}
+
+const NOT_VALID = "The change is not valid. Nothing has changed.";
+
+export function prepareChange(
+  present: Present,
+  changes: readonly ResourceChange[],
+  options: ChangeOptions,
+): Checked | Refused {
+  const { merged, overrides, core } = present;
+  const files = withZones(merged.files, options.newZones ?? []);
+  const edit = editResources({ ...present, ...merged, files }, changes);
+  if ("refusal" in edit) return edit;
+  const next = refuseFiles([files, merged.view], edit.rows) ?? mergeEdit(present, files, edit);
+  if ("refusal" in next) return next;
+  const states = [steeredPart(merged), steeredPart(next)] as const;
+  const forbidden = refuseRequests(options.role ?? "operate", ...states);
+  if (forbidden !== null) return forbidden;
+  const names = changes.filter(({ kind }) => kind === "names");
+  const errors = [
+    ...names.flatMap((key) => nameErrors(present.memory, key, states, !!options.replacesRecords)),
+    ...steeringErrors(core, ...states),
+  ];
+  if (errors.length > 0) return refused(422, NOT_VALID, errors);
+  const losses = lossesOf(core, states);
+  if (losses.length > 0 && !options.force) {
+    const detail = "Names would lose addresses. If this is intended, use force.";
+    return refused(
+      422,
+      detail,
+      losses.map((text) => ({ field: "force", detail: text })),
+    );
+  }
+  const rows = new Map([...merged.updates, ...edit.rows]);
+  const apexes = [...new Set(names.map(({ parent }) => parent))];
+  // A zone that is deleted at the same time must not keep its names.
+  const zones = apexes.map((key): Range => ({ scope: "zones", key }));
+  const known = new Set(merged.warnings.map(({ detail }) => detail));
+  return {
+    states,
+    reads: [{ scope: STEERING_SCOPE, prefix: "" }, ...zones],
+    writes: steeringWrites(overrides, rows, wantedCopies(next)),
+    steered: new Map(apexes.map((apex) => [apex, zoneAt(states[1], apex)?.steered ?? []])),
+    resources: changes.map((key) => resourceIn(next, key)),
+    warnings: [
+      ...losses,
+      ...next.warnings.map(({ detail }) => detail).filter((one) => !known.has(one)),
+    ],
+  };
+}
+
+/** Steering needs no more of a zone than its name. */
+function withZones(files: View, apexes: readonly string[]): View {
+  const put = apexes
+    .filter((apex) => zoneAt(files.state, apex) === undefined)
+    .map((apex) => ({ apex, steered: [] }) as unknown as Zone);
+  return { ...files, state: changeState(files.state, { zones: { removed: [], put } }) };
+}
+
+/** What will be served. Unlike after an edit of the files, nothing is held or suspended for it. */
+function mergeEdit(present: Present, files: View, { rows: edited, held }: Edit): Merged | Refused {
+  const { merged, overrides, revision, context } = present;
+  const rows = new Map(merged.rows);
+  const suspended = new Map(merged.suspended);
+  for (const [text, row] of edited) {
+    suspended.delete(text);
+    if (row === null) rows.delete(text);
+    else rows.set(text, row);
+  }
+  const combined = combine(files, withOverrides(files, rows, held), context);
+  if (combined.errors.length > 0) {
+    const status = combined.errors.some(({ isShape }) => isShape) ? 400 : 422;
+    const errors = combined.errors.map(({ path, detail }) => ({ field: pathText(path), detail }));
+    return refused(status, NOT_VALID, errors);
+  }
+  const next: Merged = { ...merged, ...combined, files, rows, held, suspended };
+  if (held.size + suspended.size === 0) return next;
+  // The change may end a conflict with the files.
+  const writes = steeringWrites(
+    overrides,
+    new Map([...merged.updates, ...edited]),
+    wantedCopies(next),
+  );
+  const again = merge(files, withRows(overrides, writes), revision, context);
+  const errors = [...again.suspended]
+    .filter(([text]) => !suspended.has(text))
+    .map(([text, { reason }]) => ({ field: pathText(pathOfKey(keyOf(text))), detail: reason }));
+  return errors.length === 0 ? again : refused(422, NOT_VALID, errors);
+}
+
+/** A server may have a hundred thousand other zones. */
+function steeredPart(merged: Merged): DesiredState {
+  const { state, steeredZones } = merged.files;
+  const apexes = new Set([...steeredZones.map(({ apex }) => apex), ...merged.names.keys()]);
+  const zones = [...apexes].sort().flatMap((apex) => zoneAt(state, apex) ?? []);
+  return withCombined({ ...state, zones }, merged);
+}
+
+/** As for `apply`. A name or type that the request itself removes is no accident. */
+function lossesOf(core: ControlCore, states: Checked["states"]): readonly string[] {
+  const tracks = believedTracks(core);
+  const forced = [...forcedTable(core.desired, core.forced, core.drains).values()];
+  const health: PresentHealth = {
+    statusOf: ({ key }) => tracks.get(key)?.status ?? "unknown",
+    forced: forced.filter(({ source }) => source !== "configuration"),
+  };
+  const [before, after] = states.map((state) => applyPeriods(state, Date.now()).state);
+  const losses = lostAddresses(
+    { state: before!, hasRecords: () => false },
+    { state: after!, hasRecords: () => true },
+    health,
+  );
+  return losses.map(({ text }) => text);
+}

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What a revision would do to the steering resources that were changed by API. */
+import type { NextRevision, RevisionEffects } from "../../reload/service.ts";
+import { changeState, zoneAt } from "../../resource/changes.ts";
+import { conflictLines, merge } from "../../resource/overlay/merge.ts";
+import { viewOfFiles } from "../../resource/overlay/view.ts";
+import type { DesiredState } from "../../resource/types.ts";
+import { writtenRows } from "../../resource/written.ts";
+import type { Present } from "./prepare.ts";
+
+/** `loaded`: what the files in force say, without the zones of the API and of catalogs. */
+export function previewRevision(
+  { merged, overrides, revision = 0, context }: Omit<Present, "core" | "memory" | "staged">,
+  loaded: DesiredState,
+  next: NextRevision,
+): RevisionEffects {
+  const put = [...merged.names.keys()]
+    .filter((apex) => [loaded, next.state].every((state) => zoneAt(state, apex) === undefined))
+    .flatMap((apex) => zoneAt(merged.files.state, apex) ?? []);
+  const files = { ...next.state, written: writtenRows(next.raw) };
+  const state = changeState(files, { zones: { removed: [], put } });
+  const after = merge(viewOfFiles(state), overrides, revision + 1, {
+    ...context,
+    cache: new Map(),
+  });
+  const known = new Set(conflictLines(merged));
+  return {
+    overridden: after.overridden,
+    broken: conflictLines(after).filter((line) => !known.has(line)),
+  };
+}

@@ -1,0 +1,324 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Routes that read and change steering resources. One set of routes serves all kinds. */
+import * as z from "zod";
+import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import { pageQuery, pageReply } from "../../http/paging.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import {
+  CHANGED,
+  ERRORS_MAX,
+  list,
+  noQuery,
+  one,
+  type RouteRequest,
+  type RouteRow,
+  routeOf,
+} from "../../http/route.ts";
+import { zoneAt } from "../../resource/changes.ts";
+import { fullId, keyText, type ResourceKey, resourceKinds } from "../../resource/overlay/keys.ts";
+import { valueIn } from "../../resource/overlay/view.ts";
+import { isMapping } from "../../resource/written.ts";
+import {
+  ID_DOC,
+  kindField,
+  type ResourceDocument,
+  type ResultDocument,
+  resourceShape,
+  resultShape,
+  writtenField,
+} from "./documents.ts";
+import { missing } from "./edit.ts";
+import { NOT_COMBINED } from "./lags.ts";
+import { keysIn, type Readable, resourceIn } from "./read.ts";
+import { type Resources, service } from "./service.ts";
+import type { Changed, DryRun, Refused, Resource, ResourceChange } from "./types.ts";
+
+const route = routeOf(service);
+
+const PATH = "/api/v1/resources";
+/** Changes of one request. */
+const CHANGES_MAX = 1000;
+
+const RESOURCE = { name: "Resource", shape: resourceShape };
+const MISSING = one("Problem", "There is no such resource.", 404);
+const CHANGE_REPLIES = [
+  one({ name: "ResourceResult", shape: resultShape }, "The change is served, or was tried."),
+  MISSING,
+  CHANGED,
+  one("Problem", "The result would not be valid, or names would lose addresses.", 422),
+  one("Problem", "The change cannot be stored, or a server does not serve it.", 503),
+];
+
+const flag = z.enum(["true", "false"]).default("false");
+const changeQuery = z.strictObject({
+  dryRun: flag.describe("Change nothing, only return which clients would move."),
+  force: flag.describe("Make the change even if names lose their addresses."),
+});
+const listQuery = pageQuery.extend({
+  kind: kindField.optional(),
+  changed: flag.describe("Only resources that differ from the files, deleted ones too."),
+});
+
+const value = writtenField("The resource as in azimuth.yaml.");
+const set = writtenField("Fields to change, as a JSON merge patch: null removes a field.");
+
+const changeShape = z.strictObject({
+  kind: kindField,
+  id: z.string().max(1024).describe(ID_DOC),
+  value: value.optional(),
+  set: set.optional(),
+  delete: z.boolean().optional().describe("Deletes it."),
+  reset: z.boolean().optional().describe("Returns to what the files say."),
+  ifMatch: z.string().max(1024).optional().describe("As the header If-Match."),
+  ifNoneMatch: z.enum(["*"]).optional().describe("`*`: it must not exist yet."),
+});
+type ChangeDocument = z.infer<typeof changeShape>;
+
+/** A slash in a path would have to be escaped, so endpoints have paths of their own. */
+const PLACES = [
+  {
+    name: "Resource",
+    what: "a POP, probe, map, pool, policy or steered name",
+    path: `${PATH}/:kind/:id`,
+    params: { kind: `One of ${resourceKinds.join(", ")}.`, id: ID_DOC },
+  },
+  {
+    name: "EndpointResource",
+    what: "an endpoint",
+    path: `${PATH}/endpoints/:pool/:endpoint`,
+    params: { pool: "Id of the pool.", endpoint: "Id of the endpoint." },
+  },
+] as const;
+
+export const routes: readonly RouteRow[] = [
+  route({
+    id: "listResources",
+    method: "GET",
+    role: "read",
+    path: PATH,
+    doc: "POPs, probes, maps, pools, endpoints, policies and steered names, as they are written.",
+    query: listQuery,
+    replies: [list(RESOURCE, "The resources.")],
+    handle: (resources, query) => withServed(resources, (served) => listReply(served, query)),
+  }),
+  route({
+    id: "changeResources",
+    method: "POST",
+    role: "operate",
+    path: PATH,
+    doc: "Changes several resources together: all of them or none.",
+    query: changeQuery,
+    body: z.strictObject({
+      changes: z
+        .array(changeShape)
+        .min(1)
+        .max(CHANGES_MAX)
+        .describe("Each has one of `value`, `set`, `delete` and `reset`."),
+    }),
+    replies: CHANGE_REPLIES.filter((row) => row !== CHANGED),
+    handle: (resources, query, request, { changes }) =>
+      changeReply(resources, changes, query, request, (i) => `changes.${i}.`),
+  }),
+  ...PLACES.flatMap(routesAt),
+];
+
+function routesAt({ name, what, path, params }: (typeof PLACES)[number]): readonly RouteRow[] {
+  const changing = { path, params, role: "operate", tagOf: "own", query: changeQuery } as const;
+  const change = (
+    resources: Resources,
+    query: z.infer<typeof changeQuery>,
+    request: RouteRequest,
+    part: Partial<ChangeDocument>,
+  ): Promise<Reply> | Reply => {
+    const { ifMatch, ifNoneMatch } = request;
+    const whole = { ...namedBy(request), ...part, ifMatch, ifNoneMatch } as ChangeDocument;
+    return changeReply(resources, [whole], query, request, () => "");
+  };
+  return [
+    route({
+      id: `get${name}`,
+      method: "GET",
+      role: "read",
+      path,
+      params,
+      doc: `Shows ${what} as it is written, with its source.`,
+      query: noQuery,
+      replies: [one(RESOURCE, "The resource."), MISSING],
+      handle: (resources, _, request) =>
+        withServed(resources, (served) => readReply(served, namedBy(request))),
+    }),
+    route({
+      ...changing,
+      id: `put${name}`,
+      method: "PUT",
+      canCreateOnly: true,
+      doc: `Creates or replaces ${what}.`,
+      body: z.strictObject({ value }),
+      replies: CHANGE_REPLIES,
+      handle: change,
+    }),
+    route({
+      ...changing,
+      id: `patch${name}`,
+      method: "PATCH",
+      doc: `Changes some fields of ${what}.`,
+      body: z.strictObject({ set }),
+      replies: CHANGE_REPLIES,
+      handle: change,
+    }),
+    route({
+      ...changing,
+      id: `delete${name}`,
+      method: "DELETE",
+      doc: `Deletes ${what}, also one of the files.`,
+      replies: CHANGE_REPLIES,
+      handle: (resources, query, request) => change(resources, query, request, { delete: true }),
+    }),
+  ];
+}
+
+interface Named {
+  readonly kind: string;
+  readonly id: string;
+}
+
+function namedBy({ params: { kind = "endpoints", id, pool, endpoint } }: RouteRequest): Named {
+  return { kind, id: id ?? `${pool}/${endpoint}` };
+}
+
+function withServed<T>(resources: Resources, reply: (served: Readable) => T): T | Reply {
+  const served = resources.served();
+  return served === null
+    ? problemReply(503, `No resources are known: ${NOT_COMBINED}.`)
+    : reply(served);
+}
+
+/** `prefix`: of the fields in a refusal. */
+function keyFrom(served: Readable, { kind: text, id }: Named, prefix = ""): ResourceKey | Reply {
+  const kind = resourceKinds.find((one) => one === text);
+  if (kind === undefined) {
+    return fieldReply(`${prefix}kind`, `The kind must be one of ${resourceKinds.join(", ")}.`);
+  }
+  if (kind === "names") return nameKey(served, id, `${prefix}id`);
+  if (kind !== "endpoints") return { kind, parent: "", id };
+  const [, parent, own] = /^([^/\s]+)\/([^/]+)$/.exec(id) ?? [];
+  if (parent !== undefined) return { kind, parent, id: own! };
+  return fieldReply(`${prefix}id`, "An endpoint is named with its pool, such as edge/fra1.");
+}
+
+/** In the zone that steers the name already, or else in the closest one. */
+function nameKey({ view, suspended }: Readable, text: string, field: string): ResourceKey | Reply {
+  const name = nameFromText(text);
+  if (name === null) return fieldReply(field, `${JSON.stringify(text)} is not a domain name.`);
+  const owner = lowerName(name);
+  const keys: ResourceKey[] = [];
+  for (let from = 0; from < owner.length; from += 1 + owner[from]!) {
+    keys.push({ kind: "names", parent: nameToText(owner, from), id: nameToText(owner) });
+  }
+  return (
+    keys.find((key) => valueIn(view, key) !== null || suspended.has(keyText(key))) ??
+    keys.find(({ parent }) => zoneAt(view.state, parent) !== undefined) ??
+    fieldReply(field, `No zone of the server has the name ${text}.`, 404)
+  );
+}
+
+function documentOf(resource: Resource): ResourceDocument {
+  const { kind, parent, source, etag, value, problem } = resource;
+  const zone = kind === "names" ? { zone: parent } : {};
+  return { kind, id: fullId(resource), ...zone, source, etag, value, ...(problem && { problem }) };
+}
+
+function listReply(served: Readable, query: z.infer<typeof listQuery>): Reply {
+  const { kind, changed, ...page } = query;
+  const all = (kind === undefined ? resourceKinds : [kind])
+    .flatMap((one) => keysIn(served, one))
+    .map((key) => resourceIn(served, key))
+    .filter(({ source, value, problem }) =>
+      changed === "true" ? source !== "file" || problem : value !== null || problem,
+    );
+  const cursorOf = (one: ResourceDocument): string => `${one.kind} ${one.id} ${one.zone ?? ""}`;
+  const reply = pageReply(all.map(documentOf), cursorOf, page, PATH);
+  const link = reply.headers?.["link"];
+  if (link === undefined) return reply;
+  const filter = new URLSearchParams({ changed, ...(kind && { kind }) });
+  return { ...reply, headers: { link: link.replace("?", `?${filter}&`) } };
+}
+
+function readReply(served: Readable, named: Named): Reply {
+  const key = keyFrom(served, named);
+  if ("status" in key) return key;
+  const found = resourceIn(served, key);
+  if (found.value === null && !found.problem) return refusalReply(missing(served, key));
+  return { ...jsonReply(documentOf(found)), headers: { etag: found.etag } };
+}
+
+function refusalReply({ refusal: { status, detail, errors: all } }: Refused): Reply {
+  const errors = all.slice(0, ERRORS_MAX);
+  const reasons = errors.map((error) => error.detail).filter((reason) => reason !== detail);
+  return errors.length === 0
+    ? problemReply(status, detail)
+    : problemReply(status, detail, reasons, errors);
+}
+
+function changeOf(served: Readable, asked: ChangeDocument, prefix: string): ResourceChange | Reply {
+  const key = keyFrom(served, asked, prefix);
+  if ("status" in key) return key;
+  const { value = null, set, ifMatch, ifNoneMatch } = asked;
+  const given = [value !== null, set !== undefined, asked.delete, asked.reset].filter(Boolean);
+  if (given.length !== 1) {
+    const detail = "Give one of value, set, delete and reset.";
+    return fieldReply(`${prefix}value`, prefix === "" ? "The body needs a value." : detail);
+  }
+  const change = { ...key, ifMatch, ifNoneMatch };
+  if (set === undefined) return asked.reset ? { ...change, reset: true } : { ...change, value };
+  return isMapping(set) ? { ...change, set } : fieldReply(`${prefix}set`, "set must be a mapping.");
+}
+
+function changeReply(
+  resources: Resources,
+  asked: readonly ChangeDocument[],
+  query: z.infer<typeof changeQuery>,
+  { role }: RouteRequest,
+  prefixOf: (index: number) => string,
+): Reply | Promise<Reply> {
+  return withServed(resources, async (served) => {
+    const changes: ResourceChange[] = [];
+    for (const [i, document] of asked.entries()) {
+      const change = changeOf(served, document, prefixOf(i));
+      if ("status" in change) return change;
+      changes.push(change);
+    }
+    const method = query.dryRun === "true" ? resources.dryRun : resources.change;
+    const outcome = await method(changes, { role, force: query.force === "true" });
+    return "refusal" in outcome ? refusalReply(outcome) : resultReply(outcome);
+  });
+}
+
+function resultReply(outcome: Changed | DryRun): Reply {
+  const dryRun = "report" in outcome;
+  const unserved = dryRun ? [] : outcome.unserved;
+  const failed = unserved.filter(({ isAbsent }) => !isAbsent);
+  if (failed.length > 0) {
+    const reasons = failed.map(({ name, reason }) => `${name}: ${reason}`);
+    return problemReply(503, "The change is stored, but not every server serves it.", reasons);
+  }
+  const { added = [], gone = [], cases = [] } = (dryRun && outcome.report) || {};
+  const { resources, warnings } = outcome;
+  const document: ResultDocument = {
+    dryRun,
+    resources: resources.map(documentOf),
+    warnings,
+    absent: unserved.map(({ name }) => name),
+    added,
+    gone,
+    cases: cases.map(
+      ({ names, policies: [policyBefore, policy], moved, pops, moves, moreMoves }) => {
+        const shares = pops.map(({ pop, before, after }) => ({ pop, before, after }));
+        return { names, policyBefore, policy, moved, pops: shares, moves, moreMoves };
+      },
+    ),
+  };
+  const [first] = resources;
+  const hasTag = !dryRun && resources.length === 1 && first!.value !== null;
+  return hasTag ? { ...jsonReply(document), headers: { etag: first!.etag } } : jsonReply(document);
+}

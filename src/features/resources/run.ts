@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The handlers of the commands for steering resources. */
+import { parse, stringify } from "yaml";
+import { hasError } from "../../base/faults.ts";
+import { readConfigFile } from "../../config/load.ts";
+import { parseYaml } from "../../config/yaml.ts";
+import { KIND_WORDS, type ResourceKind } from "../../resource/overlay/keys.ts";
+import { isMapping, mergePatch, type Written } from "../../resource/written.ts";
+import type { Refusal } from "../../terminal/actions.ts";
+import { type Call, type Outcome, pathOf, withServer } from "../../terminal/command.ts";
+import { refuse } from "../../terminal/context.ts";
+import { ask } from "../../terminal/request.ts";
+import { cell, printable, tableText } from "../../terminal/table.ts";
+import { whatIfText } from "../what-if/text.ts";
+import {
+  type ResourceDocument,
+  type ResultDocument,
+  resourceShape,
+  resultShape,
+} from "./documents.ts";
+
+export type Action = "show" | "add" | "set" | "remove" | "reset";
+
+interface ChangeOptions {
+  readonly dryRun?: true;
+  readonly force?: true;
+  readonly ifMatch?: string;
+  readonly file?: string;
+}
+
+export interface ResourceActions {
+  readYaml(file: string): Promise<ReturnType<typeof readYaml>>;
+}
+
+export type ChangeCall = Call<ChangeOptions, ResourceActions>;
+
+const PATH = "/api/v1/resources";
+
+/** `known`: the kind, unless it is the first argument. */
+export async function runAction(
+  call: ChangeCall,
+  action: Action,
+  known: ResourceKind | null,
+): Promise<Outcome> {
+  // The parser gives the fields as one list.
+  const words = call.args.flat();
+  const [kind, id, ...pairs] = known === null ? words : [known, ...words];
+  if (action === "show")
+    return id === undefined ? runList(call, `kind=${kind}`) : show(call, kind!, id);
+  const { file, ifMatch } = call.options;
+  // A shell removes the quotes of an ETag.
+  const named = { kind, id, ...(ifMatch && { ifMatch: ifMatch.replace(/^\w+$/, '"$&"') }) };
+  if (action === "remove") return send(call, [{ ...named, delete: true }]);
+  if (action === "reset") return send(call, [{ ...named, reset: true }]);
+  if (pairs.length === 0 && file === undefined) {
+    return { misuse: "give fields as key=value, or a file with --file" };
+  }
+  const set = patchOf(pairs as string[]);
+  if (typeof set === "string") return { misuse: set };
+  if (action === "set" && file === undefined) return send(call, [{ ...named, set }]);
+  const read = file === undefined ? { value: {} } : await call.actions.readYaml(pathOf(call, file));
+  if ("error" in read) return refuse(call, read);
+  const value = pairs.length === 0 ? read.value : mergePatch(read.value, set);
+  return send(call, [{ ...named, value, ...(action === "add" && { ifNoneMatch: "*" }) }]);
+}
+
+/** The fields of a command line as a merge patch; a string is the usage error. */
+export function patchOf(pairs: readonly string[]): Written | string {
+  const patch: Record<string, unknown> = Object.create(null);
+  for (const pair of pairs) {
+    const [, path, text] = /^([^=]+)=(.*)$/s.exec(pair) ?? [];
+    if (path === undefined) return `${JSON.stringify(pair)} is not key=value`;
+    const keys = path.split(".");
+    let parent = patch;
+    for (const key of keys.slice(0, -1)) {
+      parent[key] = Object.assign(Object.create(null), isMapping(parent[key]) && parent[key]);
+      parent = parent[key] as typeof patch;
+    }
+    try {
+      // An IPv6 address that ends with a colon would be a key.
+      parent[keys.at(-1)!] = /^[\da-f:]+:$/i.test(text!)
+        ? text
+        : parse(text!, { logLevel: "error" });
+    } catch {
+      return `the value of ${path} is not valid YAML`;
+    }
+  }
+  return patch;
+}
+
+export function readYaml(file: string): { readonly value: unknown } | Refusal {
+  const read = readConfigFile(file);
+  const { value, faults } = read.value === null ? read : parseYaml(file, read.value);
+  if (hasError(faults)) return { error: `${file} has errors`, faults };
+  return value === null ? { error: `${file} is empty` } : { value };
+}
+
+export async function runChanges(call: ChangeCall): Promise<Outcome> {
+  const file = pathOf(call, call.args[0]!);
+  const read = await call.actions.readYaml(file);
+  if ("error" in read) return refuse(call, read);
+  if (!isMapping(read.value) || !Object.values(read.value).every(isMapping)) {
+    return refuse(call, { error: `${file} must have sections such as pools, each a mapping` });
+  }
+  const changes = Object.entries(read.value).flatMap(([kind, rows]) =>
+    Object.entries(rows as Written).map(([id, value]) => {
+      return value === null ? { kind, id, delete: true } : { kind, id, value };
+    }),
+  );
+  return send(call, changes);
+}
+
+function send(call: ChangeCall, changes: readonly object[]): Promise<Outcome> {
+  const { dryRun = false, force = false } = call.options;
+  return withServer(call, (server) =>
+    ask(server, {
+      method: "POST",
+      path: `${PATH}?dryRun=${dryRun}&force=${force}`,
+      body: { changes },
+      read: () => (value) => resultShape.safeParse(value).data ?? null,
+      print: resultText,
+    }),
+  );
+}
+
+function show(call: Call, kind: string, id: string): Promise<Outcome> {
+  return withServer(call, (server) =>
+    ask(server, {
+      path: `${PATH}/${kind}/${encodeURIComponent(id)}`,
+      read: () => (value) => resourceShape.safeParse(value).data ?? null,
+      print: (one) => {
+        const head = `# ${titleOf(one)}, source ${one.source}, ETag ${one.etag}`;
+        const problem = one.problem === undefined ? [] : [`# Not served: ${one.problem}`];
+        const lines = [head, ...problem, ...stringify(one.value).trimEnd().split("\n")];
+        return linesText(lines);
+      },
+    }),
+  );
+}
+
+export function runList(call: Call, query: string): Promise<Outcome> {
+  return withServer(call, (server) =>
+    ask(server, {
+      path: `${PATH}?${query}`,
+      read: () => (value) => resourceShape.array().safeParse(value).data ?? null,
+      print: listText,
+    }),
+  );
+}
+
+const titleOf = ({ kind, id }: ResourceDocument): string =>
+  `${KIND_WORDS[kind as ResourceKind] ?? kind} ${id}`;
+
+const linesText = (lines: readonly string[]): string =>
+  lines.map((line) => `${printable(line)}\n`).join("");
+
+/** Characters of a value in a list. */
+const VALUE_MAX = 80;
+
+function listText(resources: readonly ResourceDocument[], colour: boolean): string {
+  if (resources.length === 0) return "There are none.\n";
+  const rows = resources.map((one) => {
+    const flow = { collectionStyle: "flow", lineWidth: 0 } as const;
+    const text =
+      one.value === null ? "deleted" : stringify(one.value, flow).replaceAll(/\s+/g, " ").trim();
+    const value = text.length > VALUE_MAX ? `${text.slice(0, VALUE_MAX - 1)}…` : text;
+    const last =
+      one.problem === undefined ? cell(value) : cell(`not served: ${one.problem}`, "bad");
+    return [cell(titleOf(one), "bold"), cell(one.source), last];
+  });
+  return tableText(
+    [{ heading: "RESOURCE" }, { heading: "SOURCE" }, { heading: "VALUE" }],
+    rows,
+    colour,
+  );
+}
+
+function resultText(result: ResultDocument, colour: boolean): string {
+  const { dryRun, resources, absent, added, gone } = result;
+  const warnings = linesText(result.warnings.map((text) => `Warning: ${text}`));
+  if (!dryRun) {
+    const done = resources.map((one) => `The ${titleOf(one)} is ${stateOf(one)}.`);
+    const later = absent.length === 0 ? [] : [`Not reached: ${absent.join(", ")}.`];
+    return warnings + linesText([...done, ...later]);
+  }
+  const cases = result.cases.map(({ policy, policyBefore, pops, ...rest }) => ({
+    ...rest,
+    policies: [policyBefore, policy] as const,
+    scopeBits: [0, 0] as const,
+    pops: pops.map((pop) => ({ ...pop, filled: null })),
+  }));
+  const moves = whatIfText({ clients: "networks", skippedLines: 0, added, gone, cases }, colour);
+  return `${warnings}${moves || "No client moves.\n"}Nothing was changed: this was a dry run.\n`;
+}
+
+function stateOf({ value, source }: ResourceDocument): string {
+  if (value === null) return "deleted";
+  return source === "file" ? "served as the files say" : "served as changed";
+}

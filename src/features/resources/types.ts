@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Steering resources and their changes, as the service takes and gives them. */
+import type { WhatIfReport } from "../../control/databases.ts";
+import type { Role } from "../../control/roles.ts";
+import type { FieldError } from "../../http/problem.ts";
+import type { ResourceKey } from "../../resource/overlay/keys.ts";
+import type { SteeredName } from "../../resource/types.ts";
+import type { Written } from "../../resource/written.ts";
+import type { Unserved } from "../../store/progress.ts";
+import type { Transaction } from "../../store/transaction.ts";
+
+export interface Resource extends ResourceKey {
+  /** As in azimuth.yaml; a pool has its endpoints. Null if it is not served. */
+  readonly value: unknown;
+  /** `held`: the files have removed or changed it, and a change by API needs it as it was. */
+  readonly source: "file" | "api" | "held";
+  readonly etag: string;
+  readonly note?: string;
+  /** Why its change by API is not served. */
+  readonly problem?: string;
+}
+
+/** One of `value`, `set` and `reset` is given. A pool is changed with its endpoints. */
+export interface ResourceChange extends ResourceKey {
+  /** Creates or replaces it; null deletes it. */
+  readonly value?: unknown;
+  /** Changes some fields: a JSON merge patch. */
+  readonly set?: Written;
+  /** Returns to what the files say. */
+  readonly reset?: true;
+  /** Kept until the next change of the resource. */
+  readonly note?: string;
+  /** To delete what does not exist is no error. */
+  readonly ifExists?: boolean;
+  /** As the headers of these names. */
+  readonly ifMatch?: string | undefined;
+  readonly ifNoneMatch?: string | undefined;
+}
+
+export interface ChangeOptions {
+  /** Names may lose their addresses. */
+  readonly force?: boolean;
+  /** Of the caller; `operate` unless given. */
+  readonly role?: Role;
+  /** Apexes of zones that the same transaction creates. */
+  readonly newZones?: readonly string[];
+  /** The same transaction removes the records that are in the way of steered names. */
+  readonly replacesRecords?: boolean;
+}
+
+export interface Refusal {
+  readonly status: 400 | 403 | 404 | 412 | 422 | 503;
+  readonly detail: string;
+  /** A field is a path in azimuth.yaml. */
+  readonly errors: readonly FieldError[];
+}
+
+export interface Refused {
+  readonly refusal: Refusal;
+}
+
+/** What a change leads to. */
+export interface Effects {
+  /** The changed resources afterwards, in the order of the changes. */
+  readonly resources: readonly Resource[];
+  readonly warnings: readonly string[];
+}
+
+/** A change that was checked. It has no writes if nothing changes. */
+export interface PreparedChange extends Transaction, Effects {
+  /** By apex, of zones whose names it changes: all their steered names afterwards. */
+  readonly steered: ReadonlyMap<string, readonly SteeredName[]>;
+}
+
+export interface Changed extends Effects {
+  /** Empty if every server and follower serves it. */
+  readonly unserved: readonly Unserved[];
+}
+
+export interface DryRun extends Effects {
+  /** Null if no steered name is concerned. */
+  readonly report: WhatIfReport | null;
+}
+
+export function refused(
+  status: Refusal["status"],
+  detail: string,
+  errors: readonly FieldError[] = [],
+): Refused {
+  return { refusal: { status, detail, errors } };
+}

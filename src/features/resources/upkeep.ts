@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What follows an edit of the files: the log names what it overrides and what does not fit, and a
+ * transaction removes overridden rows and renews the copies. Any server of a cluster may be the first.
+ */
+import type { Host } from "../../reload/service.ts";
+import type { Overrides } from "../../resource/overlay/keys.ts";
+import { conflictLines, type Merged, wantedCopies } from "../../resource/overlay/merge.ts";
+import { STEERING_SCOPE, steeringWrites } from "../../store/steering-rows.ts";
+
+export interface Upkeep {
+  /** Files or rows have changed. */
+  changed(): void;
+  tick(): void;
+  warnings(): readonly string[];
+}
+
+/** After a failure, as on a follower or without a majority. Milliseconds. */
+const RETRY_MS = 5000;
+
+/** `present` gives null while there are no overrides. */
+export function createUpkeep(
+  { store, log, data, configuration, now }: Host,
+  present: () => { readonly merged: Merged; readonly overrides: Overrides } | null,
+): Upkeep {
+  let logged = new Set<string>();
+  let conflicts: readonly string[] = [];
+  let dueAt = Number.POSITIVE_INFINITY;
+  let isRunning = false;
+  const writesNow = () => {
+    const found = present();
+    if (found === null || found.merged.early.length > 0) return [];
+    return steeringWrites(found.overrides, found.merged.updates, wantedCopies(found.merged));
+  };
+  const run = async (): Promise<void> => {
+    dueAt = Number.POSITIVE_INFINITY;
+    if (writesNow().length === 0) return;
+    isRunning = true;
+    const result = await store.commit(() => {
+      const writes = writesNow();
+      if (writes.length === 0) return { declined: null };
+      const revision = data.node.cluster && { revision: configuration.state.loaded.revision ?? 0 };
+      return {
+        transaction: { reads: [{ scope: STEERING_SCOPE, prefix: "" }], writes, ...revision },
+      };
+    });
+    isRunning = false;
+    if (result.kind === "unavailable") dueAt = Math.min(dueAt, now() + RETRY_MS);
+  };
+  const tick = (): void => {
+    // The last good configuration may be older than the rows.
+    if (!isRunning && now() >= dueAt && !configuration.state.isRefused) void run();
+  };
+  let seen: Merged["rows"] | undefined;
+  return {
+    changed() {
+      const merged = present()?.merged;
+      if (merged?.rows === seen) return;
+      seen = merged?.rows;
+      conflicts = merged === undefined ? [] : conflictLines(merged);
+      const lines = [...(merged?.overridden ?? []), ...conflicts];
+      for (const line of lines) if (!logged.has(line)) log.warn(line);
+      logged = new Set(lines);
+      dueAt = 0;
+      // At once, so that an edit that is taken back does not bring an overridden row back.
+      if (merged !== undefined && merged.updates.size > 0) setImmediate(tick);
+    },
+    tick,
+    warnings: () => conflicts,
+  };
+}

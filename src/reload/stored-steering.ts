@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The steering resources of the store on top of a configuration, for a server and for offline commands. */
+import { dirname, resolve } from "node:path";
+import { type Fault, fault } from "../base/faults.ts";
+import { reasonOf } from "../base/reason.ts";
+import type { NodeConfig } from "../config/node.ts";
+import { placeSite } from "../config/site.ts";
+import { type CombineContext, withCombined } from "../resource/overlay/combine.ts";
+import { conflictLines, type Merged, merge } from "../resource/overlay/merge.ts";
+import { viewOfFiles } from "../resource/overlay/view.ts";
+import type { DesiredState } from "../resource/types.ts";
+import { openStoreReader, type StoreReader } from "../store/reader.ts";
+import { readOverrides } from "../store/steering-rows.ts";
+import { defaultCountryFile } from "../system/default-country.ts";
+import type { LastGood } from "../threads/messages.ts";
+
+/** `node` is asked each time, since a reload may change the location of the server. */
+export function combineContext(configFile: string, node: () => NodeConfig): CombineContext {
+  const folder = dirname(resolve(configFile));
+  return {
+    resolvePath: (path) => resolve(folder, path),
+    get defaultCountryFile() {
+      return defaultCountryFile();
+    },
+    get learnedFolder() {
+      return node().stateFolder;
+    },
+    place: (decoded, placeOf, faults) => placeSite(decoded, node(), placeOf, faults),
+    cache: new Map(),
+  };
+}
+
+export interface Stored {
+  /** What a server with these files and this store would serve. */
+  readonly state: DesiredState;
+  /** Null if no steering resource was changed by API. */
+  readonly merged: Merged | null;
+}
+
+/** Throws if the store cannot be read. */
+export function readStored(configFile: string, loaded: LastGood, reader: StoreReader): Stored {
+  const { state, node, revision } = loaded;
+  const overrides = readOverrides(reader);
+  if (overrides.rows.size === 0) return { state, merged: null };
+  const context = combineContext(configFile, () => node);
+  const merged = merge(viewOfFiles(state), overrides, revision, context);
+  return { state: withCombined(state, merged), merged };
+}
+
+/** The same from a state folder, with a warning for each change by API that these files override. */
+export function withStored(
+  configFile: string,
+  loaded: LastGood,
+  stateFolder: string,
+): { readonly state: DesiredState; readonly faults: readonly Fault[] } {
+  const warn = (detail: string): Fault =>
+    fault("CONFIG_OVERRIDE", { file: resolve(configFile), line: 0, column: 0 }, detail);
+  const reader = openStoreReader(stateFolder);
+  try {
+    const { state, merged } = reader.consistently(() => readStored(configFile, loaded, reader));
+    const lines = merged === null ? [] : [...merged.overridden, ...conflictLines(merged)];
+    return { state, faults: lines.map(warn) };
+  } catch (error) {
+    const detail = `the changes by API in ${stateFolder} cannot be read: ${reasonOf(error)}`;
+    return { state: loaded.state, faults: [warn(detail)] };
+  } finally {
+    reader.close();
+  }
+}

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Combines files and overrides to a valid state, also after an edit of the files that does not fit
+ * the overrides. Such an edit is not refused, because a server that starts has nothing to fall back on.
+ *
+ *   1. A resource that the files remove or change, although an override needs it as it was, is
+ *      *held*: its copy from the store is served.
+ *   2. If that does not help, overrides are *suspended*: they stay in the store and do not count.
+ *
+ * Both end by themselves when files and overrides fit again.
+ *
+ * Invariant
+ *   M1  The result has no errors, and depends neither on earlier states nor on the order of rows.
+ */
+import { resourceOf } from "../changes.ts";
+import { canonicalText, isMapping } from "../written.ts";
+import { type CombineContext, type Combined, combine, lacksLoad } from "./combine.ts";
+import {
+  keyAt,
+  keyOf,
+  keyText,
+  type Override,
+  type Overrides,
+  type ResourceKey,
+  resourceText,
+} from "./keys.ts";
+import { type Settled, settle } from "./settle.ts";
+import { dependenciesOf, referencesOf, type View, valueIn, withOverrides } from "./view.ts";
+
+export interface Merged extends Combined, Settled {
+  readonly files: View;
+  /** By key. `rows` has only the others. */
+  readonly suspended: ReadonlyMap<string, { readonly row: Override; readonly reason: string }>;
+  /** By key: the copies that are served. */
+  readonly held: ReadonlyMap<string, unknown>;
+}
+
+/** Changed resources that are tried in the place of the files' version: each try is a whole check. */
+const TRIES_MAX = 16;
+
+export function merge(
+  files: View,
+  { rows: stored, copies }: Overrides,
+  revision: number | undefined,
+  context: CombineContext,
+): Merged {
+  const settled = settle(files, stored, revision);
+  const rows = new Map(settled.rows);
+  const suspended = new Map<string, { row: Override; reason: string }>();
+  const held = new Map<string, unknown>();
+  const attempt = (more: readonly string[] = []): Combined => {
+    const all = new Map([...held, ...more.map((text) => [text, copies.get(text)] as const)]);
+    return combine(files, withOverrides(files, rows, all), context);
+  };
+  let tries = TRIES_MAX;
+  for (;;) {
+    const combined = attempt();
+    const { errors, view } = combined;
+    if (errors.length === 0 || rows.size + held.size === 0) {
+      return { ...settled, ...combined, files, rows, suspended, held };
+    }
+    const faulty = errors.flatMap(({ path }) => keyAt(path) ?? []);
+    const { missing, changed } = copiesFor(faulty, view, rows, held, copies);
+    const helps = (text: string): boolean =>
+      tries-- > 0 && attempt([text]).errors.length < errors.length;
+    const taken = missing.length > 0 ? missing : [changed.find(helps) ?? []].flat();
+    for (const text of taken) held.set(text, copies.get(text));
+    if (taken.length > 0) continue;
+    const blamed = blame(combined, rows);
+    for (const [text, reason] of blamed) {
+      suspended.set(text, { row: rows.get(text)!, reason });
+      rows.delete(text);
+    }
+    // The rows that are left may need other copies, or none.
+    held.clear();
+  }
+}
+
+/** Keys of the copies that may help faulty overrides, and that differ from what `view` has. */
+function copiesFor(
+  faulty: readonly ResourceKey[],
+  view: View,
+  rows: Merged["rows"],
+  held: Merged["held"],
+  copies: Overrides["copies"],
+) {
+  const own = faulty.filter((key) => rows.has(keyText(key)) || held.has(keyText(wholeOf(key))));
+  const texts = dependenciesOf(view, own)
+    .flatMap((level) => level.map(keyText).sort())
+    .filter((text) => copies.has(text) && !held.has(text) && !rows.has(text));
+  const now = (text: string): string => canonicalText(valueIn(view, keyOf(text)));
+  return {
+    missing: texts.filter((text) => now(text) === ""),
+    changed: texts.filter((text) => now(text) !== canonicalText(copies.get(text))),
+  };
+}
+
+/** The pool of an endpoint, or else the resource itself. */
+export function wholeOf(key: ResourceKey): ResourceKey {
+  return key.kind === "endpoints" ? { kind: "pools", parent: "", id: key.parent } : key;
+}
+
+/** The overrides that are nearest to each error, with that error. All of them if none is near. */
+function blame({ errors, view }: Combined, rows: Merged["rows"]): ReadonlyMap<string, string> {
+  const byWhole = Map.groupBy(rows.keys(), (text) => keyText(wholeOf(keyOf(text))));
+  const rowsOf = (key: ResourceKey): readonly string[] =>
+    byWhole.get(keyText(key)) ?? (rows.has(keyText(key)) ? [keyText(key)] : []);
+  const blamed = new Map<string, string>();
+  for (const { path, detail } of errors) {
+    const key = keyAt(path);
+    const levels = key === null ? [] : [[key], ...dependenciesOf(view, [key])];
+    const nearest = levels.map((level) => level.flatMap(rowsOf)).find(({ length }) => length > 0);
+    for (const text of nearest ?? []) {
+      if (detail < (blamed.get(text) ?? "\uffff")) blamed.set(text, detail);
+    }
+  }
+  if (blamed.size > 0) return blamed;
+  const [first] = errors.map(({ detail }) => detail).sort();
+  return new Map([...rows.keys()].map((text) => [text, first!]));
+}
+
+/** The copies that the store is to have. */
+export function wantedCopies({
+  files,
+  view,
+  rows,
+  held,
+}: Pick<Merged, "files" | "view" | "rows" | "held">): Overrides["copies"] {
+  const named = [...rows].flatMap(([text, { value }]) => referencesOf(view, keyOf(text), value));
+  const first = [...new Map(named.map((key) => [keyText(key), key])).values()];
+  const copies = new Map<string, unknown>();
+  for (const key of [first, ...dependenciesOf(view, first)].flat()) {
+    const isOfFiles = valueIn(files, key) !== null || held.has(keyText(key));
+    if (!isOfFiles) continue;
+    const value = valueIn(view, key);
+    // The only map of the files need not be named, but it may go too.
+    const map = key.kind === "policies" && resourceOf(files.state.policies, key.id)?.map;
+    copies.set(keyText(key), map && isMapping(value) ? { map, ...value } : value);
+  }
+  return copies;
+}
+
+/** One line for each way in which files and overrides do not fit. */
+export function conflictLines({ files, view, held, suspended }: Merged): readonly string[] {
+  const ofHeld = [...held.keys()].map(keyOf).map((key) => {
+    const change = valueIn(files, key) === null ? "remove" : "change";
+    return `${resourceText(key)} stays as it was: the files ${change} it, but a change by API needs it`;
+  });
+  const ofSuspended = [...suspended].map(
+    ([text, { reason }]) =>
+      `the change of ${resourceText(keyOf(text))} by API is not served: ${reason}`,
+  );
+  const ofLoads = [...view.sections.pools]
+    .filter(([, pool]) => lacksLoad(view, pool))
+    .map(([id]) => `pool ${id} is served without its load, which the files no longer have`);
+  return [...ofHeld, ...ofSuspended, ...ofLoads].sort();
+}

@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The steering resources in their written form: those of the files, or with overrides on top. */
+import { namedPolicy } from "../chain.ts";
+import { resourceOf, zoneAt } from "../changes.ts";
+import { valueAt } from "../place.ts";
+import type { DesiredState, SteeredName, WrittenRow, Zone } from "../types.ts";
+import {
+  canonicalText,
+  isMapping,
+  type Written,
+  type WrittenSection,
+  writtenSections,
+} from "../written.ts";
+import { keyOf, keyText, type Override, type ResourceKey } from "./keys.ts";
+
+/** By id. Pools are whole. A value that is as in the files is the same object. */
+export type Sections = Readonly<Record<WrittenSection, ReadonlyMap<string, unknown>>>;
+
+export interface View {
+  /** Without overrides. Its steered names count unless `names` has them. */
+  readonly state: DesiredState;
+  /** Those of its zones that have steered names. */
+  readonly steeredZones: readonly Zone[];
+  readonly sections: Sections;
+  /** By `keyText`; null for a deleted one. */
+  readonly names: ReadonlyMap<string, unknown>;
+}
+
+const parsedRows = new WeakMap<WrittenRow, unknown>();
+const parsedLists = new WeakMap<readonly WrittenRow[], Sections>();
+
+/** What the files say. A caller that knows `steeredZones` saves a pass over all zones. */
+export function viewOfFiles(
+  state: DesiredState,
+  steeredZones: readonly Zone[] = state.zones.filter(({ steered }) => steered.length > 0),
+): View {
+  const { written = [] } = state;
+  const sections = parsedLists.get(written) ?? parse(written);
+  parsedLists.set(written, sections);
+  return { state, steeredZones, sections, names: new Map() };
+}
+
+function parse(written: readonly WrittenRow[]): Sections {
+  const sections = copySections(null);
+  for (const row of written) {
+    const [section, id] = row.id.split("/") as [WrittenSection, string];
+    if (!parsedRows.has(row)) parsedRows.set(row, JSON.parse(row.text));
+    sections[section].set(id, parsedRows.get(row));
+  }
+  return sections;
+}
+
+export function copySections(from: Sections | null): Record<WrittenSection, Map<string, unknown>> {
+  const entries = writtenSections.map((name) => [name, new Map(from?.[name])]);
+  return Object.fromEntries(entries);
+}
+
+/** `held`: whole resources that stand for those of the files and for the rows. */
+export function withOverrides(
+  files: View,
+  rows: ReadonlyMap<string, Override>,
+  held: ReadonlyMap<string, unknown>,
+): View {
+  const sections = copySections(files.sections);
+  const names = new Map<string, unknown>();
+  const endpoints = new Map<string, Map<string, unknown>>();
+  const endpointsIn = (pool: string): Map<string, unknown> => {
+    const own = endpoints.get(pool) ?? endpointsOf(files.sections.pools.get(pool));
+    endpoints.set(pool, own);
+    return own;
+  };
+  for (const [text, { value }] of rows) {
+    const { kind, parent, id } = keyOf(text);
+    if (kind === "names") names.set(text, value);
+    else putValue(kind === "endpoints" ? endpointsIn(parent) : sections[kind], id, value);
+    if (kind === "pools") endpointsIn(id);
+  }
+  for (const [id, own] of endpoints) {
+    const pool = sections.pools.get(id);
+    if (isMapping(pool)) sections.pools.set(id, { ...pool, endpoints: Object.fromEntries(own) });
+  }
+  for (const [text, value] of held) {
+    const { kind, id } = keyOf(text);
+    sections[kind as WrittenSection].set(id, value);
+  }
+  return { ...files, sections, names };
+}
+
+export function putValue(values: Map<string, unknown>, id: string, value: unknown): void {
+  if (value === null) values.delete(id);
+  else values.set(id, value);
+}
+
+export function endpointsOf(pool: unknown): Map<string, unknown> {
+  return new Map(Object.entries(valueAt(pool, ["endpoints"]) ?? {}));
+}
+
+/** A pool without its endpoints. */
+export function settingsOf(pool: unknown): unknown {
+  if (!isMapping(pool)) return pool;
+  const { endpoints: _endpoints, ...settings } = pool;
+  return settings;
+}
+
+/** Null if there is no such resource. */
+export function valueIn({ state, sections, names }: View, key: ResourceKey): unknown {
+  const { kind, parent, id } = key;
+  if (kind === "endpoints") return valueAt(sections.pools.get(parent), ["endpoints", id]) ?? null;
+  if (kind !== "names") return sections[kind].get(id) ?? null;
+  if (names.has(keyText(key))) return names.get(keyText(key));
+  const zone = zoneAt(state, parent);
+  return writtenName((zone && steeredByOwner(zone).get(id)) ?? []);
+}
+
+const owners = new WeakMap<Zone, ReadonlyMap<string, readonly SteeredName[]>>();
+
+function steeredByOwner(zone: Zone): ReadonlyMap<string, readonly SteeredName[]> {
+  const found = owners.get(zone) ?? Map.groupBy(zone.steered, ({ owner }) => owner);
+  owners.set(zone, found);
+  return found;
+}
+
+/** The value of one owner: a mapping, or a list of them if its types have different policies. */
+export function writtenName(steered: readonly SteeredName[]): Written | readonly Written[] | null {
+  const rows = steered.map(({ policy, types }) =>
+    types.join() === "A,AAAA" ? { policy } : { policy, types },
+  );
+  return rows.length > 1 ? rows : (rows[0] ?? null);
+}
+
+/**
+ * What the files say of a resource that is changed to `value`. An edit of an endpoint is no change of
+ * its pool, unless the pool was deleted.
+ */
+export function baseOf(files: View, key: ResourceKey, value: unknown): string {
+  const written = valueIn(files, key);
+  return canonicalText(key.kind === "pools" && value !== null ? settingsOf(written) : written);
+}
+
+/** The resources that a value names, and the endpoints of a pool. */
+export function referencesOf(view: View, key: ResourceKey, value: unknown): ResourceKey[] {
+  const named = (kind: ResourceKey["kind"], ids: unknown): ResourceKey[] =>
+    [ids].flat(2).flatMap((id) => (typeof id === "string" ? { kind, parent: "", id } : []));
+  const at = (name: string): unknown => valueAt(value, [name]);
+  const inRows = (rows: unknown, name: string): unknown[] =>
+    Object.values(rows ?? {}).map((row) => valueAt(row, [name]));
+  switch (key.kind) {
+    case "names":
+      return named("policies", inRows([value].flat(), "policy"));
+    case "endpoints":
+      return named("pops", at("pop"));
+    case "pools":
+      return [...named("probes", at("probes")), ...named("pops", inRows(at("endpoints"), "pop"))];
+    case "maps":
+      // A location that is a path names no POP, and is found nowhere.
+      return named("pops", [inRows(at("networks"), "location"), inRows(at("asns"), "location")]);
+    case "policies": {
+      const lists = [...Object.values(at("match") ?? {}), at("pool"), at("pools")];
+      const entries = named("pools", lists).map((one): ResourceKey => {
+        const policy = namedPolicy(one.id);
+        return policy === null ? one : { kind: "policies", parent: "", id: policy };
+      });
+      const map = at("map") ?? resourceOf(view.state.policies, key.id)?.map;
+      return [...named("maps", map), ...entries];
+    }
+    default:
+      return [];
+  }
+}
+
+/** All that these resources depend on, by distance from them. */
+export function dependenciesOf(view: View, first: readonly ResourceKey[]): ResourceKey[][] {
+  const seen = new Set<string>();
+  const isNew = (key: ResourceKey): boolean => seen.size < seen.add(keyText(key)).size;
+  const levels: ResourceKey[][] = [];
+  for (let level = first; level.length > 0; level = levels.at(-1)!) {
+    levels.push(level.flatMap((key) => referencesOf(view, key, valueIn(view, key))).filter(isNew));
+  }
+  return levels;
+}

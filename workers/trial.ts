@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Thread trial: compares the steering before and after a change, reports the result, and ends. */
+import { parentPort, workerData } from "node:worker_threads";
+import type { TrialJob } from "../src/features/resources/dry-run.ts";
+import { whatIfSteered } from "../src/features/what-if/what-if.ts";
+import { giveWay, NICE_COMPILE } from "../src/system/priority.ts";
+import { guardThread } from "../src/telemetry/guard.ts";
+
+guardThread("trial");
+
+giveWay(NICE_COMPILE);
+const { node, versions } = workerData as TrialJob;
+parentPort!.postMessage(await whatIfSteered(node, versions));
