@@ -32,6 +32,7 @@ const ENTRIES = [
     "xdp",
   ].map((one) => `workers/${one}/index.ts`),
   "workers/compiler.ts",
+  "workers/store.ts",
   "workers/verifier.ts",
   "workers/trial.ts",
 ];

@@ -38,6 +38,14 @@ export interface ServerReport {
 
 export const NO_REPORT: ServerReport = { digest: null, warnings: [] };
 
+/** What a server has of the changes that were made at run time (src/store). */
+export interface StoreStanding {
+  readonly version: number;
+  readonly digest: string;
+  /** False while its store is not known to be that of the cluster. */
+  readonly isShared: boolean;
+}
+
 /** How a server stands to the revisions and to the other servers. Earlier versions give none of it. */
 export interface Standing {
   /** The revision that it does not serve, or serves only in part, for its `reasons`; 0 for none. */

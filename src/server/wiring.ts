@@ -112,7 +112,7 @@ function createThreads(
     toCluster: (report) => raft.send(report),
     onUpgrade: (order) => void upgrader().then(({ upgrade }) => upgrade(order)),
   });
-  const raft = createRaftThread(entries.raft, node, supervised, control.send);
+  const raft = createRaftThread(entries, node, supervised, control.send);
   const xdp = createXdpThread(entries.xdp, node, memory, supervised, log, ground, (status) =>
     control.send({ kind: "xdp", status }),
   );

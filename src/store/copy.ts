@@ -11,8 +11,7 @@
  */
 import type { LocalHead } from "./database.ts";
 import type { Cursor, StoreReader } from "./reader.ts";
-import { horizonOf, type Row } from "./transaction.ts";
-import type { StoreWriter } from "./writer.ts";
+import { type Head, horizonOf, type Row } from "./transaction.ts";
 
 export interface Page {
   readonly rows: readonly Row[];
@@ -46,6 +45,17 @@ export function readPage(reader: StoreReader, after: Cursor): Page {
 
 export type PageSource = (after: Cursor) => Promise<Page>;
 
+type Later<T> = T | Promise<T>;
+
+/** A `StoreWriter`, in this thread or in another one. */
+export interface CopyTarget {
+  merge(rows: readonly Row[], head: Head, position?: number): Later<boolean>;
+  beginCopy(): Later<{
+    add(rows: readonly Row[]): Later<void>;
+    finish(head: Head, position?: number): Later<boolean>;
+  }>;
+}
+
 /**
  * Makes the store equal to the source, even if that is older: the caller chooses the source. Returns
  * its head. Rejects if the source fails, or was itself replaced meanwhile.
@@ -53,7 +63,7 @@ export type PageSource = (after: Cursor) => Promise<Page>;
 export async function copyStore(
   source: PageSource,
   reader: Pick<StoreReader, "head">,
-  writer: StoreWriter,
+  writer: CopyTarget,
 ): Promise<LocalHead> {
   return (await mergeChanges(source, reader.head(), writer)) ?? copyAll(source, writer);
 }
@@ -62,26 +72,27 @@ export async function copyStore(
 async function mergeChanges(
   source: PageSource,
   own: LocalHead,
-  writer: StoreWriter,
+  writer: CopyTarget,
 ): Promise<LocalHead | null> {
   const rows: Row[] = [];
   for (let after: Cursor = own.version; rows.length <= MERGED_ROWS_MAX; ) {
     const { head, next, rows: more } = await source(after);
     if (head.version < own.version || own.version < horizonOf(head.version)) return null;
     rows.push(...more);
-    if (next === null) return writer.merge(rows, head, head.position) ? head : null;
+    if (next === null) return (await writer.merge(rows, head, head.position)) ? head : null;
     after = next;
   }
   return null;
 }
 
-async function copyAll(source: PageSource, writer: StoreWriter): Promise<LocalHead> {
-  const copy = writer.beginCopy();
+/** The same without a look at what the store has. The source is asked for its pages in their order. */
+export async function copyAll(source: PageSource, writer: CopyTarget): Promise<LocalHead> {
+  const copy = await writer.beginCopy();
   for (let after: Cursor = 0; ; ) {
     const { head, next, rows } = await source(after);
-    copy.add(rows);
+    await copy.add(rows);
     if (next === null) {
-      if (copy.finish(head, head.position)) return head;
+      if (await copy.finish(head, head.position)) return head;
       throw new Error("the store was replaced while it was copied");
     }
     after = next;

@@ -18,6 +18,7 @@ export interface Entries {
   readonly verifier: URL;
   readonly xdp: URL;
   readonly raft: URL;
+  readonly store: URL;
 }
 
 /** Entries beside this file's folder: `.ts` in sources, `.js` in compiled output. */
@@ -34,6 +35,7 @@ export function threadEntries(): Entries {
     verifier: entry("verifier"),
     xdp: entry("xdp/index"),
     raft: entry("cluster/index"),
+    store: entry("store"),
   };
 }
 

@@ -173,6 +173,8 @@ export interface RaftData {
   readonly cluster: ClusterConfig;
   readonly stateFolder: string;
   readonly logLevel: NodeConfig["logLevel"];
+  /** URL of the thread that writes the store. Without it the cluster thread writes. */
+  readonly storeEntry?: string | undefined;
 }
 
 /** Main → cluster. */

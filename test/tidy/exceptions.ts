@@ -101,6 +101,21 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "test/unit/features/cluster/thread/agreement.test.ts runs whole clusters",
   "src/features/cluster/thread/notifier.ts":
     "test/unit/features/cluster/thread/agreement.test.ts hears it",
+  "src/features/cluster/store/batch.ts":
+    "test/unit/features/cluster/store-backend.test.ts runs whole clusters",
+  "src/features/cluster/store/file.ts":
+    "test/unit/features/cluster/store-backend.test.ts runs whole clusters",
+  "src/features/cluster/store/mark.ts":
+    "test/unit/features/cluster/store-backend.test.ts runs whole clusters",
+  "src/features/cluster/store/replica.ts":
+    "test/unit/features/cluster/store-backend.test.ts runs whole clusters",
+  "src/features/cluster/store/raft-applier.ts":
+    "test/unit/features/cluster/store-backend.test.ts runs whole clusters",
+  "src/features/cluster/store/raft-requests.ts":
+    "test/unit/features/cluster/store-backend.test.ts runs whole clusters",
+  "src/features/cluster/store/raft-seeker.ts":
+    "test/unit/features/cluster/store-backend.test.ts runs whole clusters",
+  "workers/store.ts": "a thread entry; test/unit/features/cluster/store/writes.test.ts runs it",
   "src/features/cluster/raft/submit.ts":
     "test/unit/features/cluster/raft/run.test.ts runs whole clusters",
   "src/features/cluster/raft/install.ts":

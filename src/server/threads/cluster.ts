@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { NodeConfig } from "../../config/node.ts";
 import { CLUSTER_FAILURE_NAME, JOINED_FILE } from "../../revision/revision.ts";
+import type { Entries } from "../../threads/entries.ts";
 import type {
   ClusterReport,
   ControlCommand,
@@ -28,7 +29,7 @@ export interface RaftThread {
 }
 
 export function createRaftThread(
-  entry: URL,
+  entries: Pick<Entries, "raft" | "store">,
   { name, cluster = null, stateFolder, logLevel }: NodeConfig,
   supervised: SupervisedThreads,
   sendToControl: (command: ControlCommand) => void,
@@ -43,8 +44,9 @@ export function createRaftThread(
     sendToControl(command);
   };
   const create = (): Worker => {
-    const data: RaftData = { name, cluster: cluster!, stateFolder, logLevel };
-    const worker = new Worker(entry, { workerData: data, name: "raft" });
+    const storeEntry = entries.store.href;
+    const data: RaftData = { name, cluster: cluster!, stateFolder, logLevel, storeEntry };
+    const worker = new Worker(entries.raft, { workerData: data, name: "raft" });
     worker.on("message", (report: RaftReport) => {
       if (report.kind === "rollout-moved" || report.kind === "store-changed") sendToControl(report);
       else if (isCached(report)) sendAndCache(report);

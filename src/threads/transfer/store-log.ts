@@ -40,12 +40,18 @@ export interface StoreLog extends Omit<StoreBackend, "apply"> {
 const SERVED_MS_MAX = 30_000;
 /** Writes of one batch, unless a single transaction has more. */
 const BATCH_WRITES_MAX = 5000;
+/** The same for its bytes, about. */
+const BATCH_SIZE_MAX = 1024 * 1024;
+
+/** The backend refuses this transaction, and takes others. */
+export class TooLarge extends Error {}
 
 export function createLocalBackend(stateFolder: string, onChange: () => void): StoreBackend {
   const writer = openStoreWriter(stateFolder, true);
   return {
     async apply(transactions) {
-      const results = writer.apply(transactions);
+      // Without a position a cluster that this server joins knows that it lacks these changes.
+      const results = writer.apply(transactions, 0);
       onChange();
       return results;
     },
@@ -87,6 +93,12 @@ export function createStoreLog(name: string, backend: StoreBackend): StoreLog {
   };
 }
 
+function sizeOf({ reads, writes }: Transaction): number {
+  const keySize = 100;
+  const values = writes.reduce((sum, one) => sum + (("value" in one && one.value?.length) || 0), 0);
+  return values + keySize * (reads.length + writes.length);
+}
+
 function createBatcher({ apply }: StoreBackend): StoreLog["submit"] {
   const queue: (PromiseWithResolvers<Result> & { readonly transaction: Transaction })[] = [];
   let isRunning = false;
@@ -94,10 +106,11 @@ function createBatcher({ apply }: StoreBackend): StoreLog["submit"] {
     isRunning = true;
     await turn();
     while (queue.length > 0) {
-      let writes = 0;
+      let [writes, size] = [0, 0];
       const over = queue.findIndex(({ transaction }) => {
         writes += transaction.writes.length;
-        return writes > BATCH_WRITES_MAX;
+        size += sizeOf(transaction);
+        return writes > BATCH_WRITES_MAX || size > BATCH_SIZE_MAX;
       });
       const batch = queue.splice(0, over < 0 ? queue.length : Math.max(1, over));
       try {
@@ -105,7 +118,8 @@ function createBatcher({ apply }: StoreBackend): StoreLog["submit"] {
         for (const [i, { resolve }] of batch.entries()) resolve(results[i]!);
       } catch (error) {
         // Those that wait would meet the same trouble, each after its own delay.
-        for (const { reject } of [...batch, ...queue.splice(0)]) reject(error);
+        const others = error instanceof TooLarge ? [] : queue.splice(0);
+        for (const { reject } of [...batch, ...others]) reject(error);
       }
       await turn();
     }

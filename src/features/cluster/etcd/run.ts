@@ -6,6 +6,7 @@ import type { ClusterDocument, ServerOptions } from "../../../revision/documents
 import type { RaftData } from "../../../threads/messages.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 import { followersForEtcd, publishByEtcd } from "../publish/publishing.ts";
+import { createServing } from "../store/serving.ts";
 import type { ChangeService } from "../thread/changes.ts";
 import { createClusterClock } from "../thread/clock.ts";
 import type { Figures } from "../thread/figures.ts";
@@ -56,6 +57,11 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
   };
   return {
     ...services,
+    replica: {
+      confirm: () => Promise.reject(new Error("a cluster with etcd has no store")),
+      apply: () => Promise.reject(new Error("a cluster with etcd has no store")),
+      serving: createServing({ file: context.storeFile, others: () => new Map() }),
+    },
     vantages,
     publishing: publishing ?? null,
     onServed,

@@ -200,7 +200,7 @@ async function assemble(
 
 function openReceiver(
   { follow, files }: FollowCluster,
-  { store, post, log }: Omit<ThreadContext, "board">,
+  { store, post, log }: Pick<ThreadContext, "store" | "post" | "log">,
   intake: Pick<ReceiverOptions, "saved" | "install" | "forward">,
   sources: () => Sources,
 ): Receiver {

@@ -70,6 +70,8 @@ export interface DriverOptions {
   readonly apply: (entry: Entry) => Promise<void>;
   /** Up to where the log may be forgotten, of what is applied. */
   readonly finished: (applied: number) => number;
+  /** Forces that to disk. */
+  readonly save?: () => Promise<void>;
   /** The timer has ended so much later than it should have. Milliseconds. */
   readonly onLate: (ms: number) => void;
   /** The disk takes nothing: this server behaves as if it was cut off from the others. */
@@ -82,6 +84,8 @@ export interface DriverOptions {
 const LOG_SIZE_MAX = 16 * 1024 * 1024;
 const LOG_ENTRIES_MAX = 4096;
 const KEPT_ENTRIES = 256;
+/** Well below the first limit, or each entry would make the log begin anew. */
+const KEPT_SIZE_MAX = LOG_SIZE_MAX / 4;
 /** A new leader is there by then, or is chosen as usual. Milliseconds. */
 const HAND_OVER_MS = 100;
 
@@ -159,16 +163,16 @@ export function createDriver(options: DriverOptions): Driver {
   const renewIfLarge = (): void => {
     const isLarge = log.size() > LOG_SIZE_MAX || raft.log.entries.length > LOG_ENTRIES_MAX;
     if (!isLarge || isRenewing || isStopped) return;
-    const index = Math.min(options.finished(applier.applied()), applier.applied() - KEPT_ENTRIES);
+    const applied = applier.applied();
+    const index = Math.min(options.finished(applied), keptAfter(raft, applied));
     if (index <= raft.log.snapshot.index) return;
     isRenewing = true;
-    const snapshot = snapshotAt(raft.log, index);
-    const { entries, unwritten } = raft.log;
-    const rest = entries.filter((entry) => entry.index > index && entry.index < unwritten);
-    log.renew({ hardState, snapshot, entries: rest }).then(() => {
+    const renew = async (): Promise<void> => {
+      await options.save?.();
+      if (!isStopped) await renewAt(raft, log, hardState, index);
       isRenewing = false;
-      compact(raft, index);
-    }, fail);
+    };
+    renew().catch(fail);
   };
   drain();
 
@@ -214,6 +218,27 @@ export function createDriver(options: DriverOptions): Driver {
       await log.close();
     },
   };
+}
+
+/** The last entry before those that stay. */
+function keptAfter({ log }: Raft, applied: number): number {
+  let index = applied;
+  let size = 0;
+  while (index > applied - KEPT_ENTRIES && size < KEPT_SIZE_MAX) {
+    const entry = log.entries[index - log.snapshot.index - 1];
+    size += entry?.kind === "data" ? entry.data.length : 0;
+    index -= 1;
+  }
+  return index;
+}
+
+/** Begins the log anew behind `index`, unless a snapshot of the leader has passed that. */
+async function renewAt(raft: Raft, log: LogFile, hardState: HardState, index: number) {
+  if (index <= raft.log.snapshot.index) return;
+  const { entries, unwritten } = raft.log;
+  const rest = entries.filter((entry) => entry.index > index && entry.index < unwritten);
+  await log.renew({ hardState, snapshot: snapshotAt(raft.log, index), entries: rest });
+  compact(raft, index);
 }
 
 /** Timers count whole milliseconds, and may end up to one early: the thread would wake twice. */

@@ -7,6 +7,7 @@ import type { Entry } from "../../../raft/types.ts";
 import { type Command, type SavedCluster, savedOf } from "../../../revision/changes.ts";
 import type { AbsentFollower, FollowerStatus } from "../../../revision/followers.ts";
 import type { StateTable } from "../follow/frames.ts";
+import type { StoreQuestion } from "../store/raft-seeker.ts";
 import { type ClusterView, type DatedVantage, isOutsider, troubleOf } from "../thread/status.ts";
 import type { Store } from "../thread/store.ts";
 import type { VantageBoard } from "../thread/vantages.ts";
@@ -18,6 +19,7 @@ import type { Leadership } from "./submit.ts";
 const CATCH_UP_MS = 5000;
 
 export type PeerQuestion =
+  | StoreQuestion
   | { readonly kind: "status" }
   /** `base`: see `propose`. Earlier versions ignore it. */
   | {
@@ -46,6 +48,7 @@ export interface Answering {
   readonly vantages: VantageBoard;
   readonly view: () => ClusterView;
   readonly own: () => ClusterView["own"];
+  readonly replica: { answer(from: string, question: StoreQuestion): Promise<unknown> };
   readonly publishing: {
     take(table: StateTable): void;
     followers(): readonly FollowerStatus[];
@@ -60,7 +63,13 @@ export function leadershipOf(
   ask: AskPeer,
   view: () => ClusterView,
 ): Leadership {
+  const read: Leadership["read"] = async (leader) => {
+    const asked = leader === name ? driver.readIndex() : ask(leader, { kind: "read" });
+    const index = await asked.catch(() => null);
+    return typeof index === "number" ? index : null;
+  };
   return {
+    read,
     leader: () =>
       driver.raft.leader === "" || isOutsider(view()) || view().diskTrouble
         ? ""
@@ -72,9 +81,8 @@ export function leadershipOf(
         ? propose(driver, view().state.index, data, base)
         : (await ask(leader, { kind: "propose", data, base: base ?? null })) === true,
     async catchUp(leader) {
-      const asked = leader === name ? driver.readIndex() : ask(leader, { kind: "read" });
-      const index = await asked.catch(() => null);
-      if (typeof index !== "number") return false;
+      const index = await read(leader);
+      if (index === null) return false;
       const isThere = driver.appliedUpTo(index).then(() => true);
       return Promise.race([isThere, pause(CATCH_UP_MS, false)]);
     },
@@ -102,12 +110,16 @@ function propose(
 export async function answerPeer(
   from: string,
   question: PeerQuestion,
-  { driver, store, vantages, view, own, publishing }: Answering,
+  { driver, store, vantages, view, own, publishing, replica }: Answering,
 ): Promise<unknown> {
   switch (question.kind) {
     case "table":
       if (!view().foreign.includes(from)) publishing.take(question.table);
       return null;
+    case "store-file":
+    case "store-page":
+    case "store-report":
+      return replica.answer(from, question);
     case "subscribers":
       return publishing.followers();
     case "absent-subscribers":

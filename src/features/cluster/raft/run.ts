@@ -20,6 +20,12 @@ import { type Command, finishedIndex } from "../../../revision/changes.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import type { RaftData } from "../../../threads/messages.ts";
 import { type Publishing, publishAsLed } from "../publish/publishing.ts";
+import {
+  createRaftReplica,
+  type RaftReplica,
+  type RaftReplicaOptions,
+} from "../store/raft-replica.ts";
+import { storeStanding } from "../store/replica.ts";
 import { type CatchUp, createCatchUp, createDrainFetcher, isBehind } from "../thread/catch-up.ts";
 import { createClusterClock, createPeerTime } from "../thread/clock.ts";
 import { createDisk, type Disk } from "../thread/disk.ts";
@@ -82,11 +88,12 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
   const { store, log, post } = context;
   const savedAtStart = store.state.index;
   const parts = await assemble(data, context);
-  const { services, knowledge, driver, peers, disk } = parts;
+  const { services, knowledge, driver, peers, disk, replica } = parts;
   const { view } = knowledge;
   const fetchDrains = createDrainFetcher(peers.ask, post, services.rollout.unload);
   return {
     ...services,
+    replica,
     vantages: parts.vantages,
     publishing: parts.publishing,
     onServed: parts.onServed,
@@ -101,6 +108,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
       knowledge.checkHistory(present);
       resumeIfLost(driver, present, savedAtStart, log);
       checkMembers(driver, present, now());
+      replica.poll();
       if (present.diskTrouble) fetchDrains(present).catch(() => {});
       return figuresOf(driver, present);
     },
@@ -108,7 +116,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
       const others = [...view().statuses.values()].map(({ id }) => id);
       const next = membersOf(driver.raft.log).voters.find((id) => others.includes(id)) ?? null;
       await driver.stop(next, disk.close);
-      await peers.close();
+      await Promise.all([replica.close(), peers.close()]);
     },
   };
 }
@@ -116,13 +124,18 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
 /** Creates all parts; from then on the server takes part in the cluster. */
 async function assemble(data: Data, context: ThreadContext) {
   const { name, cluster } = data;
-  const { store, log, board, post } = context;
+  const { store, storeFile, log, board, post } = context;
   const { state } = store;
   const disk = createDisk(log);
   const { file, origin, raft } = await openRaft(data, state.index, board.synced, disk);
   const catchUp = createCatchUp(raft);
   let peers: Peers | null = null;
-  const present = () => ({ peers, vantage: vantages.own(), stage: services.rollout.own() });
+  const present = () => ({
+    peers,
+    vantage: vantages.own(),
+    stage: services.rollout.own(),
+    store: storeStanding(storeFile),
+  });
   const knowledge = createKnowledge({ name, cluster, state, raft, origin, log, disk, present });
   const { view, own, passes } = knowledge;
   const { files } = cluster;
@@ -141,14 +154,17 @@ async function assemble(data: Data, context: ThreadContext) {
     onLate: board.late,
     isPaused: () => disk.trouble() !== "",
     send: (message) => passes(message) && peers?.send(serverOf(message.to), message),
-    finished: (applied) => finishedIndex(state, applied),
+    finished: (applied) => Math.min(finishedIndex(state, applied), replica.finished()),
+    save: () => replica.save(),
     apply: (entry) =>
-      inTurn(() => applyEntry(entry, { store, raft, notifier, submitter, disk, catchUp })),
+      inTurn(() => applyEntry(entry, { store, raft, notifier, submitter, disk, catchUp, replica })),
   });
   const ask: AskPeer = async (to, question) => (await later.promise).ask(to, question);
   const askAll = (question: PeerQuestion): void => peers?.askAll(question);
   const vantages = openVantages(view, askAll, post);
-  const submitter = createSubmitter(leadershipOf(name, driver, ask, view));
+  const leadership = leadershipOf(name, driver, ask, view);
+  const submitter = createSubmitter(leadership);
+  const replica: RaftReplica = openReplica(data, context, disk, { driver, leadership, view, ask });
   const decides = (): boolean => leads(raft);
   const services = createServices(data, context, submitter, {
     clock,
@@ -164,7 +180,7 @@ async function assemble(data: Data, context: ThreadContext) {
   };
   // A cluster of one elects itself without a message.
   resumeIfLost(driver, view(), state.index, log);
-  const answering = { driver, store, vantages, view, own, publishing };
+  const answering = { driver, store, vantages, view, own, publishing, replica };
   const connecting = { knowledge, publishing, install, log, catchUp, disk, notifier };
   peers = await connect(data, answering, connecting);
   peers.follow(knowledge.connected());
@@ -173,7 +189,16 @@ async function assemble(data: Data, context: ThreadContext) {
     knowledge.take(served);
     if (served.kind === "loaded") void inTurn(() => notifier.loaded(served));
   };
-  return { services, knowledge, driver, peers, disk, vantages, publishing, onServed };
+  return { services, knowledge, driver, peers, disk, vantages, publishing, onServed, replica };
+}
+
+function openReplica(
+  { stateFolder }: Data,
+  { storeFile: file, log }: ThreadContext,
+  { persist }: Disk,
+  parts: Pick<RaftReplicaOptions, "driver" | "leadership" | "view" | "ask">,
+): RaftReplica {
+  return createRaftReplica({ ...parts, stateFolder, file, log, persist });
 }
 
 interface Connecting {
@@ -260,14 +285,16 @@ function openVantages(
 
 /** Carries out an entry of the log that is agreed on. */
 async function applyEntry(entry: Entry, applying: Applying): Promise<void> {
-  const { store, raft, notifier, submitter, disk, catchUp } = applying;
+  const { store, raft, notifier, submitter, disk, catchUp, replica } = applying;
   const command = entry.kind === "data" ? (decode(entry.data) as Command) : null;
   // A snapshot may have replaced the log meanwhile; then the state is beyond this entry.
   const isInLog = termAt(raft.log, entry.index) === entry.term;
   const snapshot = isInLog ? snapshotAt(raft.log, entry.index) : null;
   const outcome =
     command === null ? null : await store.apply(entry.index, command, snapshot, disk.persist);
-  await disk.persist(() => notifier.after(outcome, catchUp.isLast(entry)));
+  const isLast = catchUp.isLast(entry);
+  await disk.persist(() => notifier.after(outcome, isLast));
+  if (isLast) replica.committed(entry.index);
   if (outcome !== null) submitter.settle(outcome);
 }
 
@@ -278,6 +305,7 @@ interface Applying {
   readonly submitter: Submitter;
   readonly disk: Disk;
   readonly catchUp: CatchUp;
+  readonly replica: RaftReplica;
 }
 
 function figuresOf(

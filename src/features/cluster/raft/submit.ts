@@ -27,6 +27,8 @@ export interface Leadership {
   propose(leader: string, data: readonly Uint8Array[], base?: number): Promise<boolean>;
   /** The state that this server has applied. */
   state(): Pick<ClusterState, "index" | "revisions">;
+  /** The last entry that was committed before; null if that server cannot confirm it. */
+  read(leader: string): Promise<number | null>;
   /** Resolves when everything is applied that was committed before; false if that cannot be confirmed. */
   catchUp(leader: string): Promise<boolean>;
   /** Why there is no leader, for people. */
@@ -38,7 +40,7 @@ export interface Submitter extends Agreement {
   settle(outcome: Outcome): void;
 }
 
-export function createSubmitter(leadership: Leadership): Submitter {
+export function createSubmitter(leadership: Omit<Leadership, "read">): Submitter {
   const waiting = new Map<string, (outcome: Outcome) => void>();
 
   /** The leader, after a majority has confirmed it and this server has all that was committed before. */
@@ -94,7 +96,7 @@ export function createSubmitter(leadership: Leadership): Submitter {
 
 /** False if the leader has lost its place, or cannot be reached any more. */
 async function sendAll(
-  leadership: Leadership,
+  leadership: Pick<Leadership, "propose">,
   leader: string,
   commands: readonly Command[],
   base: number | undefined,

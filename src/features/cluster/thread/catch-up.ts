@@ -14,20 +14,28 @@ import type { ClusterView } from "./status.ts";
 export interface CatchUp {
   /** To be called with each message, also while it cannot be taken in. */
   observe(message: Message): void;
-  /** No later entry is known to be committed. */
+  /** No later entry is known to be committed; or only a few, which came while it caught up. */
   isLast(entry: Pick<Entry, "index" | "term">): boolean;
 }
+
+/** Under steady changes a server with a slow disk is always behind by some entries. */
+const STEADY_LAG_MAX = 64;
 
 export function createCatchUp(raft: Pick<Raft, "term" | "commit">): CatchUp {
   /** The own `commit` ends with the entries that have arrived. */
   let leaderCommit = 0;
   let wasCurrent = false;
+  /** What was committed when it fell behind. */
+  let goal = Number.POSITIVE_INFINITY;
   return {
     observe(message) {
       if (message.kind === "append" && message.term >= raft.term) leaderCommit = message.commit;
     },
     isLast({ index, term }) {
-      if (index < Math.max(raft.commit, leaderCommit)) return false;
+      const known = Math.max(raft.commit, leaderCommit);
+      goal = Math.min(goal, known);
+      if (index < goal || index < known - STEADY_LAG_MAX) return false;
+      goal = Number.POSITIVE_INFINITY;
       // A new leader knows how much is committed only when an entry of its own is.
       wasCurrent ||= term === raft.term;
       return wasCurrent;

@@ -45,6 +45,18 @@ const ROWS = {
     "azimuth_cluster_rollouts_withdrawn_total",
     "Revisions that were withdrawn before all clients got them, by a guard or an operator.",
   ],
+  storeVersion: [
+    "azimuth_cluster_store_version",
+    "Version of the changes made at run time that this server has stored.",
+  ],
+  storeLag: [
+    "azimuth_cluster_store_lag",
+    "Changes made at run time that this server knows of and does not serve yet.",
+  ],
+  storeShared: [
+    "azimuth_cluster_store_shared",
+    "1 if the store of this server is that of the cluster; 0 while it has to be copied.",
+  ],
   subscribers: ["azimuth_cluster_subscribers", "Servers that follow this one."],
   stateAge: [
     "azimuth_cluster_state_age_seconds",

@@ -35,7 +35,7 @@ export interface KnowledgeOptions {
   /** The parts that change. */
   readonly present: () => { readonly peers: Peers | null } & Pick<
     ServerStatus,
-    "vantage" | "stage"
+    "vantage" | "stage" | "store"
   >;
 }
 

@@ -3,7 +3,7 @@
  * The socket of the cluster in the state folder: every process that can open it may change the
  * configuration.
  *
- * Requests are answered in the order in which they arrive.
+ * Requests are answered in the order in which they arrive. One with an `id` is answered when it is done.
  */
 import { once } from "node:events";
 import { chmodSync, rmSync } from "node:fs";
@@ -26,13 +26,16 @@ export async function listenToOperators(
     socket.on("close", () => sockets.delete(socket));
     let last: Promise<void> = Promise.resolve();
     receiveFrames(socket, 2 * CHANGE_SIZE_MAX, (question) => {
-      last = last.then(async () => {
+      const id = (question as { readonly id?: number } | null)?.id;
+      const respond = async (): Promise<void> => {
         const reply = await answer(question).then(
           (value) => ({ value, error: "" }),
           (error: Error) => ({ value: null, error: error.message }),
         );
-        if (socket.writable) sendFrame(socket, reply);
-      });
+        if (socket.writable) sendFrame(socket, id === undefined ? reply : { ...reply, id });
+      };
+      if (id === undefined) last = last.then(respond);
+      else void respond();
     });
   });
   let retry: NodeJS.Timeout | undefined;

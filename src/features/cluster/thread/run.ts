@@ -16,6 +16,8 @@ import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
 import { createLog, type Log } from "../../../telemetry/log.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../../threads/messages.ts";
 import type { Publishing } from "../publish/publishing.ts";
+import { openStoreFile, type StoreFile } from "../store/file.ts";
+import { answerCall, type Replica, type ReplicaQuestion, storeFigures } from "../store/replica.ts";
 import type { Agreement } from "./agreement.ts";
 import { type ChangeService, createChangeService } from "./changes.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
@@ -43,7 +45,10 @@ export type OnCommand = (handle: (command: RaftCommand) => void) => void;
 
 /** The parts that exist before the backend. */
 export interface ThreadContext {
+  /** The revisions. */
   readonly store: Store;
+  /** The changes made at run time. */
+  readonly storeFile: StoreFile;
   readonly log: Log;
   readonly board: ReturnType<typeof createFigureBoard>;
   readonly post: Post;
@@ -59,6 +64,7 @@ export interface Services {
 /** Raft or etcd, connected to the other servers. */
 export interface Backend extends Services {
   readonly vantages: VantageBoard;
+  readonly replica: Replica;
   /** Null if this server has no port for followers. */
   readonly publishing: Publishing | null;
   /** The cluster for operators, without followers. */
@@ -78,7 +84,7 @@ export interface Backend extends Services {
 
 /** Runs until the command `stop`. */
 export async function runBackend(
-  { stateFolder, logLevel }: RaftData,
+  { stateFolder, logLevel, storeEntry }: RaftData,
   post: Post,
   onCommand: OnCommand,
   open: (context: ThreadContext) => Promise<Backend>,
@@ -86,14 +92,16 @@ export async function runBackend(
   const log = createLog({ thread: "raft", level: logLevel });
   const store = await openStore(stateFolder);
   const board = createFigureBoard();
-  const backend = await open({ store, log, board, post });
-  const { vantages, publishing, forced, rollout } = backend;
+  const storeFile = openStoreFile({ stateFolder, storeEntry, post, log });
+  const backend = await open({ store, storeFile, log, board, post });
+  const { replica, vantages, publishing, forced, rollout } = backend;
   const closeOperators = await listenToOperators(join(stateFolder, CLUSTER_SOCKET_NAME), (asked) =>
-    answerOperator(backend, asked as ClusterQuestion),
+    answerOperator(backend, asked as ClusterQuestion | ReplicaQuestion),
   );
   const stopTimer = backend.startTimer(() => {
     board.write({
       ...backend.poll(),
+      ...storeFigures(storeFile, replica.serving),
       rolloutShare: (rolloutOf(store.state)?.percent ?? 0) / 100,
       withdrawn: rollout.withdrawn(),
       subscribers: publishing?.count() ?? 0,
@@ -109,17 +117,23 @@ export async function runBackend(
       else if (command.kind === "vantage") vantages.change(command.report);
       else if (command.kind === "beliefs") publishing?.change(command.beliefs);
       else if (command.kind === "loaded" || command.kind === "serving") backend.onServed(command);
-      else if (command.kind !== "store-progress") rollout.take(command);
+      else if (command.kind === "store-progress") replica.serving.progressed(command.progress);
+      else rollout.take(command);
     });
   });
   stopTimer();
   publishing?.close();
   await closeOperators();
   await backend.close();
+  await storeFile.close();
 }
 
-async function answerOperator(backend: Backend, question: ClusterQuestion): Promise<unknown> {
+async function answerOperator(
+  backend: Backend,
+  question: ClusterQuestion | ReplicaQuestion,
+): Promise<unknown> {
   const { publishing, document, rollout } = backend;
+  if (question.kind === "store") return answerCall(backend.replica, question.call);
   if (isAboutForced(question)) return backend.forced.answer(question);
   switch (question.kind) {
     case "fleet":

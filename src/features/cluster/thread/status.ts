@@ -10,7 +10,12 @@ import type { NodeId } from "../../../raft/types.ts";
 import { type ClusterState, currentNumber, stagedRevision } from "../../../revision/changes.ts";
 import type { ClusterDocument, ClusterMember } from "../../../revision/documents.ts";
 import type { StageStatus } from "../../../revision/rollout-progress.ts";
-import { compareServers, type ServerReport, type Standing } from "../../../revision/served.ts";
+import {
+  compareServers,
+  type ServerReport,
+  type Standing,
+  type StoreStanding,
+} from "../../../revision/served.ts";
 import type { ClusterReport } from "../../../threads/messages.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 import type { History } from "../raft/history.ts";
@@ -29,6 +34,8 @@ export interface Served {
   readonly report?: ServerReport;
   /** Why it cannot save changes; "" or not given if it can. */
   readonly diskTrouble?: string;
+  /** Not given by earlier versions. */
+  readonly store?: StoreStanding;
 }
 
 export type ServedReport = Extract<ClusterReport, { readonly kind: "loaded" | "serving" }>;

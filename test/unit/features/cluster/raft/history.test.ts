@@ -22,6 +22,7 @@ import { openStore } from "../../../../../src/features/cluster/thread/store.ts";
 import { createLog } from "../../../../../src/raft/log.ts";
 import { skipTls } from "../../../../support/certificates.ts";
 import { changeFiles } from "../../../../support/cluster.ts";
+import { useClusterStore } from "../../../../support/cluster-store.ts";
 import { until } from "../../../../support/daemon.ts";
 import { createRaftThreads } from "../../../../support/raft-threads.ts";
 
@@ -137,11 +138,13 @@ const cases: Record<string, (t: TestContext) => Promise<void>> = {
     truncateSync(log, size);
     cluster.start("ns1");
     await cluster.agree(["ns1"]);
+    await useClusterStore(t, cluster.folder).backend("ns1").confirm();
     await cluster.change("ns1", 4, "five");
     await cluster.stop("ns1");
     assert.equal(cluster.textOn("ns1"), "five");
-    // The entry of the new leader, the file, the list of files, the change: none was sent twice.
-    assert.equal(await savedIndex(), before + 4);
+    // The entry of the new leader, the begin of the store, the file, the list of files, the change:
+    // none was sent twice.
+    assert.equal(await savedIndex(), before + 5);
   },
 
   async "H1: followers get nothing from a server that has not met its cluster"(t) {

@@ -17,6 +17,15 @@ test("the last entry is that of the leader, not the last that has arrived", () =
   );
 });
 
+test("a server that is always a little behind reaches a last entry", () => {
+  const catchUp = createCatchUp({ term: 2, commit: 0 });
+  const lasts = [10, 11, 12, 13].map((index) => {
+    catchUp.observe({ kind: "append", term: 2, commit: index + 2 } as never);
+    return catchUp.isLast({ index, term: 2 });
+  });
+  assert.deepEqual(lasts, [false, false, true, false]);
+});
+
 test("after a start only an entry of the present term shows that nothing is missing", () => {
   const catchUp = createCatchUp({ term: 2, commit: 10 });
   assert.equal(catchUp.isLast({ index: 10, term: 1 }), false);

@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The file of the store in the cluster thread, which is its only writer in a cluster.
+ *
+ * Invariant
+ *   F1  A file that was damaged, removed or replaced stops being shared at once. Nothing is applied to
+ *       it or copied from it until it is known to be that of the cluster again.
+ */
+import { renameSync, rmSync, statSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { join } from "node:path";
+import { reasonOf } from "../../../base/reason.ts";
+import { type CopyTarget, copyAll, copyStore, type PageSource } from "../../../store/copy.ts";
+import { EMPTY_HEAD, type LocalHead, STORE_FILE } from "../../../store/database.ts";
+import { openStoreReader, type StoreReader } from "../../../store/reader.ts";
+import type { Result } from "../../../store/transaction.ts";
+import type { Log } from "../../../telemetry/log.ts";
+import type { RaftData, StoreChanged } from "../../../threads/messages.ts";
+import type { Batch } from "./batch.ts";
+import { type CallWrites, openWrites } from "./writes.ts";
+
+/** Below the state folder: the last file that SQLite has found damaged. */
+const DAMAGED_FILE = "store.damaged.db";
+/** Result codes of SQLite. The first ones end when the disk is repaired (../thread/disk.ts). */
+const DISK_CODES: Readonly<Record<number, string>> = {
+  8: "EROFS",
+  10: "EIO",
+  13: "ENOSPC",
+  14: "EACCES",
+};
+const DAMAGE_CODES: ReadonlySet<number> = new Set([11, 26]);
+
+/** Its methods that write are to be called one after the other. */
+export interface StoreFile {
+  readonly reader: StoreReader;
+  head(): LocalHead;
+  /** It is known to be the store of the cluster, as of some place in its log. */
+  isShared(): boolean;
+  setShared(isShared: boolean): void;
+  /** Called after each write, and when `isShared` changes. */
+  onChange(listener: () => void): void;
+  apply(batches: readonly Batch[], position: number): Promise<Result[][]>;
+  /** Gives the same rows another version and position. */
+  renumber(version: number, position: number): Promise<void>;
+  /** Makes it equal to the source. Changes that a single server has made are set aside first. */
+  copy(source: PageSource): Promise<LocalHead>;
+  /** The same, for a source that can only give all its pages. */
+  replace(source: PageSource): Promise<LocalHead>;
+  /** Keeps a copy of the file, whose changes the cluster may lack. */
+  setAside(): Promise<void>;
+  /** Forces what was written to disk. */
+  sync(): Promise<void>;
+  /** Notices a file that was removed or replaced (F1). To be called now and then. */
+  check(): Promise<void>;
+  close(): Promise<void>;
+}
+
+export interface StoreFileOptions extends Pick<RaftData, "stateFolder" | "storeEntry"> {
+  readonly post: (report: StoreChanged) => void;
+  readonly log: Pick<Log, "error" | "warn">;
+}
+
+export function openStoreFile(options: StoreFileOptions): StoreFile {
+  const { stateFolder } = options;
+  const call = openWrites(stateFolder, options.storeEntry);
+  const { write, ...state } = watchFile(options, call);
+  const target: CopyTarget = {
+    merge: (...values) => call("merge", ...values),
+    async beginCopy() {
+      await call("beginCopy");
+      return {
+        add: (rows) => call("addToCopy", rows),
+        finish: (...values) => call("finishCopy", ...values),
+      };
+    },
+  };
+  /** The head of the last one, so that a copy that fails again and again does not fill the disk. */
+  let aside = "";
+  const setAside = async (): Promise<void> => {
+    const { version, digest } = state.head();
+    if (aside === `${version} ${digest}`) return;
+    const path = await write(() => call("setAside"));
+    await syncPath(path);
+    aside = `${version} ${digest}`;
+    options.log.warn(
+      { path },
+      "the store has changes that the cluster may lack; they are set aside",
+    );
+  };
+  const isOwn = (): boolean => state.head().position === 0 && state.head().version > 0;
+  const replace: StoreFile["replace"] = async (source) => {
+    if (isOwn()) await setAside();
+    return write(() => copyAll(source, target));
+  };
+  return {
+    ...state,
+    setAside,
+    replace,
+    apply: (batches, position) => write(() => call("apply", batches, position)),
+    async renumber(version, position) {
+      const { digest } = state.head();
+      await write(() => call("merge", [], { version, digest }, position));
+    },
+    copy: (source) => (isOwn() ? replace(source) : write(() => copyStore(source, state, target))),
+    async sync() {
+      // SQLite has forced all to disk that is not in this file, and has no locks on it.
+      await syncPath(join(stateFolder, `${STORE_FILE}-wal`));
+      await syncPath(stateFolder);
+    },
+    async close() {
+      state.reader.close();
+      await call("close");
+    },
+  };
+}
+
+/** The head of the file, and whether it is still the same file. */
+function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrites) {
+  const path = join(stateFolder, STORE_FILE);
+  const reader = openStoreReader(stateFolder);
+  const listeners: (() => void)[] = [];
+  const inodeNow = (): number => statSync(path, { throwIfNoEntry: false })?.ino ?? 0;
+  let head = EMPTY_HEAD;
+  let inode = 0;
+  let isShared = false;
+  const setShared = (next: boolean): void => {
+    isShared = next;
+    for (const listener of listeners) listener();
+  };
+  const read = (): void => {
+    inode ||= inodeNow();
+    head = reader.head();
+  };
+  const reopen = async (reason: string, isDamaged: boolean): Promise<void> => {
+    log.error(`${path} ${reason}; it is fetched again from the cluster`);
+    [head, inode] = [EMPTY_HEAD, 0];
+    setShared(false);
+    reader.close();
+    await call("close");
+    if (isDamaged) renameSync(path, join(stateFolder, DAMAGED_FILE));
+    // They belong to the earlier file.
+    for (const ending of ["-wal", "-shm"]) rmSync(`${path}${ending}`, { force: true });
+    read();
+  };
+  const check = async (): Promise<void> => {
+    if (inode !== 0 && inode !== inodeNow()) await reopen("was removed or replaced", false);
+  };
+  const write = async <T>(work: () => Promise<T>): Promise<T> => {
+    try {
+      const result = await work();
+      read();
+      post({ kind: "store-changed" });
+      setShared(isShared);
+      return result;
+    } catch (error) {
+      const errcode = ((error as { errcode?: number }).errcode ?? 0) & 0xff;
+      if (DAMAGE_CODES.has(errcode)) await reopen(`is damaged (${reasonOf(error)})`, true);
+      throw errcode in DISK_CODES
+        ? Object.assign(error as Error, { code: DISK_CODES[errcode] })
+        : error;
+    }
+  };
+  try {
+    read();
+  } catch {
+    // It is taken for empty. The first write meets the same error, and deals with it.
+  }
+  const onChange = (listener: () => void): void => void listeners.push(listener);
+  return { reader, head: () => head, isShared: () => isShared, setShared, onChange, check, write };
+}
+
+async function syncPath(path: string): Promise<void> {
+  const handle = await open(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT") throw error;
+  });
+  await handle?.sync().finally(() => handle.close());
+}
+
+/** Above every version that a store has had before: one version never stands for two contents. */
+export function raisedVersion(version: number): number {
+  return Math.max(version + 1, Date.now() * 100);
+}

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Waits until the other servers serve a change. Each server sends its report to all others whenever that
+ * changes, so nothing is asked for a single change.
+ *
+ * Invariant
+ *   G1  A server that does not take a change in time is named as absent, and is not waited for again
+ *       until it has that change.
+ */
+import {
+  type Made,
+  NO_PROGRESS,
+  type Progress,
+  servingOf,
+  type Unserved,
+} from "../../../store/progress.ts";
+import type { StoreFile } from "./file.ts";
+import { RESULT_MS, stopwatch, unless } from "./waiting.ts";
+
+/** Until another server has begun to bring a change into force. Milliseconds. */
+const TAKEN_MS = 2000;
+
+export interface Report {
+  readonly progress: Progress;
+}
+
+export interface Serving {
+  own(): Report;
+  /** Called when the own report is another one. */
+  onChange(listener: () => void): void;
+  /** From the control thread. */
+  progressed(progress: Progress): void;
+  take(name: string, report: Report): void;
+  /** Servers that do not serve it, without this one. */
+  served(change: Made): Promise<readonly Unserved[]>;
+  /** The highest version that another server has reported. */
+  latest(): number;
+}
+
+export interface ServingOptions {
+  readonly file: Pick<StoreFile, "head" | "isShared" | "onChange">;
+  /** The other servers, each with the reason why it is not waited for, or "". */
+  readonly others: () => ReadonlyMap<string, string>;
+}
+
+export function createServing({ file, others }: ServingOptions): Serving {
+  const reports = new Map<string, Report>();
+  /** G1: by name, the version that was not taken. */
+  const missed = new Map<string, number>();
+  const waiters = new Set<(servers: ReadonlyMap<string, string>) => boolean>();
+  const listeners: (() => void)[] = [];
+  let reported = NO_PROGRESS;
+  let own: Report = { progress: NO_PROGRESS };
+  const update = (): void => {
+    // Otherwise it is the progress in another store.
+    const isValid = file.isShared() && reported.version <= file.head().version;
+    const progress = isValid ? reported : NO_PROGRESS;
+    if (progress === own.progress) return;
+    own = { progress };
+    for (const listener of listeners) listener();
+  };
+  /** Null while it is awaited. */
+  const unservedOn = (name: string, change: Made, ms: number): readonly Unserved[] | null => {
+    const { progress = NO_PROGRESS } = reports.get(name) ?? {};
+    const serving = servingOf(progress, change);
+    if (serving === true) return [];
+    if (serving !== false) return [{ name, reason: serving, isAbsent: false }];
+    if (progress.version >= change.version) {
+      return ms < RESULT_MS
+        ? null
+        : [{ name, reason: "it is still being compiled", isAbsent: false }];
+    }
+    if (progress.version >= (missed.get(name) ?? 0)) {
+      if (ms < TAKEN_MS) return null;
+      missed.set(name, change.version);
+    }
+    return [{ name, reason: "it is behind, or does not answer", isAbsent: true }];
+  };
+  file.onChange(update);
+  return {
+    own: () => own,
+    onChange: (listener) => void listeners.push(listener),
+    progressed(progress) {
+      reported = progress;
+      update();
+    },
+    take(name, report) {
+      reports.set(name, report);
+      if (waiters.size === 0) return;
+      const servers = others();
+      for (const check of waiters) check(servers);
+    },
+    async served(change) {
+      const { promise, resolve } = Promise.withResolvers<readonly Unserved[]>();
+      const elapsed = stopwatch();
+      const check = (servers: ReadonlyMap<string, string>): boolean => {
+        const all = [...servers].map(([name, reason]) =>
+          reason === "" ? unservedOn(name, change, elapsed()) : [{ name, reason, isAbsent: true }],
+        );
+        if (!all.every((one) => one !== null)) return false;
+        waiters.delete(check);
+        resolve(all.flat());
+        return true;
+      };
+      waiters.add(check);
+      if (!check(others())) await unless(promise, () => check(others()));
+      return promise;
+    },
+    latest: () => Math.max(0, ...[...reports.values()].map(({ progress }) => progress.version)),
+  };
+}

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the store of a cluster promises, by whatever way the servers agree. */
+import assert from "node:assert/strict";
+import { hash, randomBytes } from "node:crypto";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { encodeCounter } from "../../../../src/store/transaction.ts";
+import { TooLarge } from "../../../../src/threads/transfer/store-log.ts";
+import { skipTls } from "../../../support/certificates.ts";
+import { type ClusterStore, useClusterStore } from "../../../support/cluster-store.ts";
+import { until } from "../../../support/daemon.ts";
+import { type Etcd } from "../../../support/etcd.ts";
+import { createRaftThreads, type RaftThreads } from "../../../support/raft-threads.ts";
+
+interface World {
+  readonly threads: RaftThreads;
+  readonly store: ClusterStore;
+  readonly etcd: Etcd | null;
+}
+
+const NAMES = ["ns1", "ns2", "ns3"];
+const KEYS = ["count", "large", "one", "revision"];
+const COUNTER = { scope: "s", key: "count" };
+
+async function agreeOnOneOrder({ threads, store }: World): Promise<void> {
+  for (const name of NAMES)
+    await until("it is ready", () =>
+      store
+        .backend(name)
+        .confirm()
+        .then(() => true),
+    );
+  assert.ok(!NAMES.some((name) => existsSync(join(threads.folder(name), "store.db"))));
+  assert.equal(await store.put("ns1", "one"), 1);
+  await store.backend("ns2").confirm();
+  assert.deepEqual(store.keys("ns2"), ["one"]);
+  assert.ok(threads.reports.get("ns2")!.some(({ kind }) => kind === "store-changed"));
+  const late = { base: 0, writes: [{ kind: "put", scope: "s", key: "one", value: null }] } as const;
+  assert.equal((await store.commit("ns3", late)).kind, "conflict");
+
+  await store.put("ns2", "count", encodeCounter(0));
+  const count = (name: string) =>
+    store.commit(name, { writes: [{ kind: "increment", ...COUNTER }] });
+  const results = await Promise.all([...NAMES, ...NAMES].map(count));
+  const counts = results.flatMap((one) => (one.kind === "done" ? one.counters : []));
+  assert.deepEqual(counts.sort(), [1, 2, 3, 4, 5, 6]);
+}
+
+async function takeLargeChanges({ store }: World): Promise<void> {
+  await store.put("ns3", "large", randomBytes(1_600_000));
+  await assert.rejects(store.put("ns3", "huge", randomBytes(8_400_000)), TooLarge);
+}
+
+async function checkRevisions({ threads, store }: World): Promise<void> {
+  const text = Buffer.from("first");
+  const files = [["azimuth.yaml", hash("sha256", text)] as const];
+  const who = { author: "ada", reason: "" };
+  await threads.ask("ns1", { kind: "change", base: 0, ...who, files, contents: [text] });
+  const writes = [{ kind: "put", scope: "s", key: "revision", value: text }] as const;
+  assert.equal((await store.commit("ns2", { writes, revision: 0 })).kind, "conflict");
+  assert.equal((await store.commit("ns2", { writes, revision: 1 })).kind, "done");
+  await store.allHave(NAMES, KEYS);
+}
+
+async function waitForOthers({ threads, store }: World): Promise<void> {
+  const { version } = store.head("ns1");
+  const served = () => store.backend("ns1").served({ version, scopes: ["s"] });
+  const lagging = [{ scope: "s", since: version, reason: "it is refused" }];
+  assert.deepEqual(
+    (await served()).map(({ name, isAbsent }) => [name, isAbsent]),
+    [
+      ["ns2", true],
+      ["ns3", true],
+    ],
+  );
+  threads.tell("ns2", { kind: "store-progress", progress: { version, lagging: [] } });
+  threads.tell("ns3", { kind: "store-progress", progress: { version, lagging } });
+  await until("ns3 alone is named", async () => {
+    assert.deepEqual(await served(), [{ name: "ns3", reason: "it is refused", isAbsent: false }]);
+    return true;
+  });
+}
+
+async function fetchLostFiles({ threads, store }: World): Promise<void> {
+  const path = (file: string): string => join(threads.folder("ns3"), file);
+  const losses = [
+    () => writeFileSync(path("store.db"), randomBytes(8192)),
+    () => rmSync(path("cluster"), { recursive: true }),
+  ];
+  const keys = [...KEYS];
+  for (const lose of losses) {
+    await threads.stop("ns3");
+    lose();
+    await threads.agree(["ns1", "ns2"]);
+    keys.push(`key ${keys.length}`);
+    await store.put("ns1", keys.at(-1)!);
+    threads.start("ns3");
+    await store.allHave(NAMES, keys);
+    await threads.agree(NAMES);
+  }
+  rmSync(path("store.db"));
+  await store.allHave(NAMES, keys);
+}
+
+async function refuseAlone({ threads, store, etcd }: World): Promise<void> {
+  const { version } = store.head("ns1");
+  await Promise.all([threads.stop("ns2"), threads.stop("ns3"), etcd?.kill()]);
+  await until(
+    "ns1 knows it",
+    async () => (await threads.ask("ns1", { kind: "fleet" })).trouble !== "",
+  );
+  const reason = /does not reach ns2, ns3|etcd does not answer/;
+  const writes = [{ kind: "increment", ...COUNTER }] as const;
+  await Promise.all([
+    assert.rejects(store.backend("ns1").confirm(), reason),
+    assert.rejects(store.backend("ns1").apply([{ base: version, reads: [], writes }]), reason),
+  ]);
+  assert.equal(store.head("ns1").version, version);
+}
+
+async function run(t: TestContext, etcd: Etcd | null): Promise<void> {
+  const threads = await createRaftThreads(t, 3, 0, etcd?.config);
+  const world = { threads, store: useClusterStore(t, threads.folder), etcd };
+  for (const name of NAMES) threads.start(name);
+  await threads.agree(NAMES);
+  await t.test("changes of all servers get one order", () => agreeOnOneOrder(world));
+  await t.test("a large change is made, a huge one refused", () => takeLargeChanges(world));
+  await t.test("a change counts only under its revision", () => checkRevisions(world));
+  await t.test("servers that do not serve a change are named", () => waitForOthers(world));
+  await t.test("a damaged or removed store is fetched again", () => fetchLostFiles(world));
+  await t.test("a server alone refuses changes", () => refuseAlone(world));
+}
+
+test("with Raft", { skip: skipTls }, (t) => run(t, null));

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The store beside a log that is compacted or begun anew; `../store-backend.test.ts` has what it promises. */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { parseLog } from "../../../../../src/features/cluster/raft/log-file.ts";
+import { openStoreWriter } from "../../../../../src/store/writer.ts";
+import { skipTls } from "../../../../support/certificates.ts";
+import { useClusterStore } from "../../../../support/cluster-store.ts";
+import { until } from "../../../../support/daemon.ts";
+import { createRaftThreads } from "../../../../support/raft-threads.ts";
+import { put } from "../../../store/support.ts";
+
+function writeAlone(folder: string, keys: readonly string[]): void {
+  const writer = openStoreWriter(folder, false);
+  writer.apply(keys.map((key) => ({ base: 0, reads: [], writes: [put(key, key)] })));
+  writer.close();
+}
+
+function compactedUpTo(folder: string): number {
+  const name = readdirSync(join(folder, "cluster/log")).findLast((one) => one.endsWith(".log"))!;
+  return parseLog(readFileSync(join(folder, "cluster/log", name)), name, () => {}).snapshot.index;
+}
+
+test("single servers bring their stores along, and a new log keeps the cluster's", {
+  skip: skipTls,
+}, async (t) => {
+  const threads = await createRaftThreads(t, 2);
+  const { names, folder } = threads;
+  const store = useClusterStore(t, folder);
+  writeAlone(folder("ns1"), ["fewer"]);
+  writeAlone(folder("ns2"), ["a", "b"]);
+  for (const name of names) threads.start(name);
+  assert.equal(await store.put("ns1", "c"), 3);
+  await store.allHave(names, ["a", "b", "c"]);
+  const aside = names.map((name) => readdirSync(folder(name)).includes("store.replaced.db"));
+  assert.deepEqual(aside, [true, false]);
+  assert.ok(readFileSync(join(folder("ns1"), "store.replaced.db")).includes("fewer"));
+
+  await Promise.all(names.map(threads.stop));
+  for (const name of names) rmSync(join(folder(name), "cluster/log"), { recursive: true });
+  for (const name of names) threads.start(name);
+  assert.ok((await store.put("ns2", "d")) > 4, "followers may know other changes with version 4");
+  await store.allHave(names, ["a", "b", "c", "d"]);
+});
+
+test("A1, O1: behind a compacted log the store is copied, or waited for", {
+  skip: skipTls,
+}, async (t) => {
+  const threads = await createRaftThreads(t, 3);
+  const { names, folder } = threads;
+  const store = useClusterStore(t, folder);
+  for (const name of names) threads.start(name);
+  await store.put("ns3", "a");
+  await threads.stop("ns3");
+  await threads.agree(["ns1", "ns2"]);
+  const large = randomBytes(6_000_000);
+  for (const value of [large, large, large, Buffer.from("small")])
+    await store.put("ns1", "b", value);
+  await until("the logs are compacted", () =>
+    ["ns1", "ns2"].every((one) => compactedUpTo(folder(one)) > 0),
+  );
+
+  // Only ns1 has the changes, as if the others had run a version without the store.
+  await Promise.all(["ns1", "ns2"].map(threads.stop));
+  rmSync(join(folder("ns2"), "store.db"));
+  for (const name of ["ns2", "ns3"]) threads.start(name);
+  await until("ns3 names ns1", async () => {
+    await assert.rejects(store.backend("ns3").confirm(), /may lack changes that only ns1 can have/);
+    return true;
+  });
+  threads.start("ns1");
+  await store.put("ns3", "c");
+  await store.allHave(names, ["a", "b", "c"]);
+});

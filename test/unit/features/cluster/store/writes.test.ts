@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { encodeBatch, piecesOf } from "../../../../../src/features/cluster/store/batch.ts";
+import { openWrites } from "../../../../../src/features/cluster/store/writes.ts";
+import { threadEntries } from "../../../../../src/threads/entries.ts";
+import { createStore, put } from "../../../store/support.ts";
+
+test("another thread applies batches, and reports the errors of SQLite", async (t) => {
+  const { folder, texts, reader } = createStore(t);
+  const call = openWrites(folder, threadEntries().store.href);
+  t.after(() => call("close"));
+  const under = (revision: number) => ({
+    base: 0,
+    reads: [],
+    writes: [put(`${revision}`, "x")],
+    revision,
+  });
+  const batches = [{ pieces: piecesOf(await encodeBatch([under(1), under(2)])), revision: 2 }];
+
+  writeFileSync(join(folder, "store.db"), "no database".repeat(100));
+  await assert.rejects(call("apply", batches, 7), { errcode: 26, message: /not a database/ });
+  writeFileSync(join(folder, "store.db"), "");
+  assert.deepEqual(await call("apply", batches, 7), [
+    [{ kind: "conflict" }, { kind: "done", version: 1, counters: [] }],
+  ]);
+  assert.deepEqual([texts(), reader.head().position], [["2=x"], 7]);
+});

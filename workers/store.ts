@@ -1,0 +1,11 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Thread store: writes the file of the store for the cluster thread (src/features/cluster/store/writes.ts). */
+import { parentPort, workerData } from "node:worker_threads";
+import { answerWrite, createWrites, type WriteCall } from "../src/features/cluster/store/writes.ts";
+
+const port = parentPort!;
+const writes = createWrites(workerData as string);
+port.on("message", (call: WriteCall) => {
+  port.postMessage(answerWrite(writes, call));
+  if (call.method === "close") port.close();
+});
