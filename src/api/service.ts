@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { reasonOf } from "../base/reason.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { AuditDocument, Status } from "../control/documents.ts";
+import type { TransferReport } from "../dataplane/transfer-link.ts";
 import { service as statusService } from "../features/status/service.ts";
 import { CONTROL_SOCKET_NAME } from "../http/socket.ts";
 import type { ControlView } from "../http/view.ts";
@@ -103,6 +104,9 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
       return api;
     },
     configured: () => credentials?.read(access()),
+    onTransfer(report) {
+      if (report.kind === "update-denied") onChange(deniedUpdate(report));
+    },
     warnings: () => missing,
     statusPart() {
       const url = addresses.find((one) => one.startsWith("http"));
@@ -118,4 +122,11 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
       },
     ],
   };
+}
+
+function deniedUpdate(report: Extract<TransferReport, { kind: "update-denied" }>): AuditDocument {
+  const { apex: zone, key, from, reason: detail } = report;
+  const at = new Date().toISOString();
+  const who = `key ${key}`;
+  return { at, who, from, operation: "update", parameters: { zone }, status: 403, detail };
 }

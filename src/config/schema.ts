@@ -327,6 +327,9 @@ export const fileFields = z
     zones: z.record(z.string(), sections.zones).default({}).meta({
       description: sectionDocs.zones,
     }),
+    catalogs: z.record(z.string(), sections.catalogs).default({}).meta({
+      description: sectionDocs.catalogs,
+    }),
     zoneFolders: z
       .array(z.union([pathField("Short for `{ folder: … }`."), zoneFolderFields]))
       .default([])

@@ -17,7 +17,14 @@ import type { ChangeResult } from "../control/documents.ts";
 import type { UpstreamStatus } from "../control/upstreams.ts";
 import type { ResourceRecord } from "../dns/message.ts";
 import type { TsigAlgorithm } from "../dns/tsig.ts";
-import type { Forwarding, Remote, SteeredName, Zone, ZoneTransfer } from "../resource/types.ts";
+import type {
+  Forwarding,
+  Remote,
+  Rights,
+  SteeredName,
+  Zone,
+  ZoneTransfer,
+} from "../resource/types.ts";
 import type { Made, Progress, Unserved } from "../store/progress.ts";
 import type { Result, Transaction } from "../store/transaction.ts";
 import type { RRset } from "../zone/records.ts";
@@ -27,9 +34,10 @@ export const JOURNAL_FOLDER = "journal";
 
 /** Whether one of these zones is sent, received, announced, updated or forwarded. */
 export function needsTransfer(zones: readonly Pick<Zone, "transfer" | "forward">[]): boolean {
-  return zones.some(({ transfer: { allowTransfer, allowUpdate, notify, primaries }, forward }) => {
+  return zones.some(({ transfer, forward }) => {
+    const { allowTransfer, allowUpdate, notify, notifyNs, primaries } = transfer;
     const rows = allowTransfer.length + allowUpdate.length + notify.length + primaries.length;
-    return forward !== undefined || rows > 0;
+    return forward !== undefined || notifyNs !== undefined || rows > 0;
   });
 }
 
@@ -122,6 +130,14 @@ export type TransferReport =
   | { readonly kind: "zone-written"; readonly apex: string; readonly unsaved?: Uint8Array }
   /** A flush was asked for: it is done, or why it is not. */
   | { readonly kind: "flushed"; readonly apex: string; readonly reason: string | null }
+  /** The rights of a key have refused an UPDATE; for the audit log. */
+  | {
+      readonly kind: "update-denied";
+      readonly apex: string;
+      readonly key: string;
+      readonly from: string;
+      readonly reason: string;
+    }
   /** This thread has written the file of the store. */
   | { readonly kind: "store-changed" }
   /** The result of a call; `error` is "" unless it has failed. */
@@ -209,6 +225,7 @@ export interface WantedKey {
   readonly name: string;
   readonly algorithm: TsigAlgorithm;
   readonly secret: Uint8Array;
+  readonly rights?: Rights | undefined;
 }
 
 export interface WantedZone {

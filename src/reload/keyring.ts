@@ -4,8 +4,8 @@
  * so whenever a configuration comes into force.
  *
  * Invariants
- *   K1  A file that cannot be read, or has no secret, changes nothing: the key in force stays. If
- *       there is none, the key is left out, and everything that requires it is refused.
+ *   K1  A file that cannot be read, or has no secret, changes nothing: the key in force stays, with
+ *       its new rights. If there is none, the key is left out, and whatever requires it is refused.
  *   K2  No error and no warning contains a secret.
  */
 import { type Fault, fault } from "../base/faults.ts";
@@ -41,14 +41,18 @@ export function createKeyring(warn: (text: string) => void): Keyring {
     read(keys) {
       const read = keys.flatMap((key) => {
         const secret = secretOf(key);
+        const rights = key.rights === undefined ? {} : { rights: key.rights };
         if (typeof secret === "string") {
           const { id, name, algorithm } = key;
-          return [{ id, name, algorithm, secret: new Uint8Array(Buffer.from(secret, "base64")) }];
+          const octets = new Uint8Array(Buffer.from(secret, "base64"));
+          return [{ id, name, algorithm, secret: octets, ...rights }];
         }
         const known = inForce.get(key.id);
         const result = known === undefined ? "is not used" : "stays as it was";
         warn(`key ${key.id} ${result}: ${placeText(key.secretFile, secret)}`);
-        return known ?? [];
+        if (known === undefined) return [];
+        const { rights: _, ...kept } = known;
+        return [{ ...kept, ...rights }];
       });
       inForce = new Map(read.map((key) => [key.id, key]));
       return read;

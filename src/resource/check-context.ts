@@ -43,6 +43,7 @@ export function createContext(decoded: Decoded, raw: unknown, placeOf: PlaceOf):
     keys: idsOf(state.keys, broken.keys),
     remotes: idsOf(state.remotes, broken.remotes),
     zones: new Set<string>(),
+    catalogs: new Set<string>(),
   };
   return {
     decoded,
@@ -83,6 +84,7 @@ export const WORDS: Readonly<Record<SectionName, string>> = {
   keys: "key",
   remotes: "remote",
   zones: "zone",
+  catalogs: "catalog",
 };
 
 /** Whether `id` exists in `section`; if not, a finding at `path`. */

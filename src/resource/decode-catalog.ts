@@ -5,12 +5,21 @@
  * Missing options of a template come from the next more general one: a group inherits from
  * `members`, and `members` from the catalog's own row. So with `catalog: true` alone, members are
  * served like the catalog itself, and a group lists only its differences.
+ *
+ * At the end: the catalogs that this server produces.
  */
 import { fault } from "../base/faults.ts";
-import { decodeTransfer, type TransferContext } from "./decode-transfer.ts";
+import { nameFromText } from "../dns/names.ts";
+import { zoneAt } from "./changes.ts";
+import { byCode, canonicalName } from "./decode-rows.ts";
+import { type AccessDefaults, decodeTransfer, type TransferContext } from "./decode-transfer.ts";
 import type { Path } from "./place.ts";
-import type { CatalogFields } from "./schema-transfer.ts";
-import type { CatalogTemplates, MemberTemplate } from "./types.ts";
+import type {
+  CatalogFields,
+  ProducedCatalogFields,
+  ZoneDefaultsFields,
+} from "./schema-transfer.ts";
+import type { CatalogTemplates, MemberTemplate, ProducedCatalog, Zone } from "./types.ts";
 
 /** Null for a zone that is no catalog. `own`: the settings of the catalog zone itself. */
 export function decodeCatalog(
@@ -43,9 +52,46 @@ function templateOf(
   path: Path,
   context: TransferContext,
 ): MemberTemplate {
-  const { notify, steered, ...lists } = behind.transfer;
-  const defaults = { notify: [...notify], transferSteered: steered };
+  const { notify, notifyNs, steered, ...lists } = behind.transfer;
+  const defaults = { notify: [...notify], notifyNs, transferSteered: steered };
   const transfer = decodeTransfer(fields, defaults, lists, path, context);
   const primaries = fields.primaries ?? behind.transfer.primaries;
   return { transfer: { ...transfer, primaries }, strict: fields.strict ?? behind.strict };
+}
+
+/** Octets of the longest name of a catalog that leaves room for `group.<id>.zones`. */
+const APEX_SIZE_MAX = 200;
+
+/** Sorted by apex. Of `zoneDefaults` a catalog takes only what its own row could say. */
+export function decodeProduced(
+  rows: ReadonlyMap<string, ProducedCatalogFields>,
+  zones: readonly Zone[],
+  { defaults, lists }: { readonly defaults: ZoneDefaultsFields; readonly lists: AccessDefaults },
+  context: TransferContext,
+): readonly ProducedCatalog[] {
+  const catalogs = new Map<string, ProducedCatalog>();
+  for (const [written, { zones: members, exceptZones = [], ...fields }] of rows) {
+    const path = ["catalogs", written];
+    const place = context.placeOf(path, "key");
+    const size = nameFromText(written)?.length ?? 0;
+    if (size < 2 || size > APEX_SIZE_MAX) {
+      const detail = `${JSON.stringify(written)} is not a domain name of at most ${APEX_SIZE_MAX} bytes`;
+      context.faults.push(fault("CONFIG_NAME", place, detail));
+      continue;
+    }
+    const apex = canonicalName(written);
+    if (catalogs.has(apex) || zoneAt({ zones }, apex) !== undefined) {
+      context.faults.push(fault("CONFIG_ZONE_TWICE", place, `there is already a zone ${apex}`));
+      continue;
+    }
+    const closed = { ...lists, allowNotify: [], allowUpdate: [] };
+    const transfer = decodeTransfer(fields, { notify: defaults.notify }, closed, path, context);
+    catalogs.set(apex, {
+      apex,
+      zones: members,
+      exceptZones,
+      transfer: { ...transfer, isProduced: true },
+    });
+  }
+  return [...catalogs.values()].sort((a, b) => byCode(a.apex, b.apex));
 }

@@ -21,7 +21,7 @@ import type {
 } from "./schema-transfer.ts";
 import { parseServer, type ServerAddress } from "./server-address.ts";
 import { suggestionText } from "./suggest.ts";
-import type { AccessRule, Remote, TsigKey, ZoneTransfer } from "./types.ts";
+import type { AccessRule, NsNotify, Remote, TsigKey, ZoneTransfer } from "./types.ts";
 
 export interface TransferContext {
   readonly placeOf: PlaceOf;
@@ -101,6 +101,8 @@ export function decodeRemote(
   };
 }
 
+const PLAIN_NS_NOTIFY: NsNotify = { port: 53, primary: false };
+
 /** The default permissions of zones. */
 export type AccessDefaults = Pick<ZoneTransfer, "allowTransfer" | "allowNotify" | "allowUpdate">;
 
@@ -139,9 +141,13 @@ export function decodeTransfer(
       "a zone with primaries cannot have allowUpdate, because it takes changes only from its primaries";
     add(context, "CONFIG_KEYS_EXCLUSIVE", [...path, "primaries"], detail);
   }
+  const notifyNs = fields.notifyNs ?? defaults.notifyNs ?? false;
+  const groups = [...new Set(fields.catalogGroups ?? defaults.catalogGroups)].sort();
   return {
     primaries,
     notify,
+    ...(notifyNs === false ? {} : { notifyNs: notifyNs === true ? PLAIN_NS_NOTIFY : notifyNs }),
+    ...(groups.length === 0 ? {} : { catalogGroups: groups }),
     catalog: null,
     allowUpdate,
     allowTransfer: list("allowTransfer"),

@@ -59,7 +59,7 @@ export interface ZonesDecoded {
 
 /** The transfer settings of a row, beside its catalog. */
 const TRANSFER_KEYS = [
-  ...(["primaries", "notify", "transferSteered"] as const),
+  ...(["primaries", "notify", "notifyNs", "catalogGroups", "transferSteered"] as const),
   ...(["allowTransfer", "allowNotify", "allowUpdate"] as const),
 ];
 

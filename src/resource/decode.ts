@@ -16,6 +16,7 @@ import { append } from "../base/append.ts";
 import { type Fault, fault } from "../base/faults.ts";
 import { type CountryHint, countryRefusal, replacementOf } from "./country.ts";
 
+import { decodeProduced } from "./decode-catalog.ts";
 import { decodeLoad } from "./decode-load.ts";
 import {
   byCode,
@@ -48,6 +49,7 @@ import {
 import type { LoadFields } from "./schema-load.ts";
 import {
   type KeyFields,
+  type ProducedCatalogFields,
   type RemoteFields,
   type ZoneDefaultsFields,
   zoneDefaultsFields,
@@ -111,6 +113,8 @@ export function decodeState(
   const lists = decodeDefaults(defaults, transfer);
   const zonesDecoded = decodeZones(zones.rows, { ...options, raw, defaults, lists, transfer });
   append(faults, zonesDecoded.faults);
+  const produced = readSection<ProducedCatalogFields>("catalogs", raw, placeOf, faults);
+  const catalogs = decodeProduced(produced.rows, zonesDecoded.zones, { defaults, lists }, transfer);
 
   const context = { soleMap: soleIdOf(raw["maps"]), ...options, faults, raw };
   const popRecords = new Map(
@@ -132,6 +136,7 @@ export function decodeState(
     keys: keyRows,
     remotes: remoteRows,
     zones: zonesDecoded.zones,
+    ...(catalogs.length === 0 ? {} : { catalogs }),
   };
   const broken = {
     pops: pops.broken,
@@ -143,6 +148,7 @@ export function decodeState(
     keys: keys.broken,
     remotes: remotes.broken,
     zones: zones.broken,
+    catalogs: produced.broken,
   };
   return { decoded: { state, broken, steers: zonesDecoded.steers }, faults };
 }
@@ -187,7 +193,7 @@ function readSection<T>(
       continue;
     }
     const path = [name, id];
-    const keyFaults = name === "zones" ? [] : idFaults(id, path, placeOf);
+    const keyFaults = name === "zones" || name === "catalogs" ? [] : idFaults(id, path, placeOf);
     const result = check(sections[name], row, path, placeOf);
     append(faults, [...keyFaults, ...specific(name, result.faults, path, row, placeOf)]);
     if (result.value === null || keyFaults.length > 0) broken.add(id);

@@ -73,6 +73,7 @@ export function editZones(
   const apexes = new Set([...hadRow, ...names.map(canonicalName)]);
   const old = [...apexes].flatMap((apex) => zoneAt(state, apex) ?? []);
   // A row outside of the edit has a say in it.
+  if (state.catalogs?.some(({ apex }) => apexes.has(apex))) return null;
   if (old.some(({ apex, isFromFolder }) => !isFromFolder && !hadRow.has(apex))) return null;
 
   const isListed = ({ apex, file }: Zone): boolean =>

@@ -12,20 +12,28 @@ import * as z from "zod";
 import {
   addressField,
   flag,
+  integer,
   nameField,
   oneOf,
   optionalText,
   pathField,
+  pattern,
   prefixField,
   push,
   reference,
   text,
 } from "./fields.ts";
-import { rightsField } from "./schema-rights.ts";
+import { patternList, rightsField } from "./schema-rights.ts";
 import { parseServer } from "./server-address.ts";
 
 /** Entries of a list: addresses of a remote, and the lists of a zone. */
-export const LIST_MAX = { addresses: 16, primaries: 16, notify: 64, access: 256 } as const;
+export const LIST_MAX = {
+  addresses: 16,
+  primaries: 16,
+  notify: 64,
+  access: 256,
+  groups: 16,
+} as const;
 
 export const keyFields = z
   .strictObject({
@@ -97,11 +105,39 @@ const accessList = (doc: string) =>
       "x-type": "access list",
     });
 
+/** One string of a TXT record. */
+const groupName = pattern(/^[ -~]{1,255}$/, "use 1 to 255 printable ASCII characters");
+
+const notifyNsFields = z
+  .strictObject({
+    port: integer({ min: 1, max: 65_535, doc: "Port of these servers." }).default(53),
+    primary: flag("Also notify the server that the SOA names as primary.").default(false),
+    sources: z.array(addressField(0, "Address.")).max(2).optional().meta({
+      description: "Local addresses from which it is sent: one for IPv4, one for IPv6.",
+      "x-type": "list of IP addresses",
+    }),
+    resolvers: z.array(serverAddress).min(1).max(8).optional().meta({
+      description:
+        "Resolvers for names outside of the own zones; those of the system if not given.",
+      "x-type": "list of address:port",
+    }),
+  })
+  .meta({ description: "How NOTIFY is sent to the NS records. `true` is short for `{}`." });
+
 /** Of a zone, or of all zones in `zoneDefaults`. */
 export const transferShape = {
   notify: z.array(reference("Id.")).max(LIST_MAX.notify).optional().meta({
     description: "Remotes that receive a NOTIFY when the zone has changed.",
     "x-type": "list of ids",
+  }),
+  notifyNs: z.union([z.boolean(), notifyNsFields]).optional().meta({
+    description:
+      "Also send NOTIFY to the servers in the NS records of the zone, except this one and the primary in the SOA.",
+    "x-type": "true, false or a mapping",
+  }),
+  catalogGroups: z.array(groupName).max(LIST_MAX.groups).optional().meta({
+    description: "Groups of the zone in the catalogs that this server produces (RFC 9432 §4.3.2).",
+    "x-type": "list of texts",
   }),
   allowTransfer: accessList("Clients that may transfer the zone (AXFR, IXFR).").optional(),
   allowNotify: accessList(
@@ -132,7 +168,12 @@ export const forwardShape = {
 };
 
 /** A member of a catalog takes its data from primaries alone, and none of its names is steered. */
-const { allowUpdate: _update, transferSteered: _steered, ...memberShape } = transferShape;
+const {
+  allowUpdate: _update,
+  transferSteered: _steered,
+  catalogGroups: _groups,
+  ...memberShape
+} = transferShape;
 
 export const primariesField = (doc: string) =>
   z
@@ -170,6 +211,17 @@ export const catalogFields = z
   })
   .meta({ description: "The zone lists zones to serve (RFC 9432). `true` is short for `{}`." });
 
+export const producedCatalogFields = z
+  .strictObject({
+    zones: patternList(
+      "Zones that it lists. The label `*` stands for one label, and `**` for any number.",
+    ).default(["**"]),
+    exceptZones: patternList("Zones that it does not list, in the same form.").optional(),
+    notify: transferShape.notify,
+    allowTransfer: transferShape.allowTransfer,
+  })
+  .meta({ description: "A catalog zone that lists zones of this server." });
+
 export const zoneDefaultsFields = z
   .strictObject(transferShape)
   .meta({ description: "Defaults for all zones." });
@@ -178,4 +230,5 @@ export type KeyFields = z.infer<typeof keyFields>;
 export type RemoteFields = z.infer<typeof remoteFields>;
 export type AccessFields = z.infer<typeof accessFields>;
 export type CatalogFields = z.infer<typeof catalogFields>;
+export type ProducedCatalogFields = z.infer<typeof producedCatalogFields>;
 export type ZoneDefaultsFields = z.infer<typeof zoneDefaultsFields>;

@@ -38,6 +38,7 @@ import {
   forwardShape,
   keyFields,
   primariesField,
+  producedCatalogFields,
   remoteFields,
   transferShape,
 } from "./schema-transfer.ts";
@@ -551,6 +552,7 @@ export const sections = {
   keys: keyFields,
   remotes: remoteFields,
   zones: zoneFields,
+  catalogs: producedCatalogFields,
 } as const;
 
 export type SectionName = keyof typeof sections;
@@ -565,6 +567,7 @@ export const sectionDocs: Readonly<Record<SectionName, string>> = {
   keys: "TSIG keys (RFC 8945), by id.",
   remotes: "Other name servers, by id.",
   zones: "Zones, by apex.",
+  catalogs: "Catalog zones that this server produces for its secondaries (RFC 9432), by apex.",
 };
 
 export type PopFields = z.infer<typeof popFields>;

@@ -342,12 +342,28 @@ export interface AccessRule {
   readonly tls: boolean;
 }
 
+export interface NsNotify {
+  readonly port: number;
+  /** Also the primary of the SOA. */
+  readonly primary: boolean;
+  /** Own addresses. */
+  readonly sources?: string[] | undefined;
+  /** As they are written; not given: those of the system. */
+  readonly resolvers?: string[] | undefined;
+}
+
 /** What a zone exchanges with other servers. A request passes a list if one rule fits. */
 export interface ZoneTransfer {
   /** Ids of remotes; not empty makes a secondary. */
   readonly primaries: readonly string[];
   /** Ids of remotes that are notified of changes. */
   readonly notify: readonly string[];
+  /** The servers of its NS records are notified too. */
+  readonly notifyNs?: NsNotify;
+  /** Its groups in the catalogs that are produced; sorted. */
+  readonly catalogGroups?: readonly string[];
+  /** It is such a catalog itself. */
+  readonly isProduced?: true;
   readonly allowTransfer: readonly AccessRule[];
   /** Beside the primaries. */
   readonly allowNotify: readonly AccessRule[];
@@ -407,6 +423,15 @@ export interface WrittenRow {
   readonly text: string;
 }
 
+/** A catalog zone that this server produces (RFC 9432). It joins the zones when it has records. */
+export interface ProducedCatalog {
+  readonly apex: string;
+  /** Patterns of its members. */
+  readonly zones: readonly string[];
+  readonly exceptZones: readonly string[];
+  readonly transfer: ZoneTransfer;
+}
+
 /** Everything the operator wants, at one revision. Lists are sorted by id. */
 export interface DesiredState {
   readonly pops: readonly Pop[];
@@ -421,4 +446,6 @@ export interface DesiredState {
   readonly zones: readonly Zone[];
   /** What the files say. Not given: unknown, as in a state that was kept by an older release. */
   readonly written?: readonly WrittenRow[];
+  /** Not given: none. */
+  readonly catalogs?: readonly ProducedCatalog[];
 }

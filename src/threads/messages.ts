@@ -254,6 +254,7 @@ export interface TransferData {
   readonly stateFolder: string;
   readonly logLevel: NodeConfig["logLevel"];
   readonly udpSizeMax: number;
+  readonly listen?: NodeConfig["listen"];
   /** Of this server. */
   readonly name: string;
   readonly hasCluster: boolean;

@@ -45,8 +45,8 @@ export interface NotifyPlan {
   answered(apex: string, remote: string, rcode: number): void;
   /** When something is to be done next; null if nothing is under way. */
   nextAt(): number | null;
-  /** Drops the tasks of a zone for all servers but these. */
-  retain(apex: string, remotes: readonly string[]): void;
+  /** Drops the tasks of a zone for all servers but these, and those that pass `isKept`. */
+  retain(apex: string, remotes: readonly string[], isKept?: (remote: string) => boolean): void;
   /** False if a newer serial has replaced the task, or it was dropped. */
   isCurrent(task: NotifyTask): boolean;
 }
@@ -107,10 +107,10 @@ export function createNotifyPlan(inFlightMax: number): NotifyPlan {
       }
       return Number.isFinite(next) ? next : null;
     },
-    retain(apex, remotes) {
+    retain(apex, remotes, isKept) {
       for (const remote of lanes.keys()) {
         const task = tasks.get(keyOf(apex, remote));
-        if (task === undefined || remotes.includes(remote)) continue;
+        if (task === undefined || remotes.includes(remote) || isKept?.(remote)) continue;
         tasks.delete(keyOf(apex, remote));
         close(task);
       }

@@ -3,17 +3,23 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { routes } from "../../src/api/routes.ts";
-import { createSite, startTestDaemon, zoneText } from "../support/daemon.ts";
+import { Rcode } from "../../src/dns/iana.ts";
+import { nameFromText } from "../../src/dns/names.ts";
+import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { updatedZone } from "../support/dynamic-zone.ts";
 import { requesterOf, tokensOf } from "../support/limited.ts";
 
 const ACME = [{ zones: ["example.org"], names: ["_acme-challenge.**"], types: ["TXT"] }];
 const RECORDS = "/api/v1/zones/example.org/records";
+const SECRET = Buffer.alloc(32, 1);
 const TXT = { ttl: 60, data: ["x"] };
 
 test("rights limit a caller on every route", async (t) => {
   const site = createSite(t, {
     node: { apiAccess: { tokens: tokensOf({ acme: ACME }) } },
+    keys: { acme: { secret: SECRET.toString("base64"), rights: ACME } },
+    zoneDefaults: { allowUpdate: [{ key: "acme" }] },
     zones: { "example.org": { file: "zone" }, "secret.example": { file: "zone" } },
   });
   site.write("zone", zoneText(1, "www A 192.0.2.1"));
@@ -37,6 +43,23 @@ test("rights limit a caller on every route", async (t) => {
     assert.deepEqual([who, detail], ["token acme", body.detail]);
     assert.equal((await ask(server.v4, `${own}.`, "TXT")).length, 1);
     assert.deepEqual(await ask(server.v4, "www.example.org."), ["192.0.2.1"]);
+  });
+
+  await t.test("a key with the same rights gets the same verdicts", async () => {
+    const key = { name: nameFromText("acme")!, algorithm: "hmac-sha256", secret: SECRET } as const;
+    const { update } = updatedZone(server.v4, "example.org.", key);
+    assert.equal(await update('_acme-challenge 60 TXT "a"'), Rcode.NOERROR);
+    assert.equal(await update("_acme-challenge 0 ANY *"), Rcode.NOERROR);
+    const other = updatedZone(server.v4, "secret.example.", key);
+    assert.equal(await other.update('_acme-challenge 60 TXT "a"'), Rcode.REFUSED);
+    const address = { ttl: 60, data: ["192.0.2.2"] };
+    await server.api(`${RECORDS}/_acme-challenge.example.org/A`, "PUT", address);
+    assert.equal(await update("_acme-challenge 0 ANY *"), Rcode.REFUSED);
+    assert.deepEqual(await ask(server.v4, "_acme-challenge.example.org."), address.data);
+    await until("the audit log has it", async () => {
+      const { who, detail } = await lastAudit();
+      return who === "key acme" && /change _acme-challenge.example.org. A /.test(detail);
+    });
   });
 
   await t.test("it sees its own zones, and cannot manage them", async () => {

@@ -95,6 +95,7 @@ function createThread(data: TransferData): Thread {
     watch: createTableWatch(memory.control, data.reader),
     stateFolder: data.stateFolder,
     udpSizeMax: data.udpSizeMax,
+    listen: data.listen ?? [],
     ...state.lookups,
     count: (counter, by = 1) => {
       counters[counter] = counters[counter]! + by;

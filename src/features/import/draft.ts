@@ -16,6 +16,7 @@ import { Document, isPair, isScalar, visit, type YAMLMap, type YAMLSeq } from "y
 import { parseAddress, parsePrefix } from "../../geo/prefix.ts";
 import { LIST_MAX } from "../../resource/schema-transfer.ts";
 import { parseServer } from "../../resource/server-address.ts";
+import { rightsOf, type ZoneRule } from "./rights.ts";
 
 /** Something that was not mapped. */
 export interface ImportNote {
@@ -57,6 +58,8 @@ export interface DraftZone {
   readonly file?: string;
   readonly primaries?: readonly string[];
   readonly notify?: readonly string[];
+  readonly notifyNs?: boolean | object;
+  readonly catalogGroups?: readonly string[];
   readonly allowTransfer?: readonly (string | DraftAccess)[];
   readonly allowNotify?: readonly (string | DraftAccess)[];
   readonly allowUpdate?: readonly (string | DraftAccess)[];
@@ -75,7 +78,7 @@ type Steering = (typeof STEERING)[number];
 /** Settings of a catalog's members. What stands here is not taken from the catalog's row. */
 export type DraftMembers = Pick<
   DraftZone,
-  "primaries" | "notify" | "allowTransfer" | "allowNotify"
+  "primaries" | "notify" | "notifyNs" | "allowTransfer" | "allowNotify"
 >;
 
 interface DraftKey {
@@ -101,6 +104,10 @@ export interface Draft {
   readonly keys: Map<string, { readonly id: string; readonly fields: DraftKey }>;
   readonly remotes: Map<string, { readonly id: string; readonly fields: DraftRemote }>;
   readonly zones: Map<string, DraftZone>;
+  /** What keys may change, by zone and id. A key in `allowUpdate` without an entry may change all. */
+  readonly updateRules: Map<string, ReadonlyMap<string, readonly ZoneRule[]>>;
+  /** Catalogs that are produced, by apex. */
+  readonly catalogs: Map<string, object>;
   readonly notes: ImportNote[];
   /** Keys of `notes`, so that a setting that zones share gets one note. */
   readonly noteKeys: Set<string>;
@@ -152,6 +159,8 @@ export function createDraft(): Draft {
     keys: new Map(),
     remotes: new Map(),
     zones: new Map(),
+    updateRules: new Map(),
+    catalogs: new Map(),
     notes: [],
     noteKeys: new Set(),
   };
@@ -369,7 +378,7 @@ function network(prefix: string): string {
 
 /** The lists of a zone that have something in them. */
 export function zoneRules(
-  lists: Pick<DraftZone, "notify" | "allowTransfer" | "allowNotify">,
+  lists: Pick<DraftZone, "notify" | "allowTransfer" | "allowNotify" | "allowUpdate">,
 ): DraftZone {
   return Object.fromEntries(
     Object.entries(lists).filter(([, list]) => list !== undefined && list.length > 0),
@@ -389,13 +398,29 @@ export function draftYaml(draft: Draft, source: string): string {
   const document = {
     node: { listen: [...new Set(draft.listen)], ...Object.fromEntries(draft.node) },
     ...Object.fromEntries(steering.map((name) => [name, Object.fromEntries(draft.steering[name])])),
-    ...(draft.keys.size === 0 ? {} : { keys: rows(draft.keys) }),
+    ...(draft.keys.size === 0 ? {} : { keys: keyRows(draft) }),
     ...(draft.remotes.size === 0 ? {} : { remotes: rows(draft.remotes) }),
     zones: Object.fromEntries(draft.zones),
+    ...(draft.catalogs.size === 0 ? {} : { catalogs: Object.fromEntries(draft.catalogs) }),
   };
   const tree = new Document(document, { aliasDuplicateObjects: false });
   if (steering.length > 0) visit(tree, { Collection: (_, node) => shorten(node) });
   return `# Made from ${JSON.stringify(source)}.\n${tree.toString({ lineWidth: 0 })}`;
+}
+
+function keyRows({ keys, zones, updateRules }: Draft): object {
+  const byKey = new Map<string, Map<string, readonly ZoneRule[]>>();
+  for (const [apex, { allowUpdate = [] }] of zones) {
+    for (const row of allowUpdate) {
+      const id = (row as DraftAccess).key!;
+      const rules = updateRules.get(apex)?.get(id) ?? [{}];
+      byKey.set(id, (byKey.get(id) ?? new Map()).set(apex, rules));
+    }
+  }
+  const rows = [...keys.values()].map(({ id, fields }) => {
+    return [id, { ...fields, rights: rightsOf(byKey.get(id) ?? new Map()) }];
+  });
+  return Object.fromEntries(rows);
 }
 
 /** Characters that a mapping or list may have to stand on one line. */

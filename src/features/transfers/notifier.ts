@@ -25,6 +25,7 @@ import { tsigCrypto } from "../../net/tsig.ts";
 import type { Remote } from "../../resource/types.ts";
 import type { TransferContext, WantedChanges } from "../../threads/transfer/context.ts";
 import { createNotifyPlan, type NotifyTask } from "../../transfer/notify.ts";
+import { createNameServers, isNameServer } from "./name-servers.ts";
 
 /** For each server. */
 const IN_FLIGHT_MAX = 64;
@@ -55,6 +56,10 @@ export function createNotifier(context: TransferContext): Notifier {
   const lastKeys = new WeakMap<NotifyTask, string>();
   /** By server: the number of the address that answered last. */
   const answering = new Map<string, number>();
+  const nameServers = createNameServers(context, (apex, serial, id) => {
+    plan.announce(apex, serial, [id], performance.now());
+    runSoon();
+  });
   let timer: NodeJS.Timeout | null = null;
   let queued = false;
   let closed = false;
@@ -81,7 +86,7 @@ export function createNotifier(context: TransferContext): Notifier {
   const { socketFor, closeSockets } = createSockets(log, onAnswer);
 
   const ask = (task: NotifyTask): void => {
-    const remote = context.remoteOf(task.remote);
+    const remote = context.remoteOf(task.remote) ?? nameServers.remoteOf(task.remote);
     if (remote === undefined) return;
     const before = lastKeys.get(task) ?? "";
     const failed = questions.get(before)?.address;
@@ -129,17 +134,21 @@ export function createNotifier(context: TransferContext): Notifier {
   return {
     announce(apex, serial) {
       const zone = context.zoneOf(apex);
+      if (zone?.transfer.notifyNs !== undefined) nameServers.find(apex, serial);
       if (zone === undefined || zone.transfer.notify.length === 0) return;
       plan.announce(apex, serial, zone.transfer.notify, performance.now());
       runSoon();
     },
     wanted({ removed, put }) {
       for (const apex of removed) plan.retain(apex, []);
-      for (const { apex, transfer } of put) plan.retain(apex, transfer.notify);
+      for (const { apex, transfer } of put) {
+        plan.retain(apex, transfer.notify, transfer.notifyNs && isNameServer);
+      }
       run();
     },
     close() {
       closed = true;
+      nameServers.close();
       if (timer !== null) clearTimeout(timer);
       closeSockets();
     },

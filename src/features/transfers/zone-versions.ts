@@ -160,7 +160,8 @@ function journalFor({ count, log }: TransferContext, folder: string, apex: strin
 }
 
 function concerns({ transfer }: WantedZone): boolean {
-  return transfer.allowTransfer.length > 0 || transfer.notify.length > 0;
+  const { allowTransfer, notify, notifyNs } = transfer;
+  return allowTransfer.length > 0 || notify.length > 0 || notifyNs !== undefined;
 }
 
 /** Steered names change without a serial: such a zone is always transferred as a whole. */

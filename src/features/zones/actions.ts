@@ -79,7 +79,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
 }
 
 function whyNot({ transfer }: Zone, action: ZoneAction): string | null {
-  if (action === "notify" && transfer.notify.length === 0)
+  if (action === "notify" && transfer.notify.length === 0 && transfer.notifyNs === undefined)
     return "the zone has no servers in `notify`";
   const asks = action === "refresh" || action === "retransfer";
   return asks && transfer.primaries.length === 0 ? "the zone has no primaries" : null;

@@ -130,11 +130,12 @@ function steeringOf(names = NO_NAMES): Steering {
 
 /** Why it may not be made; null if it may. `before`, `after`: the steering that goes with it. */
 function whyClosed(
-  { isSigned }: Setting,
+  { isSigned, zone }: Setting,
   { sets, records, pin }: ChangeRequest,
   before: Steering,
   after: Steering,
 ): string | null {
+  if (zone.transfer.isProduced) return "the zone is a catalog, which follows the list of zones";
   // Keys alone sign nothing, and an update may have brought them: the next one may remove them.
   if (isSigned && !(pin && sets.length + records.length === 0)) {
     return "the zone is signed elsewhere, and its signatures would no longer hold";

@@ -16,6 +16,7 @@ import type { Asked, Handler } from "../../threads/transfer/requests.ts";
 import type { ChangeRequest } from "./change.ts";
 import { type Commits, createCommits } from "./commit.ts";
 import { flushZone } from "./flush.ts";
+import { guardOf } from "./update-rights.ts";
 
 /** Extended error "Prohibited" (RFC 8914 §4.19). */
 const PROHIBITED = 18;
@@ -62,8 +63,10 @@ function createUpdateHandler(context: TransferContext, { commit }: Commits): Han
       await refuse(Rcode.REFUSED, PROHIBITED);
       return;
     }
-    const { rcode } = await commit(apex, requestOf(context, asked));
-    await refuse(rcode);
+    const { guard, reportDenial } = guardOf(context, asked, apex);
+    const { rcode } = await commit(apex, { ...requestOf(context, asked), guard });
+    const denial = reportDenial();
+    await (denial === null ? refuse(rcode) : refuse(Rcode.REFUSED, PROHIBITED, denial));
   };
 }
 

@@ -73,6 +73,7 @@ export function createTransferThread(
         stateFolder: node.stateFolder,
         logLevel: node.logLevel,
         udpSizeMax: node.udpPayloadSizeMax,
+        listen: node.listen,
         name: node.name,
         hasCluster: Boolean(node.cluster),
       };

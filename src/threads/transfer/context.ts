@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the handlers of the transfer thread share. */
 import type { ListChanges } from "../../base/sorted-list.ts";
+import type { ListenAddress } from "../../config/listen.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import type { TransferReport, TransferWanted, WantedZone } from "../../dataplane/transfer-link.ts";
 import type { TsigKey } from "../../dns/tsig.ts";
@@ -25,6 +26,8 @@ export interface TransferContext extends Asked {
   readonly storeLog: StoreLog;
   readonly stateFolder: string;
   readonly udpSizeMax: number;
+  /** Where this server answers. */
+  readonly listen: readonly ListenAddress[];
   wanted(): TransferWanted;
   /** What is wanted of a zone, by its apex as text in lower case. */
   zoneOf(apex: string): WantedZone | undefined;

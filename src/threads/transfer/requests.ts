@@ -38,8 +38,8 @@ export interface Asked {
   edns(): Edns | null;
   /** Sends one reply; the last one ends the request. False if the client is gone. */
   reply(octets: Uint8Array, last?: boolean): Promise<boolean>;
-  /** Ends it with an RCODE, and why (RFC 8914) if EDNS was spoken. */
-  refuse(rcode: number, extended?: number | null): Promise<boolean>;
+  /** Ends it with an RCODE, and why (RFC 8914) if EDNS was spoken. `text` is left out if it does not fit. */
+  refuse(rcode: number, extended?: number | null, text?: string): Promise<boolean>;
 }
 
 export type Handler = (asked: Asked) => Promise<void>;
@@ -118,7 +118,10 @@ function read(
     edns,
     reply,
     room,
-    refuse: (rcode, extended = null) => reply(refusal(message, edns(), rcode, extended)),
+    refuse(rcode, extended = null, text = "") {
+      const whole = refusal(message, edns(), rcode, extended, text);
+      return reply(whole.length <= room ? whole : refusal(message, edns(), rcode, extended));
+    },
   };
 }
 
@@ -157,8 +160,9 @@ export function refusal(
   edns: Edns | null,
   rcode: number,
   extended: number | null,
+  text = "",
 ): Uint8Array {
-  const data = new Uint8Array([0, extended ?? 0]);
+  const data = new Uint8Array([0, extended ?? 0, ...Buffer.from(text)]);
   const why = extended === null ? [] : [{ code: EdnsOption.EDE, data }];
   return composeMessage({
     ...message,

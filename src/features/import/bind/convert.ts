@@ -11,6 +11,7 @@ import { nameFromText } from "../../../dns/names.ts";
 import {
   addKey,
   type Draft,
+  type DraftZone,
   folderOf,
   type Imported,
   imported,
@@ -23,10 +24,17 @@ import {
 import { blackholeOf } from "./blackhole.ts";
 import { CLIENT_KEYS, isNo, queryLimit, viewOf } from "./clients.ts";
 import { fillListen } from "./listen.ts";
-import { type AccessLists, accessOf, type BindLists } from "./lists.ts";
-import { notePeers, SOURCE_KEYS, serversOf } from "./servers.ts";
+import {
+  type AccessLists,
+  accessOf,
+  accessRows,
+  type BindLists,
+  type ListContext,
+} from "./lists.ts";
+import { notePeers, nsNotifyOf, type ServersContext, SOURCE_KEYS, serversOf } from "./servers.ts";
 import { fillSettings, SETTING_KEYS } from "./settings.ts";
 import { bindStatements, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
+import { policyOf } from "./update-policy.ts";
 
 export function importBind(file: string, read: ReadText): Imported {
   return imported(file, (draft) => fill(draft, bindStatements(file, read), folderOf(file)));
@@ -45,6 +53,7 @@ const SILENT_OPTIONS = new Set([
   "allow-update",
   "also-notify",
   "notify",
+  "notify-to-soa",
   "catalog-zones",
   ...CLIENT_KEYS,
   ...SETTING_KEYS,
@@ -129,15 +138,13 @@ function noteDefaults(
     const text = "without allow-transfer BIND allows transfers to everybody, Azimuth to nobody";
     note(draft, open.at, text);
   }
-  const notifying = served.find((one) => {
-    const scopes = [blockOf(one), ...outer];
-    const word = wordOf(find(scopes, "notify")?.parts[1]).toLowerCase();
-    return word !== "explicit" && !isSilent(scopes, isSecondary(one));
-  });
-  if (notifying === undefined) return;
-  const text =
-    "BIND sends NOTIFY to the servers in the NS records, Azimuth only to those in `notify`";
-  note(draft, notifying.at, text);
+}
+
+/** BIND notifies the servers of the NS records unless it is told otherwise. */
+function notifyNs(context: ServersContext, secondary: boolean): Pick<DraftZone, "notifyNs"> {
+  const isExplicit = /^explicit$/i.test(wordOf(find(context.scopes, "notify")?.parts[1]));
+  if (isExplicit || isSilent(context.scopes, secondary)) return {};
+  return { notifyNs: nsNotifyOf(context) };
 }
 
 /** Whether no NOTIFY is sent; `primary-only` is about the zones that have a file here. */
@@ -195,6 +202,9 @@ function addCatalogs(
     const members = {
       primaries,
       notify,
+      // Members would take it from the catalog's own row.
+      ...(row.notifyNs === undefined ? {} : { notifyNs: false }),
+      ...notifyNs({ draft, lists, at: one.at, what, scopes }, true),
       allowTransfer: access("allow-transfer"),
       allowNotify: access("allow-notify"),
     };
@@ -207,7 +217,6 @@ const PRIMARY = new Set(["primary", "master", NATIVE]);
 const SECONDARY = new Set(["secondary", "slave"]);
 const typeOf = (own: readonly Statement[]): string =>
   wordOf(find([own], "type")?.parts[1]).toLowerCase();
-const isSecondary = (zone: Statement): boolean => SECONDARY.has(typeOf(blockOf(zone)));
 
 const ZONE_KEYS = new Set([
   "type",
@@ -219,6 +228,8 @@ const ZONE_KEYS = new Set([
   "allow-transfer",
   "allow-notify",
   "allow-update",
+  "update-policy",
+  "notify-to-soa",
   ...CLIENT_KEYS,
   ...SOURCE_KEYS,
 ]);
@@ -273,7 +284,9 @@ function addZone(
     also === null ? [] : serversOf({ draft, lists, at: also.at, what: apex, scopes }, also);
   const allowTransfer = list("allow-transfer") ?? [];
   const allowNotify = SECONDARY.has(type) ? (list("allow-notify") ?? []) : [];
-  const rules = zoneRules({ notify, allowTransfer, allowNotify });
+  const servers = { draft, lists, at: zone.at, what: apex, scopes };
+  const toNs = type === NATIVE ? {} : notifyNs(servers, SECONDARY.has(type));
+  const rules = { ...zoneRules({ notify, allowTransfer, allowNotify }), ...toNs };
   if (SECONDARY.has(type)) {
     const from = find([own], "primaries", "masters");
     const primaries =
@@ -290,13 +303,29 @@ function addZone(
     leave("it has no file");
     return;
   }
+  const policy = find([own], "update-policy");
   // With a policy of its own a zone ignores the list.
-  const update = find([own], "update-policy") === null ? find(scopes, "allow-update") : null;
+  const update = policy === null ? find(scopes, "allow-update") : null;
   const keyed = (update === null ? [] : (list("allow-update") ?? [])).filter((row) => {
     if (typeof row !== "string" && row.key !== undefined) return true;
     note(draft, update!.at, `zone ${apex}: allow-update: a rule without a key is left out`);
     return false;
   });
-  const allowUpdate = keyed.length === 0 ? {} : { allowUpdate: keyed };
-  putZone(draft, zone.at, apex, { file: resolve(base, file), ...rules, ...allowUpdate });
+  const allowUpdate =
+    policy === null ? keyed : policyRows({ draft, lists, at: policy.at, what: apex }, policy);
+  putZone(draft, zone.at, apex, {
+    file: resolve(base, file),
+    ...rules,
+    ...zoneRules({ allowUpdate }),
+  });
+}
+
+/** The keys of a policy, from any address outside of the blackhole. `what` is the zone. */
+function policyRows(context: ListContext, policy: Statement): AccessLists {
+  const { draft, what: apex } = context;
+  const rules = policyOf(draft, apex, policy);
+  draft.updateRules.set(apex, rules);
+  const names = [...draft.keys].filter(([, { id }]) => rules.has(id)).map(([name]) => name);
+  const list = names.map((name) => ({ at: policy.at, parts: ["key", name] }));
+  return accessRows(context, list, false);
 }

@@ -7,6 +7,7 @@
  */
 import { contains, covers, parseAddress, parsePrefix } from "../../../geo/prefix.ts";
 import { type Draft, note, remoteId, sourceFor } from "../draft.ts";
+import { isNo } from "./clients.ts";
 import type { ListContext } from "./lists.ts";
 import { mayEnter } from "./lists.ts";
 import { after, blockOf, find, keyword, type Statement, wordOf } from "./text.ts";
@@ -58,6 +59,34 @@ function serversAt(
     return remoteId(draft, at, { ...server, key: key ?? keyOf(peer) }) ?? [];
   });
   return [...new Set(ids)];
+}
+
+/** The option `notifyNs`. Servers with a key become remotes, whose keys sign NOTIFY to their addresses. */
+export function nsNotifyOf(servers: ServersContext): true | object {
+  const { draft, lists, at, scopes } = servers;
+  const context = { ...servers, option: "notify-source" };
+  const port = Number(lists.port);
+  for (const peer of lists.peers) {
+    const host = wordOf(peer.parts[1]).replace(/^([\d.]+)\/32$|\/128$/, "$1");
+    const key = keyOf(blockOf(peer));
+    if (key === null) continue;
+    if (host.includes("/"))
+      note(draft, peer.at, `server ${host}: NOTIFY to NS records is not signed`);
+    else {
+      const source = sourceOf(context, peer, blockOf(peer), host);
+      remoteId(draft, peer.at, { host, port, key, source });
+    }
+  }
+  const sources = ["0.0.0.0", "::"].flatMap((family) => {
+    return sourceOf(context, { at, parts: [] }, [], family) ?? [];
+  });
+  const toSoa = find(scopes, "notify-to-soa");
+  const options = {
+    ...(port === 53 ? {} : { port }),
+    ...(toSoa === null || isNo(wordOf(toSoa.parts[1])) ? {} : { primary: true }),
+    ...(sources.length === 0 ? {} : { sources }),
+  };
+  return Object.keys(options).length === 0 || options;
 }
 
 /** `source` of the list (BIND 9.20) goes before the statement `server`, and that before the zone. */

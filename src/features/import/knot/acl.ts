@@ -5,7 +5,7 @@
  * A zone of Knot lists rules in order, and the first that fits allows or denies; ours has no order
  * and no exceptions. So a rule that denies makes the list of its action empty, with a note: leaving
  * out only that rule would allow the clients that it excludes. A rule that allows is left out if it
- * has an unknown condition, or one without an equivalent here.
+ * has an unknown condition, or one without an equivalent here. Updates are in update.ts.
  */
 import { accessRow, type Draft, type DraftAccess, note, serverId, sourceFor } from "../draft.ts";
 import { type Block, type Item, isOn, lastOf } from "./text.ts";
@@ -27,7 +27,7 @@ export interface KnotNames {
 /** Null is a rule that denies. */
 type Rule = AccessLists | null;
 
-const wordsOf = (block: Block, key: string): readonly string[] =>
+export const wordsOf = (block: Block, key: string): readonly string[] =>
   block.items.get(key)?.values ?? [];
 
 /** The blocks of remotes that an item names, groups taken apart. */
@@ -106,9 +106,9 @@ export function accessOf(
   names: KnotNames,
   apex: string,
   acl: Item | undefined,
-  action: KnotAction,
+  action: Exclude<KnotAction, "update">,
 ): AccessLists {
-  const rules = (acl?.values ?? []).map((id) => [id, ruleOf(names, acl!, id, action)] as const);
+  const rules = (acl?.values ?? []).map((id) => [id, allowedBy(names, acl!, id, action)] as const);
   const denying = rules.find(([, rule]) => rule === null);
   const rows = rules.flatMap(([, rule]) => rule ?? []);
   if (denying === undefined || rows.length === 0) return rows;
@@ -117,7 +117,8 @@ export function accessOf(
   return [];
 }
 
-function ruleOf(names: KnotNames, acl: Item, id: string, action: KnotAction): Rule {
+/** Whom one rule lets do `action`; null if it denies it. */
+export function allowedBy(names: KnotNames, acl: Item, id: string, action: KnotAction): Rule {
   const key = `${action} ${id}`;
   const cached = names.cachedRules.get(key);
   if (cached !== undefined) return cached;
@@ -149,14 +150,6 @@ function readRule(names: KnotNames, id: string, block: Block, action: KnotAction
     return actions.length === 0 || actions.includes(action) ? null : [];
   }
   if (!actions.includes(action)) return [];
-  if (action === "update" && RESTRICTIONS.some((key) => block.items.has(key))) {
-    note(
-      draft,
-      block.at,
-      `acl ${id}: update is left out: restrictions on what may be changed are not supported`,
-    );
-    return [];
-  }
   const unsupported = [...block.items.keys()].find((key) => !ACL_KEYS.has(key));
   const protocols = wordsOf(block, "protocol").map((one) => one.toLowerCase());
   const isPlain = protocols.includes("udp") && protocols.includes("tcp");

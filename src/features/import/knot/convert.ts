@@ -15,6 +15,7 @@ import {
   type Imported,
   imported,
   note,
+  type Place,
   putZone,
   type ReadText,
   wireName,
@@ -23,6 +24,7 @@ import {
 import { accessOf, type KnotNames, remotesOf, rowsOfRemote, serversOf } from "./acl.ts";
 import { fillSettings, isMappedModule, SETTING_KEYS } from "./settings.ts";
 import { type Block, type Item, isOn, knotSections, lastOf, type Section } from "./text.ts";
+import { updatersOf } from "./update.ts";
 
 /** Where Debian and the manual have the zones. */
 const STORAGE = "/var/lib/knot";
@@ -37,6 +39,9 @@ interface Knot extends KnotNames {
   readonly templates: ReadonlyMap<string, Block>;
   /** `automatic-acl` of the server. */
   readonly automatic: boolean;
+  /** Zones with `catalog-role: generate`, and their members. */
+  readonly generated: Map<string, { readonly at: Place; readonly row: DraftZone }>;
+  readonly members: Map<string, Set<string>>;
 }
 
 function fill(draft: Draft, sections: readonly Section[]): void {
@@ -63,6 +68,8 @@ function fill(draft: Draft, sections: readonly Section[]): void {
     automatic: servers.some((one) => isOn(lastOf(one, "automatic-acl"))),
     cachedRules: new Map(),
     ids: new Map(),
+    generated: new Map(),
+    members: new Map(),
   };
   for (const [id, acl] of knot.acls) {
     const queries = !acl.items.has("action") || acl.items.get("action")!.values.includes("query");
@@ -72,6 +79,19 @@ function fill(draft: Draft, sections: readonly Section[]): void {
   }
   for (const [id, one] of knot.templates) noteUnmapped(draft, `template ${id}`, one);
   for (const one of blocks("zone")) addZone(knot, one);
+  addGenerated(knot);
+}
+
+function addGenerated({ draft, generated, members }: Knot): void {
+  for (const [apex, { at, row }] of generated) {
+    const zones = [...(members.get(apex) ?? [])].map((name) => name.replaceAll("*", "\\*"));
+    if (zones.length === 0) {
+      note(draft, at, `catalog ${apex} is left out: it has no members`);
+      continue;
+    }
+    note(draft, at, `catalog ${apex}: its members get new ids, so secondaries fetch them anew`);
+    draft.catalogs.set(apex, { zones, notify: row.notify, allowTransfer: row.allowTransfer });
+  }
 }
 
 function fillServer(draft: Draft, servers: readonly Block[]): void {
@@ -101,6 +121,8 @@ const ZONE_KEYS = new Set([
   "comment",
   "catalog-role",
   "catalog-template",
+  "catalog-zone",
+  "catalog-group",
 ]);
 
 function noteUnmapped(draft: Draft, what: string, { items }: Block): void {
@@ -144,14 +166,16 @@ function addZone(knot: Knot, zone: Block): void {
     return;
   }
   const role = lastOf({ items }, "catalog-role").toLowerCase() || "none";
-  if (role === "generate") {
-    note(draft, zone.at, `zone ${apex} is left out: Azimuth cannot generate catalogs`);
-    return;
-  }
   const made = zoneOf(knot, apex, items);
   if (made === null)
     note(draft, zone.at, `zone ${apex} is left out: none of its primaries could be converted`);
-  else if (role !== "interpret") putZone(draft, zone.at, apex, made);
+  else if (role === "generate") knot.generated.set(apex, { at: zone.at, row: made });
+  else if (role === "member") {
+    const catalog = wireName(lastOf({ items }, "catalog-zone"));
+    knot.members.set(catalog, (knot.members.get(catalog) ?? new Set<string>()).add(apex));
+    const group = lastOf({ items }, "catalog-group");
+    putZone(draft, zone.at, apex, group === "" ? made : { ...made, catalogGroups: [group] });
+  } else if (role !== "interpret") putZone(draft, zone.at, apex, made);
   else putZone(draft, zone.at, apex, { ...made, ...catalogField(knot, apex, zone, items) });
 }
 
@@ -172,12 +196,12 @@ function zoneOf(knot: Knot, apex: string, items: Items): DraftZone | null {
   const automatic = knot.automatic ? automaticRows(knot, items.get("notify")) : [];
   const allowTransfer = [...automatic, ...accessOf(knot, apex, acl, "transfer")];
   const allowNotify = accessOf(knot, apex, acl, "notify");
-  const allowUpdate = accessOf(knot, apex, acl, "update");
+  const { allowUpdate, rules: updateRules } = updatersOf(knot, apex, acl);
   const rules = zoneRules({ notify, allowTransfer });
   if ((items.get("master")?.values.length ?? 0) === 0) {
     const file = resolve(lastOf({ items }, "storage") || STORAGE, fileName(items, apex));
-    const update = allowUpdate.length === 0 ? {} : { allowUpdate };
-    return { file, ...rules, ...update };
+    draft.updateRules.set(apex, updateRules);
+    return { file, ...rules, ...zoneRules({ allowUpdate }) };
   }
   const primaries = serversOf(knot, items.get("master"));
   if (primaries.length === 0) return null;

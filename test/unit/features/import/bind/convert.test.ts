@@ -78,14 +78,16 @@ test("zones, keys, servers and rules of a named.conf", (t) => {
         file: inFolder("org.zone"),
         notify: ["server-1", "server-2", "server-3"],
         allowTransfer: all,
+        notifyNs: true,
         allowUpdate: [{ key: "k1" }],
       },
       "example.net": {
         primaries: ["server-1", "server-2"],
         allowNotify: ["127.0.0.1", "::1"],
+        notifyNs: true,
       },
       "odd.example": { file: inFolder("odd.zone") },
-      "up.example": { file: inFolder("up.zone"), allowTransfer: all },
+      "up.example": { file: inFolder("up.zone"), allowTransfer: all, notifyNs: true },
     },
   });
   const told = notes.map(({ line, text }) => `${line} ${text}`).join("\n");
@@ -97,7 +99,6 @@ test("zones, keys, servers and rules of a named.conf", (t) => {
     "16 zone up.example: allow-update: a rule without a key",
     "17 zone . is left out: type hint",
     "18 zone fwd.example is left out: type forward",
-    "1 BIND sends NOTIFY to the servers",
   ]) {
     assert.ok(told.includes(part), `${part} in\n${told}`);
   }
@@ -137,8 +138,15 @@ zone "bare.example" { type secondary; primaries { hidden; }; };
   assert.deepEqual(zones["cat.example"], {
     primaries: ["server-1"],
     allowTransfer: ["any"],
+    notifyNs: true,
     catalog: {
-      members: { primaries, notify: [], allowTransfer: ["10.0.0.0/8"], allowNotify: [] },
+      members: {
+        primaries,
+        notify: [],
+        notifyNs: true,
+        allowTransfer: ["10.0.0.0/8"],
+        allowNotify: [],
+      },
     },
   });
   assert.deepEqual(remotes["server-2"], { addresses: ["192.0.2.2:54"] });
@@ -159,7 +167,9 @@ test("of several views the first is taken", (t) => {
     "bind",
     put("named.conf", `${view("in")}\n${view("out")}\n`),
   );
-  assert.deepEqual(parse(yaml!).zones, { "a.example": { file: join(folder, "in") } });
+  assert.deepEqual(parse(yaml!).zones, {
+    "a.example": { file: join(folder, "in"), notifyNs: true },
+  });
   assert.ok(notes.some(({ line, text }) => line === 2 && /view out is not mapped/.test(text)));
 });
 
@@ -202,13 +212,22 @@ test("the targets of NOTIFY: the words of notify, in any case", (t) => {
   for (const [word, telling] of cases) {
     const text = `options { notify ${word}; ${rest} };
 zone p { type primary; file x; }; zone s { type secondary; primaries { 192.0.2.2; }; };`;
-    const { yaml, notes } = importConfig("bind", put("named.conf", text));
-    const zones = Object.entries<{ notify?: unknown }>(parse(yaml!).zones);
+    const { yaml } = importConfig("bind", put("named.conf", text));
+    const zones = Object.entries<{ notify?: unknown; notifyNs?: unknown }>(parse(yaml!).zones);
     const found = zones.filter(([, zone]) => zone.notify !== undefined).map(([apex]) => apex);
     assert.deepEqual(found, telling, word);
-    const isTold = notes.some((one) => /BIND sends NOTIFY/.test(one.text));
-    assert.equal(isTold, telling.length > 0 && word !== "explicit", word);
+    const toNs = zones.filter(([, zone]) => zone.notifyNs === true).map(([apex]) => apex);
+    assert.deepEqual(toNs, word === "explicit" ? [] : telling, word);
   }
+});
+
+test("NOTIFY to the NS records keeps its port, its source and the keys of servers", (t) => {
+  const text = `key k { algorithm hmac-sha256; secret "${SECRET}"; }; server 192.0.2.1 { keys k; };
+options { port 54; notify-to-soa yes; notify-source 192.0.2.9; }; zone p { type primary; file x; };`;
+  const { zones, remotes } = parse(importConfig("bind", createFolder(t).write("c", text)).yaml!);
+  assert.deepEqual(zones.p.notifyNs, { port: 54, primary: true, sources: ["192.0.2.9"] });
+  const remote = { addresses: ["192.0.2.1:54"], key: "k", source: "192.0.2.9" };
+  assert.deepEqual(Object.values(remotes), [remote]);
 });
 
 test("transfers over TLS alone stay so, of zones and of the members of catalogs", (t) => {
@@ -246,10 +265,9 @@ options { allow-update { key k; }; notify no; };
 zone a.example { type primary; file a; update-policy { grant k name x.a.example A; }; };
 zone b.example { type primary; file b; };
 zone c.example { template shut; type primary; file c; };`;
-  const { yaml, notes } = importConfig("bind", createFolder(t).write("named.conf", text));
-  const { zones } = parse(yaml!);
+  const { yaml } = importConfig("bind", createFolder(t).write("named.conf", text));
+  const { zones, keys } = parse(yaml!);
   assert.deepEqual(Object.keys(zones), ["a.example", "b.example"]);
-  assert.equal(zones["a.example"].allowUpdate, undefined);
+  assert.deepEqual(keys.k.rights[0], { zones: ["a.example"], names: ["x"], types: ["A"] });
   assert.deepEqual(zones["b.example"].allowUpdate, [{ key: "k" }]);
-  assert.ok(notes.some((one) => /a\.example: update-policy is not mapped/.test(one.text)));
 });

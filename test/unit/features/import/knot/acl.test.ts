@@ -53,7 +53,7 @@ const item = (...values: readonly string[]): Item => {
 const rule = (...lines: readonly string[]) =>
   `  - id: r\n${lines.map((l) => `    ${l}\n`).join("")}`;
 
-function access(action: KnotAction, acls: string, ...ids: readonly string[]) {
+function access(action: Exclude<KnotAction, "update">, acls: string, ...ids: readonly string[]) {
   const names = namesOf(acls);
   const rows = accessOf(names, "z", item(...(ids.length === 0 ? ["r"] : ids)), action);
   return { rows, notes: names.draft.notes.map(({ text }) => text) };
@@ -88,11 +88,6 @@ test("never wider: a setting that cannot be expressed gives nothing, and a note"
   assert.match(access("transfer", open, "no", "r").notes[0]!, /the acl no denies/);
   assert.deepEqual(access("notify", open, "no", "r").rows, ["any"]);
   assert.deepEqual(access("transfer", open, "no").notes, [], "nothing was lost");
-  const bare = access("update", rule("address: 10.0.0.1", "action: update"));
-  assert.deepEqual(bare.rows, []);
-  assert.match(bare.notes[0]!, /a rule without a key/);
-  const part = access("update", rule("key: k1", "action: update", "update-owner: key"));
-  assert.deepEqual(part.rows, []);
   assert.match(access("transfer", rule(transfer), "q").notes[0]!, /acl q does not exist/);
 });
 

@@ -125,10 +125,15 @@ test("zones, keys, servers and rules of a knot.conf", (t) => {
   const nets = [keyed("192.0.2.0/24"), keyed("2001:db8::9/128")];
   const fetched = { primaries: ["hidden"], allowTransfer: nets, allowNotify: nets };
   const members = { ...fetched, notify: [] };
+  const rights = [
+    { zones: ["example.org"] },
+    { zones: ["some.example"], types: ["A"] },
+    { zones: ["some.example"], types: ["ANY"], deny: true },
+  ];
   const quiet = { primaries: ["server-1"], notify: [], allowTransfer: [], allowNotify: [] };
   assert.deepEqual(parse(yaml!), {
     node: { listen: ["127.0.0.1:5311", "[::1]:53"], identity: { serverId: "ns1" } },
-    keys: { k1: { algorithm: "hmac-sha256", secret: SECRET } },
+    keys: { k1: { algorithm: "hmac-sha256", secret: SECRET, rights } },
     remotes: {
       "server-1": { addresses: ["192.0.2.2:53"] },
       quiet: { addresses: ["192.0.2.4:53"] },
@@ -144,7 +149,10 @@ test("zones, keys, servers and rules of a knot.conf", (t) => {
       "example.net": fetched,
       "hash.example": { file: join(made.folder, "h/ha/example/%hash.example") },
       "closed.example": { file: join(made.folder, "closed.example.zone") },
-      "some.example": { file: join(made.folder, "some.example.zone") },
+      "some.example": {
+        file: join(made.folder, "some.example.zone"),
+        allowUpdate: [{ key: "k1" }],
+      },
       "catalog.example": { ...fetched, catalog: { members } },
       "other.example": {
         primaries: ["server-1"],
@@ -171,14 +179,29 @@ const TOLD = [
   "24 zone hash.example: dnssec-signing is not mapped: Azimuth does not sign zones, it serves existing signatures",
   "26 zone closed.example: transfer is left out as a whole: the acl never denies",
   "26 zone closed.example: notify is left out as a whole: the acl never denies",
-  "42 acl some: update is left out: restrictions on what may be changed are not supported",
   "21 server weak is left out: key old does not exist",
   "29 zone weak.example is left out: none of its primaries could be converted",
   "31 catalog catalog.example: Knot does not answer queries for it, Azimuth does",
   "35 catalog other.example: Knot does not answer queries for it, Azimuth does",
   "39 members of the catalog half.example are left out: the template default has no primaries",
-  "43 zone made.example is left out: Azimuth cannot generate catalogs",
+  "43 catalog made.example is left out: it has no members",
 ];
+
+test("a generated catalog keeps its members and their groups", (t) => {
+  const text = `zone:
+  - domain: c.example
+    catalog-role: generate
+  - domain: a.example
+    catalog-role: member
+    catalog-zone: C.example.
+    catalog-group: signed
+  - domain: b.example
+`;
+  const { catalogs, zones } = parse(importConfig("knot", createFolder(t).write("c", text)).yaml!);
+  assert.deepEqual(catalogs, { "c.example": { zones: ["a.example"] } });
+  assert.deepEqual(Object.keys(zones), ["a.example", "b.example"]);
+  assert.deepEqual(zones["a.example"].catalogGroups, ["signed"]);
+});
 
 const knotc = findDaemon("knotc");
 const noKnotc = knotc === null && "no knotc here: scripts/install-peers.sh";
