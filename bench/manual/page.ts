@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type HttpFigures, TRANSPORTS, WAYS } from "../http/result.ts";
-import { ROOT } from "../kit.ts";
+import { ROOT, type Table } from "../kit.ts";
 import { bestRun, type PeersResult } from "../peers/result.ts";
 import { barChart, type ChartRow } from "../svg.ts";
 import { comparisonTable, figureText, markdownTable, summaryTable } from "./comparison.ts";
@@ -68,6 +68,7 @@ function blocksOf(results: Results): Readonly<Record<string, string>> {
     summary: summaryTable(Object.values(comparisons).flat()),
     readme: `${readme}\n\nA failed POP was out of all answers within ${Math.ceil(slowest)} seconds.`,
     spread: spreadText(results),
+    store: storeText(results),
     lost: lostText(results),
     failover: failoverTable(results),
     load: loadTable(results),
@@ -154,6 +155,19 @@ function loadTable(results: Results): string {
   );
 }
 
+function storeText(results: Results): string {
+  if (results.store === undefined) return "Not measured yet: run `npm run bench:manual -- store`.";
+  const { tables } = results.store.results as { tables: readonly Table[] };
+  const cellOf = (cell: string | number) => (typeof cell === "number" ? figureText(cell) : cell);
+  const texts = tables.map(({ title, head, rows }) =>
+    markdownTable(
+      [title, ...head.slice(1)],
+      rows.map((row) => row.map(cellOf)),
+    ),
+  );
+  return texts.join("\n\n");
+}
+
 function upgradeTable(results: Results): string {
   type Key = "upgrades" | "sent" | "lost" | "wrong" | "maxLatencyMicros" | "medianTookMs";
   const run = results.upgrade.results as Record<Key, number>;
@@ -228,7 +242,7 @@ function httpLatencyTable(results: Results): string {
 }
 
 function sourcesText(results: Results): string {
-  const rows = PART_NAMES.map((name) => {
+  const rows = PART_NAMES.filter((name) => name in results).map((name) => {
     const { file, environment } = results[name];
     const { commit, cpu, cores, system, node, loadAverage } = environment;
     const [load] = loadAverage as readonly number[];

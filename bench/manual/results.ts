@@ -29,9 +29,11 @@ export function readResult(path: string): Result {
   return { ...JSON.parse(readFileSync(path, "utf8")), file: basename(path) };
 }
 
+/** A part that was never run is missing. */
 export function readPublished(folder = RESULTS): Results {
   const index = readIndex(folder);
-  const entries = PART_NAMES.map((name) => [name, readResult(join(folder, index[name]))]);
+  const measured = PART_NAMES.filter((name) => name in index);
+  const entries = measured.map((name) => [name, readResult(join(folder, index[name]))]);
   return Object.fromEntries(entries);
 }
 
@@ -42,5 +44,5 @@ export function publish(name: PartName, path: string, folder = RESULTS): void {
   index[name] = basename(path);
   copyFileSync(path, join(folder, index[name]));
   writeFileSync(join(folder, INDEX), `${JSON.stringify(index, null, 2)}\n`);
-  if (!Object.values(index).includes(former)) rmSync(join(folder, former));
+  if (former && !Object.values(index).includes(former)) rmSync(join(folder, former));
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The page of the command line from its verbs, and the description of the API from its routes. */
 import { openApiDocument } from "../../src/api/openapi.ts";
-import type { ArgumentRow, OptionRow, VerbRow } from "../../src/terminal/verb-rows.ts";
+import { argumentText, type ArgumentRow, type OptionRow, type VerbRow } from "../../src/terminal/verb-rows.ts";
 import { exitRows, verbGroups, verbs } from "../../src/cli/verbs.ts";
 
 const PAGE = "<!-- Generated from src/cli/verbs.ts by scripts/gen.ts. Not edited. -->\n\n";
@@ -40,7 +40,7 @@ function anchor({ name }: VerbRow): string {
 }
 
 function section(row: VerbRow): string {
-  const words = row.arguments.map(({ name, required }) => (required ? `<${name}>` : `[${name}]`));
+  const words = row.arguments.map(argumentText);
   const call = ["azimuth", row.name, ...words].join(" ");
   const negative = row.negative === null ? "" : ` Exit code 1: ${row.negative}.`;
   const trouble = row.trouble === undefined ? "" : ` Exit code 2: ${row.trouble}.`;
@@ -51,8 +51,8 @@ function section(row: VerbRow): string {
 | parameter | meaning | default |\n|---|---|---|\n${parameters}\n\`\`\`\n${examples}\`\`\`\n`;
 }
 
-function argumentLine({ name, required, doc }: ArgumentRow): string {
-  return `| \`${required ? `<${name}>` : `[${name}]`}\` | ${cell(doc)} | |\n`;
+function argumentLine(row: ArgumentRow): string {
+  return `| \`${argumentText(row)}\` | ${cell(row.doc)} | |\n`;
 }
 
 function optionLine(row: OptionRow): string {

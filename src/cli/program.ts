@@ -17,6 +17,7 @@ import { reportFailure } from "../terminal/failure.ts";
 import { processTerminal, type Terminal } from "../terminal/terminal.ts";
 import {
   type ArgumentRow,
+  argumentText,
   type Check,
   type ExampleRow,
   exitCodes,
@@ -123,7 +124,7 @@ function addVerb(command: Command, row: Verb, actions: Actions, terminal: Termin
     // `fleet` takes the options of `fleet add`, too, wherever they stand.
     const options = command.optsWithGlobals<Call["options"]>();
     const { json = false, color = "auto" } = options;
-    const args = command.processedArgs as (string | undefined)[];
+    const args = command.processedArgs.flat() as (string | undefined)[];
     const outcome = await runVerb(row, { actions, terminal, json, color, args, options });
     if (typeof outcome === "number") terminal.finish(outcome);
     else command.error(`azimuth: ${outcome.misuse}`, { exitCode: exitCodes.USAGE });
@@ -139,8 +140,9 @@ async function runVerb(verb: Verb, call: Call): Promise<Outcome> {
   }
 }
 
-function argumentOf({ name, required, doc, check, values }: ArgumentRow): Argument {
-  const argument = new Argument(required ? `<${name}>` : `[${name}]`, doc);
+function argumentOf(row: ArgumentRow): Argument {
+  const { doc, check, values } = row;
+  const argument = new Argument(argumentText(row), doc);
   if (values !== undefined) {
     const message = `It must be one of ${values.join(", ")}.`;
     argument.argParser(parserOf({ holds: (text) => values.includes(text), message }));

@@ -21,6 +21,7 @@ import {
   text,
 } from "../resource/fields.ts";
 import { sectionDocs, sections } from "../resource/schema.ts";
+import { zoneTemplateFields } from "../resource/schema-template.ts";
 import { zoneDefaultsFields } from "../resource/schema-transfer.ts";
 import { parseListen } from "./listen.ts";
 import { anycastFields } from "./node/schema-anycast.ts";
@@ -324,6 +325,7 @@ export const fileFields = z
       description: sectionDocs.remotes,
     }),
     zoneDefaults: zoneDefaultsFields.prefault({}),
+    zoneTemplate: zoneTemplateFields.prefault({}),
     zones: z.record(z.string(), sections.zones).default({}).meta({
       description: sectionDocs.zones,
     }),

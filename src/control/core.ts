@@ -138,6 +138,7 @@ export function createCore(): ControlCore {
     },
     steeringDirty: false,
     zonesDirty: false,
+    mayHaveUnwanted: true,
     removed: new Set(),
     settleBy: null,
     firstRoundBy: null,
@@ -370,6 +371,7 @@ function onPublicationDone(core: ControlCore, event: PublicationDone): readonly 
     core.steeringDirty = false;
     core.saved = null;
   }
+  if (core.zonesDirty || publishing.steering !== null) core.mayHaveUnwanted = false;
   core.zonesDirty = false;
   core.removed.clear();
   if (publishing.steering === null || core.serving === null) return [];

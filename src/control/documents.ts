@@ -188,6 +188,8 @@ export type RecordSet = Plain<z.infer<typeof schemas.recordSetShape>>;
 export interface RecordsQuery {
   /** Null for all. */
   readonly name: string | null;
+  /** Not given: all. */
+  readonly type?: string | undefined;
   /** `next` of the part before; "" for the first one. */
   readonly cursor: string;
   readonly limit: number;

@@ -174,13 +174,14 @@ function publishEffect(
   const hold = wantHeld(core, put);
   core.publishing = { put, hold, steering, isSaved: false };
   core.publishedAt = now;
+  const isSwept = core.mayHaveUnwanted && (core.zonesDirty || steering !== null);
   return {
     kind: "publish",
     revision: core.revision,
     put: put.map((record) => record.waiting!),
     hold,
     remove: [...core.removed],
-    keep: core.zonesDirty || steering !== null ? zonesToKeep(core) : null,
+    keep: isSwept ? zonesToKeep(core) : null,
     steering: steering === null ? null : steeringChange(core.desired, builtMaps(core), steering),
   };
 }

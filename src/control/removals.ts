@@ -7,6 +7,8 @@
  * half way all look like a configuration with fewer zones. A resolver that gets REFUSED stays away
  * for longer than the file is broken. An operator confirms the removal with SIGHUP or `azimuth
  * reload`. A change that was only noticed on disk confirms nothing.
+ *
+ * Zones that were made by API do not count: however many there are, they say nothing about the files.
  */
 import { type Fault, fault } from "../base/faults.ts";
 import { zoneChanges } from "../resource/changes.ts";
@@ -31,10 +33,14 @@ export function removedZones(before: Zones, after: Zones): readonly string[] {
  */
 export function refuseRemoval(before: Zones, after: Zones, file: string): Fault | null {
   const gone = removedZones(before, after);
-  const total = before.zones.length;
-  const detail = massRemoval(gone, total);
+  const detail = gone.length === 0 ? null : massRemoval(gone, countGuarded(before));
   if (detail === null) return null;
   return fault("CONFIG_ZONES_REMOVED", { file, line: 0, column: 0 }, detail);
+}
+
+/** The zones that were not made by API. */
+export function countGuarded({ zones }: Zones): number {
+  return zones.reduce((count, { isFromApi }) => (isFromApi ? count : count + 1), 0);
 }
 
 /** The same rule for any zones that would go of `total`: the reason in words, or null. */

@@ -28,8 +28,9 @@ export const zoneShape = z.looseObject({
   serial: count,
   owners: count,
   file: text,
-  /** file: an operator's. secondary: received. dynamic: changed by UPDATE as well. */
+  /** file: an operator's. secondary: received. dynamic: open to UPDATE, or made by API. */
   source: z.enum(["file", "secondary", "dynamic", "forward"]),
+  origin: z.enum(["file", "api", "catalog"]).optional().describe("Where its settings come from."),
   /** The state of a secondary; null for other zones. */
   secondary: z
     .looseObject({
@@ -492,6 +493,12 @@ export const recordSetShape = z.looseObject({
 export const zoneVersionShape = z.looseObject({
   zone: text,
   serial: count,
+  unchanged: z.boolean().optional().describe("The zone was as requested already."),
+  absent: texts
+    .optional()
+    .describe("Servers that could not be reached. They get the change when they are back."),
+  removed: z.array(recordSetShape).optional().describe("Of a dry run: RRsets before the change."),
+  added: z.array(recordSetShape).optional().describe("Of a dry run: RRsets after the change."),
 });
 
 export const challengeShape = z.looseObject({

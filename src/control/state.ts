@@ -194,6 +194,8 @@ export interface ControlCore extends Judged {
   steeringDirty: boolean;
   /** Since the last publication zones lost their data, or came without. */
   zonesDirty: boolean;
+  /** The table may have data that is not wanted: of a former run, or of a zone that has expired. */
+  mayHaveUnwanted: boolean;
   /** Apexes that have left the configuration since the last publication. */
   readonly removed: Set<string>;
   /** Until then plans wait for the first outcomes, because a good table serves; null: no wait. */
@@ -244,6 +246,8 @@ export interface ZoneTable extends ReadonlyMap<string, ZoneRecord> {
   readonly waiting: ReadonlyMap<string, ZoneRecord>;
   /** Neither data nor a placeholder of them is in the table. */
   readonly absent: ReadonlyMap<string, ZoneRecord>;
+  /** All but those that are loaded and served in their last version. Forwarded zones are here too. */
+  readonly unsettled: ReadonlyMap<string, ZoneRecord>;
   /** Those with a new record since `takeTouched`. */
   readonly touched: ReadonlyMap<string, ZoneRecord>;
 }

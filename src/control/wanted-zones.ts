@@ -142,5 +142,6 @@ export function onZoneExpired(core: ControlCore, event: ZoneExpired): readonly C
   }
   putZone(core.zones, apex, { ...old, expired, phase, waiting: null, inForce: false, held: false });
   core.zonesDirty = true;
+  core.mayHaveUnwanted = true;
   return [...noteEffect([note]), ...callAgain(core)];
 }

@@ -7,8 +7,8 @@
  * second: none of them may visit every zone. So every change of a record updates these lists.
  *
  * Invariant
- *   Z1  `compiling`, `waiting` and `absent` contain exactly the zones in the state that their names
- *       describe.
+ *   Z1  `compiling`, `waiting`, `absent` and `unsettled` contain exactly the zones in the state that
+ *       their names describe.
  */
 
 import { isSecondary } from "../resource/roles.ts";
@@ -18,7 +18,13 @@ import type { ControlCore, ZoneRecord, ZoneTable } from "./state.ts";
 type Writable = Map<string, ZoneRecord>;
 
 export function createZoneTable(): ZoneTable {
-  const parts = { compiling: new Map(), waiting: new Map(), absent: new Map(), touched: new Map() };
+  const parts = {
+    compiling: new Map(),
+    waiting: new Map(),
+    absent: new Map(),
+    unsettled: new Map(),
+    touched: new Map(),
+  };
   return Object.assign(new Map<string, ZoneRecord>(), parts);
 }
 
@@ -27,6 +33,8 @@ export function putZone(table: ZoneTable, apex: string, record: ZoneRecord): voi
   sort(table.compiling, apex, record, record.compiling);
   sort(table.waiting, apex, record, record.waiting !== null);
   sort(table.absent, apex, record, !record.inForce && !record.held);
+  const isSettled = record.phase === "loaded" && record.inForce && record.waiting === null;
+  sort(table.unsettled, apex, record, !isSettled);
   sort(table.touched, apex, record, true);
 }
 
@@ -37,7 +45,8 @@ export function takeTouched({ touched }: ZoneTable): readonly ZoneRecord[] {
 }
 
 export function dropZone(table: ZoneTable, apex: string): void {
-  for (const part of [table, table.compiling, table.waiting, table.absent, table.touched]) {
+  const { compiling, waiting, absent, unsettled, touched } = table;
+  for (const part of [table, compiling, waiting, absent, unsettled, touched]) {
     (part as unknown as Writable).delete(apex);
   }
 }
@@ -46,7 +55,10 @@ export function dropZone(table: ZoneTable, apex: string): void {
  * Takes a zone that is forwarded: there is nothing to compile, and a placeholder in the table leads its
  * queries to the transfer thread. False for any other zone.
  */
-export function putForwarded(core: Pick<ControlCore, "zones" | "zonesDirty">, zone: Zone): boolean {
+export function putForwarded(
+  core: Pick<ControlCore, "zones" | "zonesDirty" | "mayHaveUnwanted">,
+  zone: Zone,
+): boolean {
   const { zones } = core;
   if (zone.forward === undefined) {
     if (zones.get(zone.apex)?.zone.forward !== undefined) dropZone(zones, zone.apex);
@@ -56,6 +68,7 @@ export function putForwarded(core: Pick<ControlCore, "zones" | "zonesDirty">, zo
   const state = { phase: "loaded", compiling: false, inForce: false, expired: true } as const;
   putZone(zones, zone.apex, { zone, ...nothing, ...state, held: false });
   core.zonesDirty = true;
+  core.mayHaveUnwanted = true;
   return true;
 }
 

@@ -7,7 +7,8 @@
  * field `next` over gRPC. Without `limit` the whole list is sent, in its own order.
  */
 import * as z from "zod";
-import { jsonReply, type Reply } from "./problem.ts";
+import { JSON_MEDIA, jsonReply, type Reply } from "./problem.ts";
+import { inSlices } from "./work-queue.ts";
 
 /** Entries of one part. */
 const LIMIT_MAX = 10_000;
@@ -43,18 +44,63 @@ export function pageReply<T>(
   );
 }
 
+/** A list that may be too long to be made in one turn of the thread. */
+export interface LongList<T> {
+  /** The rows after the cursor, by key. */
+  readonly all: Iterable<T>;
+  readonly isShown: (row: T) => boolean;
+  readonly keyOf: (row: T) => string;
+}
+
+/** The same reply as that of `pageReply`. Other work goes on while it is made. */
+export async function longPageReply<T>(
+  { all, isShown, keyOf }: LongList<T>,
+  { limit, cursor }: PageQuery,
+  path: string,
+): Promise<Reply> {
+  const max = limit ?? (cursor === "" ? Number.POSITIVE_INFINITY : LIMIT_MAX);
+  const rows: T[] = [];
+  const texts: string[] = [];
+  let next: string | null = null;
+  const untilFull = function* (): Generator<T> {
+    for (const row of all) {
+      yield row;
+      if (next !== null) return;
+    }
+  };
+  await inSlices(untilFull(), (row) => {
+    if (!isShown(row)) return;
+    if (rows.length === max) next = keyOf(rows.at(-1)!);
+    else {
+      rows.push(row);
+      texts.push(JSON.stringify([row], null, 2).slice(2, -2));
+    }
+  });
+  const body = rows.length === 0 ? "[]\n" : `[\n${texts.join(",\n")}\n]\n`;
+  const reply = { status: 200, media: JSON_MEDIA, document: rows, body };
+  return next === null ? reply : { ...reply, ...linkTo(next, { path, limit }) };
+}
+
 /** A part of a list; `next` is the cursor of the rest, null for none. */
 export function partReply(
   rows: readonly unknown[],
   next: string | null,
-  { path, limit, ...query }: Readonly<Record<string, string | number | undefined>>,
+  request: PartRequest,
 ): Reply {
   const reply = jsonReply(rows);
-  if (next === null) return reply;
+  return next === null ? reply : { ...reply, ...linkTo(next, request) };
+}
+
+/** `path`, `limit` and the other parameters of the query. */
+type PartRequest = Readonly<Record<string, string | number | undefined>>;
+
+function linkTo(
+  next: string,
+  { path, limit, ...query }: PartRequest,
+): Pick<Reply, "next" | "headers"> {
   const words = new URLSearchParams();
   for (const [key, value] of Object.entries({ ...query, limit, cursor: next })) {
     if (value !== undefined) words.set(key, String(value));
   }
-  const link = `<${path}?${words}>; rel="next"`;
-  return { ...reply, next, headers: { link } };
+  return { next, headers: { link: `<${path}?${words}>; rel="next"` } };
 }

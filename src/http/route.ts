@@ -176,11 +176,11 @@ function refuse(detail: string, { issues }: z.ZodError, sent: unknown): Reply {
 }
 
 /** The refusal of a request with these errors. */
-export function errorsReply(detail: string, all: readonly FieldError[]): Reply {
+export function errorsReply(detail: string, all: readonly FieldError[], status = 400): Reply {
   const errors = all.slice(0, ERRORS_MAX);
   const reasons = errors.map((each) => `${each.field}: ${each.detail}`);
   const more = all.length > ERRORS_MAX ? ` Only the first ${ERRORS_MAX} errors are listed.` : "";
-  return problemReply(400, detail + more, reasons, errors);
+  return problemReply(status, detail + more, reasons, errors);
 }
 
 /** Keys that are unknown are one issue for zod, and no field of it. */

@@ -13,7 +13,7 @@
  * Invariants
  *   G1  A catalog that is broken, expired or without data keeps the members of its last good
  *       version (§5.1), also after a restart (io/catalog-file.ts).
- *   G2  A catalog never changes a zone of the configuration.
+ *   G2  A catalog never changes a zone of the configuration, or one that was made by API.
  *   G3  The data of a member is removed when no catalog has it any more, and before another catalog
  *       gets it (§5.3, §5.4). The new state is written afterwards, so that a crash repeats the
  *       removal.
@@ -24,10 +24,10 @@
  */
 import { sameOctets } from "../base/octets.ts";
 import { reasonOf } from "../base/reason.ts";
-import { createFilter } from "../base/sorted-list.ts";
-import { massRemoval } from "../control/removals.ts";
+import { createFilter, withChanges } from "../base/sorted-list.ts";
+import { countGuarded, massRemoval } from "../control/removals.ts";
 import { nameFromText } from "../dns/names.ts";
-import { apexOf, zoneAt } from "../resource/changes.ts";
+import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { savedFile } from "../resource/decode-zones.ts";
 import type { CatalogTemplates, DesiredState, MemberTemplate, Zone } from "../resource/types.ts";
 import { removeSavedZone } from "../state/saved-zone.ts";
@@ -58,6 +58,8 @@ export interface Catalogs {
   handedOn(): readonly string[];
   /** G5: the next check removes the members that the present versions no longer list. */
   confirm(): void;
+  /** Of the catalogs. */
+  apexes(): readonly string[];
   /** Null for a zone that is no member. */
   memberOf(apex: string): CatalogMembership | null;
   /** Null for a zone that is no catalog. */
@@ -156,7 +158,7 @@ export function createCatalogs(
   const catalogsIn = createFilter<Zone>(apexOf, ({ transfer }) => Boolean(transfer.catalog));
   return {
     check(given, views, root) {
-      const isGiven = given.zones !== s.given?.zones;
+      const isGiven = given.zones !== s.given?.zones && !takeUnrelated(s, given);
       if (isGiven) s.apexes = [...catalogsIn(given.zones).keys()].sort();
       s.given = given;
       const isNew = readAll(s, views, root);
@@ -190,10 +192,27 @@ export function createCatalogs(
     confirm() {
       for (const [apex, { isHeld }] of s.seen) if (isHeld === true) s.confirmed.add(apex);
     },
+    apexes: () => s.apexes,
     memberOf: (apex) => memberOf(s, apex),
     statusOf: (apex) => statusOf(s, apex),
     warnings: () => warningsOf(s),
   };
+}
+
+/**
+ * Takes other zones than before without a pass over all, if they are not catalogs and no catalog lists
+ * them. So zones can be made by API beside a large catalog.
+ */
+function takeUnrelated(s: CatalogState, given: DesiredState): boolean {
+  if (s.given === null) return false;
+  const changes = zoneChanges(s.given, given);
+  const listed = new Set(s.clashes.map(({ zone }) => zone));
+  const isRelated = (apex: string): boolean =>
+    s.owned.has(apex) || listed.has(apex) || s.apexes.includes(apex);
+  if (changes.removed.some(isRelated)) return false;
+  if (changes.put.some(({ apex, transfer }) => transfer.catalog || isRelated(apex))) return false;
+  s.zones &&= withChanges(s.zones, changes, apexOf);
+  return true;
 }
 
 function warningsOf({ seen }: CatalogState): readonly string[] {
@@ -241,7 +260,7 @@ function read(s: CatalogState, apex: string, views: TableViews, root: number): b
   }
   // G5
   const gone = droppedMembers(s, apex, catalog.members);
-  const total = (s.given?.zones.length ?? 0) + s.memberships.length;
+  const total = gone.length === 0 ? 0 : countGuarded(s.given!) + s.memberships.length;
   const reason = isConfirmed
     ? null
     : massRemoval(

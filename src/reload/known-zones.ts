@@ -38,7 +38,7 @@ export interface KnownZones extends UnchangedZones {
   save(loop: Pick<Loop, "core" | "filesRead" | "last" | "rows">): Promise<void>;
 }
 
-/** After so many rows the file is written anew. */
+/** After so many rows the file is written anew; with many zones, after half their number. */
 const APPENDED_MAX = 1000;
 
 export function createKnownZones(
@@ -94,7 +94,7 @@ export function createKnownZones(
       if (room >= 0 && (await appendKnownZones(stateFolder, [...rows(fresh)]))) return;
       try {
         await writeKnownZones(stateFolder, programNow(), rows(core.zones.values()));
-        room = APPENDED_MAX;
+        room = Math.max(APPENDED_MAX, core.zones.size / 2);
       } catch (error) {
         room = -1;
         log.warn({ reason: reasonOf(error) }, "the next start will compile all zones");

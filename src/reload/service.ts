@@ -22,6 +22,7 @@ import type { Configuration } from "./configuration.ts";
 import type { Explainer } from "./explainer.ts";
 import type { Loop } from "./loop.ts";
 import type { ControlStore, StoreUser } from "./store.ts";
+import type { StoredZones } from "./stored-zones.ts";
 import type { ControlTransfer, TransferNotice } from "./transfer.ts";
 
 /** A revision of a cluster that is not made yet, without the changes of the store. */
@@ -41,7 +42,7 @@ export interface RevisionEffects {
 
 /** The hooks of a service; all are optional. Its routes call its other methods. */
 export interface Service extends StoreUser {
-  /** A configuration has come into force. `state` has the zones of catalogs too. */
+  /** A configuration has come into force. `state` has the zones of the store and of catalogs too. */
   configured?(loaded: LastGood, state: DesiredState): void;
   /** The API listens, and ticks begin. */
   started?(): void;
@@ -92,6 +93,7 @@ export interface Host {
   readonly loop: Loop;
   readonly configuration: Configuration;
   readonly catalogs: Catalogs;
+  readonly storedZones: StoredZones;
   readonly transfer: ControlTransfer;
   readonly store: ControlStore;
   readonly transitions: TransitionRing;

@@ -53,6 +53,8 @@ export async function reloadAll({ configuration, files, loop }: Reloading): Prom
 }
 
 function faultsOf({ zones, maps, refusal }: ControlCore): readonly Fault[] {
-  const badZones = [...zones.values()].filter((one) => one.phase !== "loaded");
+  const badZones = [...zones.unsettled.values()].filter(
+    ({ phase, zone }) => phase !== "loaded" && !zone.isFromApi,
+  );
   return [...refusal, ...[...badZones, ...maps.values()].flatMap((one) => one.faults)];
 }

@@ -152,7 +152,7 @@ async function answer(
   port.postMessage({ kind: "checked", id, faults } satisfies TransferOrder);
 }
 
-/** With more zones that differ, all are sent. */
+/** If more zones differ, and more than half of them, all are sent. */
 const CHANGED_ZONES_MAX = 256;
 
 /** What brings a thread that has `sent` up to date. */
@@ -160,7 +160,8 @@ function orderFor(sent: TransferWanted | null, wanted: TransferWanted): Transfer
   if (sent?.keys !== wanted.keys || sent.remotes !== wanted.remotes)
     return { kind: "wanted", wanted };
   const changes = changesOf(sent.zones, wanted.zones, apexOf);
-  const isFew = changes.removed.length + changes.put.length <= CHANGED_ZONES_MAX;
+  const count = changes.removed.length + changes.put.length;
+  const isFew = count <= Math.max(CHANGED_ZONES_MAX, wanted.zones.length / 2);
   return isFew ? { kind: "wanted-zones", changes } : { kind: "wanted", wanted };
 }
 

@@ -10,7 +10,7 @@ import { typeNumber } from "../dns/iana.ts";
 import { lowerName, nameFromText } from "../dns/names.ts";
 import { rdatasFromText } from "../dns/rdata-text.ts";
 import { reachOf } from "../resource/chain.ts";
-import { apexOf, stateChanges } from "../resource/changes.ts";
+import { apexOf, zoneChanges } from "../resource/changes.ts";
 import type { DesiredState, Endpoint, Policy, Zone } from "../resource/types.ts";
 import type { RRset } from "../zone/records.ts";
 
@@ -55,17 +55,17 @@ export function createWants(): typeof wantedOf {
   };
 }
 
-/** After an edit of zones or policies; null after any other. Zones that it does not concern stay. */
+/** Null if the remotes have changed. Zones that a change does not concern stay. */
 function editedWants(
   before: DesiredState,
   wanted: TransferWanted,
   state: DesiredState,
   allFlattened: ReadonlyMap<string, Zone>,
 ): TransferWanted | null {
-  const changes = stateChanges(before, state);
-  if (changes === null) return null;
-  const { removed, put } = changes.zones;
-  const flattened = before.policies === state.policies ? [] : allFlattened.values();
+  if (!sameValue(before.remotes, state.remotes)) return null;
+  const { removed, put } = zoneChanges(before, state);
+  const isSameSteering = before.policies === state.policies && before.pools === state.pools;
+  const flattened = isSameSteering ? [] : allFlattened.values();
   const fresh = wantedZones(state, [...put, ...flattened]);
   const zones = withChanges(wanted.zones, { removed, put: fresh }, apexOf);
   return zones === wanted.zones ? wanted : { ...wanted, zones };

@@ -18,11 +18,12 @@ export function phaseOf(
  * whose files have not been read since the start.
  */
 export function zoneCounts(loop: Loop) {
-  let served = 0;
+  const { size, unsettled } = loop.core.zones;
+  let served = size - unsettled.size;
   let stale = 0;
   let failed = 0;
   let saved = 0;
-  for (const zone of loop.core.zones.values()) {
+  for (const zone of unsettled.values()) {
     const phase = phaseOf(loop, zone);
     if (zone.inForce) served += 1;
     if (phase === "failed" || phase === "expired") failed += 1;

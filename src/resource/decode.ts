@@ -47,6 +47,7 @@ import {
   type ZoneFields,
 } from "./schema.ts";
 import type { LoadFields } from "./schema-load.ts";
+import { zoneTemplateFields } from "./schema-template.ts";
 import {
   type KeyFields,
   type ProducedCatalogFields,
@@ -137,6 +138,8 @@ export function decodeState(
     remotes: remoteRows,
     zones: zonesDecoded.zones,
     ...(catalogs.length === 0 ? {} : { catalogs }),
+    ...(Object.keys(defaults).length > 0 && { zoneDefaults: defaults }),
+    ...readTemplate(raw, placeOf, faults),
   };
   const broken = {
     pops: pops.broken,
@@ -162,6 +165,17 @@ function readDefaults(
   const result = check(zoneDefaultsFields, raw["zoneDefaults"] ?? {}, ["zoneDefaults"], placeOf);
   append(faults, result.faults);
   return result.value ?? {};
+}
+
+function readTemplate(
+  { zoneTemplate: written = null }: Readonly<Record<string, unknown>>,
+  placeOf: PlaceOf,
+  faults: Fault[],
+): Pick<DesiredState, "zoneTemplate"> {
+  if (written === null) return {};
+  const result = check(zoneTemplateFields, written, ["zoneTemplate"], placeOf);
+  append(faults, result.faults);
+  return result.value === null ? {} : { zoneTemplate: result.value };
 }
 
 interface Section<T> {

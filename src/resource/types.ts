@@ -413,6 +413,19 @@ export interface Zone {
   readonly isFromFolder?: true;
   /** All its records are in the store, and its `file` is empty. */
   readonly isFromStore?: true;
+  /** It was made by API: its settings are in the store, and the files do not name it. */
+  readonly isFromApi?: true;
+}
+
+/** What the SOA and NS records of a new zone are made from. */
+export interface ZoneTemplate {
+  readonly nameservers: readonly string[];
+  readonly contact?: string | undefined;
+  readonly ttlSecs: number;
+  readonly refreshSecs: number;
+  readonly retrySecs: number;
+  readonly expireSecs: number;
+  readonly negativeTtlSecs: number;
 }
 
 /** A POP, probe, map, pool or policy as it is written (written.ts). */
@@ -448,4 +461,8 @@ export interface DesiredState {
   readonly written?: readonly WrittenRow[];
   /** Not given: none. */
   readonly catalogs?: readonly ProducedCatalog[];
+  /** The fields of this section, for zones that are made by API. Not given: none. */
+  readonly zoneDefaults?: Readonly<Record<string, unknown>>;
+  /** Not given: the defaults of the section. */
+  readonly zoneTemplate?: ZoneTemplate;
 }

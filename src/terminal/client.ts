@@ -10,8 +10,8 @@ import { SOCKET_HEADER, USER_HEADER } from "../control/documents.ts";
 import { readBody, sendRequest } from "../net/http-client.ts";
 
 export type ServerReply =
-  /** 2xx: the document. */
-  | { readonly kind: "document"; readonly document: unknown }
+  /** 2xx: the document. Of a part of a list, `next` is the path of the next one. */
+  | { readonly kind: "document"; readonly document: unknown; readonly next?: string }
   /** Any other status: the content of the problem document (RFC 9457). */
   | {
       readonly kind: "problem";
@@ -134,7 +134,8 @@ async function send(
     const text = new TextDecoder().decode(await readBody(response, REPLY_MAX));
     const isText = response.headers["content-type"]?.startsWith("text/plain") === true;
     const status = response.statusCode ?? 0;
-    return { ...readReply(status, text, isText), status };
+    const next = /^<.*?(\/api\/v1\/[^>]*)>; rel="next"/.exec(String(response.headers["link"]))?.[1];
+    return { ...readReply(status, text, isText), status, ...(next && { next }) };
   } catch (thrown) {
     const error = thrown as NodeJS.ErrnoException;
     const isMissing = error.code === "ENOENT" || error.code === "ECONNREFUSED";

@@ -19,6 +19,14 @@ export interface ArgumentRow {
   readonly check?: Check;
   /** All valid values, for the parser and for completion. */
   readonly values?: readonly string[];
+  /** The last argument may take all words that are left. It has no `check`. */
+  readonly isRepeated?: true;
+}
+
+/** As the usage line has it: `<name>`, `[name]` or `<name...>`. */
+export function argumentText({ name, required, isRepeated }: ArgumentRow): string {
+  const text = isRepeated ? `${name}...` : name;
+  return required ? `<${text}>` : `[${text}]`;
 }
 
 export interface OptionRow {

@@ -7,6 +7,7 @@
  * always come first, and rare pairs would never meet.
  */
 import { configActions, TTLS } from "./actions-config.ts";
+import { madeZoneActions } from "./actions-made-zones.ts";
 import { DEMANDS, trafficActions } from "./actions-traffic.ts";
 import { zoneActions } from "./actions-zones.ts";
 import { createDice, type Dice } from "./dice.ts";
@@ -15,7 +16,12 @@ import { machineTroubles } from "./troubles-machine.ts";
 import { otherTroubles } from "./troubles-others.ts";
 import { processTroubles } from "./troubles-process.ts";
 
-export const ACTIONS: readonly Row[] = [...configActions, ...zoneActions, ...trafficActions];
+export const ACTIONS: readonly Row[] = [
+  ...configActions,
+  ...zoneActions,
+  ...madeZoneActions,
+  ...trafficActions,
+];
 export const TROUBLES: readonly Row[] = [...processTroubles, ...machineTroubles, ...otherTroubles];
 
 export interface Shape {

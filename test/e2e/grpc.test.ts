@@ -244,3 +244,23 @@ test("grpcurl finds services and messages by reflection", { skip: skipGrpcurl },
   const health = await run(address, "grpc.health.v1.Health/Check");
   assert.deepEqual(JSON.parse(health), { status: "SERVING" });
 });
+
+test("zones and single records", async (t) => {
+  const ask = clientOf(t, (await start(t)).address, null);
+  const zone = "new.example.";
+  const allowTransfer = ["127.0.0.1", { prefix: "127.0.0.0/8", tls: true }];
+  const settings = JSON.stringify({ allowTransfer });
+  const request = { zone, nameservers: ["ns.example.org"], settings };
+  const made = await ask("createZone", { ...request, attributes: { account: "ops" } });
+  assert.deepEqual([made.code, made.message?.serial], [0, 1], made.details);
+  assert.equal((await ask("createZone", request)).code, 10);
+  const { message } = await ask("getZoneSettings", { zone });
+  assert.deepEqual(JSON.parse(message.settings), { allowTransfer });
+  assert.deepEqual(message.attributes, { account: "ops" });
+  const set = { zone, name: `www.${zone}`, type: "A" };
+  assert.equal((await ask("addRecords", { ...set, data: ["192.0.2.1", "192.0.2.2"] })).code, 0);
+  assert.equal((await ask("removeRecords", { ...set, data: ["192.0.2.1"] })).code, 0);
+  assert.deepEqual((await ask("getRecords", set)).message.data, ["192.0.2.2"]);
+  assert.equal((await ask("deleteZone", { zone })).code, 0);
+  assert.equal((await ask("getZone", { zone })).code, 5);
+});

@@ -200,6 +200,26 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/redirect/service.ts": "test/e2e/select.test.ts asks a running server",
   "src/features/resolve/service.ts": "test/e2e/forward.test.ts reads the states of resolvers",
   "src/features/status/routes.ts": "test/unit/api/routes.test.ts asks for JSON and text",
+  "src/features/zones/handover.ts":
+    "test/e2e/zone-resources.test.ts lets the files take a zone over",
+  "src/features/zones/record-commands.ts": "test/e2e/zone-resources.test.ts runs each command",
+  "src/features/zones/record-run.ts": "test/e2e/zone-resources.test.ts runs each command",
+  "src/features/zones/record-sets.ts":
+    "test/e2e/zone-resources.test.ts and records.test.ts send bad sets",
+  "src/features/zones/requests.ts": "test/e2e/zone-resources.test.ts sends conditions and dry runs",
+  "src/features/zones/resource.ts": "test/e2e/zone-resources.test.ts reads settings",
+  "src/features/zones/resource-changes.ts":
+    "test/e2e/zone-resources.test.ts creates, changes and deletes",
+  "src/features/zones/resource-commands.ts": "test/e2e/zone-resources.test.ts runs each command",
+  "src/features/zones/resource-routes.ts": "test/e2e/zone-resources.test.ts asks for each of them",
+  "src/features/zones/resource-run.ts": "test/e2e/zone-resources.test.ts runs each command",
+  "src/features/zones/schemas.ts": "test/e2e/zone-resources.test.ts sends bad settings",
+  "src/features/zones/statuses.ts":
+    "test/e2e/zone-resources.test.ts and zone-verbs.test.ts read them",
+  "src/resource/schema-template.ts":
+    "test/unit/features/zones/new-records.test.ts uses its defaults",
+  "src/resource/address-remote.ts":
+    "test/unit/resource/zone-settings.test.ts gives servers by address",
   "src/features/zones/record-routes.ts": "test/e2e/records.test.ts asks for each of them",
   "src/features/zones/service.ts":
     "test/e2e/records.test.ts and zone-verbs.test.ts call each method",

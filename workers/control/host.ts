@@ -9,7 +9,7 @@ import { SAVED_ZONES_FOLDER } from "../../src/config/load.ts";
 import type { ReloadResult } from "../../src/control/documents.ts";
 import { mapMemory } from "../../src/dataplane/memory.ts";
 import { createPublisher } from "../../src/dataplane/publisher.ts";
-import { nameFromText } from "../../src/dns/names.ts";
+import { nameFromText, nameToText } from "../../src/dns/names.ts";
 import { readHistory } from "../../src/features/overview/saved-history.ts";
 import type { ProberReport } from "../../src/health/types.ts";
 import { createCatalogs } from "../../src/reload/catalogs.ts";
@@ -36,6 +36,7 @@ import {
 } from "../../src/reload/service.ts";
 import { reloadAll } from "../../src/reload/settled.ts";
 import { type ControlStore, createControlStore } from "../../src/reload/store.ts";
+import { createStoredZones, type StoredZones } from "../../src/reload/stored-zones.ts";
 import { createControlTransfer } from "../../src/reload/transfer.ts";
 import { createTransferHandlers } from "../../src/reload/transfer-reports.ts";
 import { createWants } from "../../src/reload/wanted-transfers.ts";
@@ -78,6 +79,7 @@ export function openHost(
     { state: stateFolder, zones: join(stateFolder, SAVED_ZONES_FOLDER) },
     log,
   );
+  const storedZones = openStoredZones(() => host, log, stateFolder);
   const basics = {
     data,
     entries,
@@ -88,6 +90,7 @@ export function openHost(
     services,
     transitions,
     catalogs,
+    storedZones,
     servesSaved,
     now,
   };
@@ -95,7 +98,8 @@ export function openHost(
   const checkCatalogs = (): void => {
     const { isConfigured, loaded } = configuration.state;
     const root = currentRoot(memory.control);
-    if (isConfigured && catalogs.check(loaded.state, memory.table, root)) configuration.apply();
+    if (!isConfigured) return;
+    if (catalogs.check(storedZones.extend(loaded.state), memory.table, root)) configuration.apply();
   };
   const files = createChangedFiles({
     configFile: data.configFile,
@@ -137,12 +141,27 @@ export function openHost(
 function openStore(
   host: Pick<
     Host,
-    "data" | "stateFolder" | "log" | "services" | "post" | "configuration" | "transfer"
+    | "data"
+    | "stateFolder"
+    | "log"
+    | "services"
+    | "post"
+    | "configuration"
+    | "transfer"
+    | "storedZones"
   >,
 ): ControlStore {
-  const { data, transfer, post, configuration } = host;
+  const { data, transfer, post, configuration, services, storedZones } = host;
   return createControlStore({
     ...host,
+    services: {
+      ...services,
+      // Zones first: their records and steered names may have come in the same transaction.
+      onStore(changes) {
+        if (storedZones.take(changes) && configuration.state.isConfigured) configuration.apply();
+        services.onStore(changes);
+      },
+    },
     transfer: () => transfer,
     isServing: () => configuration.state.isConfigured,
     onProgress(progress) {
@@ -150,6 +169,15 @@ function openStore(
       if (data.node.cluster) post({ kind: "store-progress", progress });
     },
   });
+}
+
+function openStoredZones(host: () => Host, log: Log, stateFolder: string): StoredZones {
+  const served = (): readonly string[] => {
+    const { loop, catalogs } = host();
+    const zones = loop.publisher.image.index.flatMap((shard) => [...shard.zones.values()]);
+    return zones.map(({ apex }) => nameToText(apex)).filter((apex) => !catalogs.memberOf(apex));
+  };
+  return createStoredZones({ reader: () => host().store.reader, stateFolder, log, served });
 }
 
 /** The ring of transitions, with those of the last run. The log and the services get each new one. */
@@ -168,13 +196,17 @@ function openTransitions(data: ControlData, log: Log, services: Services) {
   return { transitions, earlierPoints: points, sinceStart: () => transitions.list({ after }) };
 }
 
-/** The configuration as catalogs and services extend it. Its reloads are traced. */
+/** The configuration as zones of the store, catalogs and services extend it. Its reloads are traced. */
 function openTraced(
-  host: Pick<ControlHost, "data" | "log" | "transitions" | "servesSaved" | "catalogs" | "services">,
+  host: Pick<
+    ControlHost,
+    "data" | "log" | "transitions" | "servesSaved" | "catalogs" | "storedZones" | "services"
+  >,
   onApply: ConfigurationOptions["onApply"],
 ): Configuration {
-  const { catalogs, services } = host;
-  const extend = (state: DesiredState): DesiredState => services.extend(catalogs.extend(state));
+  const { catalogs, storedZones, services } = host;
+  const extend = (state: DesiredState): DesiredState =>
+    services.extend(catalogs.extend(storedZones.extend(state)));
   const opened = openConfiguration({ ...host, catalogs: { extend }, onApply });
   return {
     ...opened,
@@ -273,7 +305,7 @@ function createApply(host: ControlHost): ConfigurationOptions["onApply"] {
   return (loaded, keep) => {
     const root = currentRoot(memory.control);
     // Members of a saved table's catalogs are wanted from the first moment.
-    catalogs.check(loaded.state, memory.table, root);
+    catalogs.check(host.storedZones.extend(loaded.state), memory.table, root);
     const state = configuration.desired();
     const refusal = settings.apply(loaded.node, kindsOf(state.zones));
     if (refusal !== null) log.error(refusal);
@@ -296,7 +328,7 @@ function createApply(host: ControlHost): ConfigurationOptions["onApply"] {
     setImmediate(() => post({ kind: "configured", lastGood: keep() }));
     transfer.configured();
     services.configured(loaded, state);
-    const forgotten = catalogs.handedOn();
+    const forgotten = [...catalogs.handedOn(), ...host.storedZones.handedOn()];
     if (forgotten.length > 0) transfer.forget(forgotten);
     files.configured();
   };

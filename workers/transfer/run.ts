@@ -156,7 +156,7 @@ function configure(thread: Thread, changes: WantedChanges): void {
   const { context, versions, notifier, secondaries } = thread;
   for (const one of [versions, notifier, secondaries])
     guard(context.log, () => one.wanted(changes));
-  thread.readers.wanted(context.wanted().zones);
+  thread.readers.wanted(changes);
   thread.configured.resolve();
 }
 

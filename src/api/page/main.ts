@@ -30,6 +30,9 @@ const PAUSE_FACTOR = 4;
 /** Data that only changes together with other data is polled at least that often. */
 const SLOW_MS = 30_000;
 
+/** With more zones the page shows the first ones: every change of a record has them read again. */
+const ZONES_MAX = 10_000;
+
 interface Seen {
   readonly status: StatusDocument;
   readonly caller: CallerDocument;
@@ -68,7 +71,7 @@ async function poll(): Promise<Seen> {
   const [policies, endpoints, zones, rates] = await Promise.all([
     slow.policies<readonly PolicyStatus[]>("/api/v1/policies", stamp),
     slow.endpoints<readonly EndpointStatus[]>("/api/v1/endpoints", stamp),
-    slow.zones<readonly ZoneStatus[]>("/api/v1/zones", stamp),
+    slow.zones<readonly ZoneStatus[]>(`/api/v1/zones?limit=${ZONES_MAX}`, stamp),
     slow.rates<readonly HistoryPoint[]>(`/api/v1/history?span=${spanNow()}`, status.startedAt),
   ]);
   const wanted = byId<HTMLSelectElement>("policy").value;

@@ -7,7 +7,7 @@ import type { Family } from "../../telemetry/metrics.ts";
 
 export const service = defineService("resolve", ({ loop }): Service => {
   let reported: readonly UpstreamStatus[] = [];
-  const upstreams = () => upstreamStatuses(loop.core.zones.values(), reported);
+  const upstreams = () => upstreamStatuses(loop.core.zones.unsettled.values(), reported);
   return {
     onTransfer(report) {
       if (report.kind === "upstreams") reported = report.list;

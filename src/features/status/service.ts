@@ -128,7 +128,7 @@ function statusOf(host: Host, { listen, threads, xdp }: Reported, seen: Seen): S
     ...data.dataPlane,
     listen,
     zones: servedZones(host),
-    staleZones: [...loop.core.zones].flatMap(([apex, zone]) =>
+    staleZones: [...loop.core.zones.unsettled].flatMap(([apex, zone]) =>
       phaseOf(loop, zone) === "stale" ? [apex] : [],
     ),
     endpoints: endpointCounts(loop),
@@ -169,7 +169,7 @@ const FAILED_ZONES_MAX = 20;
 /** The first fault of zones that are answered with SERVFAIL, or from an older version. */
 function failedZoneFaults(loop: Loop): readonly Fault[] {
   const faults: Fault[] = [];
-  for (const zone of loop.core.zones.values()) {
+  for (const zone of loop.core.zones.unsettled.values()) {
     if (zone.phase !== "failed" && zone.phase !== "stale") continue;
     faults.push(...zone.faults.filter((one) => severityOf(one) === "error").slice(0, 1));
     if (faults.length === FAILED_ZONES_MAX) break;

@@ -7,6 +7,7 @@ import type { Loop } from "../../reload/loop.ts";
 import { isSettled, ORDER_WAIT_MS } from "../../reload/settled.ts";
 import type { ControlTransfer } from "../../reload/transfer.ts";
 import { faultLine, STILL_COMPILING } from "../../reload/unserved-text.ts";
+import { zoneAt } from "../../resource/changes.ts";
 import { isPrimary } from "../../resource/roles.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
 
@@ -62,7 +63,7 @@ export function createZoneActions(options: ZoneActionsOptions): ZoneActions {
   return {
     flushed: (apex, reason) => flushes.get(apex)?.(reason),
     async order(apex, action) {
-      const zone = desired().zones.find((one) => one.apex === apex);
+      const zone = zoneAt(desired(), apex);
       if (zone === undefined) return null;
       if (action === "reload") return reload(apex);
       if (action === "flush" && zone.isFromStore) return { ok: true, reasons: [NO_FILE] };

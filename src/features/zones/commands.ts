@@ -7,7 +7,6 @@
  */
 
 import type { ZoneAction } from "../../control/documents.ts";
-import { nameCheck } from "../../terminal/checks.ts";
 import {
   type Call,
   type Commands,
@@ -25,6 +24,8 @@ import {
   ofServer,
 } from "../../terminal/verb-rows.ts";
 import type { MasterFile } from "./offline.ts";
+import { recordGroup, recordVerbs } from "./record-commands.ts";
+import { apex, resourceVerbs } from "./resource-commands.ts";
 import {
   ownActions,
   runZoneAction,
@@ -37,15 +38,8 @@ import {
 
 const group: GroupRow = {
   name: "zone",
-  summary: "check, compare, show or update one zone",
-  doc: "`check` and `diff` read a master file like the server does. The other commands show a zone of the running server or start an action on it.",
-};
-
-const apex: ArgumentRow = {
-  name: "apex",
-  required: true,
-  check: nameCheck,
-  doc: "Name of the zone; the final dot may be left out.",
+  summary: "add, change, check or show one zone",
+  doc: "`check` and `diff` read a master file like the server does. The other commands add, change, remove or show a zone of the running server, or start an action on it.",
 };
 
 const file: ArgumentRow = {
@@ -187,8 +181,8 @@ const verbs: readonly Verb<ZoneActions>[] = [
 
 export const commands: Commands = {
   heading: "Zones",
-  groups: [group],
-  verbs: withActions(ownActions, verbs),
+  groups: [group, recordGroup],
+  verbs: withActions(ownActions, [...verbs, ...resourceVerbs, ...recordVerbs]),
 };
 
 /** The arguments `<apex> <file>`; `-` is standard input. */

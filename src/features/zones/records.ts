@@ -9,7 +9,7 @@
  */
 import type { RecordPart, RecordSet, RecordsQuery } from "../../control/documents.ts";
 import type { Memory } from "../../dataplane/memory.ts";
-import { typeText } from "../../dns/iana.ts";
+import { typeNumber, typeText } from "../../dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { rdataToText } from "../../dns/rdata.ts";
 import type { SteeredName } from "../../resource/types.ts";
@@ -19,27 +19,41 @@ import { copiedRRsets, servedZone, zoneNode, zoneSoa } from "../../table/zone-re
 import { masterFile } from "../../zone/master.ts";
 import type { RRset } from "../../zone/records.ts";
 
+/** A part ends after so many names, however few of them have the type that is asked for. */
+const FILTERED_NAMES_MAX = 10_000;
+
 /** Null if the zone has no data. */
 export function readRecords(
   { table, control }: Pick<Memory, "table" | "control">,
   zone: string,
-  { name, cursor, limit }: RecordsQuery,
+  { name, type, cursor, limit }: RecordsQuery,
 ): RecordPart | null {
   const header = servedZone(table, currentRoot(control), nameFromText(zone)!);
   if (header === null) return null;
   const { serial, shardRefs, shardBits, apex } = header;
+  const wanted = type === undefined ? null : typeNumber(type);
+  const isWanted = (rrset: RRset): boolean => wanted === null || rrset.type === wanted;
   if (name !== null) {
     const node = zoneNode(table, header, lowerName(nameFromText(name)!));
-    return { serial, sets: [...(node?.rrsets.values() ?? [])].map(setOf), next: null };
+    return {
+      serial,
+      sets: [...(node?.rrsets.values() ?? [])].filter(isWanted).map(setOf),
+      next: null,
+    };
   }
   const [bits, shard, after = ""] = cursor.split(" ", 3);
   const isKnown = Number(bits) === shardBits && cursor !== "";
   const sets: RecordSet[] = [];
   const first = isKnown ? Number(shard) : 0;
+  let read = 0;
   for (let i = first; i < shardRefs.length; i += 1) {
+    if (wanted !== null && read >= FILTERED_NAMES_MAX)
+      return { serial, sets, next: `${shardBits} ${i} ` };
     const nodes = [...readShard(table, shardRefs[i]!, apex).values()];
+    read += nodes.length;
     const keyed = nodes
       .flatMap(({ rrsets }) => [...rrsets.values()])
+      .filter(isWanted)
       .map((rrset) => ({ key: `${nameToText(rrset.owner)}/${rrset.type}`, rrset }))
       .filter(({ key }) => !isKnown || i > first || key > after)
       .sort((a, b) => (a.key < b.key ? -1 : 1));
@@ -68,7 +82,7 @@ export function zoneFile(
   })();
 }
 
-function setOf({ owner, type, ttl, rdatas }: RRset): RecordSet {
+export function setOf({ owner, type, ttl, rdatas }: RRset): RecordSet {
   const data = rdatas.map((rdata) => rdataToText(type, rdata));
   return { name: nameToText(owner), type: typeText(type), ttl, data };
 }

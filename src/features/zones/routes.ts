@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Routes for zones: their list, their files, and actions on one zone. Records are in record-routes.ts. */
+/** Routes for zones: their list, their files, and actions on one zone. It collects the other routes too. */
 
-import { type ZoneAction, zoneActions } from "../../control/documents.ts";
+import { type ZoneAction, type ZoneStatus, zoneActions } from "../../control/documents.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
-import { pageQuery, pageReply } from "../../http/paging.ts";
+import { longPageReply, type PageQuery, pageQuery } from "../../http/paging.ts";
 import { fieldReply, jsonReply, problemReply, type Reply, textReply } from "../../http/problem.ts";
 import { mayRead } from "../../http/rights.ts";
 import {
@@ -19,6 +19,8 @@ import {
 import { createTurns } from "../../http/turns.ts";
 import { inSlices } from "../../http/work-queue.ts";
 import { recordRoutes } from "./record-routes.ts";
+import { NO_ZONE, zoneParam } from "./requests.ts";
+import { resourceRoutes } from "./resource-routes.ts";
 import { service, type ZoneService } from "./service.ts";
 
 const route = routeOf(service);
@@ -30,13 +32,10 @@ export const routes: readonly RouteRow[] = [
     role: "read",
     rights: "own",
     path: "/api/v1/zones",
-    doc: "All zones, with serial and state.",
+    doc: "All zones by name, with serial and state.",
     query: pageQuery,
     replies: [list("Zone", "The zones.")],
-    handle(zones, page, request) {
-      const visible = zones.zones().filter(({ zone }) => mayRead(request, zone));
-      return pageReply(visible, ({ zone }) => zone, page, "/api/v1/zones");
-    },
+    handle: (zones, page, request) => listReply(zones, page, request),
   }),
   route({
     id: "getZone",
@@ -45,9 +44,9 @@ export const routes: readonly RouteRow[] = [
     rights: "read",
     path: "/api/v1/zones/:zone",
     doc: "One zone.",
-    params: { zone: "Name of the zone; the final dot may be left out." },
+    params: zoneParam,
     query: noQuery,
-    replies: [one("Zone", "The zone."), one("Problem", "There is no such zone.", 404)],
+    replies: [one("Zone", "The zone."), NO_ZONE],
     handle: (zones, _, request) => zoneReply(zones, request.params["zone"] ?? ""),
   }),
   route({
@@ -57,7 +56,7 @@ export const routes: readonly RouteRow[] = [
     rights: "read",
     path: "/api/v1/zones/:zone/file",
     doc: "The records that are served, as a master file. Steered names are comments in it.",
-    params: { zone: "Name of the zone; the final dot may be left out." },
+    params: zoneParam,
     query: noQuery,
     replies: [
       { status: 200, doc: "The master file.", body: PLAIN_MEDIA },
@@ -67,6 +66,7 @@ export const routes: readonly RouteRow[] = [
   }),
   ...zoneActions.map(zoneActionRoute),
   ...recordRoutes,
+  ...resourceRoutes,
 ];
 
 /** One route for each thing that can be asked of a zone. */
@@ -84,15 +84,14 @@ function zoneActionRoute(action: ZoneAction): RouteRow {
     tagOf: zoneTag,
     method: "POST",
     role: "operate",
-    // ACME clients ask for a NOTIFY after their change.
     rights: action === "notify" ? "read" : "manage",
     path: `/api/v1/zones/:zone/${action}`,
     doc: docs[action],
-    params: { zone: "Name of the zone; the final dot may be left out." },
+    params: zoneParam,
     query: noQuery,
     replies: [
       one("Condition", "The action is done, or has started."),
-      one("Problem", "There is no such zone.", 404),
+      NO_ZONE,
       CHANGED,
       one("Problem", "The action failed, see `reasons`. The zone is served as before.", 422),
     ],
@@ -116,12 +115,18 @@ function zoneTag(zones: ZoneService, { params }: RouteRequest): string | null {
   return part === null ? null : `"${part.serial}"`;
 }
 
+function listReply(zones: ZoneService, page: PageQuery, request: RouteRequest): Promise<Reply> {
+  const isShown = ({ zone }: ZoneStatus): boolean => mayRead(request, zone);
+  const rows = { all: zones.zones(page.cursor), isShown, keyOf: ({ zone }: ZoneStatus) => zone };
+  return longPageReply(rows, page, "/api/v1/zones");
+}
+
 function zoneReply(zones: ZoneService, text: string): Reply {
   const name = nameFromText(text);
   if (name === null) return fieldReply("zone", `${JSON.stringify(text)} is not a domain name.`);
   const asked = nameToText(lowerName(name));
-  const found = zones.zones().find((row) => row.zone === asked);
-  if (found === undefined) return problemReply(404, `There is no zone ${text}.`);
+  const found = zones.zoneStatus(asked);
+  if (found === null) return problemReply(404, `There is no zone ${text}.`);
   return { ...jsonReply(found), headers: { etag: `"${found.serial}"` } };
 }
 

@@ -5,6 +5,7 @@
  * Each resolves with the exit code. `diff` ends as diff(1) does: 0 for no difference, 1 for some, 2
  * for an error. If no server answers, the code is 3, as for all commands.
  */
+import { createReadStream } from "node:fs";
 import { hasError } from "../../base/faults.ts";
 import type { ZoneAction, ZoneStatus } from "../../control/documents.ts";
 import { jsonText, printFaults, refuse, type VerbContext } from "../../terminal/context.ts";
@@ -18,6 +19,11 @@ import { steeredText, zonesText, zoneText } from "./text.ts";
 
 /** Imported on first use. */
 export const ownActions = {
+  /** Null for standard input. Throws if it is not UTF-8, since JSON would change other octets. */
+  readZoneText: async (file: string | null) => {
+    const octets = await (file === null ? process.stdin : createReadStream(file)).toArray();
+    return new TextDecoder("utf-8", { fatal: true }).decode(Buffer.concat(octets));
+  },
   checkZone: async (request: CheckRequest) => {
     const { checkZoneFile, withText } = await import("./offline.ts");
     return withText(request, (text) => checkZoneFile(request, text));
@@ -165,6 +171,6 @@ export function runZones(
   });
 }
 
-function zonePath(zone: string): string {
+export function zonePath(zone: string): string {
   return `/api/v1/zones/${encodeURIComponent(zone)}`;
 }

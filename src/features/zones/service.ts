@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Zones in the control thread: their list, their records, actions on one zone, and catalogs. */
+/** Zones in the control thread: their list, their settings, their records, actions on one zone, and catalogs. */
 
-import { errorsFirst } from "../../base/faults.ts";
+import { rowsAfter } from "../../base/sorted-list.ts";
 import type {
   ChangeResult,
   Condition,
@@ -10,36 +10,53 @@ import type {
   ZoneAction,
   ZoneStatus,
 } from "../../control/documents.ts";
-import { readersEnd } from "../../dataplane/reader-counts.ts";
-import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
-import { answersByZone } from "../../dataplane/zone-tallies.ts";
-import { nameToText } from "../../dns/names.ts";
+import type { SecondaryStatus, ZoneChange } from "../../dataplane/transfer-link.ts";
 import type { CatalogStatus } from "../../reload/catalogs.ts";
 import { defineService, type Host, type Service } from "../../reload/service.ts";
-import { faultLine } from "../../reload/unserved-text.ts";
-import { phaseOf } from "../../reload/zone-counts.ts";
-import type { Zone } from "../../resource/types.ts";
+import { apexOf } from "../../resource/changes.ts";
+import { isSecondary } from "../../resource/roles.ts";
+import { TEMPLATE_TTL_SECS } from "../../resource/zone-settings.ts";
+import type { Lag } from "../../store/progress.ts";
+import { zoneScope } from "../../store/zone-rows.ts";
 import type { Family } from "../../telemetry/metrics.ts";
-import type { RRset } from "../../zone/records.ts";
 import { createZoneActions } from "./actions.ts";
+import { createHandover } from "./handover.ts";
 import { createRebases } from "./rebases.ts";
 import { readRecords, zoneFile } from "./records.ts";
+import {
+  describeZone,
+  type NewZone,
+  type ZoneOptions,
+  type ZoneOutcome,
+  type ZoneProperties,
+  type ZoneResource,
+} from "./resource.ts";
+import { createStatuses } from "./statuses.ts";
 
-/** RRsets of a zone as they are to be. */
-export interface RecordsChange {
-  /** The serial that the zone must have; null for any. */
-  readonly serial: number | null;
-  readonly sets: readonly RRset[];
-  /** None of the sets may exist yet. */
-  readonly onlyNew: boolean;
-  readonly by: string;
-}
+export type RecordsChange = Omit<ZoneChange, "records"> & Partial<Pick<ZoneChange, "records">>;
 
+/** Names of zones are absolute, and in lower case. */
 export interface ZoneService extends Service {
-  zones(): readonly ZoneStatus[];
+  /** By name, from the one after `after`. Each is made when it is read. */
+  zones(after?: string): Iterable<ZoneStatus>;
+  zoneStatus(zone: string): ZoneStatus | null;
+  /** The same for their settings. */
+  resources(after?: string): Iterable<ZoneResource>;
+  resource(zone: string): ZoneResource | null;
+  /** These three resolve when the change is served, or refused. */
+  createZone(zone: string, request: NewZone, options?: ZoneOptions): Promise<ZoneOutcome>;
+  /** `edit` is called again after a conflict. */
+  changeZone(
+    zone: string,
+    edit: (now: ZoneProperties) => ZoneProperties,
+    options?: ZoneOptions,
+  ): Promise<ZoneOutcome>;
+  deleteZone(zone: string, options?: ZoneOptions): Promise<ZoneOutcome>;
+  /** Of records that are given none. Seconds. */
+  defaultTtl(): number;
   /**
    * Does something with one zone; resolves when it is done (reload) or begun (the others). Null if
-   * there is no such zone. `zone` is its name, absolute, in lower case.
+   * there is no such zone.
    */
   zoneAction(zone: string, action: ZoneAction): Promise<Condition | null>;
   /** A part of the records that a zone serves; null if it has no data. */
@@ -50,7 +67,7 @@ export interface ZoneService extends Service {
   zoneFile(zone: string): Iterable<string> | null;
 }
 
-type Secondaries = ReadonlyMap<string, SecondaryStatus>;
+const changes = () => import("./resource-changes.ts");
 
 export const service = defineService("zones", (host): ZoneService => {
   const { data, configuration, catalogs, loop, memory, transfer, now } = host;
@@ -60,12 +77,17 @@ export const service = defineService("zones", (host): ZoneService => {
   /** By apex. */
   const secondaries = new Map<string, SecondaryStatus>();
   const rebase = createRebases(host);
+  const handOver = createHandover(host);
+  const wantedAfter = (after: string) => rowsAfter(loop.core.desired.zones, after, apexOf);
   return {
     onStore: loop.rows.changed,
-    storeLags: loop.rows.lags,
+    storeLags: () => [...loop.rows.lags(), ...unpublished(host)],
     tick() {
       loop.rows.tick();
       rebase();
+      // A failed reading is repeated.
+      if (host.storedZones.take([]) && configuration.state.isConfigured) configuration.apply();
+      handOver();
     },
     onTransfer(report) {
       if (report.kind === "flushed") actions.flushed(report.apex, report.reason);
@@ -74,65 +96,49 @@ export const service = defineService("zones", (host): ZoneService => {
       for (const one of report.list) secondaries.set(one.apex, one);
     },
     metrics: () => catalogFamilies(host),
-    warnings: catalogs.warnings,
-    zones: () => zones(host, secondaries),
+    warnings: () => [...catalogs.warnings(), ...host.storedZones.warnings()],
+    *zones(after = "") {
+      const describe = createStatuses(host, secondaries);
+      for (const { apex } of wantedAfter(after)) {
+        const status = describe(apex);
+        if (status !== null) yield status;
+      }
+    },
+    zoneStatus: (zone) => createStatuses(host, secondaries)(zone),
+    *resources(after = "") {
+      for (const zone of wantedAfter(after)) yield describeZone(host, zone);
+    },
+    resource(apex) {
+      const zone = loop.core.zones.get(apex)?.zone;
+      return zone === undefined ? null : describeZone(host, zone);
+    },
+    createZone: async (...given) => (await changes()).createZone(host, ...given),
+    changeZone: async (...given) => (await changes()).changeZone(host, ...given),
+    deleteZone: async (...given) => (await changes()).deleteZone(host, ...given),
+    defaultTtl: () => desired().zoneTemplate?.ttlSecs ?? TEMPLATE_TTL_SECS,
     zoneAction: actions.order,
     records: (zone, query) => readRecords(memory, zone, query),
     changeRecords: async (zone, change) =>
-      loop.core.zones.has(zone) ? transfer.change(zone, { ...change, records: [] }) : null,
+      loop.core.zones.has(zone) ? transfer.change(zone, { records: [], ...change }) : null,
     zoneFile: (zone) => zoneFile(memory, zone, loop.core.zones.get(zone)?.zone.steered),
   };
 });
 
-function zones(host: Host, secondaries: Secondaries): readonly ZoneStatus[] {
-  const counted = answersByZone(host.loop.publisher.zoneTallies, readersEnd(host.data)).zones;
-  const answers = new Map(counted.map((one) => [nameToText(one.apex), one.answers]));
-  return [...host.loop.core.zones.values()].map((record) => ({
-    zone: record.zone.apex,
-    source: sourceOf(record.zone),
-    secondary: secondaryOf(record.zone, secondaries),
-    member: host.catalogs.memberOf(record.zone.apex),
-    catalog: catalogOf(host.catalogs.statusOf(record.zone.apex)),
-    serial: record.serial,
-    owners: record.owners,
-    file: record.zone.file,
-    state: phaseOf(host.loop, record),
-    faults: errorsFirst(record.faults).map(faultLine),
-    loadedAt: record.loadedAt === null ? null : host.timeText(record.loadedAt),
-    answers: answers.get(record.zone.apex) ?? null,
-    steered: record.zone.steered.map(({ owner, types, policy }) => ({ owner, types, policy })),
-  }));
-}
+/** At a start without a table all zones wait, and no request does. */
+const UNPUBLISHED_MAX = 1000;
 
-function sourceOf({ transfer, forward }: Zone): ZoneStatus["source"] {
-  if (forward !== undefined) return "forward";
-  if (transfer.primaries.length > 0) return "secondary";
-  return transfer.allowUpdate.length > 0 ? "dynamic" : "file";
-}
-
-function secondaryOf(zone: Zone, secondaries: Secondaries): ZoneStatus["secondary"] {
-  const status = secondaries.get(zone.apex);
-  if (status === undefined || sourceOf(zone) !== "secondary") return null;
-  const time = (ms: number | null): string | null => (ms ? new Date(ms).toISOString() : null);
-  return {
-    primary: status.primary,
-    busy: status.busy,
-    error: status.lastError,
-    confirmedAt: time(status.confirmedAt),
-    nextAt: time(status.nextAt),
-    expiresAt: time(status.expiresAt),
-  };
-}
-
-function catalogOf(status: CatalogStatus | null): ZoneStatus["catalog"] {
-  if (status === null) return null;
-  const clashes = status.clashes.map(({ zone, owner }) => ({ zone, owner }));
-  return { ...status, clashes };
+/** Zones that came or went and that the table does not show yet. A secondary has no rows to wait for. */
+function unpublished({ loop: { core } }: Host): readonly Lag[] {
+  const { absent } = core.zones;
+  if (absent.size + core.removed.size > UNPUBLISHED_MAX) return [];
+  const added = [...absent.values()].filter(({ zone }) => zone.isFromApi && isSecondary(zone));
+  const apexes = [...added.map(({ zone }) => zone.apex), ...core.removed];
+  return apexes.map((apex) => ({ scope: zoneScope(apex), since: 1 }));
 }
 
 /** One gauge of each for a catalog; nothing on servers without. */
-function catalogFamilies({ catalogs, loop }: Host): readonly Family[] {
-  const rows = [...loop.core.zones.keys()].flatMap((apex) => {
+function catalogFamilies({ catalogs }: Host): readonly Family[] {
+  const rows = catalogs.apexes().flatMap((apex) => {
     const status = catalogs.statusOf(apex);
     return status === null ? [] : [{ labels: { catalog: apex }, status }];
   });

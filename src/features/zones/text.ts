@@ -2,7 +2,7 @@
 /** The zones of a running server, all in a table or one in detail, as text for people. */
 import type { ZoneStatus } from "../../control/documents.ts";
 import { faultLines, state } from "../../terminal/state-text.ts";
-import { type Cell, cell, listText, tableText } from "../../terminal/table.ts";
+import { type Cell, cell, listText, printable, tableText } from "../../terminal/table.ts";
 
 /** `now`: UNIX time in milliseconds, for ages. */
 export function zoneText(zone: ZoneStatus, now: number, colour: boolean): string {
@@ -11,7 +11,7 @@ export function zoneText(zone: ZoneStatus, now: number, colour: boolean): string
     ["state", state(zone.state)],
     ["serial", cell(zone.serial)],
     ["owners", cell(zone.owners)],
-    ["source", cell(zone.source)],
+    ["source", cell(sourceText(zone))],
     ["file", cell(zone.file === "" ? "-" : zone.file)],
     ["loaded", cell(moment(zone.loadedAt, now))],
     ["answers", cell(zone.answers ?? "-")],
@@ -19,6 +19,10 @@ export function zoneText(zone: ZoneStatus, now: number, colour: boolean): string
   ];
   if (zone.steered.length > 0) rows.push(["steered", cell(steeredText(zone.steered))]);
   return listText(rows, colour) + faultLines("faults of the last load", zone.faults, colour);
+}
+
+function sourceText({ source, origin }: ZoneStatus): string {
+  return origin === "api" && source !== "secondary" ? "api" : source;
 }
 
 const BUSY: Readonly<Record<NonNullable<ZoneStatus["secondary"]>["busy"], string>> = {
@@ -90,10 +94,10 @@ export function zonesText(zones: readonly ZoneStatus[], colour: boolean): string
       state(zone.state),
       cell(zone.serial),
       cell(zone.owners),
-      cell(zone.source),
+      cell(sourceText(zone)),
       cell(zone.loadedAt ?? "-"),
       ...(hasMembers ? [cell(zone.member?.catalog ?? "-"), cell(zone.member?.group ?? "-")] : []),
-      cell(zone.file),
+      cell(zone.file === "" && zone.origin === "api" ? "-" : zone.file),
     ]),
     colour,
   );
@@ -123,4 +127,12 @@ function catalogLines(catalog: ZoneStatus["catalog"]): readonly string[] {
     ...clashes.map(({ zone, owner }) => `${zone} already belongs to ${owner}`),
     ...(withoutPrimaries === 0 ? [] : [`members without primaries: ${withoutPrimaries}`]),
   ];
+}
+
+export const DRY_RUN_TEXT = "This was a dry run: nothing has changed.\n";
+
+/** The line after a change that some servers have missed; "" if none has. */
+export function absentText(absent: readonly string[] = []): string {
+  if (absent.length === 0) return "";
+  return `Not reached: ${printable(absent.join(", "))}. They get the change when they are back.\n`;
 }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The channels to the threads that received the requests, by their names. */
 import type { MessagePort } from "node:worker_threads";
+import type { ListChanges } from "../../base/sorted-list.ts";
 import type { SlowSecondaries } from "../../dataplane/slow.ts";
 import type { WantedZone } from "../../dataplane/transfer-link.ts";
 import { Rcode } from "../../dns/iana.ts";
 import { parsePrefix } from "../../geo/prefix.ts";
+import type { AccessRule } from "../../resource/types.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { replyTo } from "./requests.ts";
 import { type SlowHandler, serveReader } from "./slow-jobs.ts";
@@ -12,14 +14,15 @@ import { type SlowHandler, serveReader } from "./slow-jobs.ts";
 export interface Readers {
   /** Instead of the port that it had before. */
   connect(name: string, port: MessagePort): void;
-  /** Sends the readers the networks that may transfer these zones. */
-  wanted(zones: readonly WantedZone[]): void;
+  /** Sends the readers the networks that may transfer zones, if these changes make them others. */
+  wanted(changes: ListChanges<WantedZone>): void;
   haveEnded(): boolean;
   close(): void;
 }
 
 export function createReaders(handle: SlowHandler, log: Log): Readers {
   const ports = new Map<string, MessagePort>();
+  const networksAfter = createNetworks();
   let sent = "";
   let secondaries: SlowSecondaries | null = null;
   return {
@@ -33,8 +36,8 @@ export function createReaders(handle: SlowHandler, log: Log): Readers {
       });
       if (secondaries !== null) port.postMessage(secondaries);
     },
-    wanted(zones) {
-      const texts = networksOf(zones);
+    wanted(changes) {
+      const texts = networksAfter(changes);
       if (texts.join() === sent) return;
       sent = texts.join();
       const networks = texts.map(parsePrefix).filter((one) => typeof one !== "string");
@@ -49,8 +52,27 @@ export function createReaders(handle: SlowHandler, log: Log): Readers {
 }
 
 /** A rule without an address names nobody: before the first query any client may be meant. */
-function networksOf(zones: readonly WantedZone[]): string[] {
-  // Most zones share one list.
-  const lists = new Set(zones.map(({ transfer }) => transfer.allowTransfer));
-  return [...new Set([...lists].flat().flatMap(({ prefix }) => prefix ?? []))];
+function createNetworks(): (changes: ListChanges<WantedZone>) => string[] {
+  const lists = new Map<string, readonly AccessRule[]>();
+  /** By network: the number of rules that name it. */
+  const counts = new Map<string, number>();
+  const count = (rules: readonly AccessRule[], by: number): void => {
+    for (const { prefix } of rules) {
+      if (prefix === null) continue;
+      const left = (counts.get(prefix) ?? 0) + by;
+      if (left === 0) counts.delete(prefix);
+      else counts.set(prefix, left);
+    }
+  };
+  const replace = (apex: string, rules: readonly AccessRule[]): void => {
+    count(rules, 1);
+    count(lists.get(apex) ?? [], -1);
+    if (rules.length === 0) lists.delete(apex);
+    else lists.set(apex, rules);
+  };
+  return ({ removed, put }) => {
+    for (const { apex, transfer } of put) replace(apex, transfer.allowTransfer);
+    for (const apex of removed) replace(apex, []);
+    return [...counts.keys()];
+  };
 }

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The keys, remotes and zones that the control thread has sent to the transfer thread. */
-import { changesOf, withChanges } from "../../base/sorted-list.ts";
+import { changesOf } from "../../base/sorted-list.ts";
 import type { TransferOrder, TransferWanted, WantedZone } from "../../dataplane/transfer-link.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
 import type { TsigKey } from "../../dns/tsig.ts";
+import { remoteAt } from "../../resource/address-remote.ts";
 import { apexOf } from "../../resource/changes.ts";
 import type { Remote } from "../../resource/types.ts";
 import type { TransferContext, WantedChanges } from "./context.ts";
@@ -29,7 +30,7 @@ export function createWantedState(): WantedState {
     lookups: {
       wanted: () => wanted,
       zoneOf: (apex) => zones.get(apex),
-      remoteOf: (id) => remotes.get(id),
+      remoteOf: (id) => remotes.get(id) ?? remoteAt(id),
       keyOf: (name) => keys.get(nameToText(name)) ?? null,
     },
     isConfigured: () => wanted !== NOTHING,
@@ -39,7 +40,7 @@ export function createWantedState(): WantedState {
     },
     apply(order) {
       const changes = zoneChangesOf(order, wanted);
-      wanted = wantedAfter(order, wanted);
+      wanted = order.kind === "wanted" ? order.wanted : withZones(wanted, zones);
       keys = keysOf(wanted);
       for (const apex of changes.removed) zones.delete(apex);
       for (const zone of changes.put) zones.set(zone.apex, zone);
@@ -64,7 +65,18 @@ function zoneChangesOf(order: WantedOrder, before: TransferWanted): WantedChange
   return { removed: changesOf(before.zones, zones, apexOf).removed, put: zones, isWhole: true };
 }
 
-function wantedAfter(order: WantedOrder, before: TransferWanted): TransferWanted {
-  if (order.kind === "wanted") return order.wanted;
-  return { ...before, zones: withChanges(before.zones, order.changes, apexOf) };
+/** The list is made when it is read, which a change of one zone among many does not need. */
+function withZones(
+  { keys, remotes }: TransferWanted,
+  byApex: ReadonlyMap<string, WantedZone>,
+): TransferWanted {
+  let list: readonly WantedZone[] | undefined;
+  return {
+    keys,
+    remotes,
+    get zones() {
+      list ??= [...byApex.values()].sort((a, b) => (a.apex < b.apex ? -1 : 1));
+      return list;
+    },
+  };
 }

@@ -20,10 +20,7 @@ test("every route is an operation", () => {
   const ids = Object.values(document.paths).flatMap((path) =>
     Object.values(path).map((operation) => operation.operationId),
   );
-  assert.deepEqual(
-    ids,
-    routes.map((row) => row.id),
-  );
+  assert.deepEqual(ids.sort(), routes.map((row) => row.id).sort());
   assert.match(document.openapi, /^3\.1\./);
 });
 

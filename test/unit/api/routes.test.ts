@@ -52,6 +52,11 @@ test("what a route sends has the shape that it promises", async () => {
   const digest = "0".repeat(64);
   const bodies: Readonly<Record<string, object>> = {
     putRecords: data,
+    addRecords: data,
+    removeRecords: { data: data.data },
+    createZone: { zone: "example.org", records: [records] },
+    putZoneSettings: { settings: { allowTransfer: ["any", { key: "k" }] } },
+    editZoneSettings: { unset: ["notify"] },
     changeRecords: { changes: [records] },
     addServer: { address: "192.0.2.54:5301" },
     putFile: { size: 3, offset: 0, data: "YWJj" },

@@ -25,6 +25,7 @@ import type { ProbeService } from "../../../src/features/probes/service.ts";
 import type { SelectService } from "../../../src/features/redirect/service.ts";
 import type { StatusService } from "../../../src/features/status/service.ts";
 import type { UpgradeService } from "../../../src/features/upgrade/service.ts";
+import type { ZoneResource } from "../../../src/features/zones/resource.ts";
 import type { ZoneService } from "../../../src/features/zones/service.ts";
 import type { ControlView, ServiceKey } from "../../../src/http/view.ts";
 import type { Service } from "../../../src/reload/service.ts";
@@ -51,6 +52,25 @@ export const records: RecordSet = {
   ttl: 60,
   data: ["192.0.2.1"],
 };
+
+const zoneResource: ZoneResource = {
+  zone: "example.org.",
+  origin: "api",
+  role: "primary",
+  isCatalog: false,
+  serial: 7,
+  settings: { allowTransfer: ["any", { key: "k", tls: false }] },
+  primaries: [],
+  attributes: { account: "ops" },
+  tag: '"1"',
+};
+
+const zoneDone = {
+  outcome: "done",
+  resource: zoneResource,
+  absent: ["ns3"],
+  warnings: [],
+} as const;
 
 export const challenge: ChallengeStatus = {
   name: "_acme-challenge.www.example.org.",
@@ -247,6 +267,11 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
         ? { outcome: "done", reason: "", serial: zone.serial + 1 }
         : { outcome: "conflict", reason: `the serial is ${zone.serial}`, serial: 0 };
     },
+    defaultTtl: () => 3600,
+    resource: () => zoneResource,
+    createZone: async () => zoneDone,
+    changeZone: async () => zoneDone,
+    deleteZone: async () => zoneDone,
     challenges: () => [challenge],
     addChallenge: async ({ fqdn, value }) =>
       /\bexample\.org\.?$/.test(fqdn)
@@ -287,7 +312,8 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
       faults: [],
       forced: [],
     }),
-    zones: () => [zone],
+    zones: (after = "") => (after < zone.zone ? [zone] : []),
+    zoneStatus: (apex) => (apex === zone.zone ? zone : null),
     endpoints: () => [
       {
         endpoint: "fra-1",

@@ -2,7 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { changesOf, createFilter, findRow, withChanges } from "../../../src/base/sorted-list.ts";
+import {
+  changesOf,
+  createFilter,
+  findRow,
+  rowsAfter,
+  withChanges,
+} from "../../../src/base/sorted-list.ts";
 
 const keyOf = ({ key }: { key: string }) => key;
 const KEYS = [..."abcdefgh"];
@@ -54,4 +60,19 @@ test("a filter follows any versions of a list, and tests no row of the last one 
     }
   };
   fc.assert(fc.property(fc.array(list, { maxLength: 5 }), run));
+});
+
+test("a list that was made by changes knows them, and no row is looked at to find them", () => {
+  const run = (before, removed, put): void => {
+    const after = withChanges(before, { removed, put }, keyOf);
+    const known = changesOf(before, after, (): string => assert.fail("a row was compared"));
+    assert.deepEqual(known, changesOf(before, [...after], keyOf));
+    assert.deepEqual(changesOf([], after, keyOf).put, after);
+  };
+  fc.assert(fc.property(list, fc.subarray(KEYS), list, run));
+});
+
+test("the rows after a key, whether the list has it or not", () => {
+  const after = (key: string): string => [...rowsAfter(ROWS[0]!, key, keyOf)].map(keyOf).join("");
+  assert.deepEqual(["", "e", "ee", "h"].map(after), ["abcdefgh", "fgh", "fgh", ""]);
 });

@@ -50,3 +50,10 @@ test("a removal is one note with its count", () => {
   assert.deepEqual([note!.from, note!.to], ["3 zones", "2 removed"]);
   assert.match(note!.reason, /z1\., z2\.$/);
 });
+
+test("zones of the API do not make a removal look small", () => {
+  const made = state("x", "y", "z").zones.map((zone): Zone => ({ ...zone, isFromApi: true }));
+  const before = { zones: [...state("a").zones, ...made] };
+  assert.match(refuseRemoval(before, { zones: made }, "x.yaml")!.detail, /^1 of 1 zones/);
+  assert.equal(refuseRemoval({ zones: made }, { zones: made }, "x.yaml"), null);
+});

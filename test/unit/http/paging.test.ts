@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { pageReply } from "../../../src/http/paging.ts";
+import { longPageReply, pageReply } from "../../../src/http/paging.ts";
 
 const read = (rows: readonly string[], cursor: string, limit?: number) => {
   const { document, next = null } = pageReply(rows, (row) => row, { cursor, limit }, "/x");
@@ -18,4 +18,23 @@ test("parts of a list miss nothing and repeat nothing, though it changes meanwhi
 
 test("without a limit a list comes whole, in its own order", () => {
   assert.deepEqual(read(["d", "a"], ""), { rows: ["d", "a"], next: null });
+});
+
+test("a long list gives the same replies, and is read only as far as its part needs", async () => {
+  const rows = [..."abcdef"].map((key) => ({ key, parts: [1, { two: 2 }] }));
+  const keyOf = ({ key }: { key: string }): string => key;
+  const isShown = ({ key }: { key: string }): boolean => key !== "b";
+  for (const [limit, looked] of [
+    [undefined, 6],
+    [2, 4],
+    [5, 6],
+  ] as const) {
+    const seen: unknown[] = [];
+    const all = rows.values().filter((row) => seen.push(row));
+    const reply = await longPageReply({ all, isShown, keyOf }, { cursor: "", limit }, "/x");
+    assert.deepEqual(reply, {
+      ...pageReply(rows.filter(isShown), keyOf, { cursor: "", limit }, "/x"),
+    });
+    assert.equal(seen.length, looked);
+  }
 });

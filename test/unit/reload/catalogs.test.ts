@@ -255,6 +255,21 @@ test("G5: a version that drops most zones removes none until that is confirmed",
   assert.deepEqual([bench.zones().length, broken()], [4, null]);
 });
 
+test("zones of the API come and go beside members, and do not hide a mass removal", (t) => {
+  const bench = createBench(t);
+  const members = Array.from({ length: 4 }, (_, i) => `m${i}.zones PTR z${i}.example.`);
+  bench.put("catalog.example.", V2, ...members);
+  const member = bench.zone("z0.example.");
+  const made = [..."abcdefgh"].map((name): Zone => ({ ...own, apex: `${name}.`, isFromApi: true }));
+  bench.state = stateOf(one, own, ...made);
+  bench.handOn();
+  assert.deepEqual(bench.zones(), bench.zones().toSorted());
+  assert.equal(bench.zones().length, 14);
+  assert.equal(bench.zone("z0.example."), member, "members are not made again");
+  bench.put("catalog.example.", V2);
+  assert.match(bench.catalogs.statusOf("catalog.example.")!.broken!, /^4 of 6 zones/);
+});
+
 test("members that cannot be saved are logged once, and saved later", (t) => {
   const bench = createBench(t);
   const file = join(bench.folder, "catalogs.json");

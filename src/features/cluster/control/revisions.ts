@@ -129,8 +129,8 @@ function loadedOf(revision: number, state: ConfigurationState, core: ControlCore
   }
   const faults = [...core.refusal, ...state.credentialFaults.filter(isOfRevision(state))];
   for (const [id, map] of core.maps) if (!isStagedId(id)) faults.push(...map.faults);
-  for (const { zone, phase, faults: own } of core.zones.values()) {
-    if (phase === "loaded" || zone.transfer.primaries.length > 0) continue;
+  for (const { zone, phase, faults: own } of core.zones.unsettled.values()) {
+    if (phase === "loaded" || zone.transfer.primaries.length > 0 || zone.isFromApi) continue;
     faults.push(...own.filter(isError).slice(0, 1));
   }
   return { revision, inForce: core.refusal.length === 0, reasons: linesOf(faults) };

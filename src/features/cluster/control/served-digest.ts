@@ -13,6 +13,8 @@ import { subjectText } from "../../../control/forced.ts";
 import { type ControlCore, type MapRecord, served } from "../../../control/state.ts";
 import { nameToText } from "../../../dns/names.ts";
 import { SEGMENT_SIZE } from "../../../layout/gen/table.ts";
+import { zoneAt, zoneChanges } from "../../../resource/changes.ts";
+import { isSecondary } from "../../../resource/roles.ts";
 import type { DesiredState } from "../../../resource/types.ts";
 import type { ServedPart } from "../../../revision/served.ts";
 import { DIGEST_SIZE, digestText } from "../../../table/digest.ts";
@@ -51,7 +53,10 @@ export function createServedDigester(core: ControlCore, image: () => TableImage)
     shards: new WeakMap<IndexEntries, bigint>(),
   };
   let steering = { of: null as DesiredState | null, digest: "" };
+  let wanted = core.desired;
   return ({ zones }, strategies) => {
+    if (hasOtherRoles(wanted, core.desired)) known.shards = new WeakMap();
+    wanted = core.desired;
     if (known.zones !== zones) known = { zones, rows: digestOf(zones), shards: new WeakMap() };
     const until = performance.now() + SLICE_MS;
     let records = 0n;
@@ -73,13 +78,25 @@ export function createServedDigester(core: ControlCore, image: () => TableImage)
   };
 }
 
+/** The API can make a secondary of a zone while its data stays. */
+function hasOtherRoles(before: DesiredState, after: DesiredState): boolean {
+  return zoneChanges(before, after).put.some(
+    (zone) => isSecondary(zoneAt(before, zone.apex) ?? zone) !== isSecondary(zone),
+  );
+}
+
+/** A new shard of the index has the entries of the old one, but for the zones that have changed. */
+const zoneDigests = new WeakMap<ZoneEntry, bigint>();
+
 /** Independent of the order of zones, and of how the index divides them. */
 function shardDigest(core: ControlCore, image: TableImage, { zones }: IndexEntries): bigint {
   let all = 0n;
   for (const entry of zones.values()) {
     const zone = core.zones.get(nameToText(entry.apex))?.zone;
     const isReceived = zone !== undefined && zone.transfer.primaries.length > 0;
-    if (!isReceived) all ^= zoneDigest(image, entry);
+    if (isReceived) continue;
+    if (!zoneDigests.has(entry)) zoneDigests.set(entry, zoneDigest(image, entry));
+    all ^= zoneDigests.get(entry)!;
   }
   return all;
 }

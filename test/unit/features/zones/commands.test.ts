@@ -5,7 +5,7 @@ import { zoneActions } from "../../../../src/control/documents.ts";
 import { commands } from "../../../../src/features/zones/commands.ts";
 import { run } from "../../cli/fake.ts";
 
-const [zones, ...rows] = commands.verbs;
+const [zones, ...rows] = commands.verbs.filter(({ name }) => !name.startsWith("record "));
 
 test("every verb is of the group, and whatever can be asked of a zone has one", () => {
   for (const { name } of rows) assert.equal(name.split(" ")[0], "zone");

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The records of a new zone: those of the request, with a SOA and NS records from the template if it has
+ * none. They are checked like a zone file, so a zone that is accepted can be compiled.
+ */
+import { type Fault, severityOf } from "../../base/faults.ts";
+import { Type, typeText } from "../../dns/iana.ts";
+import { equalName, isSubdomain, nameFromText, nameToText, ROOT_NAME } from "../../dns/names.ts";
+import { rdataFromText } from "../../dns/rdata-text.ts";
+import { zoneTemplateFields } from "../../resource/schema-template.ts";
+import type { ZoneTemplate } from "../../resource/types.ts";
+import { nextCount } from "../../store/transaction.ts";
+import { checkZone } from "../../zone/check.ts";
+import { indexZone, rrsetsOf } from "../../zone/owner-index.ts";
+import { type RRset, zoneOfRRsets } from "../../zone/records.ts";
+import { scanZone } from "../../zone/scan.ts";
+import { serialNewer, soaSerial, soaWithSerial } from "../../zone/serial.ts";
+import { refusesStrict } from "../../zone/strict.ts";
+import { isAscii, notAscii } from "./record-data.ts";
+import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
+
+/** They are checked by the thread that also does failover. More can be added afterwards. */
+export const NEW_RECORDS_MAX = 50_000;
+const WARNINGS_MAX = 20;
+
+/** Their signatures would not survive the first change. */
+const SIGNING_TYPES: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC, Type.NSEC3]);
+const FROM_TEMPLATE: ReadonlySet<string> = new Set(["ZONE_NO_SOA", "ZONE_NO_NS"]);
+const INVALID = "The records of the zone are not valid";
+
+export const DEFAULT_TEMPLATE: ZoneTemplate = zoneTemplateFields.parse({});
+
+export interface NewRecords {
+  readonly sets: readonly RRset[];
+  readonly serial: number;
+  readonly warnings: readonly string[];
+}
+
+export interface RecordRules {
+  readonly template: ZoneTemplate;
+  readonly strict: boolean;
+  /** The last serial of an earlier zone of this name, which secondaries may still have; null for none. */
+  readonly lastSerial: number | null;
+}
+
+export function newRecords(
+  zone: string,
+  request: Pick<NewZone, "sets" | "text" | "nameservers">,
+  { template, strict, lastSerial }: RecordRules,
+): NewRecords | ZoneFailure {
+  const apex = nameFromText(zone)!;
+  const field = request.text === undefined ? "records" : "text";
+  const refuse = (detail: string): ZoneFailure => refused(INVALID, [{ field, detail }]);
+  const refusalOf = (faults: readonly Fault[]): ZoneFailure | null => {
+    const wrong = faults.filter(
+      (one) => severityOf(one) === "error" || (strict && refusesStrict(one)),
+    );
+    const errors = wrong.map((one) => ({ field, detail: faultText(one) }));
+    return errors.length === 0 ? null : refused(INVALID, errors);
+  };
+  if (request.text !== undefined && request.sets?.length) return refuse("cannot go with records");
+  const read = request.text === undefined ? null : readText(apex, request.text);
+  const unread = refusalOf(read?.faults ?? []);
+  if (unread !== null) return unread;
+  const given = (read?.sets ?? request.sets ?? []).filter(({ rdatas }) => rdatas.length > 0);
+  const count = given.reduce((sum, { rdatas }) => sum + rdatas.length, 0);
+  if (count > NEW_RECORDS_MAX) return refuse(`has more than ${NEW_RECORDS_MAX} records`);
+  const signing = given.find(({ type }) => SIGNING_TYPES.has(type));
+  if (signing !== undefined) {
+    return refuse(`has ${typeText(signing.type)}: a signed zone needs a file or primaries`);
+  }
+  const whole = withTemplate(apex, given, template, request.nameservers ?? []);
+  if ("outcome" in whole) return whole;
+  const value = zoneOfRRsets(apex, whole);
+  const index = indexZone(value);
+  const faults = checkZone(value, index);
+  const warnings = (read?.faults ?? faults).slice(0, WARNINGS_MAX).map(faultText);
+  return (
+    refusalOf(faults) ?? { ...withSerialAfter([...rrsetsOf(value, index)], lastSerial), warnings }
+  );
+}
+
+function faultText({ place, detail }: Fault): string {
+  return place.line > 0 ? `line ${place.line}: ${detail}` : detail;
+}
+
+/** Checked as it is, because only here its faults have lines. */
+function readText(apex: Uint8Array, text: string) {
+  const options = { apex, file: "", recordsMax: NEW_RECORDS_MAX };
+  const { value, faults } = scanZone(new TextEncoder().encode(text), options);
+  const index = indexZone(value);
+  const found = checkZone(value, index).filter(({ key }) => !FROM_TEMPLATE.has(key));
+  const sets = [...rrsetsOf(value, index)].filter(({ owner }) => isSubdomain(owner, apex));
+  return { sets, faults: [...faults, ...found] };
+}
+
+function withTemplate(
+  apex: Uint8Array,
+  given: readonly RRset[],
+  template: ZoneTemplate,
+  nameservers: readonly string[],
+): readonly RRset[] | ZoneFailure {
+  const refuse = (field: string, detail: string): ZoneFailure =>
+    refused(INVALID, [{ field, detail }]);
+  const atApex = (type: number): RRset | undefined =>
+    given.find((one) => one.type === type && equalName(one.owner, apex));
+  const made = (type: number, rdatas: readonly Uint8Array[]): RRset => {
+    return { owner: apex, type, ttl: template.ttlSecs, rdatas };
+  };
+  const own = atApex(Type.NS);
+  if (own !== undefined && nameservers.length > 0) {
+    return refuse("nameservers", "cannot go with NS records at the apex");
+  }
+  for (const [i, name] of nameservers.entries()) {
+    if (nameFromText(name) === null) return refuse(`nameservers.${i}`, "is not a domain name");
+    if (!isAscii(name)) return refuse(`nameservers.${i}`, notAscii(name));
+  }
+  const names = nameservers.length > 0 ? nameservers : template.nameservers;
+  const ns =
+    own ??
+    made(
+      Type.NS,
+      names.map((name) => nameFromText(name)!),
+    );
+  if (ns.rdatas.length === 0) {
+    const detail = "is missing, and neither the records nor zoneTemplate have name servers";
+    return refuse("nameservers", detail);
+  }
+  const withNs = own === undefined ? [...given, ns] : given;
+  if (atApex(Type.SOA) !== undefined) return withNs;
+  const soa = rdataFromText(Type.SOA, soaText(apex, ns.rdatas[0]!, template), ROOT_NAME);
+  if ("error" in soa) return refuse("records", `needs a SOA, as none can be made: ${soa.error}`);
+  return [...withNs, made(Type.SOA, [soa.rdata])];
+}
+
+function soaText(apex: Uint8Array, primary: Uint8Array, template: ZoneTemplate): string {
+  const { contact, refreshSecs, retrySecs, expireSecs, negativeTtlSecs } = template;
+  const mailbox = contact ?? `hostmaster@${nameToText(apex)}`;
+  // RFC 1035 §8: the local part is one label.
+  const name = mailbox.replace(
+    /^([^@]*)@\.?/,
+    (_, local: string) => `${local.replaceAll(".", "\\.")}.`,
+  );
+  const times = [refreshSecs, retrySecs, expireSecs, negativeTtlSecs];
+  return `${nameToText(primary)} ${name} 1 ${times.join(" ")}`;
+}
+
+function withSerialAfter(
+  sets: readonly RRset[],
+  last: number | null,
+): Omit<NewRecords, "warnings"> {
+  const soa = sets.find(({ type }) => type === Type.SOA)!;
+  // Serial 0 stands for a zone without data.
+  const wanted = soaSerial(soa.rdatas[0]!) || 1;
+  const serial = last === null || serialNewer(wanted, last) ? wanted : nextCount(last);
+  const rdatas = [soaWithSerial(Uint8Array.from(soa.rdatas[0]!), serial)];
+  return { sets: sets.map((one) => (one === soa ? { ...soa, rdatas } : one)), serial };
+}

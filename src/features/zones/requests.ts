@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the routes of zones and records have in common: the zone in the path, dry runs and If-Match. */
+import * as z from "zod";
+import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import { fieldReply, type Reply } from "../../http/problem.ts";
+import { one, type RouteRequest } from "../../http/route.ts";
+
+export const zoneParam = { zone: "Name of the zone; the final dot may be left out." };
+
+export const NO_ZONE = one("Problem", "There is no such zone.", 404);
+
+export const dryRunQuery = z.strictObject({
+  dryRun: z
+    .enum(["true", "false"])
+    .default("false")
+    .describe("Change nothing, only check the change and return its result."),
+});
+
+/** Absolute and in lower case; null if `text` is no name. */
+export function apexIn(text: string): string | null {
+  const name = nameFromText(text);
+  return name === null ? null : nameToText(lowerName(name));
+}
+
+/** Calls `handle` with the zone of the path, if that is a name. */
+export function withApex<R>({ params }: RouteRequest, handle: (apex: string) => R): R | Reply {
+  const text = params["zone"] ?? "";
+  const apex = apexIn(text);
+  if (apex === null) return fieldReply("zone", `${JSON.stringify(text)} is not a domain name.`);
+  return handle(apex);
+}
+
+/** The serial that the zone must have; undefined for any. A refusal for what is no such ETag. */
+export function serialOf(ifMatch: string | undefined): number | undefined | Reply {
+  if (ifMatch === undefined || ifMatch.trim() === "*") return undefined;
+  const digits = /^\s*"(\d{1,10})"\s*$/.exec(ifMatch)?.[1];
+  if (digits !== undefined) return Number(digits);
+  return fieldReply("If-Match", 'If-Match must be the ETag of the records, such as "7", or *.');
+}

@@ -1,0 +1,295 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Creates, changes and deletes zones, each by one transaction of the store.
+ *
+ * Invariants
+ *   C1  A new zone has none of the records and steered names of an earlier zone of its name, and a newer serial.
+ *   C2  Of a zone of the files or of a catalog only the attributes can be changed. Its other settings
+ *       have one home, so nobody has to guess which ones count.
+ */
+import { randomBytes } from "node:crypto";
+import { sameValue } from "../../base/same-value.ts";
+import { nameFromText } from "../../dns/names.ts";
+import type { Host } from "../../reload/service.ts";
+import type { Prepared } from "../../reload/store.ts";
+import { encodeStoredZone, type StoredZone, ZONES_SCOPE } from "../../reload/stored-zones.ts";
+import { zoneAt } from "../../resource/changes.ts";
+import { requirementText } from "../../resource/issues.ts";
+import { keyText } from "../../resource/overlay/keys.ts";
+import { type Path, valueAt } from "../../resource/place.ts";
+import type { Zone } from "../../resource/types.ts";
+import { decodeSettings, hasPrimaries } from "../../resource/zone-settings.ts";
+import { STEERING_SCOPE } from "../../store/steering-rows.ts";
+import { decodeCounter, encodeCounter, type Range, type Write } from "../../store/transaction.ts";
+import {
+  readZoneHead,
+  SERIAL_KEY,
+  writesOfNewZone,
+  writesOfRemovedZone,
+  zoneScope,
+} from "../../store/zone-rows.ts";
+import { currentRoot } from "../../table/publish.ts";
+import { copiedRRsets, servedZone } from "../../table/zone-records.ts";
+import type { RRset } from "../../zone/records.ts";
+import { serialNewer } from "../../zone/serial.ts";
+import { DEFAULT_TEMPLATE, NEW_RECORDS_MAX, newRecords } from "./new-records.ts";
+import {
+  describeZone,
+  type NewZone,
+  refused,
+  type ZoneFailure,
+  type ZoneOptions,
+  type ZoneOutcome,
+  type ZoneProperties,
+  type ZoneResource,
+} from "./resource.ts";
+import { propertiesShape } from "./schemas.ts";
+
+/** C1. By apex: the last serial of a zone whose records were removed. */
+const LAST_SERIALS_SCOPE = "last-serials";
+
+/** A change that is checked and not made yet. */
+interface Plan {
+  readonly resource: ZoneResource;
+  readonly writes: readonly Write[];
+  /** Beside the row of the zone. */
+  readonly reads?: readonly Range[];
+  readonly warnings?: readonly string[];
+}
+
+export function createZone(
+  host: Host,
+  apex: string,
+  request: NewZone,
+  options: ZoneOptions = {},
+): Promise<ZoneOutcome> {
+  return carryOut(host, apex, options, (present) => {
+    if (present !== undefined)
+      return { outcome: "exists", reason: `The zone ${apex} exists already` };
+    const { settings = {}, attributes = {}, ...records } = request;
+    const checked = checkProperties(host, apex, { settings, attributes });
+    if ("outcome" in checked) return checked;
+    if (!hasPrimaries(settings)) return planPrimary(host, checked, records);
+    const field = (["sets", "text", "nameservers"] as const).find((key) => records[key]?.length);
+    if (field === undefined) return planSecondary(host, checked);
+    const detail = "cannot go with primaries, from which a secondary gets its records";
+    return refused(INVALID, [{ field: field === "sets" ? "records" : field, detail }]);
+  });
+}
+
+export function changeZone(
+  host: Host,
+  apex: string,
+  edit: (now: ZoneProperties) => ZoneProperties,
+  options: ZoneOptions = {},
+): Promise<ZoneOutcome> {
+  return carryOut(host, apex, options, (zone) => {
+    if (zone === undefined) return missing(apex);
+    const now = describeZone(host, zone);
+    if (options.ifMatch?.includes(now.tag) === false) {
+      return { outcome: "conflict", reason: `The ETag of the settings is ${now.tag} now` };
+    }
+    const checked = checkProperties(host, apex, edit(now));
+    if ("outcome" in checked) return checked;
+    const { settings, attributes } = checked.row;
+    const isSame = sameValue(settings, now.settings);
+    if (isSame && sameValue(attributes, now.attributes)) return { resource: now, writes: [] };
+    const before = host.storedZones.rowOf(apex);
+    // C2
+    if (!zone.isFromApi) {
+      if (!isSame) return refuseForeign(host, now, "its settings are changed there");
+      return planRow(host, { zone, row: { settings: null, ...before, attributes } });
+    }
+    if (hasPrimaries(settings!) === hasPrimaries(now.settings)) {
+      const plan = planRow(host, { ...checked, row: { ...before, ...checked.row } });
+      return checked.zone.strict && !zone.strict ? checkStrict(host, checked.zone, plan) : plan;
+    }
+    if (hasPrimaries(settings!)) return planSecondary(host, checked);
+    const sets = servedRecords(host, apex);
+    return "outcome" in sets ? sets : planPrimary(host, checked, { sets });
+  });
+}
+
+export function deleteZone(
+  host: Host,
+  apex: string,
+  options: ZoneOptions = {},
+): Promise<ZoneOutcome> {
+  return carryOut(host, apex, options, (zone) => {
+    if (zone === undefined) return missing(apex);
+    const described = describeZone(host, zone);
+    // C2
+    if (!zone.isFromApi) return refuseForeign(host, described, "it is removed there");
+    const head = readZoneHead(host.store.reader, zoneScope(apex));
+    const serial = head.file === null ? described.serial : head.serial;
+    if ((options.serial ?? serial) !== serial) {
+      return { outcome: "conflict", reason: `The serial is ${serial}, not ${options.serial}` };
+    }
+    const row: Write = { kind: "put", scope: ZONES_SCOPE, key: apex, value: null };
+    const names = steeredNames(host, apex);
+    const writes = [row, ...removeRecords(host, apex), ...names.writes];
+    return { resource: { ...described, serial }, writes, reads: [serialRow(apex), names.range] };
+  });
+}
+
+const INVALID = "The settings of the zone are not valid";
+
+const missing = (apex: string): ZoneFailure => ({
+  outcome: "missing",
+  reason: `There is no zone ${apex}`,
+});
+
+function refuseForeign(host: Host, { zone, origin }: ZoneResource, what: string): ZoneFailure {
+  const home =
+    origin === "file"
+      ? "the configuration"
+      : `the catalog ${host.catalogs.memberOf(zone)?.catalog}`;
+  return refused(`The zone ${zone} comes from ${home}, so ${what}`);
+}
+
+/** A row, and the zone that it stands for. */
+interface Checked {
+  readonly row: StoredZone;
+  readonly zone: Zone;
+}
+
+function checkProperties(host: Host, apex: string, given: ZoneProperties): Checked | ZoneFailure {
+  const parsed = propertiesShape.safeParse(given);
+  if (!parsed.success) {
+    const errors = parsed.error.issues.map((issue) => ({
+      field: issue.path.join("."),
+      detail: requirementText(issue, valueAt(given, issue.path as Path)),
+    }));
+    return refused(INVALID, errors);
+  }
+  const { settings, attributes } = parsed.data;
+  if (!hasPrimaries(settings)) delete settings.primaries;
+  const { transfer, strict, errors } = decodeSettings(settings, host.configuration.desired());
+  if (errors.length > 0) {
+    return refused(
+      INVALID,
+      errors.map(({ field, detail }) => ({ field: `settings.${field}`, detail })),
+    );
+  }
+  const zone: Zone = { apex, file: "", steered: [], transfer, strict, isFromApi: true };
+  return { row: { settings, attributes }, zone };
+}
+
+function planRow(host: Host, { zone, row }: Checked): Plan {
+  const isEmpty = row.settings === null && Object.keys(row.attributes).length === 0;
+  const value = isEmpty ? null : encodeStoredZone(row);
+  return {
+    resource: describeZone(host, zone, row),
+    writes: [{ kind: "put", scope: ZONES_SCOPE, key: zone.apex, value }],
+  };
+}
+
+function planPrimary(host: Host, checked: Checked, request: NewZone): Plan | ZoneFailure {
+  const { apex, strict = false } = checked.zone;
+  const template = host.configuration.desired().zoneTemplate ?? DEFAULT_TEMPLATE;
+  const lastSerial = lastSerialOf(host, apex);
+  const records = newRecords(apex, request, { template, strict, lastSerial });
+  if ("outcome" in records) return records;
+  const { sets, serial, warnings } = records;
+  const { resource, writes } = planRow(host, checked);
+  const all = [...writes, ...writesOfNewZone(apex, sets)];
+  return { resource: { ...resource, serial }, writes: all, reads: [serialRow(apex)], warnings };
+}
+
+function planSecondary(host: Host, { zone, row }: Checked): Plan {
+  const copy = randomBytes(4).toString("hex");
+  const { resource, writes } = planRow(host, { zone, row: { ...row, copy } });
+  return {
+    resource,
+    writes: [...writes, ...removeRecords(host, zone.apex)],
+    reads: [serialRow(zone.apex)],
+  };
+}
+
+/** A zone with warnings would be refused at its next compilation, and keep an old version for good. */
+function checkStrict(host: Host, { apex }: Zone, plan: Plan): Plan | ZoneFailure {
+  if (plan.resource.role !== "primary") return plan;
+  const sets = servedRecords(host, apex);
+  if ("outcome" in sets) return sets;
+  const records = newRecords(
+    apex,
+    { sets },
+    { template: DEFAULT_TEMPLATE, strict: true, lastSerial: null },
+  );
+  return "outcome" in records ? records : { ...plan, reads: [serialRow(apex)] };
+}
+
+function servedRecords({ memory }: Host, apex: string): readonly RRset[] | ZoneFailure {
+  const header = servedZone(memory.table, currentRoot(memory.control), nameFromText(apex)!);
+  if (header === null) return [];
+  if (header.ownerCount <= NEW_RECORDS_MAX) return [...copiedRRsets(memory.table, header)];
+  return refused(`This change is not possible for a zone of more than ${NEW_RECORDS_MAX} names`);
+}
+
+function removeRecords(host: Host, apex: string): readonly Write[] {
+  const serial = lastSerialOf(host, apex);
+  const writes = writesOfRemovedZone(apex);
+  if (serial === null) return writes;
+  const value = encodeCounter(serial);
+  return [...writes, { kind: "put", scope: LAST_SERIALS_SCOPE, key: apex, value }];
+}
+
+/** Every change of a record writes it, so reading it is reading the zone. */
+const serialRow = (apex: string): Range => ({ scope: zoneScope(apex), key: SERIAL_KEY });
+
+/** C1. They go with their zone; the policies that they name stay. */
+function steeredNames({ store }: Host, apex: string) {
+  const range = { scope: STEERING_SCOPE, prefix: keyText({ kind: "names", parent: apex, id: "" }) };
+  const rows = store.reader.list(range.scope, range.prefix);
+  return {
+    range,
+    writes: rows.map(({ scope, key }): Write => ({ kind: "put", scope, key, value: null })),
+  };
+}
+
+/** C1. The newest serial that a zone of this name is known to have had; null for none. */
+function lastSerialOf({ store: { reader }, loop }: Host, apex: string): number | null {
+  const kept = reader.get({ scope: LAST_SERIALS_SCOPE, key: apex })?.value;
+  const known = [
+    kept ? decodeCounter(kept) : 0,
+    readZoneHead(reader, zoneScope(apex)).serial,
+    loop.core.zones.get(apex)?.serial ?? 0,
+  ].filter((serial) => serial !== 0);
+  return known.length === 0 ? null : known.reduce((a, b) => (serialNewer(b, a) ? b : a));
+}
+
+/** `plan` gets the zone as it is wanted now, and is called again after a conflict. */
+async function carryOut(
+  host: Host,
+  apex: string,
+  { dryRun, also }: ZoneOptions,
+  plan: (present: Zone | undefined) => Plan | ZoneFailure,
+): Promise<ZoneOutcome> {
+  const { configuration, store, data } = host;
+  let made: Extract<ZoneOutcome, { outcome: "done" }> | undefined;
+  const result = await store.commit(async (): Promise<Prepared<ZoneOutcome>> => {
+    const { isConfigured, loaded } = configuration.state;
+    if (!isConfigured) return { declined: unavailable("the server has no configuration") };
+    const planned = plan(zoneAt(configuration.desired(), apex));
+    if ("outcome" in planned) return { declined: planned };
+    const others = (await also?.()) ?? { reads: [], writes: [] };
+    if ("outcome" in others) return { declined: others };
+    const { resource, warnings = [] } = planned;
+    made = { outcome: "done", resource, absent: [], warnings };
+    const writes = [...planned.writes, ...others.writes];
+    if (dryRun || writes.length === 0) return { declined: made };
+    const reads = [{ scope: ZONES_SCOPE, key: apex }, ...(planned.reads ?? []), ...others.reads];
+    const revision = data.node.cluster ? { revision: loaded.revision ?? 0 } : {};
+    return { transaction: { reads, writes, ...revision } };
+  });
+  if (result.kind === "declined") return result.value;
+  if (result.kind === "unavailable") return unavailable(result.reason);
+  const late = result.unserved.filter(({ isAbsent }) => !isAbsent);
+  if (late.length === 0) return { ...made!, absent: result.unserved.map(({ name }) => name) };
+  const where = late.map(({ name, reason }) => `${name} (${reason})`).join(", ");
+  return { outcome: "unavailable", reason: `The change is saved, but not served by ${where}` };
+}
+
+function unavailable(reason: string): ZoneFailure {
+  return { outcome: "unavailable", reason: `Zones cannot be changed now: ${reason}` };
+}

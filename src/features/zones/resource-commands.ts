@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth zone add`, `set`, `settings` and `remove`. Their handlers are in resource-run.ts. */
+import { must, nameCheck } from "../../terminal/checks.ts";
+import { lazy, type Verb } from "../../terminal/command.ts";
+import { type ArgumentRow, type OptionRow, ofServer } from "../../terminal/verb-rows.ts";
+import type { ZoneActions } from "./run.ts";
+
+export const apex: ArgumentRow = {
+  name: "apex",
+  required: true,
+  check: nameCheck,
+  doc: "Name of the zone; the final dot may be left out.",
+};
+
+export const dryRun: OptionRow = { flags: "--dry-run", doc: "Only check the change, and show it." };
+
+const SERVERS = "ids of remotes or addresses, separated by commas";
+const CLIENTS = "`any`, addresses, networks, ids of remotes or `key:NAME`, separated by commas";
+
+const settings: readonly OptionRow[] = [
+  { flags: "--primaries <list>", doc: `Servers from which the zone is transferred: ${SERVERS}.` },
+  { flags: "--notify <list>", doc: `Servers that receive a NOTIFY: ${SERVERS}.` },
+  { flags: "--key <id>", doc: "TSIG key for the servers that are given by address." },
+  { flags: "--allow-transfer <list>", doc: `Clients that may transfer the zone: ${CLIENTS}.` },
+  { flags: "--allow-update <list>", doc: "Clients that may send UPDATE, such as `key:acme`." },
+  {
+    flags: "--settings <json>",
+    doc: 'Any settings of a zone, such as `{"strict": true}`.',
+    check: must(isMapping, "It must be a JSON object."),
+  },
+];
+
+function isMapping(text: string): boolean {
+  try {
+    return JSON.parse(text)?.constructor === Object;
+  } catch {
+    return false;
+  }
+}
+
+const handlers = () => import("./resource-run.ts");
+
+export const resourceVerbs: readonly Verb<ZoneActions>[] = [
+  {
+    name: "zone add",
+    summary: "create a zone on the running server",
+    doc: "The zone is kept in the store, and served by all servers of a cluster. A missing SOA or NS set is made from `zoneTemplate`. With --primaries the zone is a secondary.",
+    arguments: [apex],
+    options: [
+      { flags: "--file <file>", doc: "Master file with its records, or `-` for standard input." },
+      { flags: "--nameservers <list>", doc: "Names for its NS records, separated by commas." },
+      ...settings,
+      dryRun,
+      ...ofServer,
+    ],
+    negative: "the zone exists already, or was refused",
+    examples: [
+      { line: "azimuth zone add example.net --nameservers ns1.example.org", doc: "an empty zone" },
+      { line: "azimuth zone add example.net --file example.net.zone", doc: "with these records" },
+      { line: "azimuth zone add example.net --primaries 192.0.2.53", doc: "a secondary" },
+    ],
+    run: lazy(async () => (await handlers()).runZoneAdd),
+  },
+  {
+    name: "zone set",
+    summary: "change the settings of a zone that was added",
+    doc: "Settings that are not given stay. An empty list allows nobody, whatever `zoneDefaults` has.",
+    arguments: [apex],
+    options: [
+      ...settings,
+      {
+        flags: "--unset <list>",
+        doc: "Settings that are to come from `zoneDefaults` again, such as `notify,allowTransfer`.",
+      },
+      dryRun,
+      ...ofServer,
+    ],
+    negative: "there is no such zone, it is one of the configuration, or the change was refused",
+    examples: [
+      {
+        line: "azimuth zone set example.net --notify 192.0.2.7 --allow-transfer 192.0.2.7",
+        doc: "give the zone a secondary",
+      },
+    ],
+    run: lazy(async () => (await handlers()).runZoneSet),
+  },
+  {
+    name: "zone settings",
+    summary: "show the settings of a zone that was added",
+    doc: "Prints where the zone comes from, and the settings and attributes that were given by API or command.",
+    arguments: [apex],
+    options: ofServer,
+    negative: "there is no such zone",
+    examples: [{ line: "azimuth zone settings example.net", doc: "who may transfer the zone" }],
+    run: lazy(async () => (await handlers()).runZoneSettings),
+  },
+  {
+    name: "zone remove",
+    summary: "delete a zone that was added",
+    doc: "Deletes its records too. A zone of the configuration is removed there instead.",
+    arguments: [apex],
+    options: [dryRun, ...ofServer],
+    negative: "there is no such zone, or it is one of the configuration",
+    examples: [{ line: "azimuth zone remove example.net", doc: "stop serving the zone" }],
+    run: lazy(async () => (await handlers()).runZoneRemove),
+  },
+];

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Routes that create and delete zones, and read and change their settings.
+ *
+ * A zone has two ETags: its serial, as for its records, and a digest of its settings. So a change of a
+ * record does not fail a change of the settings.
+ */
+import * as z from "zod";
+import { nameFromText } from "../../dns/names.ts";
+import { tagsIn } from "../../http/condition.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { refuseManage } from "../../http/rights.ts";
+import {
+  CHANGED,
+  errorsReply,
+  noQuery,
+  one,
+  type RouteRequest,
+  type RouteRow,
+  routeOf,
+} from "../../http/route.ts";
+import { NAMESERVERS_MAX } from "../../resource/schema-template.ts";
+import type { ZoneSettings } from "../../resource/zone-settings.ts";
+import { isAscii, notAscii } from "./record-data.ts";
+import { dataShape, domainName, namedShape, readSets } from "./record-sets.ts";
+import { apexIn, dryRunQuery, NO_ZONE, serialOf, withApex, zoneParam } from "./requests.ts";
+import type { ZoneOutcome, ZoneProperties, ZoneResource } from "./resource.ts";
+import { attributesShape, resourceDocument, settingsShape } from "./schemas.ts";
+import { service, type ZoneService } from "./service.ts";
+
+const route = routeOf(service);
+
+const propertiesBody = z.strictObject({
+  settings: settingsShape.optional(),
+  attributes: attributesShape.optional(),
+});
+
+const newBody = z.strictObject({
+  zone: domainName.describe(zoneParam.zone),
+  records: z
+    .array(namedShape.extend({ ...dataShape.shape, ttl: dataShape.shape.ttl.optional() }))
+    .optional()
+    .describe("Its RRsets. Without `ttl`, one has that of `zoneTemplate`."),
+  text: z.string().optional().describe("The text of a zone file, instead of `records`."),
+  nameservers: z
+    .array(domainName)
+    .max(NAMESERVERS_MAX)
+    .optional()
+    .describe("For its NS records, instead of those of `zoneTemplate`."),
+  ...propertiesBody.shape,
+});
+
+const editBody = propertiesBody.extend({
+  unset: z
+    .array(settingsShape.keyof())
+    .optional()
+    .describe("Settings that are to come from `zoneDefaults` again."),
+});
+
+const FAILURES = [
+  one("Problem", "The change is not possible, see `detail`. Nothing has changed.", 422),
+  one("Problem", "Zones cannot be changed at the moment. Try again.", 503),
+];
+
+const settingsRoute = {
+  path: "/api/v1/zones/:zone/settings",
+  params: zoneParam,
+  tagOf: "own",
+} as const;
+
+const changingRoute = {
+  ...settingsRoute,
+  role: "operate",
+  rights: "manage",
+  query: dryRunQuery,
+  replies: [one(resourceDocument, "The settings are in force."), NO_ZONE, CHANGED, ...FAILURES],
+} as const;
+
+export const resourceRoutes: readonly RouteRow[] = [
+  route({
+    id: "createZone",
+    method: "POST",
+    role: "operate",
+    rights: "own",
+    path: "/api/v1/zones",
+    doc: "Creates a zone: a secondary if it has `settings.primaries`. A missing SOA or NS set is made from `zoneTemplate`. The reply is sent when the zone is served.",
+    canCreateOnly: true,
+    query: dryRunQuery,
+    body: newBody,
+    replies: [
+      one(resourceDocument, "The zone is served. The status of a dry run is 200.", 201),
+      one("Problem", "The zone exists already. With `If-None-Match: *` the status is 412.", 409),
+      ...FAILURES,
+    ],
+    handle: (zones, { dryRun }, request, body) => create(zones, request, body, dryRun === "true"),
+  }),
+  route({
+    id: "deleteZone",
+    method: "DELETE",
+    role: "operate",
+    rights: "manage",
+    path: "/api/v1/zones/:zone",
+    doc: "Deletes a zone that was made by API, with its records. `If-Match` is compared with its serial.",
+    params: zoneParam,
+    tagOf: "own",
+    query: dryRunQuery,
+    replies: [one(resourceDocument, "The zone as it was."), NO_ZONE, CHANGED, ...FAILURES],
+    handle: (zones, { dryRun }, request) =>
+      withApex(request, async (apex) => {
+        const serial = serialOf(request.ifMatch);
+        if (typeof serial === "object") return serial;
+        return outcomeReply(await zones.deleteZone(apex, { serial, dryRun: dryRun === "true" }));
+      }),
+  }),
+  route({
+    ...settingsRoute,
+    id: "getZoneSettings",
+    method: "GET",
+    role: "read",
+    rights: "read",
+    doc: "Where a zone comes from, and its settings and attributes. The header ETag has their digest.",
+    query: noQuery,
+    replies: [one(resourceDocument, "The settings."), NO_ZONE],
+    handle: (zones, _, request) =>
+      withApex(request, (apex) => {
+        const resource = zones.resource(apex);
+        if (resource === null) return problemReply(404, `There is no zone ${apex}`);
+        return withTag(jsonReply(documentOf(resource)), resource);
+      }),
+  }),
+  route({
+    ...changingRoute,
+    id: "putZoneSettings",
+    method: "PUT",
+    doc: "Replaces all `settings`, all `attributes`, or both. Of a zone of the configuration only the attributes can be changed.",
+    body: propertiesBody,
+    handle: (zones, query, request, { settings, attributes }) =>
+      change(zones, request, query, (now) => ({
+        settings: settings ?? now.settings,
+        attributes: attributes ?? now.attributes,
+      })),
+  }),
+  route({
+    ...changingRoute,
+    id: "editZoneSettings",
+    method: "POST",
+    doc: "Changes the settings and attributes that are given, and keeps the others. An empty attribute is removed.",
+    body: editBody,
+    handle: (zones, query, request, body) =>
+      change(zones, request, query, (now) => merged(now, body)),
+  }),
+];
+
+async function create(
+  zones: ZoneService,
+  request: RouteRequest,
+  { zone, records = [], ...rest }: z.infer<typeof newBody>,
+  dryRun: boolean,
+): Promise<Reply> {
+  const forbidden = refuseManage(request, zone);
+  if (forbidden !== null) return forbidden;
+  if (!isAscii(zone)) return fieldReply("zone", `The zone ${notAscii(zone)}.`);
+  const apex = apexIn(zone)!;
+  const ttl = zones.defaultTtl();
+  const given = records.map((set) => ({ ...set, ttl: set.ttl ?? ttl }));
+  const read = await readSets(given, nameFromText(apex)!, (i, field) => `records.${i}.${field}`);
+  if ("errors" in read) return errorsReply("A record is not valid.", read.errors);
+  const done = await zones.createZone(apex, { ...rest, sets: read.sets }, { dryRun });
+  if (done.outcome === "exists" && request.ifNoneMatch !== undefined) {
+    return problemReply(412, done.reason);
+  }
+  const reply = outcomeReply(done);
+  if (done.outcome !== "done" || dryRun) return reply;
+  const location = `/api/v1/zones/${encodeURIComponent(apex)}`;
+  const headers = { location, etag: `"${done.resource.serial}"` };
+  return { ...reply, status: 201, headers };
+}
+
+function change(
+  zones: ZoneService,
+  request: RouteRequest,
+  query: z.infer<typeof dryRunQuery>,
+  edit: (now: ZoneProperties) => ZoneProperties,
+): Reply | Promise<Reply> {
+  const { ifMatch: header = "*" } = request;
+  const ifMatch = header.trim() === "*" ? undefined : tagsIn(header);
+  if (ifMatch === null)
+    return fieldReply("If-Match", "If-Match must be the ETag of the settings, or *.");
+  const dryRun = query.dryRun === "true";
+  return withApex(request, async (apex) => {
+    const done = await zones.changeZone(apex, edit, { ifMatch, dryRun });
+    const reply = outcomeReply(done);
+    return done.outcome === "done" && !dryRun ? withTag(reply, done.resource) : reply;
+  });
+}
+
+function merged(now: ZoneProperties, edit: z.infer<typeof editBody>): ZoneProperties {
+  const kept = Object.entries(now.settings).filter(
+    ([key]) => !edit.unset?.some((one) => one === key),
+  );
+  const attributes = Object.entries({ ...now.attributes, ...edit.attributes });
+  return {
+    settings: { ...(Object.fromEntries(kept) as ZoneSettings), ...edit.settings },
+    attributes: Object.fromEntries(attributes.filter(([key]) => edit.attributes?.[key] !== "")),
+  };
+}
+
+function documentOf({ zone, origin, role, serial, settings, attributes }: ZoneResource) {
+  return { zone, origin, role, serial, settings, attributes };
+}
+
+const withTag = (reply: Reply, { tag }: ZoneResource): Reply => ({
+  ...reply,
+  headers: { etag: tag },
+});
+
+const STATUSES = { missing: 404, exists: 409, conflict: 412, unavailable: 503 } as const;
+
+function outcomeReply(done: ZoneOutcome): Reply {
+  if (done.outcome === "done") {
+    const { resource, absent, warnings } = done;
+    return jsonReply({ ...documentOf(resource), absent, warnings });
+  }
+  const detail = done.reason.replace(/\.?$/, ".");
+  if (done.outcome !== "refused") return problemReply(STATUSES[done.outcome], detail);
+  return done.errors.length === 0
+    ? problemReply(422, detail)
+    : errorsReply(detail, done.errors, 422);
+}

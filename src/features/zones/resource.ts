@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A zone as a resource: where it comes from, its settings, and what a change of it can lead to. */
+import { hash } from "node:crypto";
+import type { Host } from "../../reload/service.ts";
+import type { StoredZone } from "../../reload/stored-zones.ts";
+import { remoteAt } from "../../resource/address-remote.ts";
+import { resourceOf } from "../../resource/changes.ts";
+import { isSecondary } from "../../resource/roles.ts";
+import { printServer } from "../../resource/server-address.ts";
+import type { Zone } from "../../resource/types.ts";
+import type { ZoneSettings } from "../../resource/zone-settings.ts";
+import type { Transaction } from "../../store/transaction.ts";
+import type { RRset } from "../../zone/records.ts";
+
+/** What can be changed of a zone, beside its records. */
+export interface ZoneProperties {
+  /** Empty unless the zone was made by API. */
+  readonly settings: ZoneSettings;
+  readonly attributes: StoredZone["attributes"];
+}
+
+export interface ZoneResource extends ZoneProperties {
+  readonly zone: string;
+  readonly origin: "api" | "file" | "catalog";
+  readonly role: "primary" | "secondary" | "forward";
+  /** It lists zones for this server to serve. */
+  readonly isCatalog: boolean;
+  /** 0 without data. */
+  readonly serial: number;
+  /** The addresses of all its primaries, with their ports. */
+  readonly primaries: readonly string[];
+  /** The ETag of its properties. */
+  readonly tag: string;
+}
+
+export interface NewZone {
+  readonly settings?: ZoneSettings | undefined;
+  readonly attributes?: ZoneProperties["attributes"] | undefined;
+  /** Its records, with owners in lower case; or the text of a zone file. */
+  readonly sets?: readonly RRset[] | undefined;
+  readonly text?: string | undefined;
+  /** For its NS records, instead of those of `zoneTemplate`. */
+  readonly nameservers?: readonly string[] | undefined;
+}
+
+export interface FieldProblem {
+  readonly field: string;
+  readonly detail: string;
+}
+
+export type ZoneFailure =
+  /** `conflict`: a condition does not hold. */
+  | { readonly outcome: "missing" | "exists" | "conflict" | "unavailable"; readonly reason: string }
+  | {
+      readonly outcome: "refused";
+      readonly reason: string;
+      readonly errors: readonly FieldProblem[];
+    };
+
+export type ZoneOutcome =
+  | {
+      readonly outcome: "done";
+      /** As it is now, or would be; of a deleted zone, as it was. */
+      readonly resource: ZoneResource;
+      /** Servers and followers that could not be reached. */
+      readonly absent: readonly string[];
+      readonly warnings: readonly string[];
+    }
+  | ZoneFailure;
+
+type Rows = Pick<Transaction, "reads" | "writes">;
+
+export interface ZoneOptions {
+  readonly dryRun?: boolean | undefined;
+  /** Other rows of the same transaction, written after those of the zone. Called for each attempt. */
+  readonly also?: (() => Rows | ZoneFailure | Promise<Rows | ZoneFailure>) | undefined;
+  /** For a change: ETags, one of which its properties must have. */
+  readonly ifMatch?: readonly string[] | undefined;
+  /** For a deletion: the serial that the zone must have. */
+  readonly serial?: number | undefined;
+}
+
+export function refused(reason: string, errors: readonly FieldProblem[] = []): ZoneFailure {
+  return { outcome: "refused", reason, errors };
+}
+
+type Parts = Pick<Host, "catalogs" | "configuration" | "storedZones" | "loop">;
+
+export function originOf({ catalogs }: Pick<Host, "catalogs">, zone: Zone): ZoneResource["origin"] {
+  if (zone.isFromApi) return "api";
+  return catalogs.memberOf(zone.apex) === null ? "file" : "catalog";
+}
+
+/** `row`: instead of the one that the zone has. */
+export function describeZone(
+  host: Parts,
+  zone: Zone,
+  row = host.storedZones.rowOf(zone.apex),
+): ZoneResource {
+  const { apex, transfer, forward } = zone;
+  const { remotes } = host.configuration.state.loaded.state;
+  const settings = (zone.isFromApi && row?.settings) || {};
+  const attributes = row?.attributes ?? {};
+  const addressesOf = (id: string) => (resourceOf(remotes, id) ?? remoteAt(id))?.addresses ?? [];
+  return {
+    zone: apex,
+    origin: originOf(host, zone),
+    role: forward !== undefined ? "forward" : isSecondary(zone) ? "secondary" : "primary",
+    isCatalog: Boolean(transfer.catalog),
+    serial: host.loop.core.zones.get(apex)?.serial ?? 0,
+    settings,
+    primaries: transfer.primaries.flatMap(addressesOf).map(printServer),
+    attributes,
+    tag: `"${hash("sha256", JSON.stringify([settings, attributes])).slice(0, 16)}"`,
+  };
+}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The settings and attributes of a zone as clients write and read them. */
+import * as z from "zod";
+import { reference } from "../../resource/fields.ts";
+import { LIST_MAX, transferShape } from "../../resource/schema-transfer.ts";
+
+const ATTRIBUTES_MAX = 64;
+
+const servers = (max: number, doc: string) =>
+  z
+    .array(z.string().min(1).max(255))
+    .max(max)
+    .optional()
+    .describe(`${doc} Each is the id of a remote, an address, or an address with a port.`);
+
+/** Access rules are texts or mappings, which a message of gRPC cannot express. */
+const asJson = (doc: string) => ({ description: `${doc} Over gRPC: JSON text.`, "x-json": true });
+
+export const settingsShape = z
+  .strictObject({
+    primaries: servers(LIST_MAX.primaries, "Servers from which the zone is transferred."),
+    key: reference("TSIG key for the servers that are given by address.").optional(),
+    ...transferShape,
+    notify: servers(LIST_MAX.notify, "Servers that receive a NOTIFY when the zone has changed."),
+  })
+  .meta(asJson("As in a row of `zones`. What is not given comes from `zoneDefaults`."));
+
+export const attributesShape = z
+  .record(z.string().regex(/^[A-Za-z][\w.-]{0,63}$/), z.string().max(1024))
+  .refine(
+    (all) => Object.keys(all).length <= ATTRIBUTES_MAX,
+    `has more than ${ATTRIBUTES_MAX} entries`,
+  )
+  .describe("Texts that are kept for clients, by name. They mean nothing to the server.");
+
+export const propertiesShape = z.object({ settings: settingsShape, attributes: attributesShape });
+
+const texts = z.array(z.string());
+
+export const resourceDocument = {
+  name: "ZoneResource",
+  shape: z.looseObject({
+    zone: z.string(),
+    origin: z.enum(["api", "file", "catalog"]),
+    role: z.enum(["primary", "secondary", "forward"]),
+    serial: z.int().nonnegative().describe("0 if the zone has no data."),
+    settings: z.looseObject({}).meta(asJson("Empty unless the zone was made by API.")),
+    attributes: z.record(z.string(), z.string()),
+    absent: texts
+      .optional()
+      .describe(
+        "After a change: servers that could not be reached. They get it when they are back.",
+      ),
+    warnings: texts.optional().describe("After a change: findings about the records."),
+  }),
+};
+
+export type ResourceDocument = z.infer<typeof resourceDocument.shape>;

@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Adds the zones that were made by API to those of the configuration. Each has a row in the store with
+ * its settings. Its records are other rows (src/store/zone-rows.ts).
+ *
+ * Invariants
+ *   A1  While the files name a zone, its row adds nothing. The API cannot create a zone that they
+ *       name, so the files are always the later change.
+ *   A2  The work for a changed row does not depend on the number of zones, but for one copy of their
+ *       list.
+ *   A3  A store that cannot be read removes no zone. At a start the zones of the saved table stay,
+ *       closed to transfers and updates.
+ *   A4  A secondary that is deleted and made again has another file, so no server takes the old copy.
+ */
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { reasonOf } from "../base/reason.ts";
+import { sameValue } from "../base/same-value.ts";
+import { withChanges } from "../base/sorted-list.ts";
+import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
+import { savedFile } from "../resource/decode-zones.ts";
+import type { DesiredState, Zone } from "../resource/types.ts";
+import {
+  type DecodedSettings,
+  decodeSettings,
+  hasPrimaries,
+  type ZoneSettings,
+} from "../resource/zone-settings.ts";
+import type { StoreReader } from "../store/reader.ts";
+import type { Log } from "../telemetry/log.ts";
+import type { StoreChanges } from "./store.ts";
+
+/** The key of a row is the apex. */
+export const ZONES_SCOPE = "zones";
+
+/** Below the state folder: what the secondaries among these zones have received. */
+const COPIES_FOLDER = "zones/api";
+
+export interface StoredZone {
+  /** Null for a zone of the files or of a catalog, which has only attributes here. */
+  readonly settings: ZoneSettings | null;
+  /** Kept for clients; they mean nothing to the server. */
+  readonly attributes: Readonly<Record<string, string>>;
+  /** A4. Of a secondary: a random part of the name of its file. */
+  readonly copy?: string;
+}
+
+export const encodeStoredZone = (row: StoredZone): Uint8Array => Buffer.from(JSON.stringify(row));
+
+const decoder = new TextDecoder();
+export const decodeStoredZone = (value: Uint8Array): StoredZone =>
+  JSON.parse(decoder.decode(value));
+
+export interface StoredZones {
+  /** `state` with these zones. The same object as long as nothing changes. */
+  extend(state: DesiredState): DesiredState;
+  /** Takes changes of the store, or reads it again after a failure. True if a row is another now. */
+  take(changes: StoreChanges): boolean;
+  rowOf(apex: string): StoredZone | undefined;
+  /** A1: zones with settings here that the files name. */
+  readonly shadowed: ReadonlySet<string>;
+  /** What extend() gave is in force. Gives the files of secondaries that are gone. */
+  handedOn(): readonly string[];
+  warnings(): readonly string[];
+}
+
+export interface StoredZonesOptions {
+  readonly reader: () => StoreReader;
+  readonly stateFolder: string;
+  readonly log: Pick<Log, "error">;
+  /** A3: the apexes of the table in force, without members of catalogs. */
+  readonly served: () => readonly string[];
+}
+
+interface State extends StoredZonesOptions {
+  readonly rows: Map<string, StoredZone>;
+  /** `failed`: `rows` may be incomplete. */
+  reading: "none" | "done" | "failed";
+  /** Rows that extend() has not seen. */
+  readonly fresh: Set<string>;
+  last: { readonly given: DesiredState; readonly state: DesiredState } | null;
+  /** By the text of the settings: zones with equal ones share the result. */
+  readonly decoded: Map<string, DecodedSettings>;
+  readonly shadowed: Set<string>;
+  /** By apex: a reference that the configuration lacks by now. */
+  readonly broken: Map<string, string>;
+  readonly forgotten: string[];
+}
+
+const CLOSED: StoredZone = {
+  settings: { allowTransfer: [], allowUpdate: [], notify: [] },
+  attributes: {},
+};
+
+export function createStoredZones(options: StoredZonesOptions): StoredZones {
+  const s: State = {
+    ...options,
+    rows: new Map(),
+    reading: "none",
+    fresh: new Set(),
+    last: null,
+    decoded: new Map(),
+    shadowed: new Set(),
+    broken: new Map(),
+    forgotten: [],
+  };
+  return {
+    extend: (given) => extend(s, given),
+    take(changes) {
+      if (changes === null || s.reading !== "done") return readAll(s);
+      const own = changes.filter(({ scope }) => scope === ZONES_SCOPE);
+      return (
+        own.filter(({ key, value }) => put(s, key, value && decodeStoredZone(value))).length > 0
+      );
+    },
+    rowOf: (apex) => s.rows.get(apex),
+    shadowed: s.shadowed,
+    handedOn: () => s.forgotten.splice(0),
+    warnings() {
+      const [first] = s.broken;
+      if (first === undefined) return [];
+      const what = "zones of the API that refer to what the configuration lacks";
+      return [`${what}: ${s.broken.size}, such as ${first[0]} (${first[1]})`];
+    },
+  };
+}
+
+function readAll(s: State): boolean {
+  const isFirst = s.reading === "none";
+  try {
+    const list = s.reader().list(ZONES_SCOPE);
+    const found = new Set(s.rows.size === 0 ? [] : list.map(({ key }) => key));
+    const gone = [...s.rows.keys()].filter((apex) => !found.has(apex) && put(s, apex, null));
+    const others = list.filter(({ key, value }) => put(s, key, decodeStoredZone(value)));
+    if (isFirst) forgetStrays(s);
+    s.reading = "done";
+    return gone.length + others.length > 0;
+  } catch (error) {
+    // A3
+    if (s.reading !== "failed") {
+      s.log.error({ reason: reasonOf(error) }, "the zones of the store cannot be read");
+    }
+    s.reading = "failed";
+    if (isFirst) for (const apex of s.served()) put(s, apex, CLOSED);
+    return isFirst;
+  }
+}
+
+/** False if the row is as it was. */
+function put(s: State, apex: string, row: StoredZone | null): boolean {
+  const before = s.rows.get(apex) ?? null;
+  if (sameValue(before, row)) return false;
+  if (before?.copy !== undefined && before.copy !== row?.copy) {
+    s.forgotten.push(fileOf(s, apex, before));
+  }
+  if (row === null) s.rows.delete(apex);
+  else s.rows.set(apex, row);
+  s.fresh.add(apex);
+  return true;
+}
+
+function fileOf({ stateFolder }: State, apex: string, { copy = "0" }: StoredZone): string {
+  return savedFile(join(stateFolder, COPIES_FOLDER), `${apex}${copy}.`);
+}
+
+/** Copies of secondaries that were deleted while this server did not run. */
+function forgetStrays(s: State): void {
+  const folder = join(s.stateFolder, COPIES_FOLDER);
+  let names: readonly string[];
+  try {
+    names = readdirSync(folder);
+  } catch {
+    return;
+  }
+  const strays = new Set(
+    names.filter((one) => one.endsWith(".zone")).map((one) => join(folder, one)),
+  );
+  for (const [apex, row] of s.rows) if (row.copy !== undefined) strays.delete(fileOf(s, apex, row));
+  for (const file of strays) s.forgotten.push(file);
+}
+
+function extend(s: State, given: DesiredState): DesiredState {
+  if (s.reading === "none") readAll(s);
+  const { last, fresh } = s;
+  if (last === null && fresh.size === 0) return given;
+  if (last?.given === given && fresh.size === 0) return last.state;
+  if (last !== null) noteChanges(s, last.given, given);
+  const removed: string[] = [];
+  const put: Zone[] = [];
+  for (const apex of fresh) {
+    const zone = zoneOf(s, given, apex);
+    if (zone === undefined) removed.push(apex);
+    else put.push(zone);
+  }
+  fresh.clear();
+  const zones = withChanges((last?.state ?? given).zones, { removed, put }, apexOf);
+  s.last = { given, state: { ...given, zones } };
+  return s.last.state;
+}
+
+/** Notes the zones that another configuration concerns. */
+function noteChanges(s: State, before: DesiredState, given: DesiredState): void {
+  const { removed, put } = zoneChanges(before, given);
+  for (const apex of [...removed, ...put.map(apexOf)]) s.fresh.add(apex);
+  const parts = ["keys", "remotes", "zoneDefaults"] as const;
+  if (parts.every((part) => sameValue(before[part], given[part]))) return;
+  s.decoded.clear();
+  for (const apex of s.rows.keys()) s.fresh.add(apex);
+}
+
+function zoneOf(s: State, given: DesiredState, apex: string): Zone | undefined {
+  const row = s.rows.get(apex);
+  const ofFiles = zoneAt(given, apex);
+  s.shadowed.delete(apex);
+  s.broken.delete(apex);
+  if (!row?.settings) return ofFiles;
+  if (ofFiles !== undefined) {
+    // A1
+    if (row !== CLOSED) s.shadowed.add(apex);
+    return ofFiles;
+  }
+  const text = JSON.stringify(row.settings);
+  const decoded = s.decoded.get(text) ?? decodeSettings(row.settings, given);
+  s.decoded.set(text, decoded);
+  const { transfer, strict, errors } = decoded;
+  if (errors.length > 0) s.broken.set(apex, errors[0]!.detail);
+  return hasPrimaries(row.settings)
+    ? { apex, file: fileOf(s, apex, row), steered: NONE, transfer, strict, isFromApi: true }
+    : { apex, file: "", steered: NONE, transfer, strict, isFromApi: true, isFromStore: true };
+}
+
+const NONE: Zone["steered"] = [];

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Actions that create and delete zones by API, on any server that takes changes. */
+import type { Dice } from "./dice.ts";
+import { askText } from "./dns.ts";
+import { Broken } from "./patience.ts";
+import type { Row } from "./row.ts";
+import { api, type Server } from "./server.ts";
+import { deciders, type World } from "./world.ts";
+
+const ZONES = ["made1.example", "made2.example"];
+/** A zone is made with one of these names. The others must not be left of an earlier zone. */
+const LABELS = ["a", "b", "c"];
+
+/** Tells the model what each name of the zone is, or may be. What is acknowledged is served at once. */
+async function record(
+  { model }: World,
+  server: Server,
+  zone: string,
+  textOf: (label: string) => string,
+  isDone: boolean,
+): Promise<void> {
+  for (const label of LABELS) {
+    const name = `${label}.${zone}`;
+    const before = isDone ? [] : (model.records.get(name) ?? ["REFUSED"]);
+    model.records.set(name, new Set([...before, textOf(label)]));
+    const served = isDone ? await askText(server.host.v4, name) : "TIMEOUT";
+    if (served === textOf(label) || served === "TIMEOUT") continue;
+    const seen = `${name} is "${served}", not "${textOf(label)}"`;
+    throw new Broken("D2", "a zone is served as it was made, and not after its deletion", seen);
+  }
+}
+
+/** A refusal must fit one of the states that are possible. */
+function expectPossible({ model }: World, zone: string, exists: boolean): void {
+  const texts = [...(model.records.get(`${LABELS[0]}.${zone}`) ?? ["REFUSED"])];
+  if (texts.some((text) => (text !== "REFUSED") === exists)) return;
+  const seen = `${zone} ${exists ? "exists" : "does not exist"}, says the API`;
+  throw new Broken("D1", "the API knows of every acknowledged zone, and of no deleted one", seen);
+}
+
+function aimed(
+  run: (world: World, server: Server, zone: string, dice: Dice) => Promise<void>,
+): Row["run"] {
+  return async (world, dice) => {
+    const servers = deciders(world);
+    if (servers.length > 0) await run(world, dice.pick(servers), dice.pick(ZONES), dice);
+    return servers.length > 0;
+  };
+}
+
+async function create(world: World, server: Server, zone: string, dice: Dice): Promise<void> {
+  const [own, text] = [dice.pick(LABELS), `z${dice.seed()}`];
+  const records = [{ name: `${own}.${zone}`, type: "TXT", ttl: 60, data: [text] }];
+  const body = { zone, nameservers: ["ns1.example.org"], records };
+  const { status } = await api(server, "POST", "/api/v1/zones", body);
+  world.note(`${server.name}: create ${zone} with ${own} "${text}" → ${status}`);
+  if (status === 409) return expectPossible(world, zone, true);
+  if (status === 201) expectPossible(world, zone, false);
+  await record(world, server, zone, (label) => (label === own ? text : "NXDOMAIN"), status === 201);
+}
+
+async function remove(world: World, server: Server, zone: string): Promise<void> {
+  const { status } = await api(server, "DELETE", `/api/v1/zones/${zone}`);
+  world.note(`${server.name}: delete ${zone} → ${status}`);
+  if (status === 404) return expectPossible(world, zone, false);
+  await record(world, server, zone, () => "REFUSED", status === 200);
+}
+
+export const madeZoneActions: readonly Row[] = [
+  { name: "create a zone", run: aimed(create) },
+  { name: "delete a zone", run: aimed(remove) },
+  {
+    name: "delete a zone and create it again",
+    run: aimed(async (world, server, zone, dice) => {
+      await remove(world, server, zone);
+      await create(world, dice.pick([server, ...deciders(world)]), zone, dice);
+    }),
+  },
+];

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DEFAULT_TEMPLATE, newRecords } from "../../../../src/features/zones/new-records.ts";
+import { linesOf } from "../../../../src/zone/master.ts";
+
+const template = { ...DEFAULT_TEMPLATE, nameservers: ["ns.example.org"] };
+
+function made(request: Parameters<typeof newRecords>[1], rules = {}) {
+  const all = { template, strict: false, lastSerial: null, ...rules };
+  const result = newRecords("a.example.", request, all);
+  return "outcome" in result ? JSON.stringify(result) : result.sets.map(linesOf).sort().join("");
+}
+
+const soa = (serial: number): string =>
+  `@ 60 SOA ns.example.org. h ${serial} 7200 1800 1209600 60\n`;
+
+test("only what is missing comes from the template", () => {
+  assert.equal(
+    made({ text: "@ 60 NS own.example.org.\n" }),
+    "a.example. 3600 IN SOA own.example.org. hostmaster.a.example. 1 10800 3600 1209600 300\n" +
+      "a.example. 60 IN NS own.example.org.\n",
+  );
+  assert.match(
+    made({ text: soa(5), nameservers: ["x.example.org"] }),
+    /NS x\.example\.org\.\n.* 5 7200 /,
+  );
+  assert.match(
+    made({ text: "@ 60 NS own.example.org.\n", nameservers: ["x.org"] }),
+    /"nameservers"/,
+  );
+});
+
+test("the serial is newer than that of an earlier zone, also where serials wrap", () => {
+  const serialOf = ([wanted, lastSerial]: readonly (number | null)[]) =>
+    Number(/ (\d+) 7200 /.exec(made({ text: soa(wanted!) }, { lastSerial }))![1]);
+  const cases = [
+    [0, null],
+    [9, 8],
+    [8, 8],
+    [1, 2026010100],
+    [4294967290, 4294967295],
+  ];
+  assert.deepEqual(cases.map(serialOf), [1, 9, 9, 2026010101, 1]);
+});
+
+test("a warning is reported, and refuses only a strict zone", () => {
+  const text = "a 60 A 192.0.2.1\na 70 A 192.0.2.2\n";
+  const result = newRecords("a.example.", { text }, { template, strict: false, lastSerial: null });
+  assert.match("warnings" in result ? result.warnings.join() : "", /^line \d: .*TTL/);
+  assert.match(made({ text }, { strict: true }), /"refused".*TTL/);
+});
+
+test("signatures are refused", () => {
+  assert.match(made({ text: "@ 60 NSEC a.example. NS SOA\n" }), /"refused"/);
+});
