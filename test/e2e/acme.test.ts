@@ -98,7 +98,6 @@ test("challenges of a server, and of its next start", async (t) => {
       ["_acme-challenge.www.signed.example", A, 422, /signed elsewhere/],
       ["_acme-challenge.sub.example.org", A, 422, /sub\.example\.org\. is delegated/],
       ["_acme-challenge.one.shop.example.org", A, 422, /\*\.shop\.example\.org\., which a policy/],
-      ["www.example.org", A, 422, /answered by a policy/],
       ["_acme-challenge.example.org", "short", 400, /value: is not the value/],
       ["a..b", A, 400, /fqdn: is not a domain name/],
     ];

@@ -1,50 +1,70 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the expiry times of ACME challenges over a restart: `challenges.json` in the state folder.
+ * Takes `challenges.json` of release 0.2.0 into the store. It has the ends of challenges whose records
+ * are in the journals of their zones.
  *
- * The records themselves are in the journals of their zones. An unreadable row is skipped; its
- * record then stays until somebody removes it.
+ * A challenge waits for its journal. Otherwise another server could end it before the store has its
+ * record, which would then stay for ever.
  */
-import * as z from "zod";
-import { parseRows, type ReadStatus, stateFile } from "../../state/state-file.ts";
+import { reasonOf } from "../../base/reason.ts";
+import type { Host } from "../../reload/service.ts";
+import { logProblem, parseRows, stateFile } from "../../state/state-file.ts";
+import { updatesFinder } from "../../state/updates-file.ts";
+import {
+  CHALLENGE_SCOPE,
+  type Challenge,
+  challengeShape,
+  keyOf,
+  putChallenge,
+} from "./challenge.ts";
 
-export const CHALLENGES_FILE_NAME = "challenges.json";
-/** CHALLENGES_MAX rows with the records of a large wildcard. */
+const FILE_NAME = "challenges.json";
+/** A thousand rows with the records of a large wildcard. */
 const SIZE_MAX = 16 * 1024 * 1024;
 
-const recordShape = z.object({
-  owner: z.string(),
-  type: z.int(),
-  ttl: z.int(),
-  rdata: z.string().describe("Base64."),
-});
-
-const challengeShape = z.object({
-  name: z.string(),
-  zone: z.string(),
-  value: z.string(),
-  until: z.iso.datetime(),
-  beside: z.array(recordShape).describe("Records that go with the last challenge below them."),
-});
-
-export type SavedRecord = z.infer<typeof recordShape>;
-export type SavedChallenge = z.infer<typeof challengeShape>;
-
-const file = stateFile(CHALLENGES_FILE_NAME, {
+const file = stateFile(FILE_NAME, {
   sizeMax: SIZE_MAX,
-  indent: 2,
   parse: (document) =>
     parseRows(document, "challenges", (row) => challengeShape.safeParse(row).data ?? null),
 });
 
-/** Throws errors of the file system. */
-export function writeChallenges(stateFolder: string, challenges: readonly SavedChallenge[]): void {
-  file.write(stateFolder, { version: 1, challenges });
+export interface OldChallenges {
+  /** Those that are not in the store yet. */
+  waiting(): readonly Challenge[];
+  /** Takes those that need not wait. Never rejects. */
+  takeOver(): Promise<void>;
 }
 
-export function readChallenges(
-  stateFolder: string,
-): ReadStatus & { readonly challenges: readonly SavedChallenge[] } {
-  const { value, ...status } = file.read(stateFolder);
-  return { challenges: value ?? [], ...status };
+export function openOldChallenges(host: Host, isFollower: boolean): OldChallenges {
+  const { stateFolder, log, store, loop } = host;
+  const read = file.read(stateFolder);
+  logProblem(log, FILE_NAME, read);
+  let waiting = read.value ?? [];
+  const commit = async (challenges: readonly Challenge[]): Promise<boolean> => {
+    const result = await store.commit(() => {
+      const isNew = (one: Challenge): boolean =>
+        store.reader.get({ scope: CHALLENGE_SCOPE, key: keyOf(one) }) === null;
+      const writes = challenges.filter(isNew).map(putChallenge);
+      return writes.length === 0 ? { declined: null } : { transaction: { reads: [], writes } };
+    });
+    return result.kind !== "unavailable";
+  };
+  return {
+    waiting: () => waiting,
+    async takeOver() {
+      if (waiting.length === 0) return;
+      const journalOf = updatesFinder(stateFolder);
+      const ready = waiting.filter(({ zone }) => {
+        const known = loop.core.zones.get(zone);
+        return known === undefined || journalOf(known.zone) === null;
+      });
+      if (ready.length === 0 || !(isFollower || (await commit(ready)))) return;
+      waiting = waiting.filter((one) => !ready.includes(one));
+      try {
+        if (waiting.length === 0) file.remove(stateFolder);
+      } catch (error) {
+        log.warn({ reason: reasonOf(error) }, `${FILE_NAME} cannot be removed`);
+      }
+    },
+  };
 }

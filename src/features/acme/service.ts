@@ -2,123 +2,251 @@
 /**
  * ACME challenges: temporary changes of zones that are undone automatically.
  *
- * A challenge is a record that is added like any other change over the API, so all secondaries
- * serve it too. Stored in addition are its end, and the other records that must be removed with it.
+ * A challenge is a record that is added like any other change, so all servers and secondaries serve
+ * it. A row of the store has its end, and the other records that must be removed with it.
  *
  * Invariants
- *   A1  The end is on disk before the record is added. So even after a crash, a record exceeds its
- *       time at most by the downtime of the server.
+ *   A1  The row and the records change in one transaction. So any server may end a challenge, and only
+ *       one succeeds.
  *   A2  A record is removed when its own time is over or a client removes it, independently of
  *       others at the same name. Copies of wildcard records are removed with the last challenge
- *       that needs them.
+ *       that needs them. For that, each change reads all challenges of its zone.
  */
-
+import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../base/reason.ts";
 import { CHALLENGE_LABEL, challengeName } from "../../control/challenge-name.ts";
 import type { ChallengeReply, ChallengeRequest, ChallengeStatus } from "../../control/documents.ts";
-import type { Memory } from "../../dataplane/memory.ts";
-import { Class, Type } from "../../dns/iana.ts";
 import type { ResourceRecord } from "../../dns/message.ts";
-import { isSubdomain, nameFromText, nameToText, parentName } from "../../dns/names.ts";
+import { nameFromText } from "../../dns/names.ts";
 import { createTurns } from "../../http/turns.ts";
-import { defineService } from "../../reload/service.ts";
-import type { ControlTransfer } from "../../reload/transfer.ts";
-import { logProblem } from "../../state/state-file.ts";
+import { defineService, type Host, type Service } from "../../reload/service.ts";
+import type { StoreChanges } from "../../reload/store.ts";
+import { servingOf } from "../../store/progress.ts";
+import type { Write } from "../../store/transaction.ts";
+import { zoneScope } from "../../store/zone-rows.ts";
 import { currentRoot } from "../../table/publish.ts";
-import type { Log } from "../../telemetry/log.ts";
-import type { RRset } from "../../zone/records.ts";
 import {
-  CHALLENGES_FILE_NAME,
-  readChallenges,
-  type SavedChallenge,
-  type SavedRecord,
-  writeChallenges,
-} from "./file.ts";
+  CHALLENGE_SCOPE,
+  type Challenge,
+  challengeOf,
+  decodeChallenge,
+  deleteChallenge,
+  endingOf,
+  keyOf,
+  putChallenge,
+  recordsOf,
+  zoneKeys,
+} from "./challenge.ts";
+import { type OldChallenges, openOldChallenges } from "./file.ts";
 import { type ChallengePlace, type NoPlace, placeChallenge } from "./place.ts";
 
 /** At a time: far more than are under way when every name of a large server is renewed at once. */
 const CHALLENGES_MAX = 1000;
-/** Seconds. Resolvers that have asked for one challenge must soon see the next at the same name. */
-const TTL_SECS = 5;
-/** From one try to remove what is over to the next. Milliseconds. */
-const RETRY_MS = 10_000;
+/** After a failure to end what is over. Milliseconds. */
+const RETRY_MS = 5000;
+/** A change that meets those of other servers is tried again for so long. Milliseconds. */
+const CONFLICTS_MS_MAX = 20_000;
+const POLL_MS = 10;
 
-export interface ChallengeService {
+export interface ChallengeService extends Service {
   list(): readonly ChallengeStatus[];
+  /** The records that challenges have added to a zone, with the copies of wildcards. */
+  temporary(zone: string): readonly ResourceRecord[];
   /** Resolves when the record is served, or refused. One that is there gets the new end. */
   add(request: ChallengeRequest): Promise<ChallengeReply>;
   /** Resolves when the record is gone; also if it was before. Takes the name of the certificate, too. */
   remove(request: Omit<ChallengeRequest, "forMs">): Promise<ChallengeReply>;
-  /** Ends what is over. */
-  tick(): void;
 }
 
-export interface ChallengeServiceOptions {
-  readonly memory: Pick<Memory, "table" | "control">;
-  readonly transfer: Pick<ControlTransfer, "change">;
-  readonly stateFolder: string;
-  readonly log: Log;
-  /** UNIX time in milliseconds. */
-  readonly unixNow?: () => number;
+interface Challenges {
+  readonly host: Host;
+  /** The rows of the store by key, as of `host.store.head()`. */
+  readonly rows: Map<string, Challenge>;
+  readonly old: OldChallenges;
+  /** Changes of one zone on this server need not meet each other. */
+  readonly inTurn: ReturnType<typeof createTurns>;
+  /** The clock of the cluster is so much ahead of that of this server. */
+  offsetMs: number;
 }
 
-/** What the functions below share. */
-interface Challenges extends Pick<ChallengeServiceOptions, "transfer" | "log"> {
-  readonly challenges: Map<string, SavedChallenge>;
-  readonly unixNow: () => number;
-  readonly save: () => void;
-  readonly placeOf: (fqdn: string) => ReturnType<typeof placeChallenge>;
-}
+/** Null: another change was faster. */
+type Attempt = (base: number) => Promise<ChallengeReply | null>;
 
-export const service = defineService("acme", createChallengeService);
-
-export function createChallengeService(options: ChallengeServiceOptions): ChallengeService {
-  const { memory, transfer, stateFolder, log, unixNow = Date.now } = options;
-  const read = readChallenges(stateFolder);
-  logProblem(log, CHALLENGES_FILE_NAME, read);
-  const challenges = new Map(read.challenges.map((one) => [keyOf(one), one]));
-  // Changes of one zone: each sees in the table what those before it have done.
-  const inTurn = createTurns();
-  let triedAt = Number.NEGATIVE_INFINITY;
-  const placeOf: Challenges["placeOf"] = (fqdn) =>
-    placeChallenge(memory.table, currentRoot(memory.control), nameFromText(fqdn)!);
-  const save = (): void => writeChallenges(stateFolder, [...challenges.values()]);
-  const shared = { transfer, log, challenges, unixNow, save, placeOf };
+export const service = defineService("acme", (host): ChallengeService => {
+  const { cluster = null } = host.data.node;
+  const isFollower = cluster !== null && "follow" in cluster;
+  const old = openOldChallenges(host, isFollower);
+  const c: Challenges = { host, rows: new Map(), old, inTurn: createTurns(), offsetMs: 0 };
+  const all = (): Challenge[] => [
+    ...c.rows.values(),
+    ...old.waiting().filter((one) => !c.rows.has(keyOf(one))),
+  ];
+  readRows(c, null);
+  let nextTryAt = 0;
   return {
-    list: () => [...challenges.values()].map(statusOf),
-    async add(request) {
-      const place = placeOf(request.fqdn);
-      return "refusal" in place ? place : inTurn(place.zone, () => addChallenge(shared, request));
-    },
-    async remove({ fqdn, value, by }) {
-      const now = new Date(unixNow()).toISOString();
-      const places = [fqdn, otherForm(fqdn)].map(placeOf);
-      const asked = places.map((one) => ("refusal" in one ? one : challengeOf(one, value, now)));
-      const isSaved = (one: SavedChallenge | NoPlace): boolean =>
-        "value" in one && challenges.has(keyOf(one));
-      const one = asked.find(isSaved) ?? asked[0]!;
-      if ("refusal" in one) return one;
-      const ended = await inTurn(one.zone, () => endChallenge(shared, keyOf(one), by));
-      return ended ?? { challenge: { ...statusOf(one), missing: true } };
+    list: () => all().map(statusOf),
+    temporary: (zone) => all().flatMap((one) => (one.zone === zone ? recordsOf(one) : [])),
+    add: (request) => add(c, request).catch(unavailable),
+    remove: (request) => remove(c, request).catch(unavailable),
+    onStore: (changes) => readRows(c, changes),
+    onCommand(command) {
+      if (command.kind === "cluster-clock") c.offsetMs = command.offsetMs;
     },
     tick() {
-      if (challenges.size === 0 || performance.now() < triedAt + RETRY_MS) return;
-      const isOver = ({ until }: SavedChallenge): boolean => Date.parse(until) <= unixNow();
-      const over = [...challenges].filter(([, one]) => isOver(one));
-      if (over.length === 0) return;
-      triedAt = performance.now();
-      for (const [key, { zone }] of over) {
-        const ended = inTurn(zone, async () => {
-          // It may have got a new end while others had their turn.
-          const now = challenges.get(key);
-          if (now !== undefined && isOver(now)) await endChallenge(shared, key, "its end");
-        });
-        ended.catch((error: unknown) => {
-          log.error({ reason: reasonOf(error) }, "a challenge cannot be ended");
-        });
-      }
+      if (performance.now() < nextTryAt || !host.configuration.state.isConfigured) return;
+      const over = isFollower ? [] : [...c.rows.values()].filter((one) => isOver(c, one));
+      if (over.length + old.waiting().length === 0) return;
+      nextTryAt = Number.POSITIVE_INFINITY;
+      void endAll(c, over).then((isDone) => {
+        nextTryAt = isDone ? 0 : performance.now() + RETRY_MS;
+      });
     },
   };
+});
+
+function readRows({ host, rows }: Challenges, changes: StoreChanges): void {
+  if (changes === null) rows.clear();
+  try {
+    for (const { scope, key, value } of changes ?? host.store.reader.list(CHALLENGE_SCOPE)) {
+      if (scope !== CHALLENGE_SCOPE) continue;
+      const challenge = value && decodeChallenge(value);
+      if (challenge === null) rows.delete(key);
+      else rows.set(key, challenge);
+    }
+  } catch (error) {
+    host.log.error({ reason: reasonOf(error) }, "the challenges cannot be read");
+  }
+}
+
+async function add(c: Challenges, request: ChallengeRequest): Promise<ChallengeReply> {
+  const { fqdn, value, forMs, by } = request;
+  const first = placeOf(c, fqdn);
+  if ("refusal" in first) return first;
+  return untilDecided(c, first.zone, async (base) => {
+    // Others had their turn since it was looked up.
+    const place = placeOf(c, fqdn);
+    if ("refusal" in place) return place;
+    const made = challengeOf(place, value, new Date(unixNow(c) + forMs).toISOString());
+    const before = c.rows.get(keyOf(made));
+    if (before === undefined && c.rows.size >= CHALLENGES_MAX) {
+      return { refusal: `there are ${CHALLENGES_MAX} challenges already`, outcome: "unavailable" };
+    }
+    const challenge = { ...made, beside: [...(before?.beside ?? []), ...made.beside] };
+    const writes = [putChallenge(challenge)];
+    return change(c, challenge, { base, by, writes, records: recordsOf(challenge) });
+  });
+}
+
+async function remove(
+  c: Challenges,
+  { fqdn, value, by }: Omit<ChallengeRequest, "forMs">,
+): Promise<ChallengeReply> {
+  const now = new Date(unixNow(c)).toISOString();
+  const asked = [fqdn, otherForm(fqdn)].map((name) => {
+    const place = placeOf(c, name);
+    return "refusal" in place ? place : challengeOf(place, value, now);
+  });
+  const keys = asked.flatMap((one) => ("refusal" in one ? [] : keyOf(one)));
+  if (keys.length > 0) await catchUp(c);
+  if (c.old.waiting().some((one) => keys.includes(keyOf(one)))) {
+    return unavailable(new Error("the journal of its zone is not taken over yet"));
+  }
+  const one = keys.map((key) => c.rows.get(key)).find(Boolean) ?? asked[0]!;
+  return "refusal" in one ? one : end(c, one, by, () => true);
+}
+
+/** False if something is left. */
+async function endAll(c: Challenges, over: readonly Challenge[]): Promise<boolean> {
+  await c.old.takeOver();
+  // It may have got a new end meanwhile.
+  const ends = over.map((one) =>
+    end(c, one, "its end", (now) => isOver(c, now)).catch(unavailable),
+  );
+  const replies = await Promise.all(ends);
+  return c.old.waiting().length === 0 && replies.every((one) => "challenge" in one);
+}
+
+function end(
+  c: Challenges,
+  asked: Challenge,
+  by: string,
+  isDue: (challenge: Challenge) => boolean,
+): Promise<ChallengeReply> {
+  const missing = { challenge: { ...statusOf(asked), missing: true } } as const;
+  return untilDecided(c, asked.zone, async (base) => {
+    const challenge = c.rows.get(keyOf(asked));
+    if (challenge === undefined || !isDue(challenge)) return missing;
+    const others = [...c.rows.values()].filter(
+      (one) => one !== challenge && one.zone === asked.zone,
+    );
+    const reply = await change(c, challenge, { base, by, ...endingOf(challenge, others) });
+    if (reply === null || "challenge" in reply || reply.outcome !== "refused") return reply;
+    const fields = { ...statusOf(challenge), reason: reply.refusal };
+    c.host.log.warn(fields, "the record of a challenge cannot be removed");
+    return forget(c, challenge);
+  });
+}
+
+/** For a zone that is gone or takes no changes. The revision shows that other servers see it so too. */
+async function forget({ host }: Challenges, challenge: Challenge): Promise<ChallengeReply> {
+  const { revision = 0 } = host.configuration.state.loaded;
+  const own = { reads: [], writes: [deleteChallenge(challenge)] };
+  const transaction = host.data.node.cluster ? { ...own, revision } : own;
+  const result = await host.store.commit(() => ({ transaction }));
+  if (result.kind === "unavailable") throw new Error(result.reason);
+  return { challenge: statusOf(challenge) };
+}
+
+interface Change {
+  readonly base: number;
+  readonly by: string;
+  readonly records: readonly ResourceRecord[];
+  readonly writes: readonly Write[];
+}
+
+/** A1, A2. */
+async function change(
+  { host }: Challenges,
+  challenge: Challenge,
+  { base, by, records, writes }: Change,
+): ReturnType<Attempt> {
+  const { zone } = challenge;
+  const also = { base, reads: [{ scope: CHALLENGE_SCOPE, prefix: zoneKeys(zone) }], writes };
+  const result = await host.transfer.change(zone, { serial: null, sets: [], records, by, also });
+  host.store.poll();
+  const { outcome, reason, isOutdated } = result;
+  if (outcome === "done") return { challenge: statusOf(challenge) };
+  return isOutdated ? null : { refusal: reason, outcome };
+}
+
+function untilDecided(c: Challenges, zone: string, attempt: Attempt): Promise<ChallengeReply> {
+  const { services } = c.host;
+  return c.inTurn(zone, async () => {
+    const until = performance.now() + CONFLICTS_MS_MAX;
+    for (let tries = 1; performance.now() < until; tries += 1) {
+      const version = await catchUp(c);
+      // The place of a challenge is read from the table, which must have what those rows have added.
+      const made = { version, scopes: [zoneScope(zone)] };
+      const lags = (): boolean => !servingOf({ version, lagging: services.storeLags() }, made);
+      while (lags() && performance.now() < until) await pause(POLL_MS);
+      const reply = await attempt(version);
+      if (reply !== null) return reply;
+      await pause(Math.random() * Math.min(2 ** tries, 100));
+    }
+    throw new Error("other changes were faster every time: try again");
+  });
+}
+
+/** Brings `rows` up to all that was acknowledged, and gives that version. */
+async function catchUp({ host, old }: Challenges): Promise<number> {
+  await host.transfer.store({ method: "confirm" });
+  await old.takeOver();
+  host.store.poll();
+  return host.store.head().version;
+}
+
+function placeOf({ host: { memory } }: Challenges, fqdn: string): ChallengePlace | NoPlace {
+  return placeChallenge(memory.table, currentRoot(memory.control), nameFromText(fqdn)!);
 }
 
 /**
@@ -130,102 +258,14 @@ function otherForm(fqdn: string): string {
   return bare === fqdn ? challengeName(fqdn) : bare;
 }
 
-async function addChallenge(
-  { challenges, placeOf, save, transfer, unixNow }: Challenges,
-  { fqdn, value, forMs, by }: ChallengeRequest,
-): Promise<ChallengeReply> {
-  // Others had their turn since it was looked up.
-  const place = placeOf(fqdn);
-  if ("refusal" in place) return place;
-  const made = challengeOf(place, value, new Date(unixNow() + forMs).toISOString());
-  const key = keyOf(made);
-  const before = challenges.get(key);
-  if (before === undefined && challenges.size >= CHALLENGES_MAX) {
-    return { refusal: `there are ${CHALLENGES_MAX} challenges already`, outcome: "unavailable" };
-  }
-  const challenge = { ...made, beside: [...(before?.beside ?? []), ...made.beside] };
-  challenges.set(key, challenge);
-  save();
-  const records = [recordOf(challenge), ...challenge.beside.map(restored)];
-  const change = { serial: null, sets: [], records, by };
-  const { outcome, reason } = await transfer.change(challenge.zone, change);
-  if (outcome === "done") return { challenge: statusOf(challenge) };
-  // One that may be made yet is kept, so that it ends.
-  if (outcome === "refused") {
-    if (before === undefined) challenges.delete(key);
-    else challenges.set(key, before);
-    save();
-  }
-  return { refusal: reason, outcome };
+const unixNow = ({ offsetMs }: Challenges): number => Date.now() + offsetMs;
+
+const isOver = (c: Challenges, { until }: Challenge): boolean => Date.parse(until) <= unixNow(c);
+
+function unavailable(error: unknown): ChallengeReply {
+  return { refusal: reasonOf(error), outcome: "unavailable" };
 }
 
-/** Null if there is none. */
-async function endChallenge(
-  { challenges, log, save, transfer }: Challenges,
-  key: string,
-  by: string,
-): Promise<ChallengeReply | null> {
-  const challenge = challenges.get(key);
-  if (challenge === undefined) return null;
-  const others = [...challenges.values()].filter((one) => one !== challenge);
-  const gone: SavedRecord[] = [];
-  const inherited: (() => void)[] = [];
-  for (const record of challenge.beside) {
-    const heir = others.find((one) => needs(one, record));
-    if (heir === undefined) gone.push(record);
-    else inherited.push(() => heir.beside.push(record));
-  }
-  const records = [recordOf(challenge), ...gone.map(restored)].map((one) => {
-    return { ...one, class: Class.NONE, ttl: 0 };
-  });
-  const change = { serial: null, sets: [], records, by };
-  const { outcome, reason } = await transfer.change(challenge.zone, change);
-  if (outcome === "unavailable" || outcome === "conflict") return { refusal: reason, outcome };
-  if (outcome === "refused") {
-    log.warn({ ...statusOf(challenge), reason }, "the record of a challenge cannot be removed");
-  }
-  challenges.delete(key);
-  for (const inherit of inherited) inherit();
-  save();
-  return { challenge: statusOf(challenge) };
-}
-
-const keyOf = ({ name, value }: Pick<SavedChallenge, "name" | "value">): string =>
-  `${name} ${value}`;
-
-function challengeOf(place: ChallengePlace, value: string, until: string): SavedChallenge {
-  const { zone, owner, beside } = place;
-  return { name: nameToText(owner), zone, value, until, beside: beside.flatMap(saved) };
-}
-
-function statusOf({ name, zone, value, until }: SavedChallenge): ChallengeStatus {
+function statusOf({ name, zone, value, until }: Challenge): ChallengeStatus {
   return { name, zone, value, until };
-}
-
-function recordOf({ name, value }: SavedChallenge): ResourceRecord {
-  const rdata = Buffer.from([value.length, ...Buffer.from(value, "latin1")]);
-  const owner = nameFromText(name)!;
-  return { owner, type: Type.TXT, class: Class.IN, ttl: TTL_SECS, rdata: new Uint8Array(rdata) };
-}
-
-function saved({ owner, type, ttl, rdatas }: RRset): readonly SavedRecord[] {
-  const name = nameToText(owner);
-  return rdatas.map((rdata) => ({
-    owner: name,
-    type,
-    ttl,
-    rdata: Buffer.from(rdata).toString("base64"),
-  }));
-}
-
-function restored({ owner, type, ttl, rdata }: SavedRecord): ResourceRecord {
-  const octets = new Uint8Array(Buffer.from(rdata, "base64"));
-  return { owner: nameFromText(owner)!, type, class: Class.IN, ttl, rdata: octets };
-}
-
-/** A2: whether a challenge lies below the name that a record stands in for. */
-function needs({ name }: SavedChallenge, { owner }: SavedRecord): boolean {
-  const stand = nameFromText(owner)!;
-  const over = owner.startsWith("*.") ? parentName(stand)! : stand;
-  return isSubdomain(nameFromText(name)!, over);
 }

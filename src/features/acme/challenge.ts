@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A challenge as a row of the store, and as the records that it adds to its zone. */
+import * as z from "zod";
+import { Class, Type } from "../../dns/iana.ts";
+import type { ResourceRecord } from "../../dns/message.ts";
+import { isSubdomain, nameFromText, nameToText, parentName } from "../../dns/names.ts";
+import type { Write } from "../../store/transaction.ts";
+import type { RRset } from "../../zone/records.ts";
+import type { ChallengePlace } from "./place.ts";
+
+export const CHALLENGE_SCOPE = "acme";
+/** Seconds. Resolvers that have asked for one challenge must soon see the next at the same name. */
+const TTL_SECS = 5;
+
+const recordShape = z.object({
+  owner: z.string(),
+  type: z.int(),
+  ttl: z.int(),
+  rdata: z.string().describe("Base64."),
+});
+
+export const challengeShape = z.object({
+  name: z.string(),
+  zone: z.string(),
+  value: z.string(),
+  until: z.iso.datetime(),
+  beside: z.array(recordShape).describe("Records that go with the last challenge below them."),
+});
+
+type SavedRecord = z.infer<typeof recordShape>;
+export type Challenge = z.infer<typeof challengeShape>;
+
+/** The keys of all challenges of a zone begin with this. */
+export const zoneKeys = (zone: string): string => `${zone} `;
+
+export const keyOf = ({ zone, name, value }: Challenge): string =>
+  `${zoneKeys(zone)}${name} ${value}`;
+
+export function putChallenge(challenge: Challenge): Write {
+  const value = new TextEncoder().encode(JSON.stringify(challenge));
+  return { kind: "put", scope: CHALLENGE_SCOPE, key: keyOf(challenge), value };
+}
+
+export function deleteChallenge(challenge: Challenge): Write {
+  return { kind: "put", scope: CHALLENGE_SCOPE, key: keyOf(challenge), value: null };
+}
+
+/** Null for a row that is no challenge. */
+export function decodeChallenge(value: Uint8Array): Challenge | null {
+  try {
+    return challengeShape.parse(JSON.parse(new TextDecoder().decode(value)));
+  } catch {
+    return null;
+  }
+}
+
+export function challengeOf(place: ChallengePlace, value: string, until: string): Challenge {
+  const { zone, owner, beside } = place;
+  return { name: nameToText(owner), zone, value, until, beside: beside.flatMap(saved) };
+}
+
+/** Its TXT record, and the copies of wildcard records. */
+export function recordsOf({ name, value, beside }: Challenge): ResourceRecord[] {
+  const rdata = Uint8Array.from([value.length, ...Buffer.from(value, "latin1")]);
+  const own = { owner: nameFromText(name)!, type: Type.TXT, class: Class.IN, ttl: TTL_SECS, rdata };
+  return [own, ...beside.map(restored)];
+}
+
+/** The change that ends a challenge. Copies that one of the `others` needs pass to that one. */
+export function endingOf(
+  challenge: Challenge,
+  others: readonly Challenge[],
+): { readonly records: readonly ResourceRecord[]; readonly writes: readonly Write[] } {
+  const byHeir = Map.groupBy(challenge.beside, (record) =>
+    others.find((one) => needs(one, record)),
+  );
+  const gone = recordsOf({ ...challenge, beside: byHeir.get(undefined) ?? [] });
+  const heirs = [...byHeir].flatMap(([heir, records]) =>
+    heir === undefined ? [] : putChallenge({ ...heir, beside: [...heir.beside, ...records] }),
+  );
+  return {
+    records: gone.map((one) => ({ ...one, class: Class.NONE, ttl: 0 })),
+    writes: [deleteChallenge(challenge), ...heirs],
+  };
+}
+
+function saved({ owner, type, ttl, rdatas }: RRset): readonly SavedRecord[] {
+  const name = nameToText(owner);
+  return rdatas.map((rdata) => ({
+    owner: name,
+    type,
+    ttl,
+    rdata: Buffer.from(rdata).toString("base64"),
+  }));
+}
+
+function restored({ owner, type, ttl, rdata }: SavedRecord): ResourceRecord {
+  const octets = new Uint8Array(Buffer.from(rdata, "base64"));
+  return { owner: nameFromText(owner)!, type, class: Class.IN, ttl, rdata: octets };
+}
+
+/** Whether a challenge lies below the name that a record stands in for. */
+function needs({ name }: Challenge, { owner }: SavedRecord): boolean {
+  const stand = nameFromText(owner)!;
+  const over = owner.startsWith("*.") ? parentName(stand)! : stand;
+  return isSubdomain(nameFromText(name)!, over);
+}
