@@ -10,6 +10,7 @@ import { isMainThread, workerData } from "node:worker_threads";
 import { move, transferableSymbol, valueSymbol } from "piscina";
 import { fault } from "../src/base/faults.ts";
 import { compileMap, type MapJob, type MapResult } from "../src/compile/map.ts";
+import type { Overrides, OverridesJob } from "../src/compile/overrides.ts";
 import type { CompilerData } from "../src/compile/pool.ts";
 import { assist, dismiss, type WorkLink } from "../src/compile/shared-work.ts";
 import {
@@ -85,6 +86,12 @@ export function zones({ jobs, port, link }: ZoneBatch): void {
     giveWayToReaders();
   }
   if (size >= COLLECT_SIZE_MIN) collectGarbage();
+}
+
+/** For the preview of a revision. */
+export async function overrides(job: OverridesJob): Promise<Overrides> {
+  if (isOther) throw new Error(OTHER);
+  return (await import("../src/compile/overrides.ts")).findOverrides(job);
 }
 
 /** See src/compile/pool.ts. */

@@ -623,11 +623,6 @@ export const faults = {
     text: "the journal of accepted updates must be complete and readable",
     see: "RFC 2136 §3.5",
   },
-  ZONE_UPDATES_EDITED: {
-    severity: "error",
-    text: "an edited zone file must have a newer serial if the zone has accepted updates",
-    see: "RFC 2136 §3.6",
-  },
   ZONE_STEERED_OUTSIDE: {
     severity: "error",
     text: "a steered owner must be the apex or below it",

@@ -49,6 +49,8 @@ import {
 /** Where the rows of a zone are. */
 export interface StoreJob {
   readonly stateFolder: string;
+  /** It is that of a cluster. */
+  readonly isShared?: boolean;
   /** A version whose serial is served and not in the store yet: that serial is not used twice. */
   readonly floor?: Pick<ZoneBasis, "file" | "counter" | "serial"> | undefined;
 }
@@ -62,7 +64,7 @@ export interface Overlaid extends ScannedFile {
 const readers = new Map<string, StoreReader>();
 
 /** The zones of a batch share one connection, and an idle thread has none. */
-function readerOf(stateFolder: string): StoreReader {
+export function readerOf(stateFolder: string): StoreReader {
   const known = readers.get(stateFolder);
   if (known !== undefined) return known;
   const reader = openStoreReader(stateFolder);
@@ -101,9 +103,8 @@ export function overlayRows(job: StoreJob, file: OverlayInput, onMany: () => voi
     const serial = isSignedFile(file) ? fileSerial : serialFor(head, file.digest, fileSerial, job);
     const isChanged = head.file !== null && head.file.digest !== file.digest;
     const judged = { dropped: [] as string[], overridden: [] as string[], kept: 0 };
-    const value = merge(file, isChanged ? counting(file, rows, judged) : rows);
-    const index = indexZone(value);
-    writeSerial({ value, index }, serial);
+    const counted = isChanged ? counting(file, rows, judged) : rows;
+    const { value, index } = withRows(file, counted, serial);
     const { version, resets } = head;
     const counter = head.file === null ? null : head.serial;
     const basis = { file: file.digest, version, resets, counter, serial };
@@ -112,6 +113,13 @@ export function overlayRows(job: StoreJob, file: OverlayInput, onMany: () => voi
     const isSettled = !isChanged && (counter ?? serial) === serial;
     return { value, index, overridden, basis: isSettled ? basis : { ...basis, rebase } };
   });
+}
+
+export function withRows(file: OverlayInput, rows: Iterable<RRset>, serial: number): ScannedFile {
+  const value = merge(file, rows);
+  const zone = { value, index: indexZone(value) };
+  writeSerial(zone, serial);
+  return zone;
 }
 
 function serialFor(head: ZoneHead, digest: string, inFile: number, { floor }: StoreJob): number {

@@ -1,31 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Finds and applies what was changed in a zone at run time: its rows in the store or, as long as it has
- * none, the journal that an earlier version has left.
+ * Finds and applies what was changed in a zone at run time: its rows in the store, and the journal that an
+ * earlier version has left.
  *
  * Invariant
  *   C1  If either cannot be read, the zone is not compiled. Its file alone would be a version that has
  *       lost acknowledged changes.
  */
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { type Fault, fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import { Type } from "../dns/iana.ts";
-import { readUpdatesFile } from "../state/updates-file.ts";
 import { STORE_FILE } from "../store/database.ts";
-import { rrsetsAt } from "../store/zone-rule.ts";
-import { sha256 } from "../system/digest.ts";
-import { patchRRsets } from "../transfer/steps.ts";
-import { readUpdates, replayUpdates, type UpdateLog } from "../transfer/updates.ts";
-import { indexZone, rrsetsOf } from "../zone/owner-index.ts";
-import { type RRset, zoneOfRRsets } from "../zone/records.ts";
+import { mergeJournal } from "../store/journal-rows.ts";
+import { laterSerial, rrsetsAt } from "../store/zone-rule.ts";
 import { soaSerial } from "../zone/serial.ts";
+import { type ReadJournal, readJournal, restOfJournal } from "./journal.ts";
 import {
   type Overlaid,
   type OverlayInput,
   overlayRows,
   peekRows,
+  readerOf,
   type StoreJob,
+  withRows,
 } from "./stored-rows.ts";
 
 /** The fields of a ZoneJob that matter here. */
@@ -39,7 +37,7 @@ interface Job {
 
 export interface Changes {
   readonly hasRows: boolean;
-  readonly journal: UpdateLog | null;
+  readonly journal: ReadJournal | null;
   /** As in a ZoneBasis. */
   readonly version: number;
   readonly resets: number;
@@ -49,43 +47,62 @@ export interface Changes {
 
 /** `onSlow` as for compileZone. */
 export function findChanges(job: Job, onSlow: () => void): Changes | Fault {
-  const { store } = job;
+  // In this order: a journal is moved away only when the store has its records.
+  const journal = journalOf(job, onSlow);
+  if (journal !== null && "key" in journal) return journal;
+  const store = storeOf(job);
   const head = store && guarded(store, onSlow, () => peekRows(store, job.apex));
   if (head !== undefined && "key" in head) return head;
   const { version = 0, resets = 0, file = null } = head ?? {};
-  const journal = file === null ? readJournal(job, onSlow) : null;
-  if (journal !== null && "key" in journal) return journal;
   const needsDigest = version > 0 || journal !== null || job.updatable === true;
   return { hasRows: file !== null, journal, version, resets, needsDigest };
 }
 
 export function applyChanges(
   job: Job,
-  { hasRows, journal, version, resets }: Changes,
+  changes: Changes,
   file: OverlayInput,
   onSlow: () => void,
 ): Overlaid | Fault {
-  if (hasRows) return guarded(job.store!, onSlow, () => overlayRows(job.store!, file, onSlow));
+  const { hasRows, journal } = changes;
+  const store = storeOf(job)!;
+  if (journal !== null) return guarded(store, onSlow, () => withJournal(store, journal, file));
+  if (hasRows) return guarded(store, onSlow, () => overlayRows(store, file, onSlow));
+  return bare(file, changes);
+}
+
+/** The takeover of a journal may create the store after the job was made. */
+function storeOf({ store, updates }: Job): StoreJob | undefined {
+  return store ?? (updates ? { stateFolder: dirname(dirname(updates)) } : undefined);
+}
+
+function bare(
+  file: OverlayInput,
+  { version, resets }: Pick<Changes, "version" | "resets">,
+): Overlaid {
   const { value, index, digest } = file;
-  const rrset = (owner: Uint8Array, type: number): RRset | null =>
-    rrsetsAt(file, owner).find((one) => one.type === type) ?? null;
-  const soa = rrset(value.apex, Type.SOA);
-  const serial = soa === null ? 0 : soaSerial(soa.rdatas[0]!);
+  const soa = rrsetsAt(file, value.apex).find(({ type }) => type === Type.SOA);
+  const serial = soa === undefined ? 0 : soaSerial(soa.rdatas[0]!);
   const basis = { file: digest, version, resets, counter: null, serial };
-  const bare = { value, index, basis, overridden: [] };
-  // The check of the zone reports a missing SOA.
-  if (journal === null || soa === null) return bare;
-  const replay = replayUpdates(journal, Buffer.from(digest, "hex"), soa, rrset);
-  if (replay.kind === "refused") {
-    return fault("ZONE_UPDATES_EDITED", { file: job.file, line: 0, column: 0 }, replay.detail);
-  }
-  if (replay.diff === null) return bare;
-  const patched = zoneOfRRsets(
-    value.apex,
-    patchRRsets(rrsetsOf(value, index), replay.diff),
-    job.file,
-  );
-  return { ...bare, value: patched, index: indexZone(patched), basis: { ...basis, file: null } };
+  return { value, index, basis, overridden: [] };
+}
+
+/** The zone as it will be when the store has the journal, but for the serial. */
+function withJournal(store: StoreJob, read: ReadJournal, file: OverlayInput): Overlaid {
+  const reader = readerOf(store.stateFolder);
+  return reader.consistently(() => {
+    const head = peekRows(store, file.apex);
+    const journal = restOfJournal(reader, read, file);
+    const stored = head.file === null ? bare(file, head) : overlayRows(store, file, () => {});
+    const { rest } = journal;
+    if (rest === null) return { ...stored, basis: { ...stored.basis, journal } };
+    const { rebase: _, ...basis } = stored.basis;
+    const serial = rest.file.isSigned ? basis.serial : laterSerial(rest.serial, basis.serial);
+    const merged = [...mergeJournal(reader, rest, store.isShared !== true)];
+    const rows = merged.flatMap((one) => one.rows);
+    const zone = withRows({ ...file, ...stored }, rows, serial);
+    return { ...stored, ...zone, basis: { ...basis, file: null, serial, journal } };
+  });
 }
 
 function guarded<T>({ stateFolder }: StoreJob, onSlow: () => void, read: () => T): T | Fault {
@@ -99,15 +116,14 @@ function guarded<T>({ stateFolder }: StoreJob, onSlow: () => void, read: () => T
   }
 }
 
-function readJournal({ updates, file }: Job, onSlow: () => void): UpdateLog | Fault | null {
+function journalOf({ updates, file }: Job, onSlow: () => void): ReadJournal | Fault | null {
   if (updates === undefined || updates === null) return null;
   onSlow();
   const broken = (detail: string): Fault =>
     fault("ZONE_UPDATES_BROKEN", { file: updates, line: 0, column: 0 }, `${file}: ${detail}`);
   try {
-    const octets = readUpdatesFile(updates);
-    const log = octets === null ? null : readUpdates(octets, sha256);
-    return typeof log === "string" ? broken(log) : log;
+    const journal = readJournal(updates);
+    return typeof journal === "string" ? broken(journal) : journal;
   } catch (error) {
     return broken(reasonOf(error));
   }

@@ -62,7 +62,7 @@ export interface ZoneJob {
   readonly isFromStore?: boolean;
   /** The store, if it may have rows of the zone. */
   readonly store?: StoreJob | undefined;
-  /** Journal of an earlier version, which counts until the store has rows of the zone. */
+  /** Journal of an earlier version, which counts until the store has its records. */
   readonly updates?: string | null;
   /** Changes may come: the result is to have a basis. */
   readonly updatable?: boolean;

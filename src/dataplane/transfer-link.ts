@@ -25,6 +25,7 @@ import type {
   Zone,
   ZoneTransfer,
 } from "../resource/types.ts";
+import type { FoundJournal } from "../store/journal-rows.ts";
 import type { Made, Progress, Unserved } from "../store/progress.ts";
 import type { Result, Transaction } from "../store/transaction.ts";
 import type { RRset } from "../zone/records.ts";
@@ -177,6 +178,8 @@ export interface ZoneBasis {
   /** The serial in the store, null without rows; and the serial of this version. */
   readonly counter: number | null;
   readonly serial: number;
+  /** A journal of an earlier version that has not been moved away. */
+  readonly journal?: FoundJournal;
   /** The rows belong to another file, or to another serial. */
   readonly rebase?: Rebase;
   /** The following are given only to the transfer thread. In a cluster: the revision in force. */

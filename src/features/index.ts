@@ -23,6 +23,7 @@ export const features = [
   "resources",
   "cluster",
   "zones",
+  "takeover",
   "transfers",
   "resolve",
   "shares",

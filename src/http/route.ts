@@ -94,6 +94,7 @@ export const REPORTS: ReadonlySet<string> = new Set([
   "reportLatencies",
   "reportAnycast",
   "putFile",
+  "previewRevision",
 ]);
 
 /** Name of a caller without credentials, on a route that is open to all. */

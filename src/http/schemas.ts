@@ -26,7 +26,13 @@ import {
   zoneShape,
   zoneVersionShape,
 } from "../control/schemas.ts";
-import { clusterShape, filePartShape, revisionShape, rolloutShape } from "../revision/schemas.ts";
+import {
+  clusterShape,
+  filePartShape,
+  previewShape,
+  revisionShape,
+  rolloutShape,
+} from "../revision/schemas.ts";
 import { completeEndpoints, completeStatus } from "./older-reply.ts";
 import type { Problem } from "./problem.ts";
 
@@ -67,6 +73,7 @@ export const shapes = {
   Problem: problemShape,
   RecordSet: recordSetShape,
   Revision: revisionShape,
+  RevisionPreview: previewShape,
   Rollout: rolloutShape,
   Selection: selectShape,
   Status: statusShape,
@@ -108,4 +115,5 @@ export const readers = {
   rollout: reader(rolloutShape),
   revisions: reader(z.array(revisionShape)),
   filePart: reader(filePartShape),
+  preview: reader(previewShape),
 } as const;

@@ -115,6 +115,8 @@ interface State extends ServedRowsOptions {
 const LATEST_ROWS = 1000;
 /** A zone that has to be compiled as a whole may take seconds. Milliseconds. */
 const BASIS_MS_MAX = 25_000;
+/** A journal is taken over within some ticks, or waits for a disk or a majority. Milliseconds. */
+const JOURNAL_MS_MAX = 3000;
 
 export function createServedRows(options: ServedRowsOptions): ServedRows {
   const s: State = {
@@ -181,12 +183,13 @@ function jobOf(s: State, zone: Zone): ReturnType<ServedRows["jobOf"]> {
   if (isEmpty(s) && zone.isFromStore !== true) return { updatable };
   const { coming, served } = s.versions.get(zone.apex) ?? {};
   const last = coming ?? served;
+  const isShared = s.revision() !== undefined;
   // In a cluster the serial must not depend on what one server has seen.
-  const isFloor = last?.rebase !== undefined && s.revision() === undefined;
+  const isFloor = last?.rebase !== undefined && !isShared;
   const floor = isFloor
     ? { file: last.file, counter: last.counter, serial: last.serial }
     : undefined;
-  return { updatable, store: { stateFolder: s.stateFolder, floor } };
+  return { updatable, store: { stateFolder: s.stateFolder, floor, isShared } };
 }
 
 function want(s: State, apex: string, version: number, missed = 0): Behind {
@@ -412,10 +415,11 @@ function askBasis(s: State, apex: string): Promise<ZoneBasis | string> {
   const questions = s.questions.get(apex) ?? new Set();
   s.questions.set(apex, questions);
   return new Promise((resolve) => {
-    const until = performance.now() + BASIS_MS_MAX;
+    const since = performance.now();
     const answer = (): boolean => {
-      const isLate = performance.now() > until;
-      const found = isLate ? "the zone is still being compiled" : findBasis(s, apex);
+      const waitedMs = performance.now() - since;
+      const isLate = waitedMs > BASIS_MS_MAX;
+      const found = isLate ? "the zone is still being compiled" : findBasis(s, apex, waitedMs);
       if (found === null) return false;
       questions.delete(answer);
       if (questions.size === 0) s.questions.delete(apex);
@@ -428,7 +432,7 @@ function askBasis(s: State, apex: string): Promise<ZoneBasis | string> {
 }
 
 /** Null while it has to be waited for. */
-function findBasis(s: State, apex: string): ZoneBasis | string | null {
+function findBasis(s: State, apex: string, waitedMs: number): ZoneBasis | string | null {
   const record = s.core.zones.get(apex);
   if (record === undefined || !isPrimary(record.zone)) return "the zone is not served from here";
   if (isBusy(s, record)) return null;
@@ -445,7 +449,10 @@ function findBasis(s: State, apex: string): ZoneBasis | string | null {
   }
   // The other servers may have loaded the file that fails here.
   if (served === null || (!isGood && s.revision() !== undefined)) return reasonOf(record.faults);
-  if (served.file === null) return "the journal of an earlier version is not in the store yet";
+  if (served.file === null) {
+    const isLate = waitedMs > JOURNAL_MS_MAX;
+    return isLate ? "the journal of an earlier version is not in the store yet" : null;
+  }
   const trouble = s.behind.get(apex)?.reason ?? undefined;
   return { ...served, revision: s.revision(), isStale: !isGood, trouble };
 }

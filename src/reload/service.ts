@@ -12,6 +12,7 @@ import type { Memory } from "../dataplane/memory.ts";
 import type { ProberReport } from "../health/types.ts";
 import type { ServiceKey } from "../http/view.ts";
 import type { DesiredState } from "../resource/types.ts";
+import type { ServerReport } from "../revision/served.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Family } from "../telemetry/metrics.ts";
 import type { Tracer } from "../telemetry/tracer.ts";
@@ -60,6 +61,8 @@ export interface Service extends StoreUser {
   warnings?(): readonly string[];
   /** Its fields of the status document. */
   statusPart?(): Partial<Status>;
+  /** Its fields of what this server reports to its cluster, for `azimuth fleet`. */
+  reportPart?(): Partial<ServerReport>;
   /** Adds to the desired state. Returns the same object as long as nothing changes. */
   extend?(state: DesiredState): DesiredState;
   /** For the preview of `apply` and `rollback`, if they change the configuration. Changes nothing. */
@@ -167,6 +170,7 @@ export function createServices(): Services {
     metrics: () => all.flatMap((one) => one.metrics?.() ?? []),
     warnings: () => all.flatMap((one) => one.warnings?.() ?? []),
     statusPart: () => Object.assign({}, ...all.map((one) => one.statusPart?.())),
+    reportPart: () => Object.assign({}, ...all.map((one) => one.reportPart?.())),
     extend: (state) => all.reduce((wanted, one) => one.extend?.(wanted) ?? wanted, state),
     async previewRevision(next) {
       const effects = await Promise.all(all.map((one) => one.previewRevision?.(next)));

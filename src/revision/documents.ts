@@ -50,6 +50,9 @@ export interface StagesRequest {
 /** A revision as the API shows it; number 0 if there is none yet. */
 export type RevisionDocument = Plain<z.infer<typeof schemas.revisionShape>>;
 
+/** What new files would do to the changes that were made at run time. */
+export type PreviewDocument = Plain<z.infer<typeof schemas.previewShape>>;
+
 /** A change that is proposed: all files by path, and the content of those that are new. */
 export interface ChangeRequest {
   readonly base: number;

@@ -24,6 +24,9 @@ export interface Revision {
 /** Files by their paths below the folder of the configuration, which is itself one of them. */
 export type Tree = ReadonlyMap<string, FileDigest>;
 
+/** The files in which a tree differs from another one; null for a file that it does not have. */
+export type TreeChanges = ReadonlyMap<string, FileDigest | null>;
+
 /** In the state folder: where operators ask the cluster. */
 export const CLUSTER_SOCKET_NAME = "cluster.sock";
 /** Beside it: why the cluster thread has failed, until it works again. */
@@ -68,6 +71,22 @@ export function parseTree(text: string): Tree | null {
     tree.set(found[2]!, found[1]!);
   }
   return tree.has(SHARED_CONFIG_NAME) ? tree : null;
+}
+
+export function treeChanges(before: Tree, after: Tree): TreeChanges {
+  const changes = new Map<string, FileDigest | null>();
+  for (const path of before.keys()) if (!after.has(path)) changes.set(path, null);
+  for (const [path, digest] of after) if (before.get(path) !== digest) changes.set(path, digest);
+  return changes;
+}
+
+export function changedTree(before: Tree, changes: TreeChanges): Tree {
+  const tree = new Map(before);
+  for (const [path, digest] of changes) {
+    if (digest === null) tree.delete(path);
+    else tree.set(path, digest);
+  }
+  return tree;
 }
 
 /** Whether a path leads to a file below its folder, on any server. */

@@ -30,6 +30,12 @@ const report = z
       .array(z.looseObject({ subject: text, state: z.enum(["draining", "down", "up"]) }))
       .optional()
       .describe("Forced states that count on this server alone; 20 at most."),
+    serials: z
+      .array(z.looseObject({ zone: text, serial: count }))
+      .optional()
+      .describe(
+        "Of a follower: serials from before its upgrade that the cluster has not passed yet.",
+      ),
   })
   .optional()
   .describe("Not given by earlier versions.");
@@ -164,4 +170,12 @@ export const filePartShape = z.looseObject({
   size: count.describe("Bytes of the whole file."),
   offset: count.describe("Bytes before this part."),
   data: text.describe("The part in base64."),
+});
+
+export const previewShape = z.looseObject({
+  overridden: texts.describe("Changes that were made at run time, and give way to the new files."),
+  broken: texts.describe("Changes that were made at run time, and cannot be served with them."),
+  missing: texts.describe(
+    "Digests of files that the server needs first. Send them, and ask again; until then the other lists are empty.",
+  ),
 });

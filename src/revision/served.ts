@@ -34,6 +34,13 @@ export interface ServerReport {
   readonly warnings: readonly string[];
   /** Forced states that count on this server alone; not given without any. */
   readonly localForced?: readonly LocalForced[] | undefined;
+  /** Of a follower: serials from before its upgrade that the cluster has not passed yet. */
+  readonly serials?: readonly ZoneSerial[] | undefined;
+}
+
+export interface ZoneSerial {
+  readonly zone: string;
+  readonly serial: number;
 }
 
 export const NO_REPORT: ServerReport = { digest: null, warnings: [] };

@@ -5,7 +5,7 @@
  *
  * No other code of the process may open this file: closing any descriptor of it drops SQLite's locks.
  */
-import { statSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { pathToFileURL } from "node:url";
@@ -39,9 +39,18 @@ export interface Connection {
   close(): void;
 }
 
+/** The names of stores that were kept when that of a cluster replaced them. */
+export function replacedStores(stateFolder: string): string[] {
+  try {
+    return readdirSync(stateFolder).filter((name) => /^store\.replaced(\.\d+)?\.db$/.test(name));
+  } catch {
+    return [];
+  }
+}
+
 /** Null if nothing was ever stored. */
-export function openForReading(stateFolder: string): Connection | null {
-  const path = join(stateFolder, STORE_FILE);
+export function openForReading(stateFolder: string, name = STORE_FILE): Connection | null {
+  const path = join(stateFolder, name);
   if (sizeOf(path) === 0) return null;
   const open = (isFrozen: boolean): Connection | null => {
     const location = isFrozen ? `${pathToFileURL(path)}?immutable=1` : path;

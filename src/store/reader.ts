@@ -37,12 +37,13 @@ export const endOf = (prefix: string): string => `${prefix}\u{10ffff}`;
 
 const COLUMNS = "SELECT scope, key, value, version FROM rows";
 
-export function openStoreReader(stateFolder: string): StoreReader {
+/** `name`: of another file than the store in use. */
+export function openStoreReader(stateFolder: string, name?: string): StoreReader {
   let kept: Connection | null = null;
   let isReading = false;
   const use = <T>(read: (connection: Connection | null) => T): T => {
     if (isReading) return read(kept);
-    kept ??= openForReading(stateFolder);
+    kept ??= openForReading(stateFolder, name);
     isReading = true;
     try {
       return read(kept);

@@ -26,6 +26,7 @@ import type {
 import type {
   ClusterDocument,
   FilePartDocument,
+  PreviewDocument,
   RevisionDocument,
   RolloutDocument,
 } from "../revision/documents.ts";
@@ -62,6 +63,7 @@ export interface Readers {
   readonly rollout: Reader<RolloutDocument>;
   readonly revisions: Reader<readonly RevisionDocument[]>;
   readonly filePart: Reader<FilePartDocument>;
+  readonly preview: Reader<PreviewDocument>;
   readonly databases: Reader<readonly DatabaseStatus[]>;
   readonly databaseChange: Reader<DatabaseChange>;
 }

@@ -20,8 +20,9 @@ import type { Beliefs } from "../health/beliefs.ts";
 import type { VantageReport, Vantages } from "../health/types.ts";
 import type { ForcedState } from "../health/verdict.ts";
 import type { AgreedForced } from "../revision/documents.ts";
+import type { FileDigest, TreeChanges } from "../revision/revision.ts";
 import type { StageFigures } from "../revision/rollout-guard.ts";
-import type { ServerReport } from "../revision/served.ts";
+import type { ServerReport, ZoneSerial } from "../revision/served.ts";
 import type { Progress } from "../store/progress.ts";
 
 /** A configuration that was in force; without what cannot pass between threads. */
@@ -91,8 +92,8 @@ export type ControlCommand =
   | { readonly kind: "prober"; readonly port: MessagePort }
   | { readonly kind: "xdp"; readonly status: XdpStatus }
   | ({ readonly kind: "listening" } & ListeningReport)
-  /** How the last upgrade fares. */
-  | { readonly kind: "upgrade"; readonly status: UpgradeStatus }
+  /** How the last upgrade fares. `isOnTrial`: the previous program would go on if this one failed. */
+  | { readonly kind: "upgrade"; readonly status: UpgradeStatus; readonly isOnTrial?: boolean }
   /** What is forced on all servers of the cluster. */
   | ({ readonly kind: "shared-forced" } & AgreedForced)
   | ClusterClockReport
@@ -103,6 +104,8 @@ export type ControlCommand =
   | RolloutMoved
   | FollowedReport
   | StoreChanged
+  | RevisionProposed
+  | FollowerSerials
   /** Metrics of the thread of the cluster, in shared memory. */
   | { readonly kind: "cluster-figures"; readonly figures: SharedArrayBuffer }
   /** The end of a new channel to the transfer thread (src/dataplane/transfer-link.ts). */
@@ -111,6 +114,23 @@ export type ControlCommand =
 /** The cluster thread has written the file of the store. */
 export interface StoreChanged {
   readonly kind: "store-changed";
+}
+
+/** Serials that followers have used for updates of their own, and that the cluster is to pass. */
+export interface FollowerSerials {
+  readonly kind: "follower-serials";
+  readonly serials: readonly ZoneSerial[];
+}
+
+/** A revision is about to be made. It waits for the report "revision-prepared". */
+export interface RevisionProposed {
+  readonly kind: "revision-proposed";
+  readonly id: string;
+  /** The revision in force. */
+  readonly base: number;
+  readonly changes: TreeChanges;
+  /** By digest: the beginning of each changed file, and all of the configuration. */
+  readonly heads: ReadonlyMap<FileDigest, Uint8Array>;
 }
 
 /** Control → main. */
@@ -184,6 +204,8 @@ export type RaftCommand = { readonly kind: "stop" } | ClusterReport;
 export type ClusterReport =
   /** What came of a revision of the shared configuration. */
   | ({ readonly kind: "loaded" } & RevisionLoaded)
+  /** `refusal`: why the proposed revision must not be made now; "" if it may. */
+  | { readonly kind: "revision-prepared"; readonly id: string; readonly refusal: string }
   /** What this server serves; sent when that changes. */
   | { readonly kind: "serving"; readonly report: ServerReport }
   /** How much of the store this server serves; sent when that changes. */
@@ -231,6 +253,8 @@ export interface BeliefsReport {
 /** Cluster → main. */
 export type RaftReport =
   | StoreChanged
+  | RevisionProposed
+  | FollowerSerials
   | FollowedReport
   /** `figures`: its metrics, which it goes on writing (src/features/cluster/thread/figures.ts). */
   | { readonly kind: "ready"; readonly figures: SharedArrayBuffer }

@@ -1,40 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The journal of accepted updates (RFC 2136 §3.5): the changes of a zone relative to its master
- * file.
+ * The journal of accepted updates of releases 0.1.0 and 0.2.0: the changes of a zone relative to its
+ * master file. It is only read, to be taken over (src/features/takeover).
  *
  *   AZUPD01\n │ base 32 │ flushed 32 │ checksum 8 │ entry entry …      entries as in journal.ts
  *
  * `base` is the digest of the master file to which the first entry applies. It shows whether the
- * file was edited by hand since. If so, both changes are kept: the edit, and the changes of the
- * updates on top of it (docs/internals/decisions/0013-update-journal.md). `flushed` is the digest
- * of a file that already contains all entries. It is recorded before that file replaces the old
- * one; zeros mean that there is none.
- *
- * Invariants
- *   W1  Applied to its base, a journal gives the zone with all updates that were answered NOERROR,
- *       and nothing else.
- *   W2  Applied to an edited file, it gives the edit and the net difference of the updates, with a
- *       serial that grows with that of the file and with each update. If that is impossible, it
- *       gives the reason.
- *   W3  Applied to the file to which it was flushed, it changes nothing.
+ * file was edited by hand since. `flushed` is the digest of a file that already contains all entries;
+ * zeros mean that there is none.
  */
 import { sameOctets } from "../base/octets.ts";
 import { concat } from "../dns/message.ts";
-import { equalRdata } from "../dns/rdata.ts";
-import { diffOfPairs, type ZoneDiff } from "../zone/diff.ts";
-import { type RRset, rrsetKey } from "../zone/records.ts";
-import {
-  SERIAL_STEP_MAX,
-  serialAdd,
-  serialNewer,
-  soaSerial,
-  soaWithSerial,
-} from "../zone/serial.ts";
-import { condense, stepOfRecords } from "./difference.ts";
+import { SERIAL_STEP_MAX, serialAdd, serialNewer, soaSerial } from "../zone/serial.ts";
 import { type Checksum, decodeEntry, isTorn, readEntries } from "./journal.ts";
-import { recordsOf } from "./outgoing.ts";
-import type { TransferRecord, TransferStep } from "./receive.ts";
+import type { TransferStep } from "./receive.ts";
 
 const MAGIC: Uint8Array = new Uint8Array([65, 90, 85, 80, 68, 48, 49, 10]);
 export const DIGEST_SIZE = 32;
@@ -88,89 +67,18 @@ export function readUpdates(octets: Uint8Array, checksum: Checksum): UpdateLog |
   };
 }
 
-/** What a journal makes of a file: its difference, null for none; or why it fits no more, in words. */
-export type Replay =
-  | { readonly kind: "zone"; readonly diff: ZoneDiff | null }
-  | { readonly kind: "refused"; readonly detail: string };
-
-/** W1 to W3. `digest` is that of the file, `soa` and `rrset` are its content. */
-export function replayUpdates(
-  { base, flushed, steps }: UpdateLog,
+/**
+ * The serial with which those releases served a journal with entries. `digest` and `serial` are those of
+ * the file. They refused an edit without a newer serial; it gets the next one.
+ */
+export function serialWithUpdates(
+  { base, steps }: UpdateLog,
   digest: Uint8Array,
-  soa: RRset,
-  rrset: (owner: Uint8Array, type: number) => RRset | null,
-): Replay {
-  if (steps.length === 0) return { kind: "zone", diff: null };
-  if (flushed !== null && sameOctets(digest, flushed)) return { kind: "zone", diff: null };
-  const net = condense(steps);
-  const merged = sameOctets(digest, base) ? net.to.rdata : mergedSoa(net, soa);
-  if (typeof merged === "string") return { kind: "refused", detail: merged };
-  const to = { ...soa, ttl: net.to.ttl, rdatas: [merged] };
-  const { removed, added } = patchOf(net, rrset);
-  const diff = { removed: [soa, ...removed], added: [to, ...added] };
-  return { kind: "zone", diff };
-}
-
-/** W2: the SOA of a file that was changed by hand, with the updates on top; or why not. */
-function mergedSoa({ from, to }: TransferStep, soa: RRset): Uint8Array | string {
-  const file = soa.rdatas[0]!;
-  const [serial, base, last] = [file, from.rdata, to.rdata].map(soaSerial) as [
-    number,
-    number,
-    number,
-  ];
-  if (!serialNewer(serial, base)) {
-    return `the file has serial ${serial}, which is not newer than ${base}; updates up to ${last} are based on that`;
-  }
-  const step = ((serial - base) >>> 0) + ((last - base) >>> 0);
-  if (step > SERIAL_STEP_MAX) return `serial ${serial} of the file is too far from ${base}`;
-  const changed = !sameOctets(from.rdata.subarray(0, -20), to.rdata.subarray(0, -20));
-  const timed = !sameOctets(from.rdata.subarray(-16), to.rdata.subarray(-16));
-  return soaWithSerial(changed || timed ? to.rdata : file, serialAdd(base, step));
-}
-
-/** The net difference as RRsets of the file: what is gone already, or there already, is left so. */
-function patchOf(
-  net: TransferStep,
-  rrset: (owner: Uint8Array, type: number) => RRset | null,
-): ZoneDiff {
-  const places = new Map<string, { before: RRset | null; now: RRset | null }>();
-  const at = ({ owner, type }: TransferRecord): { before: RRset | null; now: RRset | null } => {
-    const key = rrsetKey({ owner, type });
-    const before = rrset(owner, type);
-    const place = places.get(key) ?? { before, now: before };
-    places.set(key, place);
-    return place;
-  };
-  const without = (now: RRset | null, { type, rdata }: TransferRecord): RRset | null => {
-    const rdatas = (now?.rdatas ?? []).filter((one) => !equalRdata(type, one, rdata));
-    return now === null || rdatas.length === 0 ? null : { ...now, rdatas };
-  };
-  for (const record of net.removed) {
-    const place = at(record);
-    place.now = without(place.now, record);
-  }
-  for (const record of net.added) {
-    const place = at(record);
-    const { owner, type, ttl, rdata } = record;
-    const others = without(place.now, record)?.rdatas ?? [];
-    place.now = { owner, type, ttl, rdatas: [...others, rdata] };
-  }
-  return diffOfPairs(places.values());
-}
-
-/** An accepted update as a step, record by record: that is what an edit by hand can meet. */
-export function stepOfUpdate({ removed, added }: ZoneDiff): TransferStep {
-  return stepOfRecords(recordsOf(removed), recordsOf(added))!;
-}
-
-/** The steps that lead on from `serial`; null if it is none of the journal's versions. */
-export function stepsAfter(
-  steps: readonly TransferStep[],
   serial: number,
-): readonly TransferStep[] | null {
-  const last = steps.at(-1);
-  if (last === undefined || soaSerial(last.to.rdata) === serial) return [];
-  const first = steps.findIndex(({ from }) => soaSerial(from.rdata) === serial);
-  return first < 0 ? null : steps.slice(first);
+): number {
+  const [first, last] = [soaSerial(steps[0]!.from.rdata), soaSerial(steps.at(-1)!.to.rdata)];
+  if (sameOctets(digest, base)) return last;
+  const step = ((serial - first) >>> 0) + ((last - first) >>> 0);
+  const fits = serialNewer(serial, first) && step <= SERIAL_STEP_MAX;
+  return fits ? serialAdd(first, step) : serialAdd(last, 1);
 }

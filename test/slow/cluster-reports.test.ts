@@ -160,26 +160,12 @@ test("reports of a cluster are true", { skip: skipTls }, async (t) => {
     await isSound();
   });
 
-  await step("a rollback that an update prevents fails, and the alert fires", async () => {
+  await step("a rollback after a challenge is served", async () => {
     const challenge = ["www.example.org", "a".repeat(43)];
-    for (const action of ["add", "remove"]) await verb("ns2", "acme", action, ...challenge);
-    // Only its serial is another one now.
-    await isSound();
-    assert.match(
-      await fails(verb("ns2", "zone", "flush", "example.org")),
-      /not possible in a cluster/,
-    );
-    const said = await fails(verb("ns1", "rollback", "1", "--yes"));
-    assert.match(said, /in force on ns1, ns3\.\n.*\n.*ns2: .*ZONE_UPDATES_EDITED/);
-    assert.equal(await answer("ns2"), "192.0.2.3");
-    await fails(verb("ns1", "fleet"));
-    await until("the alert fires", async () => {
-      const metrics = parseMetrics((await get("ns2", "/metrics")).text);
-      return (
-        metrics.get("azimuth_cluster_revision_in_force") === 3 &&
-        metrics.get("azimuth_cluster_revision") === 4
-      );
-    });
+    for (const action of ["add", "remove"])
+      await succeeds(verb("ns2", "acme", action, ...challenge));
+    await succeeds(verb("ns1", "rollback", "1", "--yes"));
+    for (const name of ALL) assert.equal(await answer(name), "192.0.2.1");
     await succeeds(apply(10));
     await isSound();
   });

@@ -175,6 +175,26 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "test/rfc/rfc2136.test.ts asks by UPDATE, test/e2e/acme.test.ts over the API",
   "src/features/acme/place.ts": "test/e2e/acme.test.ts asks for every kind of place",
   "src/features/acme/service.ts": "test/e2e/acme.test.ts adds, removes and restarts",
+  "src/features/acme/challenge.ts": "test/e2e/acme.test.ts adds and removes each kind of record",
+  "src/features/acme/file.ts": "test/e2e/takeover.test.ts lets an old challenge expire",
+  "src/features/takeover/service.ts": "test/e2e/takeover.test.ts starts with journals",
+  "src/features/takeover/journals.ts": "test/e2e/takeover.test.ts and test/slow/takeover.test.ts",
+  "src/features/takeover/unmerged.ts": "test/e2e/takeover.test.ts reads and removes its files",
+  "src/features/takeover/replaced-store.ts":
+    "test/slow/cluster-revisions.test.ts has a server join",
+  "src/store/journal-rows.ts": "test/e2e/takeover.test.ts brings journals back",
+  "src/compile/journal.ts": "test/e2e/takeover.test.ts has journals beside edited files",
+  "src/compile/overrides.ts": "test/slow/cluster-revisions.test.ts shows previews",
+  "src/compile/revision-files.ts":
+    "test/unit/features/cluster/revision-losses.test.ts reads revisions",
+  "src/features/cluster/override-guard.ts": "test/unit/features/cluster/run.test.ts shows previews",
+  "src/features/cluster/control/preview.ts": "test/slow/cluster-revisions.test.ts shows previews",
+  "src/features/cluster/control/changed-zones.ts":
+    "test/slow/cluster-revisions.test.ts changes files",
+  "src/features/cluster/control/serials.ts": "test/slow/cluster-revisions.test.ts rolls back",
+  "src/features/cluster/thread/proposals.ts": "test/slow/cluster-revisions.test.ts rolls back",
+  "src/features/cluster/thread/follower-serials.ts":
+    "test/slow/takeover.test.ts upgrades a follower",
   "src/features/acme/routes.ts": "test/unit/api/routes.test.ts calls each row",
   "src/features/zones/routes.ts": "test/unit/api/routes.test.ts calls each row",
   "src/features/zones/records.ts": "test/e2e/records.test.ts reads a zone in parts",
@@ -276,6 +296,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/probes": ["features/drain"],
   // A new database is refused if it moves too many clients.
   "features/databases": ["features/what-if"],
+  // The zones and challenges of a server that joins a cluster are made again there.
+  "features/takeover": ["features/acme", "features/zones"],
   // A dry run prints what moves.
   "features/resources": ["features/what-if"],
 };

@@ -40,7 +40,10 @@ const keepAddresses: OptionRow = {
   flags: "--keep-addresses",
   doc: "Refuse the change if a steered name would lose its IPv4 or IPv6 addresses.",
 };
-const force: OptionRow = { flags: "--force", doc: "Go on even if names lose addresses." };
+const force: OptionRow = {
+  flags: "--force",
+  doc: "Go on even if names lose addresses, or resources of the API lose what they use.",
+};
 
 const base: OptionRow = {
   flags: "--base <revision>",
@@ -72,7 +75,7 @@ interface ClusterOptions extends ChangeOptions {
 type ClusterCall = Call<ClusterOptions, ClusterActions>;
 
 const refused =
-  "the configuration has an error, names would lose addresses (with --keep-addresses or --staged), somebody else has changed it meanwhile, or no majority of the servers can be reached";
+  "the configuration has an error, names would lose addresses (with --keep-addresses or --staged), resources of the API would break, somebody else has changed it meanwhile, or no majority of the servers can be reached";
 
 const verbs: readonly Verb<ClusterActions>[] = [
   {

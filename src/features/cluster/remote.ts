@@ -101,8 +101,10 @@ async function answer(ask: Ask, question: ClusterQuestion, readers: Readers): Pr
       read(reply, readers.condition);
       return { kind: "done" };
     }
-    case "piece":
     case "keep":
+      await sendFile(ask, question.data);
+      return { kind: "done" };
+    case "piece":
       throw new TypeError("files are asked for as a whole");
   }
 }

@@ -7,14 +7,15 @@
  * to be steered.
  */
 
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join, relative, resolve } from "node:path";
-import { hasError } from "../../base/faults.ts";
 import { reasonOf } from "../../base/reason.ts";
+import {
+  createScratch,
+  fetchZone,
+  type RevisionConfig,
+  type RevisionSource,
+  readRevisionConfig,
+} from "../../compile/revision-files.ts";
 import { readZone } from "../../compile/zone.ts";
-import { expandFolders } from "../../config/folders.ts";
-import { parseYaml } from "../../config/yaml.ts";
 import type { EndpointStatus, ForcedStatus } from "../../control/documents.ts";
 import {
   type AddressLoss,
@@ -27,15 +28,11 @@ import { Type } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
 import { addressWithPort } from "../../health/targets.ts";
 import type { ForcedState, JudgedStatus } from "../../health/verdict.ts";
-import { checkState } from "../../resource/check.ts";
-import { decodeState } from "../../resource/decode.ts";
 import { applyPeriods } from "../../resource/periods.ts";
-import type { DesiredState, Zone } from "../../resource/types.ts";
+import type { Zone } from "../../resource/types.ts";
 import type { RevisionFiles } from "../../revision/documents.ts";
 import type { FileDigest } from "../../revision/revision.ts";
-import { isInside, SHARED_CONFIG_NAME } from "../../revision/revision.ts";
 import type { Refusal } from "../../terminal/actions.ts";
-import { lookAhead } from "../../zone/ahead.ts";
 import { findRRset } from "../../zone/owner-index.ts";
 
 /** Two revisions of a cluster, and what a server knows of endpoints now. */
@@ -52,8 +49,14 @@ export async function revisionLosses(
 ): Promise<readonly AddressLoss[] | Refusal> {
   const scratch = createScratch();
   try {
-    const old = await openRevision(request.before, request.read, scratch, "before");
-    const next = await openRevision(request.after, request.read, scratch, "after");
+    const { read } = request;
+    const old = await openRevision({
+      tree: new Map(request.before),
+      read,
+      scratch,
+      name: "before",
+    });
+    const next = await openRevision({ tree: new Map(request.after), read, scratch, name: "after" });
     if (old === null) return { error: "the revision in force has errors" };
     if (next === null) return { error: "the new revision has errors" };
     const owners = unevenlySteered(old.state, next.state);
@@ -69,82 +72,19 @@ export async function revisionLosses(
   }
 }
 
-/** A temporary folder that is made only if a file is written. */
-function createScratch() {
-  let folder: string | null = null;
-  const pathOf = (path: string): string => {
-    folder ??= mkdtempSync(join(tmpdir(), "azimuth-revision-"));
-    return join(folder, path);
-  };
-  return {
-    pathOf,
-    write(path: string, octets: Uint8Array): void {
-      mkdirSync(dirname(pathOf(path)), { recursive: true });
-      writeFileSync(pathOf(path), octets);
-    },
-    remove(): void {
-      if (folder !== null) rmSync(folder, { recursive: true, force: true });
-    },
-  };
+interface OpenRevision extends RevisionConfig {
+  readonly source: RevisionSource;
 }
 
-interface OpenRevision {
-  readonly state: DesiredState;
-  /** Writes the file of a zone with all that it includes, and gives its path. */
-  fetchZone(zone: Zone): Promise<string>;
-}
-
-/** Null if it has errors. `name` is its folder in `scratch`. */
-async function openRevision(
-  files: LossRequest["before"],
-  read: LossRequest["read"],
-  scratch: ReturnType<typeof createScratch>,
-  name: string,
-): Promise<OpenRevision | null> {
-  const digests = new Map(files.filter(([path]) => isInside(path)));
-  const digest = digests.get(SHARED_CONFIG_NAME);
-  if (digest === undefined) return null;
-  const { value, placeOf, faults } = parseYaml(SHARED_CONFIG_NAME, await read(digest));
-  if (hasError(faults) || typeof value !== "object") return null;
-  const raw = (value ?? {}) as Readonly<Record<string, unknown>>;
-  const hasFolders = raw["zoneFolders"] !== undefined;
-  // The names of files say which zones a folder has.
-  for (const path of hasFolders ? digests.keys() : []) {
-    scratch.write(join(name, path), new Uint8Array());
-  }
-  const root = hasFolders ? scratch.pathOf(name) : resolve(name);
-  const resolvePath = (path: string): string => resolve(root, path);
-  const { decoded, faults: found } = decodeState(raw, {
-    placeOf,
-    resolvePath,
-    defaultCountryFile: resolvePath("country.mmdb"),
-    foundZones: expandFolders(raw["zoneFolders"], resolvePath, placeOf, () => true).zones(),
-    zonesFolder: root,
-    learnedFolder: root,
-  });
-  if (hasError(found) || hasError(checkState(decoded, raw, placeOf))) return null;
-  return {
-    state: applyPeriods(decoded.state, Date.now()).state,
-    async fetchZone({ file }) {
-      // It grows by the files that these include.
-      const paths = new Set([relative(root, file)]);
-      for (const path of paths) {
-        if (!digests.has(path)) continue;
-        const octets = await read(digests.get(path)!);
-        scratch.write(join(name, path), octets);
-        lookAhead(octets, (included) => {
-          paths.add(join(dirname(path), included));
-          return 0;
-        });
-      }
-      return scratch.pathOf(join(name, relative(root, file)));
-    },
-  };
+/** Null if it has errors. */
+async function openRevision(source: RevisionSource): Promise<OpenRevision | null> {
+  const config = await readRevisionConfig(source);
+  return config && { ...config, source, state: applyPeriods(config.state, Date.now()).state };
 }
 
 /** `assumed`: whether a name has records if its zone has no file to say so, as a secondary. */
 async function versionOf(
-  { state, fetchZone }: OpenRevision,
+  { state, source, pathOf }: OpenRevision,
   owners: readonly string[],
   assumed: boolean,
 ): Promise<Version> {
@@ -155,7 +95,7 @@ async function versionOf(
   for (const [zone, own] of Map.groupBy(owners, zoneOf)) {
     if (zone === undefined) continue;
     const hasFile = zone.transfer.primaries.length === 0 && zone.forward === undefined;
-    const answers = hasFile ? readAnswers(zone, await fetchZone(zone)) : null;
+    const answers = hasFile ? readAnswers(zone, await fetchZone(source, pathOf(zone))) : null;
     for (const owner of own) {
       for (const type of ["A", "AAAA"] as const) {
         if (answers?.(owner, type) ?? assumed) answered.add(`${owner} ${type}`);

@@ -20,6 +20,7 @@ import type {
   FilePart,
   HistoryRow,
   MoveRequest,
+  PreviewDocument,
   RevisionDocument,
   RevisionFiles,
 } from "../../revision/documents.ts";
@@ -93,6 +94,13 @@ const revisionBody = z.strictObject({
     .array(z.strictObject({ path: z.string().min(1).max(4096), digest }))
     .min(1)
     .describe("All files of the revision, `azimuth.yaml` among them."),
+});
+
+const previewBody = z.strictObject({
+  files: z
+    .array(z.strictObject({ path: z.string().min(1).max(4096), digest }))
+    .describe("Files that are new or changed. Those of the revision in force need not be named."),
+  removed: z.array(z.string().max(4096)).default([]).describe("Paths of files that go."),
 });
 
 const partBody = z.strictObject({
@@ -218,6 +226,23 @@ export const routes: readonly RouteRow[] = [
       noMajority,
     ],
     handle: createRevision,
+  }),
+  route({
+    id: "previewRevision",
+    method: "POST",
+    role: "admin",
+    path: "/api/v1/revisions/preview",
+    doc: "What other files would do to the records and resources that were changed at run time. Changes nothing.",
+    query: noQuery,
+    body: previewBody,
+    replies: [one("RevisionPreview", "The effects."), noCluster, refused],
+    async handle(cluster, _, __, { files, removed }) {
+      const changes = new Map<string, string | null>(removed.map((path) => [path, null]));
+      for (const { path, digest } of files) changes.set(path, digest);
+      const reply = await cluster.preview(changes);
+      if (reply.kind === "answer") return jsonReply(reply.value as PreviewDocument);
+      return problemReply(reply.kind === "refused" ? 422 : 404, `${reply.detail}.`);
+    },
   }),
   route({
     id: "getRevision",

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The context of the commands for clusters, and how they send a question to the cluster. */
-import type { ClusterAnswers, ClusterQuestion } from "../../revision/documents.ts";
+import type { ClusterAnswers, ClusterQuestion, ClusterReply } from "../../revision/documents.ts";
 import { lazy } from "../../terminal/command.ts";
 import type { ServerContext } from "../../terminal/request.ts";
 import { printable } from "../../terminal/table.ts";
@@ -30,15 +30,22 @@ class Ended extends Error {
 
 /** Asks the cluster; ends the verb if there is no answer. */
 export async function ask<K extends ClusterQuestion["kind"]>(
-  { actions, terminal, socketPath, remote = null }: ClusterContext,
+  context: ClusterContext,
   question: Extract<ClusterQuestion, { readonly kind: K }>,
 ): Promise<ClusterAnswers[K]> {
-  const reply = await (remote === null
-    ? actions.askCluster(socketPath, question)
-    : askClusterRemote(remote, question, await actions.readers()));
+  const reply = await tryAsk(context, question);
   if (reply.kind === "answer") return reply.value as ClusterAnswers[K];
-  terminal.err(`azimuth: ${printable(reply.detail)}\n`);
+  context.terminal.err(`azimuth: ${printable(reply.detail)}\n`);
   throw new Ended(reply.kind === "refused" ? exitCodes.NEGATIVE : exitCodes.UNREACHABLE);
+}
+
+export async function tryAsk(
+  { actions, socketPath, remote = null }: ClusterContext,
+  question: ClusterQuestion,
+): Promise<ClusterReply> {
+  return remote === null
+    ? actions.askCluster(socketPath, question)
+    : askClusterRemote(remote, question, await actions.readers());
 }
 
 export async function endWith(run: () => Promise<number>): Promise<number> {

@@ -22,6 +22,7 @@ import { printable } from "../../terminal/table.ts";
 import { isColoured } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import { type GuardOptions, guardAddresses } from "./address-guard.ts";
+import { guardOverrides } from "./override-guard.ts";
 import { NOT_STAGED, rolloutText } from "./rollout-text.ts";
 import { ask, type ClusterContext, endWith } from "./run-context.ts";
 import { differenceLines, inForceLines, obstacleLines } from "./served-text.ts";
@@ -243,6 +244,7 @@ async function propose(
     contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
   const revisions = { before: before.files, after: files, read };
   if (!(await guardAddresses(context, revisions, guards))) return exitCodes.NEGATIVE;
+  if (!(await guardOverrides(context, revisions, guards))) return exitCodes.NEGATIVE;
   if (dryRun) return exitCodes.GOOD;
   if (!yes && !(await isWanted(context, staged !== undefined))) return exitCodes.NEGATIVE;
   const author = terminal.user();

@@ -3,6 +3,7 @@
 
 import { defineService, type Service } from "../../reload/service.ts";
 import type { ClusterQuestion, ClusterReply } from "../../revision/documents.ts";
+import type { TreeChanges } from "../../revision/revision.ts";
 import { service as drainService } from "../drain/service.ts";
 import { service as resourceService } from "../resources/service.ts";
 import { service as strategyService } from "../strategies/service.ts";
@@ -14,6 +15,8 @@ import { createStagedRevision } from "./control/staged-revision.ts";
 export interface ClusterAccess extends Service {
   /** Asks the thread of the cluster; "unreachable" without a cluster. */
   ask(question: ClusterQuestion): Promise<ClusterReply>;
+  /** What a revision with these changes would override; the answer is a `PreviewDocument`. */
+  preview(changes: TreeChanges): Promise<ClusterReply>;
 }
 
 export const service = defineService("cluster", (host): ClusterAccess => {
@@ -38,14 +41,16 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   const certificates = watchClusterCertificates(data.node, configuration.state, log);
   const strategies = services.get(strategyService);
   const revisions = createRevisions(
-    { ...host, cluster, certificates, strategies },
+    { ...host, cluster, certificates, strategies, reportPart: services.reportPart },
     host.reloadFiles,
   );
   return {
     extend: staged.extend,
     onCommand(command) {
       if (command.kind === "revision") void revisions.load(command.revision);
-      else cluster.take(command);
+      else if (command.kind === "revision-proposed") {
+        void import("./control/serials.ts").then(({ keepSerials }) => keepSerials(host, command));
+      } else cluster.take(command);
     },
     onProbes(report) {
       if (report.kind === "outcomes") cluster.probed(report.outcomes);
@@ -57,5 +62,6 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     metrics: () => [...cluster.families(), ...certificates.families()],
     warnings: certificates.warnings,
     ask: cluster.ask,
+    preview: async (changes) => (await import("./control/preview.ts")).preview(host, changes),
   };
 });

@@ -49,6 +49,8 @@ export function createRaftThread(
     const worker = new Worker(entries.raft, { workerData: data, name: "raft" });
     worker.on("message", (report: RaftReport) => {
       if (report.kind === "rollout-moved" || report.kind === "store-changed") sendToControl(report);
+      else if (report.kind === "revision-proposed" || report.kind === "follower-serials")
+        sendToControl(report);
       else if (isCached(report)) sendAndCache(report);
       else if (report.kind === "forced") sendAndCache({ ...report, kind: "shared-forced" });
       else if (report.kind === "cluster-clock") sendAndCache(report);

@@ -71,7 +71,8 @@ export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader
   const { control, readers } = estate;
   let status = noUpgrade;
   let successor: Successor | null = null;
-  const sendStatus = (): void => control.send({ kind: "upgrade", status });
+  let isOnTrial = predecessor !== null;
+  const sendStatus = (): void => control.send({ kind: "upgrade", status, isOnTrial });
   const setStatus = (next: Partial<UpgradeStatus>): void => {
     status = { ...status, ...next };
     sendStatus();
@@ -88,6 +89,7 @@ export function createUpgrader(options: DaemonOptions, estate: Estate): Upgrader
       await readers.receiving();
       const { id, version: from } = predecessor.offer;
       const ended = predecessor.relieve();
+      isOnTrial = false;
       status = { state: "done", id, from, to: version, reason: "" };
       sendStatus();
       for (const [thread, counts] of Object.entries(await ended)) {

@@ -224,6 +224,7 @@ export type SampleView = ControlView &
     readonly changeDatabase: Databases["change"];
     readonly reportAnycast: (report: AnycastReport) => AnycastOrder | null;
     readonly fleet: ClusterAccess["ask"];
+    readonly preview: ClusterAccess["preview"];
     readonly upgrade: UpgradeService["last"];
     readonly beginUpgrade: UpgradeService["begin"];
   };
@@ -233,7 +234,7 @@ export function servicesOf(all: SampleView): Readonly<Record<string, object>> {
   return {
     acme: { list: all.challenges, add: all.addChallenge, remove: all.removeChallenge },
     anycast: { report: all.reportAnycast },
-    cluster: { ask: all.fleet },
+    cluster: { ask: all.fleet, preview: all.preview },
     databases: { list: all.databases, put: all.putDatabase, change: all.changeDatabase },
     drain: all,
     explain: all,
@@ -453,6 +454,7 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
       query.name.startsWith("refused")
         ? { error: "no table is in force" }
         : { ...story, question: { name: query.name, type: query.type }, client: query.client },
+    preview: async () => ({ kind: "answer", value: { overridden: [], broken: [], missing: [] } }),
     fleet: async (question) => ({ kind: "answer", value: fleetAnswer(question) }),
     reload: async () => ({ ok: true, reasons: [] }),
     stop: () => {},

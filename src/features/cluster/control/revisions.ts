@@ -45,6 +45,8 @@ export interface RevisionsParts {
   readonly cluster: Pick<ClusterService, "clockOffsetMs">;
   readonly certificates: Pick<ClusterCertificates, "warnings">;
   readonly strategies: Pick<Strategies, "versions">;
+  /** What other services add. */
+  readonly reportPart?: () => Partial<ServerReport>;
   readonly post: (message: ClusterReport) => void;
 }
 
@@ -67,7 +69,15 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const expiring = parts.certificates.warnings();
     const offsetMs = parts.cluster.clockOffsetMs();
     const strategies = parts.strategies.versions();
-    const counts = [offsetMs, wanted, expiring, last.publications, last.compilations];
+    const added = parts.reportPart?.();
+    const counts = [
+      offsetMs,
+      wanted,
+      expiring,
+      JSON.stringify(added),
+      last.publications,
+      last.compilations,
+    ];
     const present = [
       ...counts,
       strategies,
@@ -88,9 +98,11 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const isCompared = revision > 0 && state.isConfigured;
     const digests = isCompared ? digester(loaded.state, strategies) : null;
     const localForced = localForcedOf(core.forced);
+    const ofMachine = [...linesOf(machineFaults(state, wanted)), ...clockLines(offsetMs)];
     const report: ServerReport = {
+      ...added,
       digest: digests && { revision, version, ...digests },
-      warnings: [...expiring, ...linesOf(machineFaults(state, wanted)), ...clockLines(offsetMs)],
+      warnings: [...expiring, ...(added?.warnings ?? []), ...ofMachine],
       ...(localForced.length > 0 && { localForced }),
     };
     post({ kind: "serving", report });

@@ -19,7 +19,7 @@ import type {
   FollowerDocument,
   FollowerStatus,
 } from "../../../revision/followers.ts";
-import type { ServerReport } from "../../../revision/served.ts";
+import type { ServerReport, ZoneSerial } from "../../../revision/served.ts";
 import type { FollowerFrame, FollowHello, PublisherFrame, Signed } from "../follow/frames.ts";
 import { PIECE_SIZE } from "../raft/install.ts";
 import type { Store } from "../thread/store.ts";
@@ -180,10 +180,20 @@ function readStatuses(sent: unknown): readonly FollowerStatus[] {
 }
 
 function readReport(sent: unknown): ServerReport {
-  const { digest = null, warnings, localForced } = fieldsOf(sent);
-  const report = { digest: digest === null ? null : readDigest(digest), warnings: texts(warnings) };
-  if (!Array.isArray(localForced)) return report;
-  return { ...report, localForced: localForced.slice(0, LOCAL_FORCED_MAX).map(readLocalForced) };
+  const { digest = null, warnings, localForced, serials } = fieldsOf(sent);
+  return {
+    digest: digest === null ? null : readDigest(digest),
+    warnings: texts(warnings),
+    ...(Array.isArray(localForced) && {
+      localForced: localForced.slice(0, LOCAL_FORCED_MAX).map(readLocalForced),
+    }),
+    ...(Array.isArray(serials) && { serials: serials.slice(0, REASONS_MAX).map(readSerial) }),
+  };
+}
+
+function readSerial(sent: unknown): ZoneSerial {
+  const { zone, serial } = fieldsOf(sent);
+  return { zone: text(zone), serial: number(serial) >>> 0 };
 }
 
 function readLocalForced(sent: unknown): LocalForced {

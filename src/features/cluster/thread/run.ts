@@ -21,6 +21,7 @@ import { answerCall, type Replica, type ReplicaQuestion, storeFigures } from "..
 import type { Agreement } from "./agreement.ts";
 import { type ChangeService, createChangeService } from "./changes.ts";
 import { createFigureBoard, type Figures } from "./figures.ts";
+import { watchFollowerSerials } from "./follower-serials.ts";
 import {
   createForcedAgreement,
   type ForcedAgreement,
@@ -28,6 +29,7 @@ import {
   isAboutForced,
 } from "./forced.ts";
 import { listenToOperators } from "./operators.ts";
+import { createProposals } from "./proposals.ts";
 import { createRolloutService, type RolloutService } from "./rollout.ts";
 import {
   ableToSave,
@@ -95,9 +97,14 @@ export async function runBackend(
   const storeFile = openStoreFile({ stateFolder, storeEntry, post, log });
   const backend = await open({ store, storeFile, log, board, post });
   const { replica, vantages, publishing, forced, rollout } = backend;
-  const closeOperators = await listenToOperators(join(stateFolder, CLUSTER_SOCKET_NAME), (asked) =>
-    answerOperator(backend, asked as ClusterQuestion | ReplicaQuestion),
-  );
+  const proposals = createProposals(store, post);
+  const socket = join(stateFolder, CLUSTER_SOCKET_NAME);
+  const closeOperators = await listenToOperators(socket, async (asked) => {
+    const question = asked as ClusterQuestion | ReplicaQuestion;
+    if (question.kind === "change") await proposals.prepare(question);
+    return answerOperator(backend, question);
+  });
+  const pollSerials = watchFollowerSerials(() => publishing?.followers() ?? [], post);
   const stopTimer = backend.startTimer(() => {
     board.write({
       ...backend.poll(),
@@ -109,11 +116,13 @@ export async function runBackend(
     vantages.poll();
     forced.poll(backend.isConnected());
     rollout.poll();
+    pollSerials();
   });
   post({ kind: "ready", figures: board.shared });
   await new Promise<void>((resolve) => {
     onCommand((command) => {
       if (command.kind === "stop") resolve();
+      else if (command.kind === "revision-prepared") proposals.prepared(command);
       else if (command.kind === "vantage") vantages.change(command.report);
       else if (command.kind === "beliefs") publishing?.change(command.beliefs);
       else if (command.kind === "loaded" || command.kind === "serving") backend.onServed(command);

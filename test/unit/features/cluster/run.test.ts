@@ -4,11 +4,12 @@ import { hash } from "node:crypto";
 import { test } from "node:test";
 import type { Access } from "../../../../src/api/app.ts";
 import { startApi } from "../../../../src/api/server.ts";
+import type { ClusterAccess } from "../../../../src/features/cluster/service.ts";
 import { makeSelfSigned } from "../../../../src/net/self-signed.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../../src/revision/documents.ts";
 import { NO_REPORT } from "../../../../src/revision/served.ts";
 import { logOf, view } from "../../api/sample.ts";
-import { type AllActions, run } from "../../cli/fake.ts";
+import { type AllActions, run, runnerFor } from "../../cli/fake.ts";
 import { clusterOf, NO_HEALTH } from "../../cli/fake-cluster.ts";
 
 test("apply shows the change, asks, and prints where it is in force", async () => {
@@ -72,6 +73,21 @@ test("revision prints the number in force, or the latest one that a checkout has
   assert.equal((await run("revision --socket s", clusterOf([]).actions)).out, "0\n");
   const edited = await run("revision new.yaml --socket s", clusterOf(["a"], "z").actions);
   assert.deepEqual([edited.code, edited.out], [1, ""]);
+});
+
+test("apply shows what it overrides, and needs --force for what it breaks", async (t) => {
+  const { actions, kept, texts } = clusterOf(["a"], "b");
+  const effects = { overridden: ["www.example.org. A"], broken: ["www needs the policy near"] };
+  const preview: ClusterAccess["preview"] = async (changes) => {
+    const missing = kept.length > 0 ? [] : [...changes.values()];
+    return { kind: "answer", value: { ...effects, missing } };
+  };
+  const there = await runnerFor(t, view({ preview }));
+  const refused = await there("apply --yes", actions);
+  assert.deepEqual([refused.code, texts.length, kept], [1, 1, ["b"]]);
+  assert.match(refused.out, /changes made at run time:\n {2}www\.example\.org\. A\n/);
+  assert.match(refused.err, /warning: www needs the policy near\n.*--force/);
+  assert.deepEqual([(await there("apply --yes --force", actions)).code, texts.length], [0, 2]);
 });
 
 test("rollback, diff, history and fleet", async () => {

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads a revision of a cluster that is not in force, whose files are known only by their digests. It may
+ * have thousands of zone files, so only those are fetched that are asked for.
+ */
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join, relative, resolve } from "node:path";
+import { hasError } from "../base/faults.ts";
+import { expandFolders } from "../config/folders.ts";
+import { parseYaml } from "../config/yaml.ts";
+import { checkState } from "../resource/check.ts";
+import { decodeState } from "../resource/decode.ts";
+import type { DesiredState, Zone } from "../resource/types.ts";
+import {
+  changedTree,
+  FILES_FOLDER,
+  type FileDigest,
+  isInside,
+  loadedTree,
+  SHARED_CONFIG_NAME,
+  SHARED_LOADED,
+  type Tree,
+  type TreeChanges,
+} from "../revision/revision.ts";
+import { lookAhead } from "../zone/ahead.ts";
+
+export interface RevisionSource {
+  readonly tree: Tree;
+  read(digest: FileDigest): Promise<Uint8Array>;
+  readonly scratch: ReturnType<typeof createScratch>;
+  /** Its folder in `scratch`. */
+  readonly name: string;
+}
+
+export interface RevisionConfig {
+  readonly state: DesiredState;
+  readonly raw: Readonly<Record<string, unknown>>;
+  /** The path of a zone's file in the revision. */
+  pathOf(zone: Zone): string;
+}
+
+/** A temporary folder that is made only if a file is written. */
+export function createScratch() {
+  let folder: string | null = null;
+  const pathOf = (path: string): string => {
+    folder ??= mkdtempSync(join(tmpdir(), "azimuth-revision-"));
+    return join(folder, path);
+  };
+  return {
+    pathOf,
+    write(path: string, octets: Uint8Array): void {
+      mkdirSync(dirname(pathOf(path)), { recursive: true });
+      writeFileSync(pathOf(path), octets);
+    },
+    remove(): void {
+      if (folder !== null) rmSync(folder, { recursive: true, force: true });
+    },
+  };
+}
+
+/** The revision of a server with `changes`. A file that the server lacks is empty, and is added to `missing`. */
+export function nextRevision(
+  stateFolder: string,
+  changes: TreeChanges,
+  missing: Set<FileDigest>,
+): RevisionSource {
+  const list = join(stateFolder, SHARED_LOADED);
+  return {
+    tree: changedTree(loadedTree(existsSync(list) ? readFileSync(list, "utf8") : ""), changes),
+    async read(digest) {
+      const file = join(stateFolder, FILES_FOLDER, digest);
+      if (existsSync(file)) return readFileSync(file);
+      missing.add(digest);
+      return new Uint8Array();
+    },
+    scratch: createScratch(),
+    name: "next",
+  };
+}
+
+/** Null if it has errors. */
+export async function readRevisionConfig(source: RevisionSource): Promise<RevisionConfig | null> {
+  const { tree, read, scratch, name } = source;
+  const digest = tree.get(SHARED_CONFIG_NAME);
+  if (digest === undefined) return null;
+  const { value, placeOf, faults } = parseYaml(SHARED_CONFIG_NAME, await read(digest));
+  if (hasError(faults) || typeof value !== "object") return null;
+  const raw = (value ?? {}) as Readonly<Record<string, unknown>>;
+  const hasFolders = raw["zoneFolders"] !== undefined;
+  // The names of files say which zones a folder has.
+  for (const path of hasFolders ? [...tree.keys()].filter(isInside) : []) {
+    scratch.write(join(name, path), new Uint8Array());
+  }
+  const root = hasFolders ? scratch.pathOf(name) : resolve(name);
+  const resolvePath = (path: string): string => resolve(root, path);
+  const { decoded, faults: found } = decodeState(raw, {
+    placeOf,
+    resolvePath,
+    defaultCountryFile: resolvePath("country.mmdb"),
+    foundZones: expandFolders(raw["zoneFolders"], resolvePath, placeOf, () => true).zones(),
+    zonesFolder: root,
+    learnedFolder: root,
+  });
+  if (hasError(found) || hasError(checkState(decoded, raw, placeOf))) return null;
+  return { state: decoded.state, raw, pathOf: ({ file }) => relative(root, file) };
+}
+
+/** Writes a zone file with all that it includes, and gives its place on disk. */
+export async function fetchZone(source: RevisionSource, first: string): Promise<string> {
+  const { tree, read, scratch, name } = source;
+  // It grows by the files that these include.
+  const paths = new Set([first]);
+  for (const path of paths) {
+    if (!tree.has(path) || !isInside(path)) continue;
+    const octets = await read(tree.get(path)!);
+    scratch.write(join(name, path), octets);
+    lookAhead(octets, (included) => {
+      paths.add(join(dirname(path), included));
+      return 0;
+    });
+  }
+  return scratch.pathOf(join(name, isInside(first) ? first : SHARED_CONFIG_NAME));
+}

@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What a next revision would do to the changes in the store. Zone files are read in a thread of their
+ * own, and only those of zones that have such changes.
+ */
+import { reasonOf } from "../../../base/reason.ts";
+import type { Overrides, OverridesJob } from "../../../compile/overrides.ts";
+import { createPool } from "../../../compile/pool.ts";
+import {
+  nextRevision,
+  type RevisionConfig,
+  readRevisionConfig,
+} from "../../../compile/revision-files.ts";
+import type { Host } from "../../../reload/service.ts";
+import type { ClusterReply, PreviewDocument } from "../../../revision/documents.ts";
+import {
+  type FileDigest,
+  SHARED_CONFIG_NAME,
+  type TreeChanges,
+} from "../../../revision/revision.ts";
+import { RRSET_KEYS, zoneScope } from "../../../store/zone-rows.ts";
+import { changedZones } from "./changed-zones.ts";
+
+const NOTHING: PreviewDocument = { overridden: [], broken: [], missing: [] };
+/** Lines of one list; of more the number is given. */
+const LINES_MAX = 1000;
+
+export async function preview(host: Host, changes: TreeChanges): Promise<ClusterReply> {
+  if (!host.data.node.cluster) return { kind: "unreachable", detail: "this server has no cluster" };
+  try {
+    host.store.poll();
+    const isEmpty = host.store.head().version === 0;
+    return { kind: "answer", value: isEmpty ? NOTHING : await effectsOf(host, changes) };
+  } catch (error) {
+    return { kind: "refused", detail: reasonOf(error) };
+  }
+}
+
+async function effectsOf(host: Host, changes: TreeChanges): Promise<PreviewDocument> {
+  const { stateFolder, store, services } = host;
+  const missing = new Set<FileDigest>();
+  let next: RevisionConfig | null = null;
+  if (changes.has(SHARED_CONFIG_NAME)) {
+    const source = nextRevision(stateFolder, changes, missing);
+    next = await readRevisionConfig(source).finally(source.scratch.remove);
+    if (missing.size > 0) return { ...NOTHING, missing: [...missing] };
+    if (next === null) throw new Error("the new configuration has errors");
+  }
+  const changed = changedZones(host, changes, next).filter(
+    ({ apex }) =>
+      store.reader.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 }).length > 0,
+  );
+  const zones = changed.flatMap(({ apex, path }) => (path === null ? [] : { apex, path }));
+  const records = await inThread(host, { stateFolder, changes, zones });
+  if (records.missing.length > 0) return { ...NOTHING, missing: records.missing };
+  const removed = changed
+    .filter(({ path }) => path === null)
+    .map(({ apex }) => `all changed records of ${apex}, which has no file any more`);
+  const { overridden, broken } = next === null ? NOTHING : await services.previewRevision(next);
+  return {
+    overridden: firstOf([...removed, ...overridden, ...records.lines]),
+    broken: firstOf(broken),
+    missing: [],
+  };
+}
+
+async function inThread({ entries }: Host, job: OverridesJob): Promise<Overrides> {
+  if (job.zones.length === 0) return { lines: [], missing: [] };
+  const pool = createPool(entries.compiler);
+  return pool.run(job, { name: "overrides" }).finally(() => pool.destroy());
+}
+
+function firstOf(lines: readonly string[]): readonly string[] {
+  const rest = lines.length - LINES_MAX;
+  return rest > 0 ? [...lines.slice(0, LINES_MAX), `and ${rest} more`] : lines;
+}

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Keeps serials from falling with the next revision, as they would with a rollback.
+ *
+ * Once the store has the serial of a zone, every server serves a changed file with a higher one
+ * (src/store/zone-rule.ts). So the serial is put there before the revision is made, if the new file does
+ * not raise it. Clusters whose files always do need no store.
+ *
+ * A zone that is in the store already is brought up to date with the revision in force. Otherwise two
+ * quick revisions would get one serial, and a rollback would bring overridden records back.
+ */
+import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
+import { reasonOf } from "../../../base/reason.ts";
+import { nextRevision, readRevisionConfig } from "../../../compile/revision-files.ts";
+import { Type } from "../../../dns/iana.ts";
+import { nameFromText } from "../../../dns/names.ts";
+import type { Host } from "../../../reload/service.ts";
+import { SHARED_CONFIG_NAME } from "../../../revision/revision.ts";
+import { readZoneHead, zoneScope } from "../../../store/zone-rows.ts";
+import type { RevisionProposed } from "../../../threads/messages.ts";
+import { pushPieces } from "../../../zone/chunks.ts";
+import { recordRdata, recordType } from "../../../zone/records.ts";
+import { createScanner } from "../../../zone/scan.ts";
+import { serialNewer, soaSerial } from "../../../zone/serial.ts";
+import { type ChangedZone, changedZones, presentPaths } from "./changed-zones.ts";
+
+/** For the revision in force to be served here. Milliseconds. */
+const SERVED_MS_MAX = 20_000;
+const POLL_MS = 20;
+const ZONES_AT_ONCE = 100;
+/** Octets that the records of a file's head may take, such as those of a $GENERATE. */
+const SCAN_SIZE_MAX = 64 * 1024;
+
+/** Answers the cluster thread. Never rejects. */
+export async function keepSerials(host: Host, proposal: RevisionProposed): Promise<void> {
+  let refusal = "";
+  try {
+    const { state } = host.configuration;
+    await waitWhile(() => (state.loaded.revision ?? 0) < proposal.base && !state.isRefused);
+    const zones = await zonesOf(host, proposal);
+    for (let at = 0; at < zones.length && refusal === ""; at += ZONES_AT_ONCE) {
+      const pins = zones.slice(at, at + ZONES_AT_ONCE).map(({ apex, path }) => {
+        if (path === null || !host.loop.core.zones.get(apex)?.inForce) return "";
+        return pin(host, apex, proposal.heads.get(proposal.changes.get(path) ?? ""));
+      });
+      refusal = (await Promise.all(pins)).find((one) => one !== "") ?? "";
+      await turn();
+    }
+  } catch (error) {
+    host.log.error({ reason: reasonOf(error) }, "serials may fall with the next revision");
+  }
+  host.post({ kind: "revision-prepared", id: proposal.id, refusal });
+}
+
+async function waitWhile(isLate: () => boolean): Promise<void> {
+  const until = performance.now() + SERVED_MS_MAX;
+  while (isLate() && performance.now() < until) await pause(POLL_MS);
+}
+
+/** The configuration is read only if a zone may have got a file of another name. */
+async function zonesOf(
+  host: Host,
+  { changes, heads }: RevisionProposed,
+): Promise<readonly ChangedZone[]> {
+  const text = heads.get(changes.get(SHARED_CONFIG_NAME) ?? "");
+  const paths = text === undefined ? [] : [...presentPaths(host).values()];
+  const mayMove =
+    paths.some((path) => changes.get(path) === null) || new Set(paths).size < paths.length;
+  if (!mayMove) return changedZones(host, changes, null);
+  const source = { ...nextRevision(host.stateFolder, changes, new Set()), read: async () => text! };
+  return changedZones(
+    host,
+    changes,
+    await readRevisionConfig(source).finally(source.scratch.remove),
+  );
+}
+
+/** Why the revision must wait; "" if it need not. `head`: of the new file, if that has changed. */
+async function pin(host: Host, apex: string, head: Uint8Array | undefined): Promise<string> {
+  const { store, loop, transfer, log } = host;
+  const isStored = (): boolean => readZoneHead(store.reader, zoneScope(apex)).file !== null;
+  const { compiling, waiting } = loop.core.zones;
+  await waitWhile(() => (compiling.has(apex) || waiting.has(apex)) && !isStored());
+  const serial = head === undefined ? null : serialIn(apex, head);
+  const served = loop.core.zones.get(apex)?.serial ?? 0;
+  if (serial !== null && serialNewer(serial, served) && !isStored()) return "";
+  const change = { serial: null, sets: [], records: [], by: "a revision", pin: true } as const;
+  const { outcome, reason } = await transfer.change(apex, change);
+  if (outcome === "done" || isStored()) return "";
+  // A zone with an error cannot be changed, and this revision may be its repair.
+  if (outcome !== "refused" && loop.core.zones.get(apex)?.phase === "loaded") {
+    return `the serial of ${apex} would not rise, and cannot be raised now: ${reason}. Try again, or raise it in the file`;
+  }
+  log.warn({ zone: apex, reason }, "the serial does not rise with the next revision");
+  return "";
+}
+
+/** Null if the SOA is not in these lines. */
+function serialIn(apex: string, head: Uint8Array): number | null {
+  const scanner = createScanner({ apex: nameFromText(apex)!, file: apex, sizeMax: SCAN_SIZE_MAX });
+  pushPieces(scanner, head, 0, head.lastIndexOf(0x0a) + 1);
+  const { value } = scanner.end();
+  for (let record = 0; record < value.recordCount; record += 1) {
+    if (recordType(value, record) === Type.SOA) return soaSerial(recordRdata(value, record));
+  }
+  return null;
+}

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The folder `unmerged` of the state folder: what could not be taken over, as text for the operator. Each
+ * file is reported until somebody removes it.
+ */
+import { existsSync, readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { typeText } from "../../dns/iana.ts";
+import { nameToText } from "../../dns/names.ts";
+import { writePieces } from "../../state/write-file.ts";
+import { makeFolder } from "../../system/folder.ts";
+import type { Log } from "../../telemetry/log.ts";
+import { linesOf } from "../../zone/master.ts";
+import type { RRset } from "../../zone/records.ts";
+
+const FOLDER = "unmerged";
+const ENDING = ".txt";
+/** Files that are named in warnings. */
+const NAMED_MAX = 3;
+
+export interface Unmerged {
+  /** Is on disk when it returns; without `lines` the file goes. Throws errors of the file system. */
+  write(name: string, comment: readonly string[], lines: readonly string[]): void;
+  has(name: string): boolean;
+  /** Looks for files that were removed. */
+  poll(): void;
+  warnings(): readonly string[];
+}
+
+export function openUnmerged(stateFolder: string, log: Log): Unmerged {
+  const folder = join(stateFolder, FOLDER);
+  const pathOf = (name: string): string => join(folder, `${name}${ENDING}`);
+  const list = (): string[] => {
+    try {
+      const names = readdirSync(folder).filter((name) => name.endsWith(ENDING));
+      return names.sort().map((name) => join(folder, name));
+    } catch {
+      return [];
+    }
+  };
+  let paths = list();
+  for (const path of paths) log.warn(warningOf(path));
+  return {
+    write(name, comment, lines) {
+      const path = pathOf(name);
+      if (lines.length === 0) {
+        if (paths.includes(path)) rmSync(path, { force: true });
+        paths = paths.filter((one) => one !== path);
+        return;
+      }
+      makeFolder(folder, 0o700);
+      writePieces(path, [Buffer.from([...comment.map((one) => `; ${one}\n`), ...lines].join(""))]);
+      if (paths.includes(path)) return;
+      paths = [...paths, path];
+      log.warn(warningOf(path));
+    },
+    has: (name) => existsSync(pathOf(name)),
+    poll() {
+      if (paths.length > 0) paths = list();
+    },
+    warnings() {
+      const rest = paths.length - NAMED_MAX;
+      const more = rest > 0 ? [`${folder} has ${rest} more such files`] : [];
+      return [...paths.slice(0, NAMED_MAX).map(warningOf), ...more];
+    },
+  };
+}
+
+function warningOf(path: string): string {
+  return `some earlier changes could not be taken over: read ${path}, and then remove it`;
+}
+
+/** As in a zone file. */
+export function rrsetLines(rrset: RRset): string {
+  const { owner, type, rdatas } = rrset;
+  return rdatas.length > 0 ? linesOf(rrset) : `; deleted: ${nameToText(owner)} ${typeText(type)}\n`;
+}
