@@ -9,6 +9,7 @@ import { defineService, type Host, type Service } from "../../reload/service.ts"
 import { hasOwnFile } from "../../resource/roles.ts";
 import type { ZoneSerial } from "../../revision/served.ts";
 import { findJournals, updatesPath } from "../../state/updates-file.ts";
+import { replacedStores } from "../../store/database.ts";
 import { serialNewer } from "../../zone/serial.ts";
 import type { Takeover } from "./journals.ts";
 import { openUnmerged } from "./unmerged.ts";
@@ -27,6 +28,7 @@ export const service = defineService("takeover", (host): Service => {
   const unmerged = openUnmerged(host.stateFolder, host.log);
   const t: Takeover = { host, unmerged, isFollower, serials: new Map(), shown: new Map() };
   const journals = findJournals(host.stateFolder);
+  let stores = cluster === null ? [] : replacedStores(host.stateFolder);
   /** During an upgrade the old program may go on, and then needs its journals. */
   let isOnTrial = true;
   let nextTryAt = 0;
@@ -37,6 +39,10 @@ export const service = defineService("takeover", (host): Service => {
   ];
   const takeAll = async (): Promise<void> => {
     await takeJournals(t, journals);
+    for (const name of stores) {
+      if (!(await (await import("./replaced-store.ts")).takeStore(t, name))) return;
+      stores = stores.filter((one) => one !== name);
+    }
   };
   const ended = (reason: string): void => {
     if (reason !== trouble && reason !== "") host.log.warn({ reason }, "earlier changes must wait");
@@ -48,9 +54,12 @@ export const service = defineService("takeover", (host): Service => {
       if (command.kind === "upgrade") isOnTrial = command.isOnTrial === true;
       if (command.kind === "follower-serials") for (const one of command.serials) raise(host, one);
     },
+    onStore(changes) {
+      if (changes === null && cluster !== null) stores = replacedStores(host.stateFolder);
+    },
     tick() {
       unmerged.poll();
-      if (isOnTrial || journals.size === 0 || performance.now() < nextTryAt) return;
+      if (isOnTrial || journals.size + stores.length === 0 || performance.now() < nextTryAt) return;
       if (!host.configuration.state.isConfigured) return;
       nextTryAt = Number.POSITIVE_INFINITY;
       takeAll().then(
