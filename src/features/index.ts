@@ -24,6 +24,7 @@ export const features = [
   "cluster",
   "zones",
   "takeover",
+  "catalogs",
   "transfers",
   "resolve",
   "shares",

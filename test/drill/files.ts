@@ -11,6 +11,7 @@ import type { World } from "./world.ts";
 export const TSIG_SECRET = Buffer.from("the key for updates of the drill").toString("base64");
 export const ETCD_PASSWORD = "password-of-the-drill";
 export const API_TOKEN = "0123456789abcdef".repeat(4);
+export const PRODUCED_CATALOG = "produced.example";
 
 /** Names of zones that only add to the size of a world. */
 export function fillerZones(world: World, kind: "parked" | "fetched"): string[] {
@@ -63,6 +64,7 @@ export function sharedSections(world: World, config: Config): string {
     keys: { update: { secret: TSIG_SECRET } },
     remotes: Object.fromEntries(remotes),
     zones: zones(world, config),
+    catalogs: world.shape.hasManyZones ? { [PRODUCED_CATALOG]: {} } : undefined,
   };
   return stringify(sections, { aliasDuplicateObjects: false });
 }

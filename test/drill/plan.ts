@@ -6,6 +6,7 @@
  * A world has only a few of the rows (swarm testing). With all of them, the frequent faults would
  * always come first, and rare pairs would never meet.
  */
+import { catalogActions } from "./actions-catalog.ts";
 import { configActions, TTLS } from "./actions-config.ts";
 import { madeZoneActions } from "./actions-made-zones.ts";
 import { DEMANDS, trafficActions } from "./actions-traffic.ts";
@@ -21,6 +22,7 @@ export const ACTIONS: readonly Row[] = [
   ...zoneActions,
   ...madeZoneActions,
   ...trafficActions,
+  ...catalogActions,
 ];
 export const TROUBLES: readonly Row[] = [...processTroubles, ...machineTroubles, ...otherTroubles];
 

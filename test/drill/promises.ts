@@ -2,6 +2,7 @@
 /** The promises that must come to hold: some while the troubles last, all when they have ended. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { catalogListsTheZones } from "./actions-catalog.ts";
 import { apply, edit, nextConfig, reload } from "./change.ts";
 import { deadInAnswers } from "./decisions.ts";
 import { ask, askText, show } from "./dns.ts";
@@ -64,6 +65,7 @@ export async function afterTroubles(world: World): Promise<void> {
   await acknowledgedIsServed(world);
   await settleForcedStates(world);
   await changesWork(world);
+  await catalogListsTheZones(world);
   await loadIsShared(world);
   await routesLeadSomewhere(world, true);
   await noThreadHasEnded(world);

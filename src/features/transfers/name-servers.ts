@@ -35,7 +35,10 @@ export interface NameServers {
   close(): void;
 }
 
-type Context = Pick<TransferContext, "memory" | "watch" | "log" | "listen" | "zoneOf" | "wanted">;
+type Context = Pick<
+  TransferContext,
+  "memory" | "watch" | "log" | "listen" | "zoneOf" | "remoteOf" | "wanted"
+>;
 
 export function createNameServers(
   context: Context,
@@ -60,7 +63,7 @@ export function createNameServers(
       for (const host of hosts.slice(0, ADDRESSES_MAX)) {
         if (seen.has(host) || !isUnicast(host) || isOwn(host, transfer.notifyNs.port)) continue;
         seen.add(host);
-        const server = serverAt(host, transfer, context.wanted().remotes);
+        const server = serverAt(context, host, transfer);
         if (server === null) continue;
         servers.set(server.id, server);
         onFound(apex, serial, server.id);
@@ -147,15 +150,15 @@ function addressesIn(
 
 /** A remote with that address lends its key and source. Null if the zone notifies that remote anyway. */
 function serverAt(
+  context: Context,
   host: string,
   { notify, notifyNs }: ZoneTransfer,
-  remotes: readonly Remote[],
 ): Remote | null {
   const { port, sources = [] } = notifyNs!;
-  const known = remotes.filter(({ addresses }) =>
-    addresses.some((one) => one.host === host && one.port === port),
-  );
-  if (known.some(({ id }) => notify.includes(id))) return null;
+  const isThere = (remote: Remote | undefined): boolean =>
+    remote?.addresses.some((one) => one.host === host && one.port === port) === true;
+  if (notify.some((id) => isThere(context.remoteOf(id)))) return null;
+  const known = context.wanted().remotes.filter(isThere);
   const isV6 = host.includes(":");
   const key = known.find((one) => one.key !== null)?.key ?? null;
   const source =

@@ -86,7 +86,7 @@ export function createNotifier(context: TransferContext): Notifier {
   const { socketFor, closeSockets } = createSockets(log, onAnswer);
 
   const ask = (task: NotifyTask): void => {
-    const remote = context.remoteOf(task.remote) ?? nameServers.remoteOf(task.remote);
+    const remote = nameServers.remoteOf(task.remote) ?? context.remoteOf(task.remote);
     if (remote === undefined) return;
     const before = lastKeys.get(task) ?? "";
     const failed = questions.get(before)?.address;

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Finds the transactions that bring the rows of the produced catalogs in line with the zones.
+ *
+ * Every server of a cluster does so. The first one to commit makes a change, and the others find it made.
+ *
+ * Invariants
+ *   P1  Only zones that have changed are looked at. All are compared after a start, after another
+ *       selection, and when the store was replaced.
+ *   P2  A transaction reads the rows of its zones, and its sender names the revision. So a server that is
+ *       behind cannot undo what a later change has brought.
+ *   P3  The serial rises with each transaction that changes members. A new catalog begins with the time,
+ *       or after the last serial of an earlier one of its name.
+ *   P4  One call of `next` looks at a bounded number of zones.
+ */
+import { sameValue } from "../../base/same-value.ts";
+import { ZONES_SCOPE } from "../../reload/stored-zones.ts";
+import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
+import type { DesiredState, ProducedCatalog } from "../../resource/types.ts";
+import type { StoreReader } from "../../store/reader.ts";
+import type { Transaction, Write } from "../../store/transaction.ts";
+import { readZoneHead, SERIAL_KEY, writesOfRemovedZone, zoneScope } from "../../store/zone-rows.ts";
+import { serialAdd, serialNewer } from "../../zone/serial.ts";
+import {
+  CATALOGS_SCOPE,
+  type CatalogState,
+  putState,
+  readMembers,
+  readStates,
+  writesOfMember,
+  writesOfNewCatalog,
+} from "./rows.ts";
+
+/** P4: about ten milliseconds of the control thread. */
+const ZONES_OF_STEP = 250;
+
+type Zones = Pick<DesiredState, "zones" | "catalogs">;
+export type Change = Pick<Transaction, "reads" | "writes">;
+
+export interface Producer {
+  /** The zones of the files and of the API are these now. */
+  want(state: Zones): void;
+  /** The rows may be any others than before. */
+  doubt(): void;
+  /**
+   * The change to be made next. It is given again until the store has it. `more`: nothing was found
+   * among the zones that this call has looked at.
+   */
+  next(reader: StoreReader): Change | "more" | "done";
+}
+
+interface Work {
+  readonly catalog: ProducedCatalog;
+  /** Zones whose rows may be wrong. */
+  readonly unchecked: Set<string>;
+  /** The key after which rows are still to be searched for zones that are gone; null if none are. */
+  cursor: string | null;
+}
+
+export function createProducer(unixNow = Date.now): Producer {
+  let state: Zones = { zones: [] };
+  let works = new Map<string, Work>();
+  const whole = (catalog: ProducedCatalog): Work => {
+    return { catalog, unchecked: new Set(state.zones.map(apexOf)), cursor: "" };
+  };
+  return {
+    want(next) {
+      const before = state;
+      state = next;
+      const { removed = [], put = [] } = works.size === 0 ? {} : zoneChanges(before, next);
+      const workOf = (catalog: ProducedCatalog): Work => {
+        const work = works.get(catalog.apex);
+        if (work === undefined || !sameValue(work.catalog, catalog)) return whole(catalog);
+        for (const apex of [...removed, ...put.map(apexOf)]) work.unchecked.add(apex);
+        return work;
+      };
+      works = new Map((next.catalogs ?? []).map((one) => [one.apex, workOf(one)]));
+    },
+    doubt() {
+      for (const [apex, { catalog }] of works) works.set(apex, whole(catalog));
+    },
+    next(reader) {
+      const states = readStates(reader);
+      const isWanted = (apex: string): boolean => works.has(apex) && !zoneAt(state, apex);
+      for (const [apex, { phase }] of states) {
+        if (phase !== "removed" && !isWanted(apex)) return removal(reader, state, apex);
+      }
+      for (const [apex, work] of works) {
+        if (!isWanted(apex)) continue;
+        const known = states.get(apex);
+        if (known === undefined || known.phase === "removed") {
+          works.set(apex, whole(work.catalog));
+          return creation(apex, known, Math.floor(unixNow() / 1000));
+        }
+        const step = stepOf(reader, state, work);
+        if (step !== "done") return step;
+        if (known.phase === "filling") {
+          return { reads: [], writes: [putState(apex, { phase: "complete" }), raiseSerial(apex)] };
+        }
+      }
+      return "done";
+    },
+  };
+}
+
+const raiseSerial = (apex: string) =>
+  ({ kind: "increment", scope: zoneScope(apex), key: SERIAL_KEY }) as const;
+
+const rowOfZone = (key: string) => ({ scope: ZONES_SCOPE, key });
+
+function creation(apex: string, known: CatalogState | undefined, unixSecs: number): Change {
+  const after = known?.phase === "removed" ? serialAdd(known.serial, 1) || 1 : unixSecs;
+  const serial = serialNewer(after, unixSecs) ? after : unixSecs;
+  const writes = [...writesOfNewCatalog(apex, serial), putState(apex, { phase: "filling" })];
+  return { reads: [rowOfZone(apex)], writes };
+}
+
+function removal(reader: StoreReader, state: Zones, apex: string): Change {
+  const scope = zoneScope(apex);
+  const { serial } = readZoneHead(reader, scope);
+  // A zone of the API that has taken the name has replaced the rows with its own.
+  const rows = zoneAt(state, apex)?.isFromApi ? [] : writesOfRemovedZone(apex);
+  const reads = [rowOfZone(apex), { scope, key: SERIAL_KEY }];
+  return { reads, writes: [...rows, putState(apex, { phase: "removed", serial })] };
+}
+
+function stepOf(reader: StoreReader, state: Zones, work: Work): Change | "more" | "done" {
+  const { catalog, unchecked, cursor } = work;
+  if (unchecked.size === 0) {
+    if (cursor === null) return "done";
+    const page = readMembers(reader, catalog.apex, { after: cursor, limit: ZONES_OF_STEP });
+    for (const zone of page.zones) if (!zoneAt(state, zone)) unchecked.add(zone);
+    work.cursor = page.next;
+    return "more";
+  }
+  const reads = [{ scope: CATALOGS_SCOPE, key: catalog.apex }];
+  const writes: Write[] = [];
+  let left = ZONES_OF_STEP;
+  for (const name of unchecked) {
+    const own = writesOfMember(reader, catalog, name, zoneAt(state, name));
+    if (own.length === 0) unchecked.delete(name);
+    else reads.push(rowOfZone(name));
+    writes.push(...own);
+    left -= 1;
+    if (left === 0) break;
+  }
+  return writes.length === 0 ? "more" : { reads, writes: [...writes, raiseSerial(catalog.apex)] };
+}
