@@ -14,7 +14,8 @@ import { parseArgs } from "node:util";
 import { changeFiles, createCluster, isWhole } from "../test/support/cluster.ts";
 import { until } from "../test/support/daemon.ts";
 import { freePort } from "../test/support/ports.ts";
-import { KEY, replace, SERVER, skipPowerDns, startPowerDns } from "../test/support/powerdns.ts";
+import { skipPowerDns, startPowerDns } from "../test/support/powerdns.ts";
+import { KEY, replace, SERVER } from "../test/support/powerdns-client.ts";
 import { measureLarge, measureZones, startWithFile } from "./changes-cost.ts";
 import {
   inFolder,

@@ -8,7 +8,8 @@
  * or failed requests are logged.
  *
  * Invariants
- *   H1  Every reply that is not 2xx or a condition is a problem document (RFC 9457).
+ *   H1  Every reply that is not 2xx or a condition is a problem document (RFC 9457). Below the paths
+ *       of PowerDNS it has the form of that API.
  *   H2  A body is accepted only if the route has one: as JSON, up to the size that the route needs, or
  *       as a file, which the route reads itself.
  *   H3  A broken invariant is answered with 500 and then thrown uncaught, so that the supervisor
@@ -20,6 +21,7 @@ import type { TLSSocket, TlsOptions } from "node:tls";
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 import { Breach } from "../base/assert.ts";
 import { USER_HEADER } from "../control/documents.ts";
+import { dialectRows, discoveryReply, inDialect } from "../features/powerdns/rows.ts";
 import { jsonReply, problemReply, type Reply, rawReply } from "../http/problem.ts";
 import type { OpenKind, RouteRow } from "../http/route.ts";
 import { BUSY, queueWork } from "../http/work-queue.ts";
@@ -47,6 +49,7 @@ import { isLoopbackAddress } from "./guard.ts";
 import { openApiDocument } from "./openapi.ts";
 import { createPace, plainAddress } from "./pace.ts";
 import { pageRows } from "./page.ts";
+import { sendPieces } from "./pieces.ts";
 import { routes } from "./routes.ts";
 import { acceptTls } from "./secure.ts";
 
@@ -92,6 +95,8 @@ const LINES = { atOnce: 10, perSecond: 1 / 60 } as const;
 
 export const OPENAPI_PATH = "/api/v1/openapi.json";
 
+const served = [...routes, ...dialectRows];
+
 /** Makes the application; it listens nowhere yet. */
 export function createApp(options: AppOptions): FastifyInstance {
   const { address } = options;
@@ -115,7 +120,7 @@ export function createApp(options: AppOptions): FastifyInstance {
   boundConnections(app.server, CONNECTIONS_MAX);
   app.removeAllContentTypeParsers();
   const callers = new WeakMap<FastifyRequest, Caller>();
-  const plain = routes.filter(({ body, upload }) => body === null && upload === undefined);
+  const plain = served.filter(({ body, upload }) => body === null && upload === undefined);
   if (address !== null) admitCallers(app, address, options, callers);
   app.addHook("onRequest", beforeBody);
   for (const row of plain) addRoute(app, row, options, callers);
@@ -129,13 +134,18 @@ export function createApp(options: AppOptions): FastifyInstance {
   });
   app.register(async (inner) => {
     inner.addContentTypeParser("*", (_, content, done) => done(null, content));
-    for (const row of routes) if (row.upload !== undefined) addRoute(inner, row, options, callers);
+    for (const row of served) if (row.upload !== undefined) addRoute(inner, row, options, callers);
   });
   app.get(OPENAPI_PATH, { config: { role: "read", rights: "own" } }, (_, reply) =>
     send(reply, describe()),
   );
   for (const { path, reply: text } of pageRows) {
-    app.get(path, { config: { role: "read" } }, (_, reply) => send(reply, text));
+    if (path === "/api") {
+      // Clients of PowerDNS ask here for its version. The page shows nothing about any zone.
+      app.get(path, { config: { role: "read", rights: "own" } }, ({ headers }, reply) =>
+        send(reply, discoveryReply(headers) ?? text),
+      );
+    } else app.get(path, { config: { role: "read" } }, (_, reply) => send(reply, text));
   }
   handleErrors(app, options);
   return app;
@@ -319,7 +329,9 @@ function addRoute(
       ...(upload === undefined ? {} : { upload: uploadOf(request, reply) }),
     };
     const failed = (error: unknown): void => void reply.send(error);
-    carryOut(row, recorder, ask, (outcome) => void send(reply, outcome), failed);
+    const broken = (err: unknown): void =>
+      recorder.log.error({ err, path: request.url }, "API request failed");
+    carryOut(row, recorder, ask, (outcome) => void send(reply, outcome, broken), failed);
   };
   app.route({
     method: row.method,
@@ -357,21 +369,29 @@ function readJson(text: unknown): { readonly body?: unknown } | string {
   }
 }
 
-/** Written past fastify, which would look for schemas and hooks that there are none of. */
-function send(reply: FastifyReply, { status, media, body, headers }: Reply): FastifyReply {
+/**
+ * Written past fastify, which would look for schemas and hooks that there are none of. `broken` gets the
+ * failure of a reply that has begun.
+ */
+function send(reply: FastifyReply, given: Reply, broken?: (error: unknown) => void): FastifyReply {
   const { raw } = reply.hijack();
   if (raw.headersSent || raw.destroyed) return reply;
-  const size = Buffer.byteLength(body);
+  const { status, media, body, headers, pieces } = inDialect(reply.request.url, given);
   // Fastify sets it, too, when it stops to read a body.
   const last = reply.hasHeader("connection") ? { connection: "close" } : {};
-  raw.writeHead(status, {
-    "content-type": media,
+  const common = {
     "cache-control": "no-store",
     "x-content-type-options": "nosniff",
-    "content-length": size,
     ...headers,
     ...last,
-  });
+  };
+  if (pieces !== undefined) {
+    sendPieces(raw, status, { "content-type": media, ...common }, pieces).catch(broken);
+    return reply;
+  }
+  const size = Buffer.byteLength(body);
+  const content = status === 204 ? {} : { "content-type": media, "content-length": size };
+  raw.writeHead(status, { ...content, ...common });
   // Where all characters are ASCII both are the same, and this is quicker.
   raw.end(body, size === body.length ? "latin1" : "utf8");
   return reply;
@@ -381,7 +401,7 @@ function send(reply: FastifyReply, { status, media, body, headers }: Reply): Fas
 function answerUnknown(request: FastifyRequest, reply: FastifyReply): FastifyReply {
   const path = request.url.split("?", 1)[0]!;
   const texts = [OPENAPI_PATH, ...pageRows.map((row) => row.path)];
-  const methods = [...routes, ...texts.map((one) => ({ path: one, method: "GET" as const }))]
+  const methods = [...served, ...texts.map((one) => ({ path: one, method: "GET" as const }))]
     .filter((row) => patternOf(row.path).test(path))
     .flatMap((row) => (row.method === "GET" ? ["GET", "HEAD"] : [row.method]));
   if (methods.length === 0) {

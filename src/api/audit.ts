@@ -31,7 +31,8 @@ const VALUE_MAX = 1024;
 /** Null for what changed nothing, since nothing was to be changed. */
 export function auditEntry(request: AuditedRequest, reply: Reply, at: Date): AuditDocument | null {
   const { operation, params, query, body, caller, peer } = request;
-  const { author, dryRun, ...rest } = query;
+  // Clients of PowerDNS may put their key into the query.
+  const { author, dryRun, "api-key": _, ...rest } = query;
   if (dryRun === "true" || REPORTS.has(operation)) return null;
   const outcome = plain(
     typeof author === "string" ? author : decoded(request.user ?? ""),

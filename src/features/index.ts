@@ -25,6 +25,7 @@ export const features = [
   "zones",
   "takeover",
   "catalogs",
+  "powerdns",
   "transfers",
   "resolve",
   "shares",

@@ -16,11 +16,14 @@ export const JSON_MEDIA = "application/json; charset=utf-8";
 export const PROBLEM_MEDIA = "application/problem+json; charset=utf-8";
 export const TEXT_MEDIA = "text/plain; charset=utf-8";
 
-/** One reply, whole: nothing of it is streamed. */
 export interface Reply {
   readonly status: number;
   readonly media: string;
   readonly body: string;
+  /** In place of `body`: a long text that is made while it is sent. A piece may be empty. */
+  readonly pieces?: Iterable<string>;
+  /** For the audit log, of a route that has read the body by itself: what was asked for. */
+  readonly audited?: Readonly<Record<string, unknown>>;
   /** The value of `body`, if that is JSON. */
   readonly document?: unknown;
   /** Of a part of a list: the cursor of the next one. */

@@ -62,6 +62,16 @@ export function inSlices<T>(items: Iterable<T>, each: (item: T) => void): Promis
   });
 }
 
+/** The same for a generator that yields between its steps; resolves to its result. */
+export async function finishInSlices<T>(work: Generator<void, T>): Promise<T> {
+  let result!: T;
+  const steps = (function* () {
+    result = yield* work;
+  })();
+  await inSlices(steps, () => {});
+  return result;
+}
+
 function enqueue(kind: string, work: () => void): void {
   const queue = waiting.get(kind) ?? [];
   queue.push(work);

@@ -33,6 +33,9 @@ export function zoneScope(apex: string, view = ""): string {
   return `${ZONE_SCOPES}${apex}${view === "" ? "" : ` ${view}`}`;
 }
 
+/** For what clients attach to the records of a zone, such as comments. It goes with the zone. */
+export const notesScope = (apex: string): string => `notes/${apex}`;
+
 /** Null for the scope of anything else, and of a view. */
 export function apexOfScope(scope: string): string | null {
   const isZone = scope.startsWith(ZONE_SCOPES) && !scope.includes(" ");
@@ -180,7 +183,7 @@ export function writesOfNewZone(apex: string, rrsets: readonly RRset[]): Write[]
   const serial = soaSerial(rrsets.find(({ type }) => type === Type.SOA)!.rdatas[0]!);
   return [
     // A zone of this name may have had a file, and rows on top of it.
-    { kind: "clear", scope },
+    ...writesOfRemovedZone(apex),
     putFile(scope, { digest: NO_FILE, serial }),
     putSerial(scope, serial),
     ...rrsets.map((rrset) => putRRset(scope, { ...rrset, base: "" })),
@@ -194,5 +197,5 @@ export function writesOfSerialAbove(apex: string, serial: number): Write[] {
 }
 
 export function writesOfRemovedZone(apex: string): Write[] {
-  return [{ kind: "clear", scope: zoneScope(apex) }];
+  return [zoneScope(apex), notesScope(apex)].map((scope) => ({ kind: "clear", scope }));
 }

@@ -23,7 +23,7 @@
 import { Class, isMetaType, Rcode, Type } from "../dns/iana.ts";
 import type { ResourceRecord } from "../dns/message.ts";
 import { equalName, isSubdomain, lowerName, parentName } from "../dns/names.ts";
-import { equalRdata, validRdata } from "../dns/rdata.ts";
+import { awaitsHints, equalRdata, validRdata } from "../dns/rdata.ts";
 import { diffOfPairs, type ZoneDiff } from "../zone/diff.ts";
 import { equalRecords, type RRset, rrsetKey, TTL_MAX } from "../zone/records.ts";
 import { serialAdd, serialNewer, soaSerial, soaWithSerial } from "../zone/serial.ts";
@@ -61,16 +61,18 @@ const SIGNER_TYPES: ReadonlySet<number> = new Set([
 /**
  * Evaluates an UPDATE whose zone section names this zone: `prerequisites` and `changes` are its next
  * two sections. FORMERR, NOTZONE, NXDOMAIN, YXDOMAIN,
- * NXRRSET, YXRRSET as §3.2 and §3.4 say; REFUSED for U5 and U6.
+ * NXRRSET, YXRRSET as §3.2 and §3.4 say; REFUSED for U5 and U6. `areFromText`: the records were
+ * written as text, so they may have `auto` hints, which no message can carry.
  */
 export function evaluateUpdate(
   view: UpdateView,
   prerequisites: readonly ResourceRecord[],
   changes: readonly ResourceRecord[],
+  areFromText = false,
 ): UpdateResult {
   const required = checkPrerequisites(view, prerequisites);
   if (required !== Rcode.NOERROR) return { rcode: required, diff: NO_DIFF };
-  const scanned = prescan(view, changes);
+  const scanned = prescan(view, changes, areFromText);
   if (scanned !== Rcode.NOERROR) return { rcode: scanned, diff: NO_DIFF };
   const draft = createDraft(view);
   for (const record of changes) change(draft, record);
@@ -109,11 +111,17 @@ function checkPrerequisites(view: UpdateView, records: readonly ResourceRecord[]
 }
 
 /** RFC 2136 §3.4.1: the whole update section is looked at before anything is done. */
-function prescan(view: UpdateView, records: readonly ResourceRecord[]): number {
+function prescan(
+  view: UpdateView,
+  records: readonly ResourceRecord[],
+  areFromText: boolean,
+): number {
+  const isValid = (type: number, rdata: Uint8Array): boolean =>
+    validRdata(type, rdata) || (areFromText && awaitsHints(type, rdata));
   for (const { owner, type, class: cls, ttl, rdata } of records) {
     if (!isSubdomain(lowerName(owner), view.apex)) return Rcode.NOTZONE;
     if (cls === Class.IN) {
-      if (isMetaType(type) || !validRdata(type, rdata)) return Rcode.FORMERR;
+      if (isMetaType(type) || !isValid(type, rdata)) return Rcode.FORMERR;
       if (SIGNER_TYPES.has(type)) return Rcode.REFUSED;
     } else if (cls === Class.ANY) {
       if (ttl !== 0 || rdata.length > 0) return Rcode.FORMERR;

@@ -27,6 +27,8 @@ export interface ClusterOptions {
   readonly inside?: (name: string, command: readonly string[]) => readonly string[];
   /** Another state folder than the one beside the configuration. */
   readonly state?: (name: string) => string | undefined;
+  /** The address of its API; `off` without it. */
+  readonly api?: (name: string) => string;
   /** Further lines of the section `node`; those that begin with two spaces belong to `cluster`. */
   readonly more?: (name: string) => readonly string[];
 }
@@ -87,7 +89,12 @@ export async function createCluster(
     const servers = [...new Set([...names, name])].map((one) => `${one}: "${address(one)}"`);
     const lines = [
       ...[`name: ${name}`, `listen: ["${host(name)}:${ports.get(name)!.dns}"]`, "workers: 1"],
-      ...["api: off", "log: { level: warn }", `state: ${stateOf(name)}`, "cluster:"],
+      ...[
+        `api: "${options.api?.(name) ?? "off"}"`,
+        "log: { level: warn }",
+        `state: ${stateOf(name)}`,
+        "cluster:",
+      ],
       ...[`  servers: { ${servers.join(", ")} }`, `  profile: ${profile}`],
       ...["  certificate: cert.pem", "  key: key.pem", "  ca: ../servers.pem"],
       ...(options.more?.(name) ?? []),

@@ -204,6 +204,31 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/api/grpc/proto-descriptor.ts": "test/e2e/grpc.test.ts: grpcurl reads it",
   "src/api/grpc/proto-text.ts": "test/e2e/grpc.test.ts loads the file that it writes",
   "src/api/carry-out.ts": "test/unit/api/app.test.ts asks over a socket",
+  "src/features/powerdns/call.ts": "test/e2e/powerdns.test.ts asks with and without rights",
+  "src/features/powerdns/content.ts": "test/e2e/powerdns.test.ts sends good and bad records",
+  "src/features/powerdns/contents.ts": "test/e2e/powerdns.test.ts has steered names and challenges",
+  "src/features/powerdns/extras.ts": "test/e2e/powerdns.test.ts reads texts and comments back",
+  "src/features/powerdns/manage.ts": "test/e2e/powerdns.test.ts creates, changes and deletes zones",
+  "src/features/powerdns/metadata.ts": "test/e2e/powerdns.test.ts reads and changes it",
+  "src/features/powerdns/operations.ts": "test/e2e/powerdns.test.ts asks for each of them",
+  "src/features/powerdns/patch.ts":
+    "test/e2e/powerdns.test.ts changes records, also at the same time",
+  "src/features/powerdns/plan.ts": "test/e2e/powerdns.test.ts has requests that fail in each part",
+  "src/features/powerdns/protocol.ts": "test/e2e/powerdns.test.ts reads its replies",
+  "src/features/powerdns/read.ts": "test/e2e/powerdns.test.ts lists, exports and searches zones",
+  "src/features/powerdns/rows.ts": "test/e2e/powerdns.test.ts asks for each of them",
+  "src/features/powerdns/rrsets.ts": "test/e2e/powerdns.test.ts sends good and bad RRsets",
+  "src/features/powerdns/server.ts": "test/e2e/powerdns.test.ts asks for each of them",
+  "src/features/powerdns/service.ts": "test/e2e/powerdns.test.ts runs it in a server",
+  "src/features/powerdns/settings.ts": "test/e2e/powerdns.test.ts reads them back",
+  "src/features/powerdns/steering.ts":
+    "test/e2e/powerdns.test.ts makes and removes dynamic records",
+  "src/features/import/powerdns/access.ts":
+    "test/unit/features/import/powerdns/convert.test.ts uses it",
+  "src/features/import/powerdns/client.ts":
+    "test/unit/features/import/powerdns/convert.test.ts uses it",
+  "src/features/import/powerdns/zone-file.ts":
+    "test/unit/features/import/powerdns/convert.test.ts uses it",
   "src/features/acme/commands.ts": "test/e2e/acme.test.ts runs each command",
   "workers/udp/index.ts":
     "a thread entry of ten lines; test/e2e/serve.test.ts and threads.test.ts run it",
@@ -294,6 +319,10 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/anycast": ["features/status"],
   // The list of endpoints shows the forced state of each.
   "features/probes": ["features/drain"],
+  // The dialect translates for zones and steering, and hides the records of challenges.
+  "features/powerdns": ["features/acme", "features/resources", "features/zones"],
+  // Dynamic records of octoDNS become the same policies as by the API.
+  "features/import": ["features/powerdns"],
   // A new database is refused if it moves too many clients.
   "features/databases": ["features/what-if"],
   // The zones and challenges of a server that joins a cluster are made again there.

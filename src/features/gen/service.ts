@@ -14,6 +14,7 @@ import { service as cluster_service } from "../cluster/service.ts";
 import { service as zones_service } from "../zones/service.ts";
 import { service as takeover_service } from "../takeover/service.ts";
 import { service as catalogs_service } from "../catalogs/service.ts";
+import { service as powerdns_service } from "../powerdns/service.ts";
 import { service as resolve_service } from "../resolve/service.ts";
 import { service as shares_service } from "../shares/service.ts";
 import { service as explain_service } from "../explain/service.ts";
@@ -37,6 +38,7 @@ export const services = [
   zones_service,
   takeover_service,
   catalogs_service,
+  powerdns_service,
   resolve_service,
   shares_service,
   explain_service,

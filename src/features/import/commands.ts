@@ -11,7 +11,8 @@ import {
 import { printFaults } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
-import type { ImportSource } from "./offline.ts";
+import type { ImportReport, ImportSource } from "./offline.ts";
+import type { PowerDnsSource } from "./powerdns/client.ts";
 
 /** Imported on first use. */
 const own = {
@@ -20,32 +21,56 @@ const own = {
     const { withErrors } = await import("./check.ts");
     return withErrors(importConfig(from, file, zonesFolder));
   },
+  importPowerDns: async (source: PowerDnsSource, zonesFolder: string) => {
+    const { importPowerDns } = await import("./powerdns/convert.ts");
+    const { withFiles } = await import("./offline.ts");
+    const { withErrors } = await import("./check.ts");
+    return withErrors(withFiles(await importPowerDns(source, zonesFolder)));
+  },
 };
 
 export type ImportActions = typeof own;
 
-const sources: readonly ImportSource[] = ["bind", "gdnsd", "knot", "nsd"];
+const sources: readonly (ImportSource | "powerdns")[] = [
+  "bind",
+  "gdnsd",
+  "knot",
+  "nsd",
+  "powerdns",
+];
 
 const verbs: readonly Verb<ImportActions>[] = [
   {
     name: "import",
-    summary: "convert the configuration of BIND, gdnsd, Knot or NSD",
+    summary: "convert the configuration of BIND, gdnsd, Knot, NSD or PowerDNS",
     doc: "Prints an azimuth.yaml, and lists on stderr what could not be converted. Never changes the files of the other server.",
     arguments: [
       {
         name: "from",
         required: true,
         values: sources,
-        doc: "Format of the file: `bind` for named.conf, `gdnsd` for the file config of gdnsd, `knot` for knot.conf, `nsd` for nsd.conf.",
+        doc: "Format of the file: `bind` for named.conf, `gdnsd` for the file config of gdnsd, `knot` for knot.conf, `nsd` for nsd.conf. `powerdns` asks a running PowerDNS.",
       },
-      { name: "file", required: true, doc: "Configuration file. Included files are read too." },
+      {
+        name: "file",
+        required: true,
+        doc: "Configuration file. Included files are read too. For PowerDNS, the URL of its API.",
+      },
     ],
     options: [
       { flags: "--strict", doc: "End with exit code 1 if anything could not be converted." },
       {
         flags: "--zones <folder>",
-        doc: "From gdnsd: folder for new versions of the zone files that have DYNA or DYNC records.",
+        doc: "From gdnsd: folder for new versions of the zone files that have DYNA or DYNC records. From PowerDNS: folder for all zone files.",
         default: "azimuth-zones",
+      },
+      {
+        flags: "--key-file <file>",
+        doc: "From PowerDNS: file with its API key. Default: the key in PDNS_API_KEY.",
+      },
+      {
+        flags: "--ca <file>",
+        doc: "From PowerDNS over https: PEM file with the trusted authorities.",
       },
     ],
     negative:
@@ -58,6 +83,10 @@ const verbs: readonly Verb<ImportActions>[] = [
         line: "azimuth import nsd --strict /etc/nsd/nsd.conf",
         doc: "from NSD; fail if anything is lost",
       },
+      {
+        line: "azimuth import powerdns http://127.0.0.1:8081 --key-file pdns.key",
+        doc: "from PowerDNS",
+      },
     ],
     run: runImport,
   },
@@ -65,12 +94,28 @@ const verbs: readonly Verb<ImportActions>[] = [
 
 export const commands: Commands = { heading: "Configuration", verbs: withActions(own, verbs) };
 
-async function runImport(
-  call: Call<{ readonly zones: string; readonly strict?: true }, ImportActions>,
-): Promise<number> {
+interface Options {
+  readonly zones: string;
+  readonly strict?: true;
+  readonly keyFile?: string;
+}
+
+function convert(call: Call<Options, ImportActions>, zones: string): Promise<ImportReport> {
   const { actions, terminal, args, options } = call;
+  const [from, where = ""] = args;
+  if (from !== "powerdns") {
+    return actions.importConfig(from as ImportSource, pathOf(call, where), zones);
+  }
+  const path = (file: string | undefined) => (file === undefined ? null : pathOf(call, file));
+  const key = terminal.environment["PDNS_API_KEY"] ?? "";
+  const source = { url: where, key, keyFile: path(options.keyFile), ca: path(options.ca) };
+  return actions.importPowerDns(source, zones);
+}
+
+async function runImport(call: Call<Options, ImportActions>): Promise<number> {
+  const { terminal, options } = call;
   const zones = pathOf(call, options.zones);
-  const report = await actions.importConfig(args[0] as ImportSource, pathOf(call, args[1]!), zones);
+  const report = await convert(call, zones);
   const { yaml, notes, written = [], errors = [] } = report;
   for (const { file, line, text } of notes) {
     const where = line === 0 ? file : `${file}:${line}`;

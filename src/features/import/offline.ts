@@ -85,11 +85,11 @@ export function importConfig(
   file: string,
   zonesFolder = "azimuth-zones",
 ): ImportReport {
-  const {
-    yaml,
-    notes,
-    files = [],
-  } = importers[from](resolve(file), readText, resolve(zonesFolder));
+  return withFiles(importers[from](resolve(file), readText, resolve(zonesFolder)));
+}
+
+/** Writes the files that the configuration needs. */
+export function withFiles({ yaml, notes, files = [] }: Imported): ImportReport {
   if (yaml === null) return { yaml, notes };
   const refusals = writeImported(files);
   if (refusals.length === 0) return { yaml, notes, written: files.map(({ path }) => path) };

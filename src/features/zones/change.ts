@@ -82,7 +82,7 @@ export function evaluateChange(
     request.onlyNew && sets.find(({ owner, type }) => view.rrset(lowerName(owner), type));
   if (taken) return refuse(Rcode.YXRRSET, `${rrsetText(taken)} exists already`, "conflict");
   const records = [...recordsOfSets(view, sets), ...request.records];
-  const { rcode, diff } = evaluateUpdate(view, request.prerequisites, records);
+  const { rcode, diff } = evaluateUpdate(view, request.prerequisites, records, request.isStrict);
   if (rcode !== Rcode.NOERROR) return refuse(rcode, REASONS[rcode] ?? rcodeText(rcode));
   const after = withDiff(view, diff);
   const undone = request.isStrict

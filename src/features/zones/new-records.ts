@@ -3,7 +3,9 @@
  * The records of a new zone: those of the request, with a SOA and NS records from the template if it has
  * none. They are checked like a zone file, so a zone that is accepted can be compiled.
  */
+
 import { type Fault, severityOf } from "../../base/faults.ts";
+import { steeredOwner } from "../../compile/zone.ts";
 import { Type, typeText } from "../../dns/iana.ts";
 import { equalName, isSubdomain, nameFromText, nameToText, ROOT_NAME } from "../../dns/names.ts";
 import { rdataFromText } from "../../dns/rdata-text.ts";
@@ -45,7 +47,7 @@ export interface RecordRules {
 
 export function newRecords(
   zone: string,
-  request: Pick<NewZone, "sets" | "text" | "nameservers">,
+  request: Omit<NewZone, "settings" | "attributes">,
   { template, strict, lastSerial }: RecordRules,
 ): NewRecords | ZoneFailure {
   const apex = nameFromText(zone)!;
@@ -69,11 +71,11 @@ export function newRecords(
   if (signing !== undefined) {
     return refuse(`has ${typeText(signing.type)}: a signed zone needs a file or primaries`);
   }
-  const whole = withTemplate(apex, given, template, request.nameservers ?? []);
+  const whole = withTemplate(apex, given, template, request);
   if ("outcome" in whole) return whole;
   const value = zoneOfRRsets(apex, whole);
   const index = indexZone(value);
-  const faults = checkZone(value, index);
+  const faults = checkZone(value, index, request.steered?.map(steeredOwner));
   const warnings = (read?.faults ?? faults).slice(0, WARNINGS_MAX).map(faultText);
   return (
     refusalOf(faults) ?? { ...withSerialAfter([...rrsetsOf(value, index)], lastSerial), warnings }
@@ -98,7 +100,7 @@ function withTemplate(
   apex: Uint8Array,
   given: readonly RRset[],
   template: ZoneTemplate,
-  nameservers: readonly string[],
+  { nameservers = [], mayLackNs = false }: NewZone,
 ): readonly RRset[] | ZoneFailure {
   const refuse = (field: string, detail: string): ZoneFailure =>
     refused(INVALID, [{ field, detail }]);
@@ -122,13 +124,13 @@ function withTemplate(
       Type.NS,
       names.map((name) => nameFromText(name)!),
     );
-  if (ns.rdatas.length === 0) {
+  if (ns.rdatas.length === 0 && !mayLackNs) {
     const detail = "is missing, and neither the records nor zoneTemplate have name servers";
     return refuse("nameservers", detail);
   }
-  const withNs = own === undefined ? [...given, ns] : given;
+  const withNs = own === undefined && ns.rdatas.length > 0 ? [...given, ns] : given;
   if (atApex(Type.SOA) !== undefined) return withNs;
-  const soa = rdataFromText(Type.SOA, soaText(apex, ns.rdatas[0]!, template), ROOT_NAME);
+  const soa = rdataFromText(Type.SOA, soaText(apex, ns.rdatas[0] ?? apex, template), ROOT_NAME);
   if ("error" in soa) return refuse("records", `needs a SOA, as none can be made: ${soa.error}`);
   return [...withNs, made(Type.SOA, [soa.rdata])];
 }

@@ -7,7 +7,7 @@ import { remoteAt } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { isSecondary } from "../../resource/roles.ts";
 import { printServer } from "../../resource/server-address.ts";
-import type { Zone } from "../../resource/types.ts";
+import type { SteeredName, Zone } from "../../resource/types.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import type { RRset } from "../../zone/records.ts";
@@ -41,6 +41,10 @@ export interface NewZone {
   readonly text?: string | undefined;
   /** For its NS records, instead of those of `zoneTemplate`. */
   readonly nameservers?: readonly string[] | undefined;
+  /** Without any name server it is made all the same, as clients of PowerDNS expect. */
+  readonly mayLackNs?: boolean;
+  /** The steered names that `also` gives it, for the check of its records. */
+  readonly steered?: readonly SteeredName[];
 }
 
 export interface FieldProblem {

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The primaries of a zone, and its transfers, NOTIFY and updates: from its metadata and pdns.conf. */
+import { parseServer } from "../../../resource/server-address.ts";
+import {
+  accessRow,
+  type Draft,
+  type DraftZone,
+  note,
+  type Place,
+  remoteId,
+  zoneRules,
+} from "../draft.ts";
+
+/** The settings of pdns.conf, by name. */
+export type Settings = ReadonlyMap<string, string>;
+
+export interface ZoneSource {
+  readonly draft: Draft;
+  readonly at: Place;
+  readonly settings: Settings;
+  /** Without its final dot. */
+  readonly name: string;
+  readonly metadata: ReadonlyMap<string, readonly string[]>;
+}
+
+/** Those that are converted here, and those about serials and signing, which need no note of their own. */
+export const KNOWN_METADATA: ReadonlySet<string> = new Set([
+  "ALLOW-AXFR-FROM",
+  "ALLOW-DNSUPDATE-FROM",
+  "ALSO-NOTIFY",
+  "AXFR-MASTER-TSIG",
+  "AXFR-SOURCE",
+  "TSIG-ALLOW-AXFR",
+  "TSIG-ALLOW-DNSUPDATE",
+  "API-RECTIFY",
+  "CATALOG-HASH",
+  "NSEC3NARROW",
+  "NSEC3PARAM",
+  "PRESIGNED",
+  "SOA-EDIT-API",
+  "SOA-EDIT-DNSUPDATE",
+]);
+
+export const listOf = (text = ""): readonly string[] => text.split(/[\s,]+/).filter(Boolean);
+
+/** Some settings have an older name too. */
+const isOn = (settings: Settings, ...names: readonly string[]): boolean =>
+  names.some((name) => !["no", "off", ""].includes(settings.get(name) ?? "no"));
+
+const valuesOf = ({ metadata }: ZoneSource, kind: string): readonly string[] =>
+  (metadata.get(kind) ?? []).flatMap((one) => listOf(one));
+
+function remotesOf(zone: ZoneSource, addresses: readonly string[], key?: string, source?: string) {
+  const { draft, at } = zone;
+  return addresses.flatMap((text) => {
+    const server = parseServer(text, 53);
+    if (typeof server === "string") note(draft, at, `server ${text} is left out: ${server}`);
+    if (typeof server === "string") return [];
+    return remoteId(draft, at, { ...server, key: key ?? null, source }) ?? [];
+  });
+}
+
+export function primariesOf(zone: ZoneSource, masters: readonly string[]): readonly string[] {
+  const [key] = valuesOf(zone, "AXFR-MASTER-TSIG");
+  return remotesOf(zone, masters, key, valuesOf(zone, "AXFR-SOURCE")[0]);
+}
+
+/** `kind` is that of PowerDNS. */
+export function rulesOf(zone: ZoneSource, kind: string): DraftZone {
+  const { settings } = zone;
+  const isSecondary = kind === "Slave" || kind === "Consumer";
+  const notifies = isSecondary
+    ? isOn(settings, "secondary-do-renotify", "slave-renotify")
+    : kind !== "Native" && isOn(settings, "primary", "master");
+  return {
+    ...zoneRules({
+      allowTransfer: transferRows(zone),
+      allowUpdate: isSecondary ? [] : updateRows(zone),
+    }),
+    ...(notifies ? notifyRules(zone) : {}),
+  };
+}
+
+function transferRows(zone: ZoneSource) {
+  const { draft, at, settings, name } = zone;
+  if (isOn(settings, "disable-axfr")) return [];
+  const prefixes = [
+    ...listOf(settings.get("allow-axfr-ips")),
+    ...valuesOf(zone, "ALLOW-AXFR-FROM"),
+  ];
+  const isAuto = (text: string): boolean => text.toUpperCase() === "AUTO-NS";
+  if (prefixes.some(isAuto)) {
+    note(draft, at, `zone ${name}: AUTO-NS is left out: write these servers in allowTransfer`);
+  }
+  const rules = [
+    ...prefixes.filter((one) => !isAuto(one)).map((prefix) => ({ prefix, key: null })),
+    ...valuesOf(zone, "TSIG-ALLOW-AXFR").map((key) => ({ prefix: null, key })),
+  ];
+  return rules.flatMap((rule) => accessRow(draft, at, rule) ?? []);
+}
+
+/** PowerDNS needs one of the addresses, and one of the keys if the zone has any. */
+function updateRows(zone: ZoneSource) {
+  const { draft, at, settings, name } = zone;
+  if (!isOn(settings, "dnsupdate")) return [];
+  if (settings.get("lua-dnsupdate-policy-script")) {
+    note(draft, at, "no zone gets updates, since lua-dnsupdate-policy-script is not mapped");
+    return [];
+  }
+  const keys = valuesOf(zone, "TSIG-ALLOW-DNSUPDATE");
+  const own = valuesOf(zone, "ALLOW-DNSUPDATE-FROM");
+  const prefixes = [...listOf(settings.get("allow-dnsupdate-from")), ...own];
+  if (keys.length === 0 && prefixes.length > 0) {
+    const where = own.length > 0 ? `zone ${name}` : "allow-dnsupdate-from";
+    note(draft, at, `${where}: updates without a key are left out`);
+  }
+  return keys.flatMap((key) =>
+    prefixes.flatMap((prefix) => accessRow(draft, at, { prefix, key }) ?? []),
+  );
+}
+
+function notifyRules(zone: ZoneSource): DraftZone {
+  const { draft, at, settings } = zone;
+  const addresses = [...listOf(settings.get("also-notify")), ...valuesOf(zone, "ALSO-NOTIFY")];
+  const [key] = isOn(settings, "send-signed-notify") ? valuesOf(zone, "TSIG-ALLOW-AXFR") : [];
+  const only = listOf(settings.get("only-notify"));
+  const isAll = only.includes("0.0.0.0/0") && only.includes("::/0");
+  if (!isAll && only.length > 0) {
+    note(draft, at, "only-notify is not mapped: write these servers in notify, or set notifyNs");
+  }
+  const notify = remotesOf(zone, addresses, key);
+  return { ...zoneRules({ notify }), ...(isAll ? { notifyNs: true } : {}) };
+}

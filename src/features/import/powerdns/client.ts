@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads from the API of a running PowerDNS. It sends only GET, and the key to no other server. */
+import * as z from "zod";
+import { reasonOf } from "../../../base/reason.ts";
+import { loadAuthorities, systemAuthorities } from "../../../net/authorities.ts";
+import { createConnectionPool, readBody, sendRequest } from "../../../net/http-client.ts";
+import { readRegular } from "../../../system/file.ts";
+import { ImportError } from "../draft.ts";
+
+export interface PowerDnsSource {
+  readonly url: string;
+  /** Used without `keyFile`. */
+  readonly key: string;
+  readonly keyFile: string | null;
+  readonly ca: string | null;
+}
+
+const texts = z.array(z.string());
+
+export const shapes = {
+  config: z.array(z.object({ name: z.string(), value: z.string() })),
+  zones: z.array(
+    z.object({
+      id: z.string(),
+      name: z.string(),
+      kind: z.string(),
+      masters: texts.default([]),
+      catalog: z.string().nullish(),
+    }),
+  ),
+  zone: z.object({
+    dnssec: z.boolean().default(false),
+    edited_serial: z.int().optional(),
+    account: z.string().nullish(),
+    rrsets: z.array(
+      z.object({
+        name: z.string(),
+        type: z.string(),
+        ttl: z.int().nonnegative(),
+        records: z.array(z.object({ content: z.string(), disabled: z.boolean().default(false) })),
+        comments: z.array(z.object({ content: z.string(), account: z.string() })).default([]),
+      }),
+    ),
+  }),
+  metadata: z.array(z.object({ kind: z.string(), metadata: texts })),
+  keys: z.array(z.object({ id: z.string() })),
+  key: z.object({ name: z.string(), algorithm: z.string(), key: z.string() }),
+};
+
+export type ZoneEntry = z.infer<typeof shapes.zones>[number];
+export type ZoneData = z.infer<typeof shapes.zone>;
+
+export interface Client {
+  /** The URL, for notes. */
+  readonly name: string;
+  /** `path` is below that of the server. Throws an ImportError. */
+  get<T>(path: string, shape: z.ZodType<T>): Promise<T>;
+  close(): void;
+}
+
+/** A JSON text cannot be much longer in Node.js. It holds some three million records. */
+const REPLY_MAX = 500 * 1024 * 1024;
+const KEY_SIZE_MAX = 4096;
+/** PowerDNS makes a whole reply before it sends the first byte. */
+const IDLE = { ms: 120_000, message: "it has sent nothing for two minutes" };
+
+/** Throws an ImportError. */
+export function openClient(source: PowerDnsSource): Client {
+  const base = baseOf(source.url);
+  const failure = (text: string) => new ImportError({ file: base, line: 0 }, text);
+  const headers = { "x-api-key": keyOf(source, base), accept: "application/json" };
+  const context = source.ca === null ? undefined : loadAuthorities(source.ca);
+  if (typeof context === "string") throw failure(context);
+  const isSecure = base.startsWith("https:");
+  const trust = context ? { secureContext: context } : isSecure ? systemAuthorities() : {};
+  const pool = createConnectionPool();
+  const read = async (path: string): Promise<unknown> => {
+    const url = new URL(`${base}/api/v1/servers/localhost${path}`);
+    const response = await sendRequest({ url, headers, pool, idle: IDLE, ...trust });
+    const body = await readBody(response, REPLY_MAX);
+    const status = response.statusCode;
+    if (status !== 200) throw new Error(status === 401 ? "the key is refused" : `status ${status}`);
+    try {
+      return JSON.parse(body.toString());
+    } catch {
+      // The message would quote the text, which may have secrets.
+      throw new Error("the reply is not JSON");
+    }
+  };
+  return {
+    name: base,
+    async get(path, shape) {
+      const document = await read(path).catch((error: unknown) => {
+        throw failure(`GET ${path}: ${reasonOf(error)}`);
+      });
+      const { data, error } = shape.safeParse(document);
+      if (error === undefined) return data;
+      const field = error.issues[0]!.path.join(".") || "the reply";
+      throw failure(`GET ${path}: ${field} is not as PowerDNS sends it`);
+    },
+    close: pool.close,
+  };
+}
+
+/** Without the paths of the API, which people often include. */
+function baseOf(text: string): string {
+  const url = URL.parse(text);
+  if (url !== null && /^https?:$/.test(url.protocol)) {
+    const path = url.pathname.replace(/(?:\/api(?:\/v1(?:\/servers(?:\/localhost)?)?)?)?\/*$/, "");
+    if (url.username + url.password + url.search === "") return url.origin + path;
+  }
+  // It may have a password.
+  throw new ImportError({ file: "URL", line: 0 }, "write it as http://127.0.0.1:8081");
+}
+
+function keyOf({ key, keyFile }: PowerDnsSource, base: string): string {
+  const at = { file: keyFile ?? base, line: 0 };
+  const octets = keyFile === null ? Buffer.from(key) : readRegular(keyFile, KEY_SIZE_MAX);
+  if (typeof octets === "string") throw new ImportError(at, octets);
+  const text = Buffer.from(octets).toString().trim();
+  if (/^[ -~]+$/.test(text)) return text;
+  throw new ImportError(at, "the API key is needed, on one line: use --key-file or PDNS_API_KEY");
+}

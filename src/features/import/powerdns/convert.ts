@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Takes the zones of a running PowerDNS over its API: a zone file for each primary zone, and a
+ * configuration with its secondary zones, keys and access rules.
+ *
+ * Invariant
+ *   P1  If a request fails, there is no result: a missing zone or rule could go unnoticed.
+ */
+import { join } from "node:path";
+import { lowerName, nameFromText, nameToText } from "../../../dns/names.ts";
+import { parseServer, printServer } from "../../../resource/server-address.ts";
+import { idOf } from "../../powerdns/fields.ts";
+import {
+  addKey,
+  createDraft,
+  type Draft,
+  draftYaml,
+  ImportError,
+  type Imported,
+  note,
+  type Place,
+  putZone,
+  wireName,
+} from "../draft.ts";
+import {
+  KNOWN_METADATA,
+  listOf,
+  primariesOf,
+  rulesOf,
+  type Settings,
+  type ZoneSource,
+} from "./access.ts";
+import { type Client, openClient, type PowerDnsSource, shapes, type ZoneEntry } from "./client.ts";
+import { convertRecords } from "./zone-file.ts";
+
+interface Server {
+  readonly draft: Draft;
+  readonly at: Place;
+  readonly settings: Settings;
+  readonly client: Client;
+  readonly zonesFolder: string;
+}
+
+/** `zonesFolder` is absolute. */
+export async function importPowerDns(
+  source: PowerDnsSource,
+  zonesFolder: string,
+): Promise<Imported> {
+  const draft = createDraft();
+  let client: Client | null = null;
+  try {
+    client = openClient(source);
+    await convert(draft, client, zonesFolder);
+    return { yaml: draftYaml(draft, client.name), files: draft.files, notes: draft.notes };
+  } catch (error) {
+    if (!(error instanceof ImportError)) throw error;
+    return { yaml: null, notes: [{ ...error.at, text: error.message }] };
+  } finally {
+    client?.close();
+  }
+}
+
+async function convert(draft: Draft, client: Client, zonesFolder: string): Promise<void> {
+  const at = { file: client.name, line: 0 };
+  const config = await client.get("/config", shapes.config);
+  const settings = new Map(config.map(({ name, value }) => [name, value]));
+  const server = { draft, at, settings, client, zonesFolder };
+  addListeners(server);
+  for (const { id } of await client.get("/tsigkeys", shapes.keys)) {
+    const { key, ...fields } = await client.get(`/tsigkeys/${inPath(id)}`, shapes.key);
+    addKey(draft, at, { ...fields, secret: key });
+  }
+  const zones = await client.get("/zones?dnssec=false", shapes.zones);
+  zones.sort((a, b) => (a.name < b.name ? -1 : 1));
+  const isConsumer = ({ kind }: ZoneEntry): boolean => kind === "Consumer";
+  for (const zone of zones.filter(isConsumer)) await addZone(server, zone);
+  for (const zone of zones) {
+    // The catalog will bring its members again.
+    const isMember =
+      zone.kind === "Slave" && draft.zones.get(wireName(zone.catalog ?? ""))?.catalog;
+    if (!isConsumer(zone) && !isMember) await addZone(server, zone);
+  }
+}
+
+/** Older versions do not decode `%3D`. */
+const inPath = (id: string): string => encodeURIComponent(id).replaceAll("%3D", "=");
+
+function addListeners({ draft, at, settings }: Server): void {
+  const port = Number(settings.get("local-port") ?? 53);
+  for (const text of listOf(settings.get("local-address"))) {
+    const address = parseServer(text, port);
+    if (typeof address === "string") note(draft, at, `local-address ${text} is left out`);
+    else draft.listen.push(printServer(address));
+  }
+  if (draft.listen.length > 0) return;
+  note(draft, at, "it has no local-address, so only this machine gets answers: set node.listen");
+  draft.listen.push("127.0.0.1:53");
+}
+
+async function addZone(server: Server, entry: ZoneEntry): Promise<void> {
+  const { draft, at, client, zonesFolder } = server;
+  const { kind } = entry;
+  const name = wireName(entry.name);
+  const say = (text: string): void => note(draft, at, `zone ${name}: ${text}`);
+  const apex = nameFromText(entry.name);
+  if (apex === null) return say("it is left out: its name is not a domain name");
+  if (kind === "Producer") return say("this catalog is left out: write it in the section catalogs");
+  const path = `/zones/${inPath(entry.id)}`;
+  const rows = await client.get(`${path}/metadata`, shapes.metadata);
+  const metadata = new Map(rows.map((row) => [row.kind, row.metadata]));
+  for (const [word, values] of metadata) {
+    if (!KNOWN_METADATA.has(word) && values.some(Boolean)) say(`metadata ${word} is not mapped`);
+  }
+  const source: ZoneSource = { ...server, name, metadata };
+  if (kind === "Slave" || kind === "Consumer") {
+    const primaries = primariesOf(source, entry.masters);
+    if (primaries.length === 0) return say("it is left out: it has no primary that can be used");
+    const catalog = kind === "Consumer" ? { catalog: { members: {} } } : {};
+    return putZone(draft, at, name, { primaries, ...rulesOf(source, kind), ...catalog });
+  }
+  const zone = await client.get(path, shapes.zone);
+  const converted = convertRecords(draft, at, lowerName(apex), zone);
+  if (converted === null) return say("it is left out: it has no SOA, or that is disabled");
+  if (zone.dnssec) {
+    say(
+      "it is signed, and is imported unsigned: it fails validation while its parent has a DS record",
+    );
+  }
+  const { text, steer } = converted;
+  const isSteered = Object.keys(steer).length > 0;
+  if (isSteered) say("its dynamic records became policies, so its transfers need transferSteered");
+  const file = join(zonesFolder, `${idOf(nameToText(lowerName(apex)))}zone`);
+  draft.files.push({ path: file, text });
+  putZone(draft, at, name, { file, ...(isSteered ? { steer } : {}), ...rulesOf(source, kind) });
+}

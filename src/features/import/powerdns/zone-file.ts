@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The RRsets of PowerDNS as a zone file, and the dynamic records of octoDNS among them as policies.
+ *
+ * Invariant
+ *   Z1  Each record is served, or is both a comment in the file and a note.
+ */
+import { Type, typeNumber } from "../../../dns/iana.ts";
+import {
+  equalName,
+  isSubdomain,
+  lowerName,
+  nameFromText,
+  nameToText,
+  ROOT_NAME,
+} from "../../../dns/names.ts";
+import { rdataFromText } from "../../../dns/rdata-text.ts";
+import { linesOf } from "../../../zone/master.ts";
+import { soaWithSerial } from "../../../zone/serial.ts";
+import { readDynamic } from "../../powerdns/dynamic.ts";
+import { dynamicRows, OCTODNS, POP_ROW, policyIdOf } from "../../powerdns/dynamic-rows.ts";
+import { type Draft, note, type Place, wireName } from "../draft.ts";
+import type { ZoneData } from "./client.ts";
+
+/** PowerDNS keeps no NSEC of a zone that was signed elsewhere, so the others would be of no use. */
+const SIGNING_TYPES: ReadonlySet<string> = new Set(["RRSIG", "NSEC", "NSEC3", "NSEC3PARAM"]);
+
+export interface ZoneFile {
+  readonly text: string;
+  readonly steer: Readonly<Record<string, object>>;
+}
+
+/** Null if the zone has no SOA, with which PowerDNS does not serve it either. */
+export function convertRecords(
+  draft: Draft,
+  at: Place,
+  apex: Uint8Array,
+  zone: ZoneData,
+): ZoneFile | null {
+  const isSoa = ({ name, type, records }: ZoneData["rrsets"][number]): boolean =>
+    type === "SOA" &&
+    equalName(lowerName(nameFromText(name) ?? ROOT_NAME), apex) &&
+    records.some(({ disabled }) => !disabled);
+  if (!zone.rrsets.some(isSoa)) return null;
+  const steer: Record<string, object> = {};
+  const lines = zone.account ? [`; account: ${JSON.stringify(zone.account)}\n`] : [];
+  // PowerDNS sorts them backwards.
+  const rrsets = zone.rrsets.toReversed().sort((a, b) => Number(isSoa(b)) - Number(isSoa(a)));
+  for (const { name, type: word, ttl, records, comments } of rrsets) {
+    for (const { account, content } of comments) {
+      lines.push(`; ${JSON.stringify(account === "" ? content : `${account}: ${content}`)}\n`);
+    }
+    const owner = lowerName(nameFromText(name) ?? ROOT_NAME);
+    const type = typeNumber(word);
+    /** Why the record is left out; null if it is not. */
+    const add = (content: string): string | null => {
+      if (!isSubdomain(owner, apex)) return "it is not in the zone";
+      if (word === "LUA") return addDynamic(draft, steer, { apex, owner, ttl, content });
+      if (type <= 0) return "Azimuth does not have this type";
+      if (SIGNING_TYPES.has(word)) return "the zone is imported without signatures";
+      const read = rdataFromText(type, content, ROOT_NAME);
+      if ("error" in read) return read.error;
+      // With SOA-EDIT, secondaries have seen another serial than the stored one.
+      const serial = type === Type.SOA ? zone.edited_serial : undefined;
+      const rdata = serial ? soaWithSerial(read.rdata, serial) : read.rdata;
+      lines.push(linesOf({ owner, type, ttl, rdatas: [rdata] }));
+      return null;
+    };
+    for (const { content, disabled } of records) {
+      const why = disabled ? "it is disabled" : add(content);
+      if (why === null) continue;
+      lines.push(`; left out: ${JSON.stringify(`${name} ${ttl} ${word} ${content}`)}\n`);
+      const what = SIGNING_TYPES.has(word) ? `each ${word}` : `a record of ${name} ${word}`;
+      note(draft, at, `zone ${wireName(nameToText(apex))}: ${what} is left out: ${why}`);
+    }
+  }
+  return { text: lines.join(""), steer };
+}
+
+interface LuaRecord {
+  readonly apex: Uint8Array;
+  readonly owner: Uint8Array;
+  readonly ttl: number;
+  readonly content: string;
+}
+
+/** Why it is left out; null if it is not. */
+function addDynamic(
+  { steering }: Draft,
+  steer: Record<string, object>,
+  { apex, owner, ttl, content }: LuaRecord,
+): string | null {
+  const name = nameToText(owner);
+  const dynamic = readDynamic(content);
+  if (typeof dynamic === "string") return dynamic;
+  if (Object.hasOwn(steer, name)) return "a name can have only one dynamic record";
+  const policy = policyIdOf(nameToText(apex), name);
+  const surroundings = { database: { country: "default" }, hasProbe: false };
+  const rows = dynamicRows(policy, dynamic, ttl, surroundings);
+  if (typeof rows === "string") return rows;
+  steering.pops.set(OCTODNS, POP_ROW);
+  steering.maps.set(...rows.map);
+  steering.policies.set(...rows.policy);
+  for (const pool of rows.pools) steering.pools.set(...pool);
+  steer[name] = { policy, types: [dynamic.type] };
+  return null;
+}

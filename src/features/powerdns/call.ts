@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What every operation gets, and how it finds its zone. */
+import type { Problem, Reply } from "../../http/problem.ts";
+import { mayRead, refuseManage } from "../../http/rights.ts";
+import type { RouteRequest } from "../../http/route.ts";
+import type { Host } from "../../reload/service.ts";
+import type { ZoneResource } from "../zones/resource.ts";
+import type { ZoneService } from "../zones/service.ts";
+import { type Fields, nameOfId, Refusal } from "./fields.ts";
+
+export interface Call {
+  readonly host: Host;
+  readonly zones: ZoneService;
+  readonly request: RouteRequest;
+  /** The parsed body. */
+  readonly document: () => Promise<Fields>;
+  /** Gets what the audit log should show of the body. */
+  readonly audited: Record<string, unknown>;
+}
+
+/** Throws the refusal of a check of rights, if there is one. */
+export function requireRight(refusal: Reply | null): void {
+  if (refusal !== null) throw new Refusal((refusal.document as Problem).detail, refusal.status);
+}
+
+/**
+ * The zone of the path. For a caller without rights in it there is none: certbot tries the parents of
+ * a name until one is a zone, and goes on only after a 404.
+ */
+export function zoneOf({ zones, request }: Call, need: "read" | "manage" = "read"): ZoneResource {
+  const apex = nameOfId(request.params["id"] ?? "");
+  const zone = mayRead(request, apex) ? zones.resource(apex) : null;
+  if (zone === null || !isShown(zone)) throw new Refusal(`There is no zone ${apex}`, 404);
+  if (need === "manage") requireRight(refuseManage(request, apex));
+  return zone;
+}
+
+/** A forwarded zone has no records here. */
+export const isShown = ({ role }: ZoneResource): boolean => role !== "forward";
+
+export function parameterOf({ request }: Call, name: string): string | undefined {
+  const value = (request.query as Fields)[name];
+  if (value === undefined || typeof value === "string") return value;
+  throw new Refusal(`${name}: is given twice`);
+}

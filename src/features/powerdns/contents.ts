@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The RRsets of a zone as clients of PowerDNS see them.
+ *
+ * Tools that own a zone delete what they do not know. So steered names and the records of ACME
+ * challenges are left out; only a dynamic record of octoDNS is shown, as it was sent.
+ */
+import { typeText } from "../../dns/iana.ts";
+import { nameFromText, nameToText } from "../../dns/names.ts";
+import type { Host } from "../../reload/service.ts";
+import { currentRoot } from "../../table/publish.ts";
+import { copiedRRsets, servedZone, zoneNode } from "../../table/zone-records.ts";
+import type { RRset } from "../../zone/records.ts";
+import { service as acmeService } from "../acme/service.ts";
+import { contentsOf, extraKey, NO_EXTRA, readExtras } from "./extras.ts";
+import { type Comment, LUA, rdataKey } from "./rrsets.ts";
+import { sentDynamics } from "./steering.ts";
+
+/** acme.sh reads it with a regular expression that needs this order of fields. */
+export interface RRsetDocument {
+  readonly comments: readonly Comment[];
+  readonly name: string;
+  readonly records: readonly { readonly content: string; readonly disabled: false }[];
+  readonly ttl: number;
+  readonly type: string;
+}
+
+export interface ZoneContents {
+  /** Of these RRsets; null if the zone has no data. */
+  readonly serial: number | null;
+  /** Made as they are read. Null stands for work without a result. */
+  readonly rrsets: Iterable<RRsetDocument | null>;
+}
+
+/** The zone as it is now, or one name of it. */
+export async function readContents(
+  host: Host,
+  apex: string,
+  owner: Uint8Array | null = null,
+): Promise<ZoneContents> {
+  const name = owner === null ? null : nameToText(owner);
+  const dynamics = (await sentDynamics(host, apex)).filter(
+    (one) => (name ?? one.name) === one.name,
+  );
+  const { table, control } = host.memory;
+  const header = servedZone(table, currentRoot(control), nameFromText(apex)!);
+  if (header === null) return { serial: null, rrsets: [] };
+  const served = owner === null ? copiedRRsets(table, header) : rrsetsAt(host, apex, owner);
+  const hidden = temporaryRecords(host, apex);
+  function* documents(): Generator<RRsetDocument | null> {
+    const reading = readExtras(host.store.reader, apex, name);
+    let step = reading.next();
+    for (; !step.done; step = reading.next()) yield null;
+    const extras = step.value;
+    const take = (key: string) => {
+      const extra = extras.get(key) ?? NO_EXTRA;
+      extras.delete(key);
+      return extra;
+    };
+    for (const whole of served) {
+      const text = nameToText(whole.owner);
+      const key = extraKey(text, whole.type);
+      const rrset = without(whole, hidden.get(key));
+      if (rrset.rdatas.length === 0) continue;
+      const extra = take(key);
+      yield documentOf(text, rrset.type, rrset.ttl, contentsOf(rrset, extra), extra.comments);
+    }
+    for (const { name, ttl, content } of dynamics) {
+      yield documentOf(name, LUA, ttl, [content], take(extraKey(name, LUA)).comments);
+    }
+    for (const [key, { isAlone, comments }] of extras) {
+      const [name = "", type] = key.split(" ");
+      yield isAlone ? documentOf(name, Number(type), 0, [], comments) : null;
+    }
+  }
+  return { serial: header.serial, rrsets: documents() };
+}
+
+/** The served RRsets of one name. */
+export function rrsetsAt({ memory }: Host, apex: string, owner: Uint8Array): readonly RRset[] {
+  const { table, control } = memory;
+  const header = servedZone(table, currentRoot(control), nameFromText(apex)!);
+  const node = header === null ? null : zoneNode(table, header, owner);
+  const rrsets = node === null ? [] : [...node.rrsets.values(), ...node.signatures];
+  // They may be read after the table has changed.
+  return rrsets.map((one) => ({ ...one, owner, rdatas: one.rdatas.map((rdata) => rdata.slice()) }));
+}
+
+/** The RDATA that ACME challenges have added to a zone, by `extraKey`. */
+export function temporaryRecords(host: Host, apex: string): ReadonlyMap<string, Uint8Array[]> {
+  const found = new Map<string, Uint8Array[]>();
+  for (const { owner, type, rdata } of host.services.get(acmeService).temporary(apex)) {
+    const key = extraKey(nameToText(owner), type);
+    found.set(key, [...(found.get(key) ?? []), rdata]);
+  }
+  return found;
+}
+
+export function without(rrset: RRset, rdatas: readonly Uint8Array[] | undefined): RRset {
+  if (rdatas === undefined) return rrset;
+  const keys = new Set(rdatas.map((rdata) => rdataKey(rrset.type, rdata)));
+  return { ...rrset, rdatas: rrset.rdatas.filter((one) => !keys.has(rdataKey(rrset.type, one))) };
+}
+
+export const typeWord = (type: number): string => (type === LUA ? "LUA" : typeText(type));
+
+function documentOf(
+  name: string,
+  type: number,
+  ttl: number,
+  contents: readonly string[],
+  comments: readonly Comment[],
+): RRsetDocument {
+  const records = contents.map((content) => ({ content, disabled: false as const }));
+  return { comments, name, records, ttl, type: typeWord(type) };
+}

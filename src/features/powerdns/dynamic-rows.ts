@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The pools, map and policy of a dynamic record, in the words of azimuth.yaml.
+ *
+ * Invariant
+ *   R1  Ids depend only on names and values. So all servers and the importer choose the same, and a
+ *       change of one value moves no client of another.
+ */
+import { createHash } from "node:crypto";
+import { continents } from "../../geo/countries.ts";
+import type { DynamicRecord, DynamicValue } from "./dynamic.ts";
+
+type Row = Readonly<Record<string, unknown>>;
+
+/** Of the POP of all these endpoints, of the probe that checks them if it exists, and before ids of maps. */
+export const OCTODNS = "octodns";
+/** Endpoints need a POP, but its place has no effect with `order: weight`. */
+export const POP_ROW: Row = { latitude: 0, longitude: 0 };
+
+export interface Surroundings {
+  /** The key of a map that names the geographic database. */
+  readonly database: { readonly country: string } | { readonly city: string };
+  readonly hasProbe: boolean;
+}
+
+export interface DynamicRows {
+  readonly policy: readonly [id: string, Row];
+  /** Records with the same subnets share one. */
+  readonly map: readonly [id: string, Row];
+  readonly pools: readonly (readonly [id: string, Row])[];
+}
+
+const digest = (text: string, size: number): string =>
+  createHash("sha256").update(text).digest("hex").slice(0, size);
+
+/** As much of `text` as an id of `size` characters can show. Different texts give different ids. */
+function shortId(text: string, size: number): string {
+  if (text.length <= size && /^[a-z0-9][a-z0-9._-]*$/i.test(text)) return text;
+  const plain = text.replaceAll(/[^a-z0-9._-]/gi, "-").replace(/^[._-]+/, "");
+  return `${plain.slice(0, size - 9) || "x"}-${digest(text, 8)}`;
+}
+
+/** A name may be in two zones, where one hides it. */
+export function policyIdOf(apex: string, owner: string): string {
+  const start = owner.replaceAll(/[^a-z0-9.-]/g, "").replaceAll(/^[.-]+|\.$/g, "");
+  return `${start.slice(0, 26) || "x"}-${digest(`${apex} ${owner}`, 12)}`;
+}
+
+/** Characters of the name of a pool after the id of its policy. */
+const POOL_NAME_MAX = 23;
+const ID_MAX = 63;
+/** The default of a policy, which must not exceed the record's TTL. */
+const TTL_DEGRADED_SECS = 60;
+
+/** The rows, or why there are none. */
+export function dynamicRows(
+  id: string,
+  { type, pools, rules }: DynamicRecord,
+  ttl: number,
+  { database, hasProbe }: Surroundings,
+): DynamicRows | string {
+  const poolId = (name: string): string => `${id}.${shortId(name, POOL_NAME_MAX)}`;
+  const match: Record<string, readonly string[]> = {};
+  const networks: Record<string, Row> = {};
+  for (const [index, { pools: chain, locations, subnets }] of rules.entries()) {
+    const rows = index === rules.length - 1 ? ["default"] : [...locations];
+    if (subnets.length > 0) {
+      networks[`rule-${index + 1}`] = { prefixes: subnets };
+      rows.push(`net/rule-${index + 1}`);
+    }
+    for (const row of rows) match[row] ??= chain.map(poolId);
+  }
+  const locations = rules.flatMap((rule) => rule.locations);
+  const province = locations.find((one) => one.split("/").length > 2);
+  if (province !== undefined && !("city" in database)) {
+    return `the geo ${province.replaceAll("/", "-")} needs a map with a city database`;
+  }
+  const map = {
+    ...(locations.length === 0 ? {} : database),
+    ...(province === undefined ? {} : { granularity: "subdivision" }),
+    ...(Object.keys(networks).length === 0 ? {} : { networks }),
+    // Clients of unknown location are taken to be there, and should get the last rule.
+    default: ["AN", ...continents.keys()].find((one) => !locations.includes(one)) ?? "AN",
+  };
+  const mapId = `${OCTODNS}-${digest(JSON.stringify(map), 12)}`;
+  const policy = {
+    map: mapId,
+    match,
+    order: "weight",
+    fence: true,
+    ttlSecs: ttl,
+    ttlDegradedSecs: Math.min(ttl, TTL_DEGRADED_SECS),
+  };
+  const poolRows = [...pools].map(([name, values]) => {
+    const endpoints = Object.fromEntries(values.map((one) => endpointOf(type, one)));
+    return [poolId(name), hasProbe ? { probes: [OCTODNS], endpoints } : { endpoints }] as const;
+  });
+  return { policy: [id, policy], map: [mapId, map], pools: poolRows };
+}
+
+const VALUE_KEYS = { A: "v4", AAAA: "v6", CNAME: "target" } as const;
+
+function endpointOf(type: DynamicRecord["type"], { value, weight, isDown }: DynamicValue) {
+  const row = { pop: OCTODNS, [VALUE_KEYS[type]]: value, weight };
+  return [shortId(value.replace(/\.$/, ""), ID_MAX), isDown ? { ...row, drain: true } : row];
+}

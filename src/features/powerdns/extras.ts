@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What PowerDNS keeps of an RRset and DNS does not: its comments, and the text of its records as it
+ * was sent. Tools compare that text with their own, and would otherwise find a change in every run.
+ *
+ * Invariant
+ *   X1  A text is shown only for a record that it stands for. So a change by other means, which does
+ *       not know these rows, makes none of them wrong.
+ */
+import { nameToText } from "../../dns/names.ts";
+import { rdataToText } from "../../dns/rdata.ts";
+import type { StoreReader } from "../../store/reader.ts";
+import type { Key, Write } from "../../store/transaction.ts";
+import { notesScope } from "../../store/zone-rows.ts";
+import type { RRset } from "../../zone/records.ts";
+import { readContent } from "./content.ts";
+import { type Comment, type Edit, rdataKey } from "./rrsets.ts";
+
+const PAGE_ROWS = 200;
+
+export interface Extra {
+  /** Only those that differ from what Azimuth would print. */
+  readonly texts: readonly string[];
+  readonly comments: readonly Comment[];
+  /** The comments were made for an RRset without records. Others are hidden when the records go. */
+  readonly isAlone?: true;
+}
+
+export const NO_EXTRA: Extra = { texts: [], comments: [] };
+
+/** `name` is absolute and in lower case. */
+export const extraKey = (name: string, type: number): string => `${name} ${type}`;
+
+const decode = (value: Uint8Array): Extra => JSON.parse(Buffer.from(value).toString());
+
+/** By `extraKey`: those of a zone, or of one name in it. It yields after each page of rows. */
+export function* readExtras(
+  reader: StoreReader,
+  apex: string,
+  name: string | null,
+): Generator<void, Map<string, Extra>> {
+  const extras = new Map<string, Extra>();
+  const prefix = name === null ? "" : `${name} `;
+  for (let after = ""; ; yield) {
+    const rows = reader.list(notesScope(apex), prefix, { after, limit: PAGE_ROWS });
+    for (const { key, value } of rows) extras.set(key, decode(value));
+    if (rows.length < PAGE_ROWS) return extras;
+    after = rows.at(-1)!.key;
+  }
+}
+
+/**
+ * The rows that `edits` change. `reader` is null for a new zone. `hasRecords`: whether an RRset exists
+ * before the change.
+ */
+export function* extraWrites(
+  reader: StoreReader | null,
+  apex: string,
+  edits: readonly Edit[],
+  hasRecords: (edit: Edit) => boolean,
+): Generator<void, Write[]> {
+  const writes: Write[] = [];
+  for (const edit of edits) {
+    const { owner, type, records } = edit;
+    const key: Key = { scope: notesScope(apex), key: extraKey(nameToText(owner), type) };
+    const stored = reader?.get(key)?.value ?? null;
+    const before = stored === null ? NO_EXTRA : decode(stored);
+    const texts =
+      records?.rdatas.flatMap((rdata, i) =>
+        rdataToText(type, rdata) === records.contents[i] ? [] : [records.contents[i]!],
+      ) ?? before.texts;
+    const areHidden = before.comments.length > 0 && !before.isAlone && !hasRecords(edit);
+    const comments = edit.comments ?? (areHidden ? [] : before.comments);
+    const isAlone =
+      comments.length > 0 && (records === null ? !hasRecords(edit) : records.contents.length === 0);
+    const text = JSON.stringify(isAlone ? { texts, comments, isAlone } : { texts, comments });
+    if (text !== JSON.stringify(before)) {
+      const isEmpty = texts.length + comments.length === 0;
+      writes.push({ kind: "put", ...key, value: isEmpty ? null : new TextEncoder().encode(text) });
+    }
+    yield;
+  }
+  return writes;
+}
+
+/** The text of each record (X1). */
+export function contentsOf({ type, rdatas }: RRset, { texts }: Extra): readonly string[] {
+  if (texts.length === 0) return rdatas.map((rdata) => rdataToText(type, rdata));
+  const sent = new Map<string, string>();
+  for (const text of texts) {
+    const rdata = readContent(type, text);
+    if (typeof rdata !== "string") sent.set(rdataKey(type, rdata), text);
+  }
+  return rdatas.map((rdata) => sent.get(rdataKey(type, rdata)) ?? rdataToText(type, rdata));
+}

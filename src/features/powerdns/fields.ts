@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Reads the fields of a request as PowerDNS does: unknown ones are ignored, and null is the same as
+ * a missing one, since clients in Go send whole structures. An invalid field throws a Refusal.
+ */
+import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+
+/** Ends a request that cannot be carried out. */
+export class Refusal extends Error {
+  readonly status: number;
+  constructor(message: string, status = 422) {
+    super(message);
+    this.status = status;
+  }
+}
+
+export type Fields = Readonly<Record<string, unknown>>;
+
+/** `path` names the value in refusals, such as `rrsets.0.ttl`. */
+export function objectAt(value: unknown, path: string): Fields {
+  if (typeof value === "object" && value !== null && !Array.isArray(value)) return value as Fields;
+  throw new Refusal(`${path}: must be an object`);
+}
+
+export function textAt(value: unknown, path: string): string {
+  if (typeof value === "string") return value;
+  throw new Refusal(`${path}: ${isMissing(value) ? "is missing" : "must be a string"}`);
+}
+
+/** PowerDNS also takes digits in a string. */
+export function countAt(value: unknown, path: string, max: number): number {
+  const count = typeof value === "string" && /^\d+$/.test(value) ? Number(value) : value;
+  if (typeof count === "number" && Number.isInteger(count) && count >= 0 && count <= max) {
+    return count;
+  }
+  const wanted = isMissing(value) ? "is missing" : `must be a whole number from 0 to ${max}`;
+  throw new Refusal(`${path}: ${wanted}`);
+}
+
+/** Null if it is missing. */
+export function listAt(value: unknown, path: string): readonly unknown[] | null {
+  if (isMissing(value)) return null;
+  if (Array.isArray(value)) return value;
+  throw new Refusal(`${path}: must be a list`);
+}
+
+/** More than any list of a zone's settings may have. */
+const TEXTS_MAX = 1000;
+
+export function textsAt(value: unknown, path: string): readonly string[] | null {
+  const list = listAt(value, path);
+  if (list !== null && list.length > TEXTS_MAX) {
+    throw new Refusal(`${path}: has more than ${TEXTS_MAX} entries`);
+  }
+  return list?.map((one, i) => textAt(one, `${path}.${i}`)) ?? null;
+}
+
+export const isMissing = (value: unknown): value is null | undefined =>
+  value === undefined || value === null;
+
+const PLAIN_NAME = /^(?:\*\.)?[\w/.-]*$/;
+
+/** An absolute name, in lower case. */
+export function nameAt(value: unknown, path: string): Uint8Array {
+  const text = textAt(value, path);
+  if (!text.endsWith(".")) throw new Refusal(`${path}: ${quoted(text)} lacks its final dot`);
+  if (!PLAIN_NAME.test(text)) {
+    throw new Refusal(`${path}: ${quoted(text)} may have only letters, digits and _ / . -`);
+  }
+  const name = nameFromText(text);
+  if (name === null) throw new Refusal(`${path}: ${quoted(text)} is not a domain name`);
+  return lowerName(name);
+}
+
+/** Characters of a value that a refusal repeats. */
+const QUOTED_MAX = 100;
+
+export const quoted = (text: string): string =>
+  `'${text.length > QUOTED_MAX ? `${text.slice(0, QUOTED_MAX)}…` : text}'`;
+
+/** The id of a zone or key in paths: its name, with `=2F` for a slash and the like. */
+export function idOf(name: string): string {
+  if (name === ".") return "=2E";
+  const hex = (one: string): string => one.charCodeAt(0).toString(16).toUpperCase();
+  return name.replaceAll(/[^A-Za-z0-9.-]/g, (one) => `=${hex(one)}`);
+}
+
+/** The name that an id stands for, in lower case. The final dot of the id may be left out. */
+export function nameOfId(id: string): string {
+  if (/=(?![0-9A-F]{2})/.test(id)) throw new Refusal(`${quoted(id)} is not an id`, 400);
+  const text = id.replaceAll(/=(..)/g, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
+  const name = nameFromText(text);
+  if (name === null) throw new Refusal(`${quoted(text)} is not a domain name`);
+  return nameToText(lowerName(name));
+}

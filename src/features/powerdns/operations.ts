@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The operations of the dialect by name, and what all of them share: the body and refusals. */
+import { problemReply, type Reply } from "../../http/problem.ts";
+import type { RouteRequest } from "../../http/route.ts";
+import type { ControlView } from "../../http/view.ts";
+import { service as zoneService } from "../zones/service.ts";
+import { documentOf, withBody } from "./body.ts";
+import { type Call, parameterOf } from "./call.ts";
+import { type Fields, Refusal } from "./fields.ts";
+import { changeZone, createZone, deleteZone } from "./manage.ts";
+import { addMetadata, deleteMetadata, getMetadata, listMetadata, putMetadata } from "./metadata.ts";
+import { changeRecords } from "./patch.ts";
+import { exportZone, getZone, listZones, search } from "./read.ts";
+import * as server from "./server.ts";
+import { service } from "./service.ts";
+
+const operations = {
+  ...server,
+  search,
+  listZones,
+  getZone,
+  exportZone,
+  createZone,
+  changeZone,
+  deleteZone,
+  changeRecords,
+  listMetadata,
+  getMetadata,
+  addMetadata,
+  putMetadata,
+  deleteMetadata,
+} satisfies Record<string, (call: Call) => Reply | Promise<Reply>>;
+
+export type Operation = keyof typeof operations;
+
+export async function run(
+  operation: Operation,
+  view: ControlView,
+  request: RouteRequest,
+): Promise<Reply> {
+  const audited = {};
+  const handle = async (octets: Buffer): Promise<Reply> => {
+    let parsed: Promise<Fields> | null = null;
+    const document = (): Promise<Fields> => {
+      parsed ??= documentOf(octets);
+      return parsed;
+    };
+    const { host } = view.get(service);
+    const call = { host, zones: view.get(zoneService), request, document, audited };
+    // Other parameters are ignored, but this one would get a change past the audit log.
+    if (parameterOf(call, "dryRun") !== undefined)
+      throw new Refusal("dryRun: is not possible here");
+    return operations[operation](call);
+  };
+  try {
+    const { upload } = request;
+    const reply = await (upload ? withBody(upload, handle) : handle(Buffer.alloc(0)));
+    return { ...reply, audited };
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    // The rest of a body that has stalled is not awaited.
+    const headers: Record<string, string> = error.status === 408 ? { connection: "close" } : {};
+    return { ...problemReply(error.status, error.message), headers, audited };
+  }
+}

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the RRsets of a request become: records, steering and extras, for one transaction. */
+import { Type, typeNumber, typeText } from "../../dns/iana.ts";
+import { nameToText } from "../../dns/names.ts";
+import { refuseWrite } from "../../http/rights.ts";
+import { finishInSlices } from "../../http/work-queue.ts";
+import type { SteeredName } from "../../resource/types.ts";
+import type { Range, Write } from "../../store/transaction.ts";
+import { ownerKeys, zoneScope } from "../../store/zone-rows.ts";
+import type { RRset } from "../../zone/records.ts";
+import { service as resourceService } from "../resources/service.ts";
+import type { ChangeOptions } from "../resources/types.ts";
+import { type Call, requireRight } from "./call.ts";
+import { rrsetsAt, temporaryRecords, typeWord, without } from "./contents.ts";
+import { extraKey, extraWrites } from "./extras.ts";
+import { Refusal } from "./fields.ts";
+import { type Edit, LUA } from "./rrsets.ts";
+import { planSteering, type SteeringPlan, steeredIn } from "./steering.ts";
+
+/** Rows beside those of the zone. */
+export interface OtherRows {
+  readonly base: number;
+  readonly reads: readonly Range[];
+  readonly writes: readonly Write[];
+}
+
+export interface Plan {
+  readonly sets: readonly RRset[];
+  readonly also: OtherRows;
+  /** The steered names of the zone, if they change. */
+  readonly steered: readonly SteeredName[] | null;
+}
+
+/** `isNew`: the same transaction creates the zone. */
+export async function planEdits(
+  { host, request }: Call,
+  apex: string,
+  edits: readonly Edit[],
+  isNew: boolean,
+): Promise<Plan> {
+  const base = host.store.head().version;
+  const plain = edits.filter(({ type }) => type !== LUA);
+  requireRight(refuseWrite(request, apex, plain));
+  const steering = await planSteering(host, apex, edits);
+  const comments = edits.filter(({ type, records }) => type === LUA && !records?.dynamic);
+  const touched = new Set(steering.targets.map(({ owner }) => nameToText(owner)));
+  const others = comments.filter(({ owner }) => !touched.has(nameToText(owner)));
+  requireRight(refuseWrite(request, apex, [...steering.targets, ...others]));
+
+  const before = new Map(steeredIn(host, apex).map((one) => [one.owner, one]));
+  const servedAt = (owner: Uint8Array) => (isNew ? [] : rrsetsAt(host, apex, owner));
+  const hasRecords = ({ owner, type }: Edit): boolean =>
+    type === LUA ? before.has(nameToText(owner)) : servedAt(owner).some((one) => one.type === type);
+  const sets = await finishInSlices(setsOf(plain, steering, before, temporaryRecords(host, apex)));
+  await finishInSlices(checkDynamics(edits, sets, servedAt));
+  const reader = isNew ? null : host.store.reader;
+  const writes = await finishInSlices(extraWrites(reader, apex, edits, hasRecords));
+  if (steering.changes.length === 0) {
+    return { sets, also: { base, reads: [], writes }, steered: null };
+  }
+  const options = { force: true, replacesRecords: true, newZones: isNew ? [apex] : [] };
+  const rows = await prepareSteering(host, steering, options);
+  // No record may come in the way of a dynamic one meanwhile.
+  const names = steering.targets.map(({ owner }) => ({
+    scope: zoneScope(apex),
+    prefix: ownerKeys(owner),
+  }));
+  const also = { base, reads: [...rows.reads, ...names], writes: [...writes, ...rows.writes] };
+  return { sets, also, steered: steering.steered };
+}
+
+export async function prepareSteering(
+  { services }: Call["host"],
+  { changes }: SteeringPlan,
+  options: ChangeOptions,
+): Promise<Omit<OtherRows, "base">> {
+  const prepared = await services.get(resourceService).prepare(changes, options);
+  if (!("refusal" in prepared)) return prepared;
+  const { status, detail, errors } = prepared.refusal;
+  const reasons = errors.map((one) => `${one.field}: ${one.detail}`);
+  throw new Refusal([detail, ...reasons].join(" "), status === 503 ? status : 422);
+}
+
+/** The records of ACME challenges stay, since the client does not know of them. */
+function* setsOf(
+  edits: readonly Edit[],
+  steering: SteeringPlan,
+  before: ReadonlyMap<string, SteeredName>,
+  temporary: ReadonlyMap<string, Uint8Array[]>,
+): Generator<void, RRset[]> {
+  const after = new Map(steering.steered.map((one) => [one.owner, one]));
+  const sets: RRset[] = [];
+  for (const { owner, type, records } of edits) {
+    yield;
+    if (records === null) continue;
+    const name = nameToText(owner);
+    const isIn = (names: typeof before): boolean =>
+      names.get(name)?.types.includes(typeText(type)) === true;
+    if (isIn(after) && (isIn(before) || records.rdatas.length > 0)) {
+      const { policy } = after.get(name)!;
+      throw new Refusal(`${name} ${typeText(type)} is answered by the policy ${policy}`);
+    }
+    const set = { owner, type, ttl: records.ttl, rdatas: records.rdatas };
+    const kept = type === Type.TXT ? temporary.get(extraKey(name, type)) : undefined;
+    sets.push(kept ? { ...set, rdatas: [...without(set, kept).rdatas, ...kept] } : set);
+  }
+  return sets;
+}
+
+/** A dynamic record takes the place of the RRset of its type, and a CNAME stands alone. */
+function* checkDynamics(
+  edits: readonly Edit[],
+  sets: readonly RRset[],
+  servedAt: (owner: Uint8Array) => readonly RRset[],
+): Generator<void> {
+  const dynamics = edits.filter(({ records }) => records?.dynamic !== undefined);
+  const byName = new Map<string, RRset[]>(dynamics.map(({ owner }) => [nameToText(owner), []]));
+  for (const set of dynamics.length === 0 ? [] : sets) {
+    byName.get(nameToText(set.owner))?.push(set);
+    yield;
+  }
+  for (const { owner, records } of dynamics) {
+    const name = nameToText(owner);
+    const own = typeNumber(records!.dynamic!.type);
+    const types = new Set(servedAt(owner).map(({ type }) => type));
+    for (const set of byName.get(name)!) {
+      if (set.rdatas.length > 0) types.add(set.type);
+      else types.delete(set.type);
+    }
+    const other = [...types].find((type) => type === own || [type, own].includes(Type.CNAME));
+    if (other !== undefined) {
+      const both = `${typeWord(other)} records and a dynamic ${typeWord(own)} record`;
+      throw new Refusal(`${name} cannot have both ${both}`);
+    }
+    yield;
+  }
+}
+
+/** RRsets that the audit log names; it would cut a longer text. */
+const AUDITED_MAX = 20;
+
+export function auditedEdits(edits: readonly Edit[]): string {
+  const lines = edits.slice(0, AUDITED_MAX).map(({ owner, type, records }) => {
+    const head = `${nameToText(owner)} ${typeWord(type)}`;
+    if (records === null) return `${head} (comments)`;
+    if (records.dynamic !== undefined) return `${head} (dynamic ${records.dynamic.type})`;
+    const { ttl, contents } = records;
+    return contents.length === 0 ? `${head} (deleted)` : `${head} ${ttl} ${contents.join(", ")}`;
+  });
+  const count = edits.length > 1 ? `${edits.length} RRsets: ` : "";
+  return count + lines.join("; ");
+}

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The routes of the PowerDNS API. They pass the same gate and audit log as all others, but are no part
+ * of OpenAPI and gRPC, so they are not in a routes.ts. Their handlers are loaded by the first request.
+ */
+import { PROBLEM_MEDIA, type Problem, type Reply } from "../../http/problem.ts";
+import { noQuery, type RouteRow } from "../../http/route.ts";
+import type { Operation } from "./operations.ts";
+import { DIALECT_MEDIA, SERVER, SERVERS } from "./protocol.ts";
+
+const ZONE = `${SERVER}/zones/:id`;
+
+const table: readonly (readonly [RouteRow["method"], string, Operation])[] = [
+  ["GET", SERVERS, "listServers"],
+  ["GET", SERVER, "getServer"],
+  ["GET", `${SERVER}/config`, "getConfig"],
+  ["GET", `${SERVER}/statistics`, "getStatistics"],
+  ["GET", `${SERVER}/search-data`, "search"],
+  ["PUT", `${SERVER}/cache/flush`, "flushCache"],
+  ["GET", `${SERVER}/zones`, "listZones"],
+  ["POST", `${SERVER}/zones`, "createZone"],
+  ["GET", ZONE, "getZone"],
+  ["PATCH", ZONE, "changeRecords"],
+  ["PUT", ZONE, "changeZone"],
+  ["DELETE", ZONE, "deleteZone"],
+  ["GET", `${ZONE}/export`, "exportZone"],
+  ["PUT", `${ZONE}/notify`, "notify"],
+  ["PUT", `${ZONE}/axfr-retrieve`, "retrieve"],
+  ["PUT", `${ZONE}/rectify`, "rectify"],
+  ["GET", `${ZONE}/cryptokeys`, "listKeys"],
+  ["POST", `${ZONE}/cryptokeys`, "createKey"],
+  ["GET", `${ZONE}/metadata`, "listMetadata"],
+  ["POST", `${ZONE}/metadata`, "addMetadata"],
+  ["GET", `${ZONE}/metadata/:kind`, "getMetadata"],
+  ["PUT", `${ZONE}/metadata/:kind`, "putMetadata"],
+  ["DELETE", `${ZONE}/metadata/:kind`, "deleteMetadata"],
+];
+
+export const dialectRows: readonly RouteRow[] = table.map(([method, path, operation]) => ({
+  id: `powerdns.${operation}`,
+  service: "powerdns",
+  method,
+  path,
+  doc: "",
+  role: method === "GET" ? "read" : "operate",
+  rights: "own",
+  params: {},
+  query: noQuery,
+  body: null,
+  // Some clients send a body with every request, and some with a wrong media type.
+  ...(method === "GET" ? {} : { upload: "JSON" }),
+  replies: [],
+  handle: async (view, request) => (await import("./operations.ts")).run(operation, view, request),
+}));
+
+/** The reply to a client of PowerDNS that asks for `/api`, where browsers get a page; else null. */
+export function discoveryReply(headers: Readonly<Record<string, unknown>>): Reply | null {
+  const accept = String(headers["accept"]);
+  const wantsJson = headers["x-api-key"] !== undefined || accept.includes("application/json");
+  if (!wantsJson || accept.includes("text/html")) return null;
+  return { status: 200, media: DIALECT_MEDIA, body: '[{"url":"/api/v1","version":1}]\n' };
+}
+
+/** Below the paths of PowerDNS every refusal has its form, also one of the gate. */
+export function inDialect(url: string, reply: Reply): Reply {
+  if (reply.media !== PROBLEM_MEDIA || !url.startsWith(SERVERS)) return reply;
+  const { detail, reasons = [] } = reply.document as Problem;
+  const body = `${JSON.stringify({ error: [detail, ...reasons].join(" ") })}\n`;
+  return { status: reply.status, media: DIALECT_MEDIA, body, headers: reply.headers ?? {} };
+}

@@ -1,0 +1,202 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the `rrsets` of a request, and refuses what PowerDNS refuses or Azimuth cannot serve. */
+import { isMetaType, Type, typeNumber } from "../../dns/iana.ts";
+import { isSubdomain, nameToText } from "../../dns/names.ts";
+import { canonicalRdata } from "../../dns/rdata.ts";
+import { TTL_MAX } from "../../zone/records.ts";
+import { readContent } from "./content.ts";
+import { type DynamicRecord, readDynamic } from "./dynamic.ts";
+import {
+  countAt,
+  type Fields,
+  isMissing,
+  listAt,
+  nameAt,
+  objectAt,
+  quoted,
+  Refusal,
+  textAt,
+} from "./fields.ts";
+
+/** The number that PowerDNS has for its type LUA. No record of this type is ever served. */
+export const LUA = 65_402;
+
+/** Octets before the data of a record whose name is compressed (RFC 1035 §4.1.3). */
+const RECORD_HEAD_SIZE = 12;
+const MESSAGE_SIZE_MAX = 65_535;
+/** Characters of the comments of one RRset, as JSON. */
+const COMMENTS_SIZE_MAX = 65_535;
+/** Of one request: their policies are checked in one step, on the thread that also does failover. */
+const DYNAMICS_MAX = 250;
+const SINGLE_TYPES: ReadonlySet<number> = new Set([Type.CNAME, Type.DNAME, Type.SOA, LUA]);
+
+export interface Comment {
+  readonly account: string;
+  readonly content: string;
+  readonly modified_at: number;
+}
+
+export interface Records {
+  readonly ttl: number;
+  /** As they were sent. Empty if the RRset is deleted. */
+  readonly contents: readonly string[];
+  /** Of each content; empty for LUA. */
+  readonly rdatas: readonly Uint8Array[];
+  readonly dynamic?: DynamicRecord;
+}
+
+/** What a request makes of one RRset. Null: it stays as it is. */
+export interface Edit {
+  readonly owner: Uint8Array;
+  readonly type: number;
+  readonly records: Records | null;
+  readonly comments: readonly Comment[] | null;
+  /** The request deletes it first. */
+  readonly isDeleted: boolean;
+}
+
+export const DELETION: Omit<Edit, "owner" | "type"> = {
+  records: { ttl: 0, contents: [], rdatas: [] },
+  comments: [],
+  isDeleted: true,
+};
+
+/**
+ * One edit for each RRset. `isNew`: they come with a new zone, and need no `changetype`. It yields
+ * after each record, so that other work goes on.
+ */
+export function* readEdits(
+  rrsets: readonly unknown[],
+  apex: Uint8Array,
+  isNew: boolean,
+): Generator<void, readonly Edit[]> {
+  const edits = new Map<string, Edit>();
+  const seen = new Set<string>();
+  let dynamics = 0;
+  for (const [index, value] of rrsets.entries()) {
+    yield;
+    const path = `rrsets.${index}`;
+    const rrset = objectAt(value, path);
+    const isDeletion = !isNew && isDelete(rrset["changetype"], `${path}.changetype`);
+    const owner = nameAt(rrset["name"], `${path}.name`);
+    const type = typeAt(rrset["type"], `${path}.type`, isDeletion);
+    const key = `${nameToText(owner)} ${type}`;
+    if (seen.has(`${key} ${isDeletion}`)) {
+      const advice = type === LUA ? "; a name can have only one dynamic record" : "";
+      throw new Refusal(`${path}: ${nameToText(owner)} ${rrset["type"]} is given twice${advice}`);
+    }
+    seen.add(`${key} ${isDeletion}`);
+    if (!isSubdomain(owner, apex)) {
+      if (isDeletion) continue;
+      throw new Refusal(`${path}.name: ${nameToText(owner)} is not in ${nameToText(apex)}`);
+    }
+    if (isDeletion) {
+      edits.set(key, { ...DELETION, owner, type });
+      continue;
+    }
+    const records = yield* readRecords(rrset, type, path);
+    if (records?.dynamic !== undefined && ++dynamics > DYNAMICS_MAX) {
+      throw new Refusal(
+        `rrsets: have more than ${DYNAMICS_MAX} dynamic records: send them in parts`,
+      );
+    }
+    const comments = readComments(rrset["comments"], `${path}.comments`);
+    if (records === null && comments === null && !isNew) {
+      throw new Refusal(`${path}: has neither records nor comments`);
+    }
+    const before = edits.get(key);
+    edits.set(key, {
+      owner,
+      type,
+      records: records ?? before?.records ?? null,
+      // Comments go with the last record.
+      comments: comments ?? (records?.contents.length === 0 ? [] : (before?.comments ?? null)),
+      isDeleted: before !== undefined,
+    });
+  }
+  return [...edits.values()];
+}
+
+function isDelete(value: unknown, path: string): boolean {
+  const word = textAt(value, path).toUpperCase();
+  if (word === "DELETE" || word === "REPLACE") return word === "DELETE";
+  throw new Refusal(`${path}: must be REPLACE or DELETE`);
+}
+
+/** The number that PowerDNS has for its type ALIAS. */
+const ALIAS = 65_401;
+
+/** −1 for what is no type. */
+export function typeOf(text: string): number {
+  const upper = text.toUpperCase();
+  return upper === "LUA" ? LUA : upper === "ALIAS" ? ALIAS : typeNumber(text);
+}
+
+function typeAt(value: unknown, path: string, isDeletion: boolean): number {
+  const text = textAt(value, path);
+  const type = typeOf(text);
+  if (type <= 0 || isMetaType(type)) throw new Refusal(`${path}: ${quoted(text)} is no RR type`);
+  if (type === ALIAS && !isDeletion) throw new Refusal(`${path}: Azimuth has no ALIAS records`);
+  return type;
+}
+
+function* readRecords(rrset: Fields, type: number, path: string): Generator<void, Records | null> {
+  const list = listAt(rrset["records"], `${path}.records`);
+  if (list === null) return null;
+  const ttl = countAt(rrset["ttl"], `${path}.ttl`, TTL_MAX);
+  if (list.length > 1 && SINGLE_TYPES.has(type)) {
+    throw new Refusal(`${path}.records: a name can have only one ${rrset["type"]} record`);
+  }
+  const contents: string[] = [];
+  const rdatas: Uint8Array[] = [];
+  const seen = new Set<string>();
+  let size = 0;
+  for (const [index, value] of list.entries()) {
+    const at = `${path}.records.${index}`;
+    const content = contentOf(objectAt(value, at), at);
+    if (type === LUA) {
+      const dynamic = readDynamic(content);
+      if (typeof dynamic === "string") throw new Refusal(`${at}.content: ${dynamic}`);
+      return { ttl, contents: [content], rdatas, dynamic };
+    }
+    const rdata = readContent(type, content);
+    if (typeof rdata === "string") throw new Refusal(`${at}.content: ${quoted(content)}: ${rdata}`);
+    const key = rdataKey(type, rdata);
+    if (seen.has(key)) throw new Refusal(`${at}.content: ${quoted(content)} is given twice`);
+    size += RECORD_HEAD_SIZE + rdata.length;
+    if (size > MESSAGE_SIZE_MAX) throw new Refusal(`${path}.records: do not fit into a message`);
+    seen.add(key);
+    contents.push(content);
+    rdatas.push(rdata);
+    yield;
+  }
+  return { ttl, contents, rdatas };
+}
+
+/** Equal for equal records. */
+export const rdataKey = (type: number, rdata: Uint8Array): string =>
+  Buffer.from(canonicalRdata(type, rdata)).toString("latin1");
+
+function contentOf(record: Fields, path: string): string {
+  if (!isMissing(record["disabled"]) && record["disabled"] !== false) {
+    throw new Refusal(`${path}.disabled: must be false, since Azimuth has no disabled records`);
+  }
+  if ("priority" in record) throw new Refusal(`${path}.priority: belongs into the content`);
+  return textAt(record["content"], `${path}.content`);
+}
+
+function readComments(value: unknown, path: string): readonly Comment[] | null {
+  const comments = listAt(value, path)?.map((one, index): Comment => {
+    const at = `${path}.${index}`;
+    const { account, content, modified_at: time } = objectAt(one, at);
+    return {
+      account: textAt(account, `${at}.account`),
+      content: textAt(content, `${at}.content`),
+      modified_at: countAt(time ?? Math.floor(Date.now() / 1000), `${at}.modified_at`, 2 ** 32 - 1),
+    };
+  });
+  if (comments !== undefined && JSON.stringify(comments).length > COMMENTS_SIZE_MAX) {
+    throw new Refusal(`${path}: have more than ${COMMENTS_SIZE_MAX} characters`);
+  }
+  return comments ?? null;
+}

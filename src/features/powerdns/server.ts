@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The operations that describe the server, and the actions on a zone that change no data. */
+import { countingReaders, queriesOf } from "../../dataplane/reader-counts.ts";
+import type { Reply } from "../../http/problem.ts";
+import { version } from "../../system/version.ts";
+import { type Call, parameterOf, zoneOf } from "./call.ts";
+import { nameAt, quoted, Refusal } from "./fields.ts";
+import { documentReply, SERVER } from "./protocol.ts";
+
+const SERVER_DOCUMENT = {
+  config_url: `${SERVER}/config{/config_setting}`,
+  daemon_type: "authoritative",
+  id: "localhost",
+  type: "Server",
+  url: SERVER,
+  // Clients choose their requests by it. From version 5 they would use views and further changetypes.
+  version: "4.9.0-azimuth",
+  zones_url: `${SERVER}/zones{/zone}`,
+};
+
+export const listServers = (): Reply => documentReply([SERVER_DOCUMENT]);
+export const getServer = (): Reply => documentReply(SERVER_DOCUMENT);
+
+/** octoDNS sends dynamic records only to a server with the first two. */
+export function getConfig(): Reply {
+  const settings = { "enable-lua-records": "yes", launch: "geoip", "azimuth-version": version };
+  const rows = Object.entries(settings);
+  return documentReply(rows.map(([name, value]) => ({ name, type: "ConfigSetting", value })));
+}
+
+export function getStatistics(call: Call): Reply {
+  const { host, request } = call;
+  if (request.rights !== undefined)
+    throw new Refusal("Statistics need a token without rights", 403);
+  const readers = countingReaders(host.data);
+  const values = {
+    queries: readers.reduce((sum, { reader }) => sum + queriesOf(host.memory, reader), 0),
+    "real-memory-usage": process.memoryUsage.rss(),
+    uptime: Math.floor(process.uptime()),
+  };
+  const wanted = parameterOf(call, "statistic") ?? "";
+  const rows = Object.entries(values).filter(([name]) => wanted === "" || name === wanted);
+  if (rows.length === 0) throw new Refusal(`statistic: there is no ${quoted(wanted)}`);
+  return documentReply(rows.map(([name, n]) => ({ name, type: "StatisticItem", value: `${n}` })));
+}
+
+export function flushCache(call: Call): Reply {
+  nameAt(parameterOf(call, "domain"), "domain");
+  return documentReply({ count: 0, result: "Azimuth has no cache of its zones" });
+}
+
+export function rectify(call: Call): Reply {
+  zoneOf(call);
+  return documentReply({ result: "Azimuth has nothing to rectify" });
+}
+
+/** ACME clients send it after each change, and give up if it fails. */
+export async function notify(call: Call): Promise<Reply> {
+  const done = await call.zones.zoneAction(zoneOf(call).zone, "notify");
+  return documentReply({ result: done?.ok ? "Notification queued" : "No server to notify" });
+}
+
+export async function retrieve(call: Call): Promise<Reply> {
+  const { zone } = zoneOf(call, "manage");
+  const done = await call.zones.zoneAction(zone, "retransfer");
+  if (!done?.ok)
+    throw new Refusal(`${zone}: ${done?.reasons.join("; ") ?? "there is no such zone"}`);
+  return documentReply({ result: `The transfer of ${zone} has begun` });
+}
+
+export function listKeys(call: Call): Reply {
+  zoneOf(call);
+  return documentReply([]);
+}
+
+export function createKey(call: Call): Reply {
+  zoneOf(call);
+  throw new Refusal("Azimuth does not sign zones");
+}

@@ -1,0 +1,9 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The dialect has no state. Its service gives its routes the table, the store and other services. */
+import { defineService, type Host, type Service } from "../../reload/service.ts";
+
+export interface DialectService extends Service {
+  readonly host: Host;
+}
+
+export const service = defineService("powerdns", (host): DialectService => ({ host }));

@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * A zone without its RRsets, as PowerDNS describes it and as a request changes it. Fields that mean
+ * nothing here are kept as attributes of the zone, because tools such as Terraform read them back.
+ */
+import type { Host } from "../../reload/service.ts";
+import { parseServer, printServer } from "../../resource/server-address.ts";
+import type { ZoneSettings } from "../../resource/zone-settings.ts";
+import type { ZoneProperties, ZoneResource } from "../zones/resource.ts";
+import {
+  type Fields,
+  idOf,
+  isMissing,
+  nameOfId,
+  quoted,
+  Refusal,
+  textAt,
+  textsAt,
+} from "./fields.ts";
+import { SERVER } from "./protocol.ts";
+
+const KINDS: Readonly<Record<string, string>> = {
+  native: "Native",
+  master: "Master",
+  primary: "Master",
+  slave: "Slave",
+  secondary: "Slave",
+};
+
+function kindOf({ role, isCatalog, attributes }: ZoneResource): string {
+  if (role === "secondary") return isCatalog ? "Consumer" : "Slave";
+  return attributes["kind"] === "Native" ? "Native" : "Master";
+}
+
+/** PowerDNS leaves out the usual port. */
+export function serverText(text: string): string {
+  const server = parseServer(text, 53);
+  if (typeof server === "string") return text;
+  return server.port === 53 ? server.host : printServer(server);
+}
+
+export function zoneSummary(zone: ZoneResource) {
+  const { zone: name, serial, attributes, primaries } = zone;
+  const id = idOf(name);
+  return {
+    account: attributes["account"] ?? "",
+    catalog: attributes["catalog"] ?? "",
+    dnssec: false,
+    edited_serial: serial,
+    id,
+    kind: kindOf(zone),
+    last_check: 0,
+    masters: primaries.map(serverText),
+    name,
+    notified_serial: 0,
+    serial,
+    url: `${SERVER}/zones/${id}`,
+  };
+}
+
+export function zoneDetails(host: Host, zone: ZoneResource) {
+  const { settings, attributes } = zone;
+  const ids = (keys: readonly string[]) => keys.map((key) => idOf(keyName(host, key)));
+  const { soa_edit_api: serialRule = "" } = attributes;
+  return {
+    ...zoneSummary(zone),
+    api_rectify: attributes["api_rectify"] === "1",
+    master_tsig_key_ids: ids(keysIn(settings.allowTransfer)),
+    nsec3narrow: false,
+    nsec3param: "",
+    slave_tsig_key_ids: ids(settings.key === undefined ? [] : [settings.key]),
+    soa_edit: attributes["soa_edit"] ?? "",
+    // DNSControl cannot read an empty one.
+    ...(serialRule === "" ? {} : { soa_edit_api: serialRule }),
+  };
+}
+
+type AccessList = ZoneSettings["allowTransfer"];
+type AccessRow = NonNullable<AccessList>[number];
+
+export const isKeyAlone = (row: AccessRow): row is AccessRow & { readonly key: string } =>
+  typeof row !== "string" && row.key !== undefined && row.prefix === undefined && !row.tls;
+
+/** The ids of the keys that are enough for a list. */
+export const keysIn = (list: AccessList = []): readonly string[] =>
+  list.filter(isKeyAlone).map(({ key }) => key);
+
+/** The list with these keys instead of those. Without rows the defaults of all zones apply again. */
+export function withKeys(list: AccessList = [], keys: readonly string[]): AccessList {
+  const rows = [
+    ...list.filter((row) => !isKeyAlone(row)),
+    ...keys.map((key) => ({ key, tls: false })),
+  ];
+  return rows.length === 0 ? undefined : rows;
+}
+
+export function keyName({ configuration }: Host, id: string): string {
+  return configuration.desired().keys.find((key) => key.id === id)?.name ?? id;
+}
+
+/** The id that the configuration has for the key of this name. */
+export function keyId({ configuration }: Host, name: string, path: string): string {
+  const wanted = nameOfId(name);
+  const found = configuration.desired().keys.find((key) => key.name === wanted);
+  if (found === undefined) throw new Refusal(`${path}: the configuration has no key ${wanted}`);
+  return found.id;
+}
+
+/** `now` with the fields that `document` has. `zone` is null for a new one. */
+export function editedBy(
+  host: Host,
+  document: Fields,
+  now: ZoneProperties,
+  zone: ZoneResource | null,
+): ZoneProperties {
+  refuseSigning(document);
+  const attributes = { ...now.attributes };
+  const settings = { ...now.settings };
+  for (const field of ["account", "catalog", "soa_edit", "soa_edit_api"]) {
+    if (isMissing(document[field])) continue;
+    const text = textAt(document[field], field);
+    // DNSControl knows only upper case, and octoDNS sends lower case.
+    if (text !== "") attributes[field] = field.startsWith("soa") ? text.toUpperCase() : text;
+    else delete attributes[field];
+  }
+  if (document["api_rectify"] === true) attributes["api_rectify"] = "1";
+  if (document["api_rectify"] === false) delete attributes["api_rectify"];
+
+  const given = isMissing(document["kind"]) && zone !== null ? kindOf(zone) : document["kind"];
+  const kind = zone !== null && given === kindOf(zone) ? kindOf(zone) : kindAt(given);
+  const masters = textsAt(document["masters"], "masters")?.map(masterAt);
+  const isSecondary = kind === "Slave" || kind === "Consumer";
+  if (kind === "Native") attributes["kind"] = kind;
+  else delete attributes["kind"];
+  const current = zone?.primaries.map(serverText) ?? [];
+  const wanted = isSecondary ? (masters ?? current) : [];
+  if (isSecondary && wanted.length === 0) throw new Refusal("masters: a secondary zone needs one");
+  // Otherwise remotes that are given by id stay.
+  if (wanted.join() !== current.join()) settings.primaries = isSecondary ? wanted : undefined;
+
+  const keysAt = (field: string) =>
+    textsAt(document[field], field)?.map((name, i) => keyId(host, name, `${field}.${i}`));
+  const [allowed, signing] = [keysAt("master_tsig_key_ids"), keysAt("slave_tsig_key_ids")];
+  if (allowed !== undefined && allowed.join() !== keysIn(settings.allowTransfer).join()) {
+    settings.allowTransfer = withKeys(settings.allowTransfer, allowed);
+  }
+  if ((signing?.length ?? 0) > 1) throw new Refusal("slave_tsig_key_ids: may have only one key");
+  if (signing !== undefined) settings.key = signing[0];
+  return { settings: withoutUndefined(settings), attributes };
+}
+
+export const withoutUndefined = (settings: ZoneSettings): ZoneSettings =>
+  Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
+
+function refuseSigning(document: Fields): void {
+  const field = ["dnssec", "nsec3param", "presigned"].find((one) => Boolean(document[one]));
+  if (field !== undefined) throw new Refusal(`${field}: Azimuth does not sign zones`);
+}
+
+function kindAt(value: unknown): string {
+  const text = textAt(value, "kind").toLowerCase();
+  if (Object.hasOwn(KINDS, text)) return KINDS[text]!;
+  const advice = /^(?:producer|consumer)$/.test(text) ? "; catalogs belong into azimuth.yaml" : "";
+  throw new Refusal(`kind: must be Native, Master or Slave${advice}`);
+}
+
+function masterAt(text: string, index: number): string {
+  const server = parseServer(text, 53);
+  if (typeof server === "string") throw new Refusal(`masters.${index}: ${quoted(text)}: ${server}`);
+  return serverText(text);
+}

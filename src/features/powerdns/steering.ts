@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Makes the dynamic records of a request into changes of the steering resources. The record as it was
+ * sent is a note on its steered name.
+ *
+ * Invariant
+ *   S1  Only a name that has the policy of its own dynamic record is changed. Other steered names
+ *       belong to the operator.
+ */
+import { typeNumber } from "../../dns/iana.ts";
+import { nameToText } from "../../dns/names.ts";
+import type { Host } from "../../reload/service.ts";
+import { valueAt } from "../../resource/place.ts";
+import type { SteeredName } from "../../resource/types.ts";
+import { type Resources, service as resourceService } from "../resources/service.ts";
+import type { Resource, ResourceChange } from "../resources/types.ts";
+import { dynamicRows, OCTODNS, POP_ROW, policyIdOf, type Surroundings } from "./dynamic-rows.ts";
+import { Refusal } from "./fields.ts";
+import { type Edit, LUA } from "./rrsets.ts";
+
+export interface SentDynamic {
+  readonly name: string;
+  readonly ttl: number;
+  readonly content: string;
+}
+
+export const steeredIn = ({ loop }: Host, apex: string): readonly SteeredName[] =>
+  loop.core.zones.get(apex)?.zone.steered ?? [];
+
+export async function sentDynamics(host: Host, apex: string): Promise<readonly SentDynamic[]> {
+  if (steeredIn(host, apex).length === 0) return [];
+  const names = await host.services.get(resourceService).list("names", apex);
+  return names.flatMap(({ id, value, note }) =>
+    note === undefined || valueAt(value, ["policy"]) !== policyIdOf(apex, id)
+      ? []
+      : [{ name: id, ...(JSON.parse(note) as Omit<SentDynamic, "name">) }],
+  );
+}
+
+export interface SteeringPlan {
+  readonly changes: readonly ResourceChange[];
+  /** The steered names of the zone after them. */
+  readonly steered: readonly SteeredName[];
+  /** What the changes add to the answers or take out of them. */
+  readonly targets: readonly { readonly owner: Uint8Array; readonly type: number }[];
+}
+
+export async function planSteering(
+  host: Host,
+  apex: string,
+  edits: readonly Edit[],
+): Promise<SteeringPlan> {
+  const dynamics = edits.filter(({ type, records }) => type === LUA && records !== null);
+  if (dynamics.length === 0) return { changes: [], steered: steeredIn(host, apex), targets: [] };
+  const resources = host.services.get(resourceService);
+  const steered = new Map(steeredIn(host, apex).map((one) => [one.owner, one]));
+  const surroundings = await surroundingsOf(resources);
+  const changes = new Map<string, ResourceChange>();
+  const put = (kind: ResourceChange["kind"], id: string, value: object | null): void =>
+    void changes.set(`${kind} ${id}`, { kind, parent: "", id, value, ifExists: value === null });
+  const targets: SteeringPlan["targets"][number][] = [];
+  for (const { owner, records, isDeleted } of dynamics) {
+    const name = nameToText(owner);
+    const id = policyIdOf(apex, name);
+    const { dynamic, ttl, contents } = records!;
+    const before = steered.get(name);
+    const key = { kind: "names", parent: apex, id: name } as const;
+    if (before !== undefined && before.policy !== id) {
+      if (dynamic === undefined) continue;
+      throw new Refusal(`${name} is answered by the policy ${before.policy}`);
+    }
+    if (before !== undefined) {
+      if (dynamic !== undefined && !isDeleted && !before.types.includes(dynamic.type)) {
+        throw new Refusal(`${name} has a dynamic ${before.types[0]} record, and can have no other`);
+      }
+      targets.push(...before.types.map((type) => ({ owner, type: typeNumber(type) })));
+      put("policies", id, null);
+      changes.set(`names ${name}`, { ...key, value: null });
+      steered.delete(name);
+    }
+    if (before === undefined && dynamic === undefined) continue;
+    // It may also be left from a zone of this name that was deleted by other means.
+    const old = await resources.read({ kind: "policies", parent: "", id });
+    for (const pool of poolsOf(old)) if (pool.startsWith(`${id}.`)) put("pools", pool, null);
+    if (dynamic === undefined) continue;
+    const rows = dynamicRows(id, dynamic, ttl, surroundings);
+    if (typeof rows === "string") throw new Refusal(`${name}: ${rows}`);
+    for (const pool of rows.pools) put("pools", ...pool);
+    put("maps", ...rows.map);
+    put("policies", ...rows.policy);
+    const value = { policy: id, types: [dynamic.type] };
+    const note = JSON.stringify({ ttl, content: contents[0] });
+    changes.set(`names ${name}`, { ...key, value, note });
+    steered.set(name, { owner: name, ...value });
+    targets.push({ owner, type: typeNumber(dynamic.type) });
+  }
+  const all = [...changes.values()];
+  const shared = all.length === 0 ? [] : await sharedChanges(resources, all);
+  return { changes: [...all, ...shared], steered: [...steered.values()], targets };
+}
+
+const poolsOf = (policy: Resource | null): readonly string[] =>
+  Object.values(
+    (valueAt(policy?.value, ["match"]) ?? {}) as Record<string, string | string[]>,
+  ).flat();
+
+/** The operator's best database, or else the one that is included. */
+async function surroundingsOf(resources: Resources): Promise<Surroundings> {
+  const maps = (await resources.list("maps")).filter(({ source }) => source === "file");
+  const fileOf = (key: string) =>
+    maps.map(({ value }) => valueAt(value, [key])).find(Boolean) as string;
+  const city = fileOf("city");
+  const probe = await resources.read({ kind: "probes", parent: "", id: OCTODNS });
+  return {
+    database: city ? { city } : { country: fileOf("country") ?? "default" },
+    hasProbe: probe !== null,
+  };
+}
+
+/** The POP and the maps serve many records. They come with the first one, and go with the last. */
+async function sharedChanges(
+  resources: Resources,
+  changes: readonly ResourceChange[],
+): Promise<readonly ResourceChange[]> {
+  const after = async (kind: ResourceChange["kind"]) => {
+    const rows = new Map((await resources.list(kind)).map(({ id, value }) => [id, value]));
+    for (const { id, value } of changes.filter((one) => one.kind === kind)) {
+      if (value) rows.set(id, value);
+      else rows.delete(id);
+    }
+    return [...rows.values()];
+  };
+  const used = new Set((await after("policies")).map((policy) => valueAt(policy, ["map"])));
+  const isUnused = ({ id, source }: Resource): boolean =>
+    source === "api" && /^octodns-[0-9a-f]{12}$/.test(id) && !used.has(id);
+  const added = new Set(changes.map(({ kind, id }) => `${kind} ${id}`));
+  const gone = (await resources.list("maps")).filter(isUnused);
+  const shared = gone
+    .filter(({ id }) => !added.has(`maps ${id}`))
+    .map(({ id }): ResourceChange => ({ kind: "maps", parent: "", id, value: null }));
+  const key = { kind: "pops", parent: "", id: OCTODNS } as const;
+  const pop = await resources.read(key);
+  if (changes.some(({ kind, value }) => kind === "pools" && value)) {
+    return pop === null ? [...shared, { ...key, value: POP_ROW }] : shared;
+  }
+  const isNeeded = (await after("pools")).some((pool) =>
+    Object.values(valueAt(pool, ["endpoints"]) as object).some(
+      (endpoint) => valueAt(endpoint, ["pop"]) === OCTODNS,
+    ),
+  );
+  return isNeeded || pop?.source !== "api" ? shared : [...shared, { ...key, value: null }];
+}

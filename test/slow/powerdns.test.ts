@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A real PowerDNS on SQLite: it is the reference for the statuses of the API, and is imported. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { parse } from "yaml";
+import { Type } from "../../src/dns/iana.ts";
+import { createSite, runAzimuth, startTestDaemon, until } from "../support/daemon.ts";
+import { ask } from "../support/daemon-client.ts";
+import { sameAnswers } from "../support/imported.ts";
+import { skipPowerDns, startPowerDns } from "../support/powerdns.ts";
+import {
+  clientOf,
+  dynamicContent,
+  KEY,
+  poolOf,
+  replace,
+  rrsetsOf,
+} from "../support/powerdns-client.ts";
+import { refusedHere, requests, sendAll } from "../support/powerdns-requests.ts";
+import { clientScenes } from "../support/powerdns-scenes.ts";
+
+const skip = skipPowerDns();
+
+test("the same requests give the same statuses and records", { skip }, async (t) => {
+  const site = createSite(t, { zones: {} });
+  const theirs = await startPowerDns(site);
+  const server = await startTestDaemon(site);
+  const ours = clientOf(server.daemon.api[0]!);
+  const results = [];
+  for (const pdns of [theirs.ask, ours]) {
+    await sendAll(pdns, requests);
+    const { rrsets: _, ...zone } = (await pdns("GET /zones/list.test.")).body;
+    const rrsets = [...(await rrsetsOf(pdns, "list.test.")).values()].map((one) => {
+      const contents = one.records.map(({ content }) => content.toLowerCase()).sort();
+      const text = one.type === "SOA" ? contents[0]!.replace(/ \d+/, "") : contents;
+      return `${one.name} ${one.ttl} ${one.type} ${text} ; ${one.comments.map((c) => c.content)}`;
+    });
+    results.push({
+      ...zone,
+      serial: 0,
+      edited_serial: 0,
+      notified_serial: 0,
+      rrsets: rrsets.sort(),
+    });
+  }
+  assert.deepEqual(results[1], results[0]);
+  await sendAll(theirs.ask, refusedHere);
+  const dns = { ...server.v4, port: theirs.port };
+  for (const [name, scene] of Object.entries(clientScenes)) {
+    await t.test(`PowerDNS takes the requests of ${name}`, () => scene(theirs.ask, dns));
+  }
+});
+
+test("an import serves what PowerDNS serves, and names the rest", { skip }, async (t) => {
+  const site = createSite(t, {});
+  const theirs = await startPowerDns(site);
+  const dynamic = dynamicContent("A", { lab: poolOf("192.0.2.5"), rest: poolOf("192.0.2.6") }, [
+    { pool: "lab", subnets: ["81.0.0.0/8"] },
+    { pool: "rest" },
+  ]);
+  const rrsets = [
+    replace("a.test.", "MX", "10 mail.a.test."),
+    replace("a.test.", "TXT", '"v=spf1\\; -all"', `"${"k".repeat(400)}"`),
+    replace("mail.a.test.", "A", "192.0.2.1", "192.0.2.2"),
+    replace("*.a.test.", "CNAME", "mail.a.test."),
+    { ...replace("off.b.a.test.", "A"), records: [{ content: "192.0.2.3", disabled: true }] },
+    replace("alias.b.a.test.", "ALIAS", "example.net."),
+    replace("lua.b.a.test.", "LUA", "A \"pickrandom({'192.0.2.4'})\""),
+    replace("geo.b.a.test.", "LUA", dynamic),
+  ];
+  const zone = { kind: "Native", nameservers: ["ns1.example.net."] };
+  await sendAll(theirs.ask, [
+    [201, "POST /tsigkeys", { name: "xfr", algorithm: "hmac-sha256" }],
+    [201, "POST /zones", { ...zone, name: "a.test.", rrsets, master_tsig_key_ids: ["xfr."] }],
+    [201, "POST /zones", { ...zone, name: "0/25.2.0.192.in-addr.arpa." }],
+    [201, "POST /zones", { ...zone, name: "signed.test.", dnssec: true }],
+    [201, "POST /zones", { name: "copy.test.", kind: "Slave", masters: ["127.0.0.1:1"] }],
+    [200, "PUT /zones/a.test./metadata/ALLOW-AXFR-FROM", { metadata: ["192.0.2.0/24"] }],
+  ]);
+  site.write("key", `${KEY}\n`);
+  const done = runAzimuth(site, ["import", "powerdns", theirs.url, "--key-file", "key"]);
+  assert.equal(await done.ended, 0, done.stderr());
+  for (const note of [
+    /off\.b.* disabled/,
+    /ALIAS is left out/,
+    /runs no Lua/,
+    /signed.test: it is signed/,
+  ]) {
+    assert.match(done.stderr(), note);
+  }
+  const { node, ...sections } = parse(done.stdout());
+  assert.deepEqual(node.listen, [`127.0.0.1:${theirs.port}`]);
+  assert.equal(sections.keys.xfr.secret, (await theirs.ask("GET /tsigkeys/xfr.")).body.key);
+  const allowed = ["127.0.0.0/8", "::1", "192.0.2.0/24", { key: "xfr" }];
+  assert.deepEqual(sections.zones["a.test"].allowTransfer, allowed);
+  assert.deepEqual(sections.remotes[sections.zones["copy.test"].primaries[0]].addresses, [
+    "127.0.0.1:1",
+  ]);
+  assert.match(readFileSync(sections.zones["a.test"].file, "utf8"), /left out: .*192\.0\.2\.3/);
+
+  site.configure(sections);
+  const server = await startTestDaemon(site);
+  await until("the zone is served", async () => (await ask(server.v4, "a.test", "SOA")).length > 0);
+  const names = [
+    "a.test.",
+    "mail.a.test.",
+    "x.a.test.",
+    "signed.test.",
+    "0/25.2.0.192.in-addr.arpa.",
+  ];
+  await sameAnswers(server.v4, theirs.port, names, [Type.SOA, Type.NS, Type.A, Type.MX, Type.TXT]);
+  assert.deepEqual(await ask(server.v4, "geo.b.a.test", "A", "81.0.0.0/24"), ["192.0.2.5"]);
+  // The next run of octoDNS sends the dynamic record again, and from then on reads it back.
+  const ours = clientOf(server.daemon.api[0]!);
+  await sendAll(ours, [[204, "PATCH /zones/a.test.", { rrsets: rrsets.slice(-1) }]]);
+  assert.ok((await rrsetsOf(ours, "a.test.")).has("geo.b.a.test. LUA"));
+});

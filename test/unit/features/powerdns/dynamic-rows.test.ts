@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type DynamicRecord, readDynamic } from "../../../../src/features/powerdns/dynamic.ts";
+import {
+  dynamicRows,
+  policyIdOf,
+  type Surroundings,
+} from "../../../../src/features/powerdns/dynamic-rows.ts";
+import { idField } from "../../../../src/resource/fields.ts";
+import { dynamicContent, poolOf } from "../../../support/powerdns-client.ts";
+
+const PLAIN: Surroundings = { database: { country: "default" }, hasProbe: false };
+
+function rowsOf(rule: object, surroundings = PLAIN) {
+  const pools = { a: poolOf("192.0.2.1"), b: poolOf("192.0.2.2") };
+  const record = readDynamic(dynamicContent("A", pools, [{ pool: "a", ...rule }, { pool: "b" }]));
+  const rows = dynamicRows("p", record as DynamicRecord, 30, surroundings);
+  if (typeof rows === "string") throw new Error(rows);
+  return rows;
+}
+
+test("geos and subnets become rows of one policy", () => {
+  const { policy, map, pools } = rowsOf({ geos: ["EU-DE"], subnets: ["10.0.0.0/8"] });
+  const networks = { "rule-1": { prefixes: ["10.0.0.0/8"] } };
+  assert.deepEqual(map[1], { country: "default", networks, default: "AN" });
+  assert.deepEqual(policy[1], {
+    map: map[0],
+    match: { "EU/DE": ["p.a", "p.b"], "net/rule-1": ["p.a", "p.b"], default: ["p.b"] },
+    order: "weight",
+    fence: true,
+    ttlSecs: 30,
+    ttlDegradedSecs: 30,
+  });
+  const endpoints = { "192.0.2.1": { pop: "octodns", v4: "192.0.2.1", weight: 1 } };
+  assert.deepEqual(pools[0], ["p.a", { endpoints }]);
+});
+
+test("records share a map, whose unknown clients fit no geo", () => {
+  assert.equal(rowsOf({ geos: ["EU"] }).map[0], rowsOf({ geos: ["NA-US"] }).map[0]);
+  assert.ok(!["AN", "AF"].includes(rowsOf({ geos: ["AF", "AN"] }).map[1]["default"] as string));
+});
+
+test("a province needs a city database, and a probe is used if there is one", () => {
+  assert.throws(() => rowsOf({ geos: ["NA-US-CA"] }), /NA-US-CA needs a map with a city database/);
+  const rows = rowsOf({ geos: ["NA-US-CA"] }, { database: { city: "c.mmdb" }, hasProbe: true });
+  assert.deepEqual(rows.map[1], { city: "c.mmdb", granularity: "subdivision", default: "AN" });
+  assert.deepEqual(rows.pools[0]![1]["probes"], ["octodns"]);
+});
+
+test("R1: long and odd names give valid and different ids", () => {
+  const long = "x".repeat(60);
+  const owners = [
+    "*.example.org.",
+    "example.org.",
+    `${long}.a.example.org.`,
+    `${long}.b.example.org.`,
+  ];
+  const pools = {
+    [`${long}1`]: { ...poolOf(`_${long}.a.test.`, `_${long}.b.test.`), fallback: `${long}2` },
+    [`${long}2`]: { ...poolOf("a.test."), fallback: "_ ü" },
+    "_ ü": poolOf("b.test."),
+  };
+  const record = readDynamic(dynamicContent("CNAME", pools, [{ pool: `${long}1` }]));
+  const ids = owners.flatMap((owner) => {
+    const rows = dynamicRows(policyIdOf("example.org.", owner), record as DynamicRecord, 1, PLAIN);
+    assert.ok(typeof rows !== "string");
+    const endpoints = Object.keys(rows.pools[0]![1]["endpoints"] as object);
+    assert.equal(endpoints.filter((id) => idField.safeParse(id).success).length, 2);
+    return [rows.policy, ...rows.pools].map(([id]) => idField.parse(id));
+  });
+  assert.equal(new Set(ids).size, 16);
+});
