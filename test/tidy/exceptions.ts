@@ -116,6 +116,14 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/cluster/store/raft-seeker.ts":
     "test/unit/features/cluster/store-backend.test.ts runs whole clusters",
   "workers/store.ts": "a thread entry; test/unit/features/cluster/store/writes.test.ts runs it",
+  "src/features/cluster/store/etcd-applier.ts":
+    "test/unit/features/cluster/store/etcd-replica.test.ts runs whole clusters",
+  "src/features/cluster/store/etcd-keys.ts":
+    "test/unit/features/cluster/store/etcd-replica.test.ts runs whole clusters",
+  "src/features/cluster/store/etcd-requests.ts":
+    "test/unit/features/cluster/store/etcd-replica.test.ts runs whole clusters",
+  "src/features/cluster/store/etcd-snapshot.ts":
+    "test/unit/features/cluster/store/etcd-replica.test.ts runs whole clusters",
   "src/features/cluster/raft/submit.ts":
     "test/unit/features/cluster/raft/run.test.ts runs whole clusters",
   "src/features/cluster/raft/install.ts":

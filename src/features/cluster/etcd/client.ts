@@ -52,12 +52,20 @@ export interface EtcdPut {
   readonly lease?: string;
 }
 
+/** The key was modified last at this revision (0: it does not exist), or has this value. */
+export type EtcdComparison =
+  | { readonly key: string; readonly modified: number }
+  | { readonly key: string; readonly value: Uint8Array };
+
 export interface EtcdChange {
-  /** Changes nothing unless this key was modified last at this revision; 0: does not exist. */
-  readonly compare?: { readonly key: string; readonly modified: number };
+  /** Nothing changes unless all these hold. */
+  readonly compare?: EtcdComparison;
+  readonly alsoCompare?: readonly EtcdComparison[];
   readonly puts: readonly EtcdPut[];
   /** Removes all keys that begin so. */
   readonly removedPrefixes?: readonly string[];
+  /** Removes the keys from the first one to before the second one. */
+  readonly removedRanges?: readonly (readonly [from: string, to: string])[];
 }
 
 export interface EtcdEvent extends EtcdKey {
@@ -68,6 +76,8 @@ export interface EtcdClient {
   get(key: string): Promise<EtcdRange>;
   /** All keys that begin so; without their values if only the names are wanted. */
   list(prefix: string, namesOnly?: boolean): Promise<EtcdRange>;
+  /** The first keys from `from` to before `to`. */
+  range(from: string, to: string, limit: number): Promise<readonly EtcdKey[]>;
   /** False if the comparison fails. */
   change(change: EtcdChange): Promise<boolean>;
   /** Gives the lease. */
@@ -158,21 +168,8 @@ export function createEtcdClient(settings: EtcdSettings): EtcdClient {
         from = base64(`${found.keys.at(-1)!.key}\0`);
       }
     },
-    async change({ compare, puts, removedPrefixes = [] }) {
-      const success = [
-        ...puts.map(({ key, value, lease }) => ({
-          request_put: { key: base64(key), value: base64(value), ...(lease && { lease }) },
-        })),
-        ...removedPrefixes.map((one) => ({
-          request_delete_range: { key: base64(one), range_end: endOf(one) },
-        })),
-      ];
-      const compared = compare && {
-        compare: [
-          { key: base64(compare.key), target: "MOD", mod_revision: String(compare.modified) },
-        ],
-      };
-      return (await call("kv/txn", { ...compared, success })).succeeded === true;
+    async change(change) {
+      return (await call("kv/txn", transactionOf(change))).succeeded === true;
     },
     async grant(seconds) {
       return (await call("lease/grant", { TTL: String(seconds) })).ID!;
@@ -182,6 +179,9 @@ export function createEtcdClient(settings: EtcdSettings): EtcdClient {
     },
     async revoke(lease) {
       await call("lease/revoke", { ID: lease });
+    },
+    async range(from, to, limit) {
+      return rangeOf(await range({ key: base64(from), range_end: base64(to), limit })).keys;
     },
     async watch(prefix, revision, onEvents, signal) {
       const range = {
@@ -206,6 +206,27 @@ export function createEtcdClient(settings: EtcdSettings): EtcdClient {
     time,
     close,
   };
+}
+
+function transactionOf(change: EtcdChange): object {
+  const { compare, alsoCompare = [], puts, removedPrefixes = [], removedRanges = [] } = change;
+  const success = [
+    ...puts.map(({ key, value, lease }) => ({
+      request_put: { key: base64(key), value: base64(value), ...(lease && { lease }) },
+    })),
+    ...removedPrefixes.map((one) => ({
+      request_delete_range: { key: base64(one), range_end: endOf(one) },
+    })),
+    ...removedRanges.map(([from, to]) => ({
+      request_delete_range: { key: base64(from), range_end: base64(to) },
+    })),
+  ];
+  const compared = [...(compare ? [compare] : []), ...alsoCompare].map((one) =>
+    "value" in one
+      ? { key: base64(one.key), target: "VALUE", value: base64(one.value) }
+      : { key: base64(one.key), target: "MOD", mod_revision: String(one.modified) },
+  );
+  return { compare: compared, success };
 }
 
 /** Sends requests to the endpoint that answered last, or else to the next. */
@@ -410,6 +431,9 @@ function keyOf({ key, value = "", mod_revision: modified = "0" }: JsonKey): Etcd
 }
 
 const base64 = (data: string | Uint8Array): string => Buffer.from(data).toString("base64");
+
+/** The first key after all below this prefix, which ends with a slash. */
+export const keyAfter = (prefix: string): string => `${prefix.slice(0, -1)}0`;
 
 /** The first key after all that begin so. */
 function endOf(prefix: string): string {

@@ -6,7 +6,8 @@ import type { ClusterDocument, ServerOptions } from "../../../revision/documents
 import type { RaftData } from "../../../threads/messages.ts";
 import type { FollowerLists } from "../publish/followers.ts";
 import { followersForEtcd, publishByEtcd } from "../publish/publishing.ts";
-import { createServing } from "../store/serving.ts";
+import { createEtcdReplica, type EtcdReplica } from "../store/etcd-replica.ts";
+import { storeStanding } from "../store/replica.ts";
 import type { ChangeService } from "../thread/changes.ts";
 import { createClusterClock } from "../thread/clock.ts";
 import type { Figures } from "../thread/figures.ts";
@@ -31,7 +32,7 @@ import {
 } from "../thread/status.ts";
 import type { Store } from "../thread/store.ts";
 import { createVantageBoard } from "../thread/vantages.ts";
-import { createEtcdClient } from "./client.ts";
+import { createEtcdClient, type EtcdClient } from "./client.ts";
 import { type EtcdSession, openEtcdSession } from "./session.ts";
 import { createEtcdState, type EtcdState, isRemoved, removedText } from "./state.ts";
 
@@ -46,10 +47,8 @@ export function runEtcd(data: Data, post: Post, onCommand: OnCommand): Promise<v
 }
 
 async function openBackend(data: Data, context: ThreadContext): Promise<Backend> {
-  const { services, session, state, vantages, publishing, served, onServed } = await assemble(
-    data,
-    context,
-  );
+  const parts = await assemble(data, context);
+  const { services, session, state, vantages, publishing, replica, served, onServed } = parts;
   const { store } = context;
   const startedAtMs = Date.now();
   const view = (): ClusterView => {
@@ -57,11 +56,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
   };
   return {
     ...services,
-    replica: {
-      confirm: () => Promise.reject(new Error("a cluster with etcd has no store")),
-      apply: () => Promise.reject(new Error("a cluster with etcd has no store")),
-      serving: createServing({ file: context.storeFile, others: () => new Map() }),
-    },
+    replica,
     vantages,
     publishing: publishing ?? null,
     onServed,
@@ -78,7 +73,7 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
       session.publish();
       return figuresOf(view());
     },
-    close: () => session.close(),
+    close: async () => void (await Promise.all([replica.close(), session.close()])),
   };
 }
 
@@ -101,7 +96,11 @@ async function assemble(data: Data, context: ThreadContext) {
   const stateParts = { name, client, prefix, store, notifier, inTurn, log, statuses, onFull };
   const state = createEtcdState(stateParts);
   let served: Served = { revision: 0, sinceMs: Date.now(), reasons: [] };
-  const own = (): Served => ({ ...served, diskTrouble: state.diskTrouble() });
+  const own = (): Served => ({
+    ...served,
+    diskTrouble: state.diskTrouble() || replica.diskTrouble(),
+    store: storeStanding(context.storeFile),
+  });
   const vantages = createVantageBoard({
     count: () => serversOf(session.servers, state).length,
     statuses,
@@ -130,12 +129,32 @@ async function assemble(data: Data, context: ThreadContext) {
       else log.error(`${text}${staysText(store.state)}`);
     },
   });
+  const replica: EtcdReplica = openReplica(data, context, { client, session, state });
   await inTurn(notifier.begin);
   const onServed = (one: ServedReport): void => {
     served = servedAfter(served, one);
     if (one.kind === "loaded") void inTurn(() => notifier.loaded(one));
   };
-  return { services, state, session, vantages, publishing, onServed, served: own };
+  return { services, state, session, vantages, publishing, replica, onServed, served: own };
+}
+
+function openReplica(
+  { name, stateFolder, cluster }: Data,
+  { storeFile: file, log }: ThreadContext,
+  { client, session, state }: Pick<ClusterView, "session" | "state"> & { client: EtcdClient },
+): EtcdReplica {
+  const others = () => serversOf(session.servers, state).filter((one) => one !== name);
+  return createEtcdReplica({
+    name,
+    stateFolder,
+    client,
+    prefix: cluster.etcd.prefix,
+    file,
+    log,
+    others: () => new Map(others().map((one) => [one, session.statuses.get(one)])),
+    isConnected: () => session.trouble() === "",
+    removal: () => (isGone(state, name) ? removedText(name) : ""),
+  });
 }
 
 /** No server leads, so the first by name of those that are there does it. */

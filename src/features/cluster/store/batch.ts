@@ -11,7 +11,7 @@ import type { Transaction } from "../../../store/transaction.ts";
 /** Bytes after compression. A batch goes to the leader in one message. */
 export const BATCH_SIZE_MAX = 8 * 1024 * 1024;
 /** Bytes of a piece of it in a log. */
-const PIECE_SIZE = 256 * 1024;
+export const PIECE_SIZE = 256 * 1024;
 const COMPRESSED_SIZE_MIN = 16 * 1024;
 /** The first byte. */
 const PLAIN = 0;

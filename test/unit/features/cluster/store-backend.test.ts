@@ -10,7 +10,7 @@ import { TooLarge } from "../../../../src/threads/transfer/store-log.ts";
 import { skipTls } from "../../../support/certificates.ts";
 import { type ClusterStore, useClusterStore } from "../../../support/cluster-store.ts";
 import { until } from "../../../support/daemon.ts";
-import { type Etcd } from "../../../support/etcd.ts";
+import { type Etcd, skipEtcd, startEtcd } from "../../../support/etcd.ts";
 import { createRaftThreads, type RaftThreads } from "../../../support/raft-threads.ts";
 
 interface World {
@@ -133,3 +133,4 @@ async function run(t: TestContext, etcd: Etcd | null): Promise<void> {
 }
 
 test("with Raft", { skip: skipTls }, (t) => run(t, null));
+test("with etcd", { skip: skipTls || skipEtcd }, async (t) => run(t, await startEtcd(t)));
