@@ -44,7 +44,9 @@ export function conditionOf(cluster: ClusterDocument): "sound" | "unsettled" | "
   const states = new Set(servers.map((one) => progressOf(one, revision)));
   const lacksOne = states.has("unreachable") && revision > 0;
   if (trouble !== "" || lacksOne || states.has("refuses")) return "unsound";
-  const differs = servers.some(({ differs = [] }) => differs.length > 0);
+  const differs = servers.some(
+    ({ differs = [], store }) => differs.length > 0 || store?.isShared === false,
+  );
   // A server that follows the cluster knows none of its servers, and takes them to have no such states.
   const reports = servers.flatMap(({ report }) => report ?? []);
   const local = reports.map(({ localForced = [] }) =>

@@ -2,7 +2,7 @@
 /** The schemas of a cluster and its revisions. */
 import * as z from "zod";
 import { guardNames } from "./rollout-guard.ts";
-import { servedParts } from "./served.ts";
+import { comparedParts } from "./served.ts";
 
 const text = z.string();
 const count = z.int().nonnegative();
@@ -22,6 +22,7 @@ const report = z
         steering: text.describe("POPs, pools, endpoints, probes, maps and policies."),
         maps: text.describe("The regions of clients, as compiled from the databases."),
         drains: text.describe("Forced states of the whole cluster."),
+        storeVersion: count.optional().describe("Of the store that the digests are of."),
       })
       .nullable()
       .describe("Of what it serves. Null while it compiles, and without a revision."),
@@ -44,9 +45,17 @@ const standing = {
   refused: count.optional().describe("The revision that it refuses, whole or in part; 0 for none."),
   report,
   differs: z
-    .array(z.enum(servedParts))
+    .array(z.enum(comparedParts))
     .optional()
     .describe("What it serves differently from most of the others."),
+  store: z
+    .looseObject({
+      version: count.describe("It rises with each change."),
+      digest: text.describe("Of all that it contains."),
+      isShared: z.boolean().describe("False while it has to be copied from another server."),
+    })
+    .optional()
+    .describe("Its copy of the changes made at run time. Not given by earlier versions."),
 };
 
 export const clusterShape = z.looseObject({

@@ -11,12 +11,17 @@
  *   W2  A server without a digest is not compared: it is still compiling, or has an older version.
  *   W3  Most servers of the cluster decide what is right. Servers that follow it decide only where no
  *       server of the cluster can be compared with them.
+ *   W4  What the store changes is compared only at the same version of it, so changes that are under way
+ *       make no difference.
  */
 import type { LocalForced } from "./changes.ts";
 
 /** What decides an answer and is the same on all servers. Health and load are not among these. */
 export const servedParts = ["zones", "steering", "maps", "drains"] as const;
 export type ServedPart = (typeof servedParts)[number];
+/** The store is compared as it is on disk. */
+export const comparedParts = [...servedParts, "store"] as const;
+export type ComparedPart = (typeof comparedParts)[number];
 
 /** A digest of each part. */
 export interface ServedDigest extends Readonly<Record<ServedPart, string>> {
@@ -24,6 +29,8 @@ export interface ServedDigest extends Readonly<Record<ServedPart, string>> {
   readonly revision: number;
   /** Of the program. */
   readonly version: string;
+  /** Of the store that the digests are of; not given for an empty one. */
+  readonly storeVersion?: number | undefined;
 }
 
 /** What each server reports of itself, whether it belongs to the cluster or follows it. */
@@ -59,40 +66,43 @@ export interface Standing {
   readonly refused?: number | undefined;
   readonly report?: ServerReport | undefined;
   /** What it serves differently from most of the others. */
-  readonly differs?: readonly ServedPart[] | undefined;
+  readonly differs?: readonly ComparedPart[] | undefined;
+  readonly store?: StoreStanding | undefined;
 }
 
 /** Returns a function that lists the parts in which a server differs. */
 export function compareServers(
   members: readonly Standing[],
   followers: readonly Standing[],
-): (server: Standing) => readonly ServedPart[] {
+): (server: Standing) => readonly ComparedPart[] {
   // W3: a later entry replaces an earlier one.
   const usual = new Map([...usualDigests(followers), ...usualDigests(members)]);
-  return ({ report }) => {
-    const digest = report?.digest ?? null;
-    if (digest === null) return [];
-    return servedParts.filter((part) => digest[part] !== usual.get(keyOf(digest, part)));
-  };
+  return (server) =>
+    digestsOf(server).flatMap(({ part, key, digest }) => (digest === usual.get(key) ? [] : part));
 }
 
-/** W1. */
-function keyOf({ revision, version }: ServedDigest, part: ServedPart): string {
-  return `${revision} ${version} ${part}`;
+/** Digests with the same key have to be equal (W1, W4). */
+function digestsOf({ report, store }: Standing) {
+  const all: { part: ComparedPart; key: string; digest: string }[] = [];
+  const served = report?.digest ?? null;
+  for (const part of served === null ? [] : servedParts) {
+    const { revision, version, storeVersion = 0, [part]: digest } = served!;
+    const key = `${revision} ${version} ${part} ${part === "drains" ? "" : storeVersion}`;
+    all.push({ part, key, digest });
+  }
+  if (store?.isShared) all.push({ part: "store", key: `${store.version}`, digest: store.digest });
+  return all;
 }
 
 /** The most frequent digest for each key; of equally frequent ones, that which got there first. */
 function usualDigests(servers: readonly Standing[]): ReadonlyMap<string, string> {
   const counts = new Map<string, number>();
   const usual = new Map<string, string>();
-  for (const digest of servers.flatMap(({ report }) => report?.digest ?? [])) {
-    for (const part of servedParts) {
-      const key = keyOf(digest, part);
-      const own = `${key} ${digest[part]}`;
-      const count = (counts.get(own) ?? 0) + 1;
-      if (count > (counts.get(`${key} ${usual.get(key)}`) ?? 0)) usual.set(key, digest[part]);
-      counts.set(own, count);
-    }
+  for (const { key, digest } of servers.flatMap(digestsOf)) {
+    const own = `${key} ${digest}`;
+    const count = (counts.get(own) ?? 0) + 1;
+    if (count > (counts.get(`${key} ${usual.get(key)}`) ?? 0)) usual.set(key, digest);
+    counts.set(own, count);
   }
   return usual;
 }

@@ -1,7 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the store, from any thread. A store that was never written is empty, and has no file. */
+import { statSync } from "node:fs";
+import { join } from "node:path";
 import type { SQLInputValue } from "node:sqlite";
-import { type Connection, EMPTY_HEAD, type LocalHead, openForReading } from "./database.ts";
+import {
+  type Connection,
+  EMPTY_HEAD,
+  type LocalHead,
+  openForReading,
+  STORE_FILE,
+} from "./database.ts";
 import type { Key, Row } from "./transaction.ts";
 
 /** A row that is not deleted. */
@@ -37,13 +45,46 @@ export const endOf = (prefix: string): string => `${prefix}\u{10ffff}`;
 
 const COLUMNS = "SELECT scope, key, value, version FROM rows";
 
+/** How often the file is compared with the one that is open. Milliseconds. */
+const REPLACED_CHECK_MS = 100;
+/** Added to `resets` for each new file, which counts its own from zero. */
+const RESETS_OF_FILE = 2 ** 20;
+
+/**
+ * A cluster fetches a damaged or removed file again. Returns the function that gives a connection to the
+ * new one, once that has its rows; until then the old one is read.
+ */
+function watchReplacement(stateFolder: string, name = STORE_FILE): () => Connection | null {
+  const path = join(stateFolder, name);
+  const inodeNow = (): number => statSync(path, { throwIfNoEntry: false })?.ino ?? 0;
+  const inode = inodeNow();
+  let checkAt = 0;
+  return () => {
+    if (performance.now() < checkAt) return null;
+    checkAt = performance.now() + REPLACED_CHECK_MS;
+    const next = inodeNow() === inode ? null : openForReading(stateFolder, name);
+    if (next === null || next.head().version > 0) return next;
+    next.close();
+    return null;
+  };
+}
+
 /** `name`: of another file than the store in use. */
 export function openStoreReader(stateFolder: string, name?: string): StoreReader {
   let kept: Connection | null = null;
   let isReading = false;
+  let replacement = (): Connection | null => null;
+  let files = 0;
+  const connect = (): void => {
+    const next = kept === null ? openForReading(stateFolder, name) : replacement();
+    if (next === null) return;
+    if (kept !== null) files += 1;
+    close();
+    [kept, replacement] = [next, watchReplacement(stateFolder, name)];
+  };
   const use = <T>(read: (connection: Connection | null) => T): T => {
     if (isReading) return read(kept);
-    kept ??= openForReading(stateFolder, name);
+    connect();
     isReading = true;
     try {
       return read(kept);
@@ -61,7 +102,10 @@ export function openStoreReader(stateFolder: string, name?: string): StoreReader
   const consistently: StoreReader["consistently"] = (read) =>
     use((connection) => (connection === null ? read() : connection.atomically("DEFERRED", read)));
   return {
-    head: () => use((connection) => connection?.head() ?? EMPTY_HEAD),
+    head() {
+      const head = use((connection) => connection?.head() ?? EMPTY_HEAD);
+      return files === 0 ? head : { ...head, resets: head.resets + files * RESETS_OF_FILE };
+    },
     get: ({ scope, key }) =>
       select<Row>(`${COLUMNS} WHERE scope = ? AND key = ?`, scope, key)[0] ?? null,
     list(scope, prefix = "", page = undefined) {

@@ -1,12 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Uses the store of a cluster as the transfer thread of each server does, with texts as values. */
 import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { parseLog } from "../../src/features/cluster/raft/log-file.ts";
 import { createClusterBackend } from "../../src/features/cluster/store-backend.ts";
 import { openStoreReader, type StoreReader } from "../../src/store/reader.ts";
 import type { Result, Transaction } from "../../src/store/transaction.ts";
 import type { StoreBackend } from "../../src/threads/transfer/store-log.ts";
 import { until } from "./daemon.ts";
+
+/** The last entry that the Raft log in this state folder has dropped. */
+export function compactedUpTo(folder: string): number {
+  const name = readdirSync(join(folder, "cluster/log")).findLast((one) => one.endsWith(".log"))!;
+  return parseLog(readFileSync(join(folder, "cluster/log", name)), name, () => {}).snapshot.index;
+}
 
 export type ClusterStore = ReturnType<typeof useClusterStore>;
 

@@ -2,18 +2,19 @@
 /** What the servers of a cluster serve, as text for people. */
 import type { ClusterDocument } from "../../revision/documents.ts";
 import { progressOf } from "../../revision/progress.ts";
-import type { ServedPart } from "../../revision/served.ts";
+import type { ComparedPart } from "../../revision/served.ts";
 
 /** Servers that are named in one line, and lines of one kind; JSON has all. */
 const NAMED_MAX = 10;
 
-const PARTS: Readonly<Record<ServedPart, string>> = {
-  zones:
-    "other zone data (updates and ACME challenges stay on one server: compare `azimuth zone dump`)",
+const PARTS: Readonly<Record<ComparedPart, string>> = {
+  zones: "other zone data (compare `azimuth zone dump`)",
   steering:
     "other pools, endpoints, policies or strategies (compare `azimuth rollout`, the clocks, and the files of strategies)",
   maps: "other maps (compare `azimuth database list`, and lists of latencies or resolvers)",
   drains: "other common drains (compare `azimuth status`)",
+  store:
+    "other changes in the store (remove store.db in the state folder, to have it copied again)",
 };
 
 /** One line for each part in which some servers differ. */
@@ -61,7 +62,14 @@ export function warningLines(cluster: ClusterDocument): readonly string[] {
   );
   const isMixed = version !== undefined && others.length > 0;
   const mixed = `Not compared with ${name}, because of another version: ${namesText(others)}`;
-  return [...firstOf(warnings), ...(isMixed ? [mixed] : []), ...absenceLines(cluster)];
+  const copying = servers
+    .filter(({ store }) => store?.isShared === false)
+    .map((one) => `${one.name}: waits for a copy of the store, and takes no changes until then`);
+  return [
+    ...firstOf([...warnings, ...copying]),
+    ...(isMixed ? [mixed] : []),
+    ...absenceLines(cluster),
+  ];
 }
 
 /** Where a revision is in force: the servers of the cluster by name, and a count of the others. */

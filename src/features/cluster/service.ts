@@ -40,8 +40,12 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   drains.delegate(cluster.force);
   const certificates = watchClusterCertificates(data.node, configuration.state, log);
   const strategies = services.get(strategyService);
+  const storeVersion = (): number | null =>
+    services.storeLags().every(({ reason }) => reason !== undefined)
+      ? host.store.head().version
+      : null;
   const revisions = createRevisions(
-    { ...host, cluster, certificates, strategies, reportPart: services.reportPart },
+    { ...host, cluster, certificates, strategies, storeVersion, reportPart: services.reportPart },
     host.reloadFiles,
   );
   return {

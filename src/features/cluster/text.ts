@@ -18,6 +18,7 @@ export function clusterText(cluster: ClusterDocument, colour: boolean): string {
   const { members, revision, trouble } = cluster;
   // With an etcd the servers need no addresses of each other.
   const hasAddress = members.some(({ address }) => address !== "");
+  const hasStore = members.some(({ store }) => (store?.version ?? 0) > 0);
   const rows = members.map((one): Cell[] => [
     cell(one.name, one.name === cluster.name ? "bold" : "plain"),
     ...(hasAddress ? [cell(one.address)] : []),
@@ -28,6 +29,7 @@ export function clusterText(cluster: ClusterDocument, colour: boolean): string {
       one.revision === revision ? "plain" : "warn",
     ),
     cell(one.revisionSince === null ? "" : timeText(one.revisionSince)),
+    ...(hasStore ? [cell(one.store?.version ?? ""), cell(one.store?.digest ?? "")] : []),
   ]);
   const columns = [
     { heading: "SERVER" },
@@ -36,6 +38,7 @@ export function clusterText(cluster: ClusterDocument, colour: boolean): string {
     { heading: "SINCE" },
     { heading: "REVISION", right: true } as const,
     { heading: "SINCE" },
+    ...(hasStore ? [{ heading: "STORE", right: true } as const, { heading: "DIGEST" }] : []),
   ];
   const notes = [
     ...(trouble === "" ? [] : [trouble]),

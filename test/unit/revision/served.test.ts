@@ -29,3 +29,13 @@ test("W1, W2: other revisions, other versions and servers that compile are not c
   const members = [serving(), serving(), ...others, { report: NO_REPORT }, {}];
   assert.deepEqual(members.flatMap(compareServers(members, [])), []);
 });
+
+test("W4: servers are compared only at the same version of the store", () => {
+  const at = (version: number, zones: string, digest: string, isShared = true) => ({
+    ...serving({ storeVersion: version, zones }),
+    store: { version, digest, isShared },
+  });
+  const members = [at(7, "z", "a"), at(7, "z", "a"), at(8, "later", "b"), at(7, "other", "c")];
+  members.push(at(7, "z", "foreign", false));
+  assert.deepEqual(members.map(compareServers(members, [])), [[], [], [], ["zones", "store"], []]);
+});

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { STORE_FILE } from "../../../src/store/database.ts";
+import { until } from "../../support/daemon.ts";
 import { createStore, put } from "./support.ts";
 
 test("a store that was never written is empty, and reading creates no file", (t) => {
@@ -34,4 +35,17 @@ test("a consistent read does not see a change that is made meanwhile", (t) => {
     assert.deepEqual(texts(), ["a=1"]);
   });
   assert.deepEqual(texts(), ["a=2"]);
+});
+
+test("a removed file is read until another one with rows has taken its place", async (t) => {
+  const { folder, reader, writer, commit, texts } = createStore(t);
+  commit([put("old", "1")]);
+  const { resets } = reader.head();
+  writer.close();
+  for (const name of readdirSync(folder)) rmSync(join(folder, name), { recursive: true });
+  writer.apply([]);
+  assert.deepEqual(texts(), ["old=1"]);
+  commit([put("new", "1")], 0);
+  await until("the new file is read", () => texts().join() === "new=1");
+  assert.notEqual(reader.head().resets, resets);
 });

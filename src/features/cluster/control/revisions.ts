@@ -47,6 +47,8 @@ export interface RevisionsParts {
   readonly strategies: Pick<Strategies, "versions">;
   /** What other services add. */
   readonly reportPart?: () => Partial<ServerReport>;
+  /** The version of the store that the table has; null while changes are on their way into it. */
+  readonly storeVersion: () => number | null;
   readonly post: (message: ClusterReport) => void;
 }
 
@@ -69,8 +71,10 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const expiring = parts.certificates.warnings();
     const offsetMs = parts.cluster.clockOffsetMs();
     const strategies = parts.strategies.versions();
+    const storeVersion = parts.storeVersion();
     const added = parts.reportPart?.();
     const counts = [
+      storeVersion,
       offsetMs,
       wanted,
       expiring,
@@ -96,12 +100,13 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const startedAt = performance.now();
     if (wanted > 0) post({ kind: "loaded", ...loadedOf(wanted, state, core) });
     const isCompared = revision > 0 && state.isConfigured;
-    const digests = isCompared ? digester(loaded.state, strategies) : null;
+    const digests = isCompared && storeVersion !== null ? digester(loaded.state, strategies) : null;
     const localForced = localForcedOf(core.forced);
     const ofMachine = [...linesOf(machineFaults(state, wanted)), ...clockLines(offsetMs)];
+    const ofStore = storeVersion ? { storeVersion } : {};
     const report: ServerReport = {
       ...added,
-      digest: digests && { revision, version, ...digests },
+      digest: digests && { revision, version, ...digests, ...ofStore },
       warnings: [...expiring, ...(added?.warnings ?? []), ...ofMachine],
       ...(localForced.length > 0 && { localForced }),
     };

@@ -202,7 +202,7 @@ function readLocalForced(sent: unknown): LocalForced {
 }
 
 function readDigest(sent: unknown): ServerReport["digest"] {
-  const { revision, version, zones, steering, maps, drains } = fieldsOf(sent);
+  const { revision, version, zones, steering, maps, drains, storeVersion } = fieldsOf(sent);
   return {
     revision: number(revision),
     version: text(version),
@@ -210,6 +210,7 @@ function readDigest(sent: unknown): ServerReport["digest"] {
     steering: text(steering),
     maps: text(maps),
     drains: text(drains),
+    ...(storeVersion !== undefined && { storeVersion: number(storeVersion) }),
   };
 }
 

@@ -85,7 +85,7 @@ export function createEtcdReplica(options: EtcdReplicaOptions): EtcdReplica {
   const publish = createPublisher(parts, serving);
   const refresh = async (): Promise<void> => {
     publish();
-    await turns.inTurn(() => file.check().then(applier.catchUp));
+    await turns.inTurn(applier.catchUp);
     if (forked !== null && (await requests.raise(raisedVersion(forked)))) forked = null;
   };
   serving.onChange(publish);
@@ -106,7 +106,7 @@ type Parts = EtcdReplicaOptions & { readonly keys: StoreKeys };
 type InTurn = ReturnType<typeof createTurns>;
 
 /** Lets the writes of the file take turns. Each turn begins with the entries that have arrived. */
-function createFileTurns({ removal, log }: EtcdReplicaOptions, applier: EtcdApplier) {
+function createFileTurns({ file, removal, log }: EtcdReplicaOptions, applier: EtcdApplier) {
   const next = createTurns();
   const arrived: LogEntry[] = [];
   let diskTrouble = "";
@@ -116,6 +116,7 @@ function createFileTurns({ removal, log }: EtcdReplicaOptions, applier: EtcdAppl
       const entries = arrived.splice(0);
       if (isClosed || removal() !== "") throw new Error(removal() || "the server stops");
       try {
+        await file.check();
         if (!(await applier.take(entries))) await applier.catchUp();
         const result = await act();
         if (applier.end() !== null) diskTrouble = "";

@@ -6,13 +6,20 @@
  *   F1  A file that was damaged, removed or replaced stops being shared at once. Nothing is applied to
  *       it or copied from it until it is known to be that of the cluster again.
  */
-import { renameSync, rmSync, statSync } from "node:fs";
+import { existsSync, renameSync, rmSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { reasonOf } from "../../../base/reason.ts";
-import { type CopyTarget, copyAll, copyStore, type PageSource } from "../../../store/copy.ts";
+import {
+  type CopyTarget,
+  copyAll,
+  copyStore,
+  type Page,
+  type PageSource,
+  readPage,
+} from "../../../store/copy.ts";
 import { EMPTY_HEAD, type LocalHead, STORE_FILE } from "../../../store/database.ts";
-import { openStoreReader, type StoreReader } from "../../../store/reader.ts";
+import { type Cursor, openStoreReader, type StoreReader } from "../../../store/reader.ts";
 import type { Result } from "../../../store/transaction.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import type { RaftData, StoreChanged } from "../../../threads/messages.ts";
@@ -20,7 +27,7 @@ import type { Batch } from "./batch.ts";
 import { type CallWrites, openWrites } from "./writes.ts";
 
 /** Below the state folder: the last file that SQLite has found damaged. */
-const DAMAGED_FILE = "store.damaged.db";
+export const DAMAGED_FILE = "store.damaged.db";
 /** Result codes of SQLite. The first ones end when the disk is repaired (../thread/disk.ts). */
 const DISK_CODES: Readonly<Record<number, string>> = {
   8: "EROFS",
@@ -40,6 +47,10 @@ export interface StoreFile {
   /** Called after each write, and when `isShared` changes. */
   onChange(listener: () => void): void;
   apply(batches: readonly Batch[], position: number): Promise<Result[][]>;
+  /** For another server. */
+  page(after: Cursor): Promise<Page>;
+  /** An earlier file was damaged, and is still there. */
+  hasDamaged(): boolean;
   /** Gives the same rows another version and position. */
   renumber(version: number, position: number): Promise<void>;
   /** Makes it equal to the source. Changes that a single server has made are set aside first. */
@@ -50,7 +61,7 @@ export interface StoreFile {
   setAside(): Promise<void>;
   /** Forces what was written to disk. */
   sync(): Promise<void>;
-  /** Notices a file that was removed or replaced (F1). To be called now and then. */
+  /** F1. To be called now and then, and before writes that rely on the head. */
   check(): Promise<void>;
   close(): Promise<void>;
 }
@@ -63,7 +74,7 @@ export interface StoreFileOptions extends Pick<RaftData, "stateFolder" | "storeE
 export function openStoreFile(options: StoreFileOptions): StoreFile {
   const { stateFolder } = options;
   const call = openWrites(stateFolder, options.storeEntry);
-  const { write, ...state } = watchFile(options, call);
+  const { write, guarded, ...state } = watchFile(options, call);
   const target: CopyTarget = {
     merge: (...values) => call("merge", ...values),
     async beginCopy() {
@@ -97,6 +108,8 @@ export function openStoreFile(options: StoreFileOptions): StoreFile {
     setAside,
     replace,
     apply: (batches, position) => write(() => call("apply", batches, position)),
+    page: (after) => guarded(async () => readPage(state.reader, after)),
+    hasDamaged: () => existsSync(join(stateFolder, DAMAGED_FILE)),
     async renumber(version, position) {
       const { digest } = state.head();
       await write(() => call("merge", [], { version, digest }, position));
@@ -122,6 +135,7 @@ function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrite
   const inodeNow = (): number => statSync(path, { throwIfNoEntry: false })?.ino ?? 0;
   let head = EMPTY_HEAD;
   let inode = 0;
+  let isRead = false;
   let isShared = false;
   const setShared = (next: boolean): void => {
     isShared = next;
@@ -130,6 +144,7 @@ function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrite
   const read = (): void => {
     inode ||= inodeNow();
     head = reader.head();
+    isRead = true;
   };
   const reopen = async (reason: string, isDamaged: boolean): Promise<void> => {
     log.error(`${path} ${reason}; it is fetched again from the cluster`);
@@ -143,15 +158,12 @@ function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrite
     read();
   };
   const check = async (): Promise<void> => {
+    if (!isRead) await guarded(async () => read());
     if (inode !== 0 && inode !== inodeNow()) await reopen("was removed or replaced", false);
   };
-  const write = async <T>(work: () => Promise<T>): Promise<T> => {
+  const guarded = async <T>(work: () => Promise<T>): Promise<T> => {
     try {
-      const result = await work();
-      read();
-      post({ kind: "store-changed" });
-      setShared(isShared);
-      return result;
+      return await work();
     } catch (error) {
       const errcode = ((error as { errcode?: number }).errcode ?? 0) & 0xff;
       if (DAMAGE_CODES.has(errcode)) await reopen(`is damaged (${reasonOf(error)})`, true);
@@ -160,13 +172,30 @@ function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrite
         : error;
     }
   };
+  const write = <T>(work: () => Promise<T>): Promise<T> =>
+    guarded(async () => {
+      const result = await work();
+      read();
+      post({ kind: "store-changed" });
+      setShared(isShared);
+      return result;
+    });
   try {
     read();
   } catch {
-    // It is taken for empty. The first write meets the same error, and deals with it.
+    // The first check meets the same error, and deals with it.
   }
   const onChange = (listener: () => void): void => void listeners.push(listener);
-  return { reader, head: () => head, isShared: () => isShared, setShared, onChange, check, write };
+  return {
+    reader,
+    head: () => head,
+    isShared: () => isShared,
+    setShared,
+    onChange,
+    check,
+    write,
+    guarded,
+  };
 }
 
 async function syncPath(path: string): Promise<void> {

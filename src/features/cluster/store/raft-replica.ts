@@ -6,7 +6,6 @@
  */
 import { reasonOf } from "../../../base/reason.ts";
 import { currentNumber } from "../../../revision/changes.ts";
-import { readPage } from "../../../store/copy.ts";
 import type { Cursor } from "../../../store/reader.ts";
 import type { Driver } from "../raft/driver.ts";
 import { createTurns } from "../thread/notifier.ts";
@@ -67,7 +66,7 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
     // After a start the file is ahead until the log was read again.
     const isAtPlace = file.isShared() && place.position >= file.head().position;
     if (!isAtPlace) throw new Error("its store is not up to date");
-    return { ...readPage(file.reader, after), place };
+    return { ...(await file.page(after)), place };
   };
   return {
     confirm: requests.confirm,
@@ -105,14 +104,12 @@ function createLoop(
   const waiters = new Set<() => void>();
   const seeker = createSeeker(options, applier);
   let committed = 0;
-  let isCheckDue = false;
   let isClosed = false;
   let failure = "";
   let again: NodeJS.Timeout | undefined;
   const work = async (): Promise<void> => {
     if (isClosed) return;
-    if (isCheckDue) await file.check();
-    isCheckDue = false;
+    await file.check();
     await applier.advance(committed);
     if (!file.isShared() && (await seeker.seek(() => isClosed))) await applier.advance(committed);
     failure = "";
@@ -127,24 +124,21 @@ function createLoop(
     for (const check of waiters) check();
     clearTimeout(again);
     const isSeeking = !file.isShared() && driver.raft.leader !== "" && failure === "";
-    if (isSeeking && !isClosed && !seeker.isStuck()) again = setTimeout(run, SEARCH_MS);
+    if (isSeeking && !isClosed && seeker.trouble() === "") again = setTimeout(run, SEARCH_MS);
   });
   return {
     committed(index: number): void {
       committed = Math.max(committed, index);
       void run();
     },
-    poll(): void {
-      isCheckDue = true;
-      void run();
-    },
+    poll: (): void => void run(),
     async reach(index: number): Promise<void> {
       const isThere = (): boolean => file.isShared() && applier.place().position >= index;
       if (isThere()) return;
       const { promise, resolve } = Promise.withResolvers<void>();
       const check = (): void => (isThere() ? resolve() : undefined);
       const elapsed = stopwatch();
-      const isHopeless = (): boolean => failure !== "" || seeker.isStuck();
+      const isHopeless = (): boolean => failure !== "" || seeker.trouble() !== "";
       waiters.add(check);
       await unless(promise, () => elapsed() > (isHopeless() ? REFUSAL_MS : RESULT_MS));
       waiters.delete(check);

@@ -6,10 +6,10 @@ import type { Log } from "../../../telemetry/log.ts";
 import type { Leadership } from "../raft/submit.ts";
 import type { Persist } from "../thread/disk.ts";
 import type { ClusterView } from "../thread/status.ts";
-import { raisedVersion, type StoreFile } from "./file.ts";
+import { DAMAGED_FILE, raisedVersion, type StoreFile } from "./file.ts";
 import type { Applier } from "./raft-applier.ts";
 import { beginEntry, type Place } from "./raft-entries.ts";
-import { type FileState, type Other, sourceOf } from "./raft-source.ts";
+import { type FileState, type Other, type Source, sourceOf } from "./raft-source.ts";
 import type { Report } from "./serving.ts";
 import { REFUSAL_MS, stopwatch, unless } from "./waiting.ts";
 
@@ -42,7 +42,7 @@ export function fileState(file: StoreFile, applier: Applier): FileState {
 
 export function createSeeker(options: SeekerOptions, applier: Applier) {
   const { file, leadership, view, ask, log, persist } = options;
-  let missing: readonly string[] = [];
+  let trouble = "";
   let begunAt = Number.NEGATIVE_INFINITY;
   const stateOf = async (name: string, { statuses, since }: ClusterView): Promise<Other> => {
     const elapsed = stopwatch();
@@ -78,13 +78,9 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
     const entry = beginEntry({ seen, head: { version, digest }, version: next });
     await unless(leadership.propose(leader, [entry]), () => elapsed() > REFUSAL_MS);
   };
-  const trouble = (): string =>
-    missing.length === 0
-      ? ""
-      : `it may lack changes that only ${missing.join(", ")} can have. Start that server, or give its changes up with \`azimuth fleet remove\``;
   return {
-    isStuck: (): boolean => missing.length > 0,
-    trouble,
+    /** What an operator has to do before the file can be shared; "" for nothing. */
+    trouble: (): string => (file.isShared() ? "" : trouble),
     /** True if the file is shared now. */
     async seek(isClosed: () => boolean): Promise<boolean> {
       const [leader, now, own] = [leadership.leader(), view(), fileState(file, applier)];
@@ -92,13 +88,25 @@ export function createSeeker(options: SeekerOptions, applier: Applier) {
       const names = now.servers.map(({ name }) => name).filter((name) => name !== now.name);
       const others = await Promise.all(names.map((name) => stateOf(name, now)));
       const source = sourceOf({ own, isNew: applier.isNew(), leader, others });
-      const away = others.filter(({ state }) => state === "away").map(({ name }) => name);
-      const before = trouble();
-      missing = source.kind === "wait" ? source.missing.filter((one) => away.includes(one)) : [];
-      if (trouble() !== before && missing.length > 0) log.error(`the store waits: ${trouble()}`);
+      const before = trouble;
+      trouble = troubleOf(source, others, own.version === 0 && file.hasDamaged());
+      if (trouble !== before && trouble !== "")
+        log.error(`the store is not up to date: ${trouble}`);
+      if (trouble !== "") return false;
       if (source.kind === "copy") await copy(source.from, isClosed);
       else if (source.kind === "begin") await begin(leader, own.position);
       return file.isShared();
     },
   };
+}
+
+function troubleOf(source: Source, others: readonly Other[], isDamaged: boolean): string {
+  if (source.kind === "begin" && isDamaged) {
+    return `it was damaged, and no other server has a copy. Restore a backup, or remove ${DAMAGED_FILE} from the state folder to go on without the changes`;
+  }
+  const isAway = (name: string): boolean =>
+    others.some((one) => one.name === name && one.state === "away");
+  const away = source.kind === "wait" ? source.missing.filter(isAway) : [];
+  if (away.length === 0) return "";
+  return `it may lack changes that only ${away.join(", ")} can have. Start that server, or give its changes up with \`azimuth fleet remove\``;
 }

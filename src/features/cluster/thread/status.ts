@@ -50,14 +50,14 @@ export function servedAfter(served: Served, update: ServedReport): Served {
 
 /** For operators. `latest`: the number of the latest revision. */
 export function standingOf(served: Served, latest: number): Standing & Pick<Served, "reasons"> {
-  const { loaded = latest, report, diskTrouble = "" } = served;
+  const { loaded = latest, report, store, diskTrouble = "" } = served;
   // Those of an earlier revision would be taken for a refusal of the one that corrects it.
   const reasons = loaded < latest ? [] : served.reasons;
   const standing =
     diskTrouble === ""
       ? { reasons, refused: reasons.length === 0 ? 0 : loaded }
       : { reasons: [diskTrouble, ...reasons], refused: latest };
-  return report === undefined ? standing : { ...standing, report };
+  return { ...standing, ...(report && { report }), ...(store && { store }) };
 }
 
 /** How a server that follows the cluster begins the reason for which it refuses messages. */

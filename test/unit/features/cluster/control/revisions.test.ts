@@ -35,6 +35,7 @@ function openServer(t: TestContext) {
   const jobs = { count: 0 };
   const news: ClusterReport[] = [];
   const parts = {
+    storeVersion: (): number | null => 0,
     configuration: { state, reload: () => true },
     files: { check() {} },
     loop: {

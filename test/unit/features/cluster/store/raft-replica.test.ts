@@ -2,13 +2,12 @@
 /** The store beside a log that is compacted or begun anew; `../store-backend.test.ts` has what it promises. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { parseLog } from "../../../../../src/features/cluster/raft/log-file.ts";
 import { openStoreWriter } from "../../../../../src/store/writer.ts";
 import { skipTls } from "../../../../support/certificates.ts";
-import { useClusterStore } from "../../../../support/cluster-store.ts";
+import { compactedUpTo, useClusterStore } from "../../../../support/cluster-store.ts";
 import { until } from "../../../../support/daemon.ts";
 import { createRaftThreads } from "../../../../support/raft-threads.ts";
 import { put } from "../../../store/support.ts";
@@ -17,11 +16,6 @@ function writeAlone(folder: string, keys: readonly string[]): void {
   const writer = openStoreWriter(folder, false);
   writer.apply(keys.map((key) => ({ base: 0, reads: [], writes: [put(key, key)] })));
   writer.close();
-}
-
-function compactedUpTo(folder: string): number {
-  const name = readdirSync(join(folder, "cluster/log")).findLast((one) => one.endsWith(".log"))!;
-  return parseLog(readFileSync(join(folder, "cluster/log", name)), name, () => {}).snapshot.index;
 }
 
 test("single servers bring their stores along, and a new log keeps the cluster's", {
@@ -74,4 +68,26 @@ test("A1, O1: behind a compacted log the store is copied, or waited for", {
   threads.start("ns1");
   await store.put("ns3", "c");
   await store.allHave(names, ["a", "b", "c"]);
+});
+
+test("the only store is not replaced by an empty one when it is damaged", {
+  skip: skipTls,
+}, async (t) => {
+  const threads = await createRaftThreads(t, 1);
+  const store = useClusterStore(t, threads.folder);
+  const path = (file: string): string => join(threads.folder("ns1"), file);
+  writeAlone(threads.folder("ns1"), ["a"]);
+  threads.start("ns1");
+  await store.put("ns1", "b");
+  const [member] = (await threads.ask("ns1", { kind: "fleet" })).members;
+  assert.equal(member?.store?.version, 2);
+  await threads.stop("ns1");
+  writeFileSync(path("store.db"), randomBytes(8192));
+  threads.start("ns1");
+  await until("it says what to do", async () => {
+    await assert.rejects(store.backend("ns1").confirm(), /damaged.* Restore a backup/);
+    return true;
+  });
+  rmSync(path("store.damaged.db"));
+  assert.ok((await store.put("ns1", "c")) > 3);
 });

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Changes of records in a cluster of real servers, while it is upgraded and beside a full disk. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { conditionOf } from "../../src/revision/progress.ts";
+import { changeFiles, createCluster, isWhole } from "../support/cluster.ts";
+import { compactedUpTo, useClusterStore } from "../support/cluster-store.ts";
+import { createSite, httpRequest, until, zoneText } from "../support/daemon.ts";
+import { ask } from "../support/daemon-client.ts";
+import { earlierProgram, lacksCommit } from "../support/earlier-version.ts";
+import { LAUNCHER } from "../support/program.ts";
+
+const RELEASE = "9f1ebea6";
+const NAMES = ["ns1", "ns2", "ns3"];
+const ADDRESS = "192.0.2.7";
+const filesOf = (serial: number) => ({
+  "azimuth.yaml": "zones: { example.org: { file: zone } }\n",
+  zone: zoneText(serial),
+});
+
+async function prepare(t: TestContext) {
+  const site = createSite(t, {});
+  const folder = site.path("servers");
+  const cluster = await createCluster({ folder, names: NAMES, program: LAUNCHER, profile: "wan" });
+  const stateOf = (name: string): string => join(cluster.folder(name), "state");
+  const acknowledged: string[] = [];
+  let count = 0;
+  const write = async (name: string) => {
+    count += 1;
+    const owner = `r${count}.example.org`;
+    const url = `http://azimuth/api/v1/zones/example.org/records/${owner}/A`;
+    const socket = join(stateOf(name), "control.sock");
+    const reply = await httpRequest(url, "PUT", socket, { ttl: 60, data: [ADDRESS] });
+    if (reply.status === 200) acknowledged.push(owner);
+    return reply;
+  };
+  return {
+    site,
+    cluster,
+    stateOf,
+    write,
+    written: (name: string) =>
+      until(`${name} takes a change`, async () => {
+        const reply = await write(name);
+        assert.equal(reply.status, 200, reply.text);
+        return reply;
+      }),
+    /** All serve every acknowledged change, from the same store. */
+    async allServe(): Promise<void> {
+      await cluster.until("ns1", (fleet) => {
+        const stores = new Set(fleet.members.map(({ store }) => JSON.stringify(store)));
+        return isWhole(fleet) && stores.size === 1 && conditionOf(fleet) === "sound";
+      });
+      for (const name of NAMES) {
+        const server = { host: "127.0.0.1", port: cluster.port(name) };
+        for (const owner of acknowledged) {
+          await until(
+            `${name} serves ${owner}`,
+            async () => `${await ask(server, owner)}` === ADDRESS,
+          );
+        }
+      }
+    },
+  };
+}
+
+test("a cluster of the released version is upgraded server by server under changes", {
+  skip: lacksCommit(RELEASE),
+}, async (t) => {
+  const { site, cluster, stateOf, write, written, allServe } = await prepare(t);
+  site.atEnd(cluster.endAll);
+  const released = earlierProgram(RELEASE, site.path("released"));
+  const upgrade = async (name: string): Promise<void> => {
+    await cluster.end(name, "SIGTERM");
+    cluster.start(name);
+  };
+  for (const name of NAMES) cluster.start(name, released);
+  const { leader: last } = await cluster.until("ns1", isWhole);
+  await changeFiles(cluster, last, 0, filesOf(1));
+  const [first, second] = NAMES.filter((name) => name !== last) as [string, string];
+
+  await upgrade(first);
+  await cluster.until(first, isWhole);
+  assert.deepEqual((await written(first)).body.absent, [second, last].sort());
+  // The released servers pass these entries on, and then drop them.
+  const store = useClusterStore(t, stateOf);
+  while (![second, last].every((name) => compactedUpTo(stateOf(name)) > 0)) {
+    await store.put(first, "filler", randomBytes(50_000));
+  }
+  await changeFiles(cluster, second, 1, filesOf(2));
+  assert.deepEqual((await cluster.ask(last, { kind: "forced-list" })).list, []);
+  await written(first);
+
+  // Only the first server has the changes, so the others must not go on without them.
+  await cluster.end(first);
+  await upgrade(second);
+  await until("it names the first server", async () => {
+    const { status, text } = await write(second);
+    assert.notEqual(status, 200);
+    return text.includes(`only ${first} can have`);
+  });
+  cluster.start(first);
+  await written(second);
+
+  let isWriting = true;
+  const writers = NAMES.map(async (name) => {
+    for (; isWriting; await pause(200)) await write(name).catch(() => {});
+  });
+  try {
+    await upgrade(last);
+    await written(last);
+  } finally {
+    isWriting = false;
+    await Promise.all(writers);
+  }
+  await allServe();
+});
+
+test("a server with a full disk refuses changes, is named, and catches up", async (t) => {
+  const { site, cluster, stateOf, write, written, allServe } = await prepare(t);
+  const disk = stateOf("ns3");
+  mkdirSync(disk);
+  if (spawnSync("mount", ["-t", "tmpfs", "-o", "size=16m", "tmpfs", disk]).status !== 0) {
+    return t.skip("needs the right to mount");
+  }
+  site.atEnd(async () => {
+    await Promise.all(NAMES.map((name) => cluster.end(name)));
+    spawnSync("umount", [disk]);
+  });
+  for (const name of NAMES) cluster.start(name);
+  await cluster.until("ns1", isWhole);
+  await changeFiles(cluster, "ns1", 0, filesOf(1));
+  await written("ns3");
+
+  assert.throws(
+    () => writeFileSync(join(disk, "filler"), Buffer.alloc(17 * 1024 * 1024)),
+    /ENOSPC/,
+  );
+  await until("ns3 is named", async () => `${(await written("ns1")).body.absent}` === "ns3");
+  await cluster.until("ns3", ({ trouble }) => trouble.includes("cannot be written"));
+  const refused = await write("ns3");
+  assert.equal(refused.status, 503);
+  assert.match(refused.text, /ns3 takes no changes/);
+  rmSync(join(disk, "filler"));
+  await written("ns3");
+  await allServe();
+});
