@@ -98,7 +98,7 @@ export interface ZoneChange {
   /** It is only checked. */
   readonly dryRun?: boolean;
   /** Other rows of the store, written in the same transaction, also if no record changes. */
-  readonly also?: Omit<Transaction, "revision">;
+  readonly also?: Transaction;
   /** The steered names of the zone once `also` is made, if that changes them. */
   readonly steered?: readonly SteeredName[];
   /** A SOA in `sets` need not have a newer serial: it gets the next one. */

@@ -27,7 +27,7 @@ import type { Result } from "../../store/transaction.ts";
 import { zoneScope } from "../../store/zone-rows.ts";
 import type { TransferContext } from "../../threads/transfer/context.ts";
 import { type Applied, type ChangeRequest, refuse } from "./change.ts";
-import { type PreparedChanges, prepare } from "./prepare.ts";
+import { type Prepared, type PreparedChanges, prepare } from "./prepare.ts";
 
 export interface Commits {
   /** Resolves when the change is served, or refused. Never rejects. */
@@ -180,17 +180,20 @@ async function store(
         return storedBy(apex, prepared, null);
       continue;
     }
-    if (tries > 1 && performance.now() > until) {
-      const isLate = prepared.kind === "behind";
-      throw new Error(
-        isLate ? "earlier changes are not served yet" : "other changes were faster every time",
-      );
-    }
+    if (tries > 1 && performance.now() > until) throw new Error(whyNever(context, prepared));
     // Writers that keep meeting each other spread out.
     if (tries > 0) await pause(Math.random() * Math.min(2 ** tries, 100));
     await storeLog.confirm();
     isConfirmed = true;
   }
+}
+
+function whyNever({ store }: TransferContext, prepared: Prepared): string {
+  if (prepared.kind === "behind") return "earlier changes are not served here yet";
+  // Only the revision conflicts while the store stands still.
+  return store.head().version === prepared.transaction.base
+    ? "this server has not loaded the revision in force; see `azimuth fleet`"
+    : "other changes were faster every time: try again";
 }
 
 /** `done` is null if nothing was written. */

@@ -27,13 +27,7 @@ import {
 import { findZoneHeader } from "../../table/find-zone.ts";
 import { servedZone } from "../../table/zone-records.ts";
 import type { TransferContext } from "../../threads/transfer/context.ts";
-import {
-  type Applied,
-  type ChangeRequest,
-  evaluateChange,
-  refuse,
-  type Setting,
-} from "./change.ts";
+import { type Applied, type ChangeRequest, evaluateChange, refuse } from "./change.ts";
 import { openStoredZone, type StoredZone, TableBehind } from "./stored-zone.ts";
 
 export type Prepared =
@@ -92,7 +86,11 @@ function prepareAt(
   const isZone = (name: Uint8Array): boolean => findZoneHeader(table, root, name) !== 0;
   const setting = { zone, isSigned: header.signed, isZone, log };
   const first = stored.serial();
-  const results = requests.map((request) => make(store, stored, setting, request));
+  const results = requests.map((request) => {
+    const { also } = request;
+    const isOld = also !== undefined && isOutdated(store, also, revision);
+    return isOld ? OUTDATED : evaluateChange(stored, setting, request);
+  });
   const made = requests.filter(({ dryRun }, i) => !dryRun && results[i]!.outcome === "done");
   // The step for signing belongs here: `stored` has the changes, and can take their signatures.
   const writes = stored.writes();
@@ -111,14 +109,10 @@ function prepareAt(
   return { kind: "changes", results, transaction, head };
 }
 
-/** P1 */
-function make(store: StoreReader, stored: StoredZone, setting: Setting, request: ChangeRequest) {
-  if (request.also !== undefined && isOutdated(store, request.also)) {
-    const refusal = refuse(Rcode.SERVFAIL, "another change was faster", "conflict");
-    return { ...refusal, isOutdated: true } as const;
-  }
-  return evaluateChange(stored, setting, request);
-}
+const OUTDATED: Applied = {
+  ...refuse(Rcode.SERVFAIL, "another change was faster", "conflict"),
+  isOutdated: true,
+};
 
 /** P2. Without a put, a transaction that is sent twice would be made twice. */
 function raiseSerial(scope: string, stored: StoredZone, raises: number, puts: number): Write[] {
@@ -127,7 +121,9 @@ function raiseSerial(scope: string, stored: StoredZone, raises: number, puts: nu
 }
 
 /** Whether a transaction would conflict already. If not, it may have the present version as its base. */
-function isOutdated(store: StoreReader, { base, reads, writes }: Transaction): boolean {
+function isOutdated(store: StoreReader, also: Transaction, revision: number | undefined): boolean {
+  const { base, reads, writes } = also;
+  if (revision !== undefined && (also.revision ?? revision) !== revision) return true;
   const { version } = store.head();
   if (base === version) return false;
   const isChanged = (range: Range): boolean => {

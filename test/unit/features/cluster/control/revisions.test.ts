@@ -117,13 +117,13 @@ test("a reload fails while its zones are still compiled", async (t) => {
   assert.match(reasons.join(), /still running/);
 });
 
-test("a flush is refused in a cluster", async (t) => {
+test("a flush in a cluster leaves the file of the revision alone", async (t) => {
   const { loop } = openServer(t).parts;
-  const desired = () => ({ zones: [{ apex: "example.org." }] });
+  const desired = () => ({ zones: [{ apex: "example.org.", transfer: { primaries: [] } }] });
   const transfer = { ask: () => assert.fail("it was flushed") };
   const actions = createZoneActions({ desired, loop, transfer, hasCluster: true } as never);
   const result = await actions.order("example.org.", "flush");
-  assert.match(result?.reasons.join() ?? "", /not possible in a cluster/);
+  assert.match(`${result?.ok} ${result?.reasons}`, /^true .*azimuth export/);
 });
 
 test("E1: the result of a job that another one follows is not reported", async (t) => {
