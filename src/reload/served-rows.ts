@@ -235,20 +235,28 @@ function awaitLatest(s: State): void {
 /** Any row may have changed. */
 function compareAll(s: State): void {
   s.behind.clear();
-  const apexes = new Set(s.versions.keys());
-  try {
-    for (const scope of s.store.reader.scopes(ZONE_SCOPES)) apexes.add(apexOfScope(scope) ?? "");
-  } catch {
-    for (const apex of s.core.zones.keys()) apexes.add(apex);
-  }
-  for (const apex of apexes) {
-    const version = headOf(s, apex)?.version ?? s.store.head().version;
+  for (const [apex, version] of versionsOf(s)) {
     const { served = null, coming = null } = s.versions.get(apex) ?? {};
-    const isSame = coming === null && isCurrent(s, served, version);
-    if (!isSame && apex !== "") want(s, apex, version, Math.max(1, version));
+    if (coming !== null || !isCurrent(s, served, version))
+      want(s, apex, version, Math.max(1, version));
   }
   for (const apex of [...s.unreadable]) s.compile(apex);
   s.unreadable.clear();
+}
+
+/** By apex: the version that has last changed each zone that has rows, or has had some. */
+function versionsOf({ store, versions, core }: State): Map<string, number> {
+  const found = new Map([...versions.keys()].map((apex) => [apex, 0]));
+  try {
+    for (const [scope, version] of store.reader.versions(ZONE_SCOPES, [FILE_KEY, SERIAL_KEY])) {
+      const apex = apexOfScope(scope);
+      if (apex !== null) found.set(apex, version);
+    }
+  } catch {
+    // Their compilations report it.
+    for (const apex of core.zones.keys()) found.set(apex, store.head().version);
+  }
+  return found;
 }
 
 /** Versions of the store count anew after a reset. */

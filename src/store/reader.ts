@@ -35,6 +35,8 @@ export interface StoreReader {
   changes(after: Cursor, limit: number): Row[];
   /** The scopes that begin with `prefix` and have rows, deleted ones too. */
   scopes(prefix: string): string[];
+  /** For each of these scopes, the last version that has written one of two keys; 0 for none. */
+  versions(prefix: string, keys: readonly [string, string]): Map<string, number>;
   /** All that `read` reads is of one version. */
   consistently<T>(read: () => T): T;
   close(): void;
@@ -127,6 +129,12 @@ export function openStoreReader(stateFolder: string, name?: string): StoreReader
     },
     scopes: (prefix) =>
       select<{ scope: string }>(NEXT_SCOPES, prefix, endOf(prefix)).map(({ scope }) => scope),
+    versions(prefix, keys) {
+      const text = `SELECT scope, ifnull((SELECT max(version) FROM rows
+        WHERE rows.scope = listed.scope AND key IN (?3, ?4)), 0) AS version FROM (${NEXT_SCOPES}) AS listed`;
+      const found = select<Pick<Row, "scope" | "version">>(text, prefix, endOf(prefix), ...keys);
+      return new Map(found.map(({ scope, version }) => [scope, version]));
+    },
     consistently,
     close,
   };

@@ -8,7 +8,7 @@
  *   W2  Each method changes everything or nothing.
  *   W3  Rows of another store are taken only if the result has the digest of that store.
  */
-import { createHash } from "node:crypto";
+import { hash as hashOnce } from "node:crypto";
 import { type Connection, type LocalHead, openForWriting, rowsTable } from "./database.ts";
 import { endOf } from "./reader.ts";
 import {
@@ -178,8 +178,8 @@ function clear(
 
 function hashOf({ scope, key, value }: Row): number {
   if (value === null) return 0;
-  const hash = createHash("sha256").update(`${scope}\0${key}\0`).update(value);
-  return hash.digest().readUIntBE(0, DIGEST_SIZE);
+  const octets = Buffer.concat([Buffer.from(`${scope}\0${key}\0`), value]);
+  return Number.parseInt(hashOnce("sha256", octets).slice(0, 2 * DIGEST_SIZE), 16);
 }
 
 /** Removes the deleted rows that the horizon passes between two versions. */

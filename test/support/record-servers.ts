@@ -57,6 +57,7 @@ export function createSharedStore(t: TestContext) {
   const shared = {
     folder,
     reader,
+    writer,
     listeners,
     /** In force in the cluster. */
     revision: 1,

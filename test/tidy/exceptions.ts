@@ -31,7 +31,6 @@ export const longFunctions: Readonly<Record<string, readonly [lines: number, rea
     165,
     "one transfer from request to last message",
   ],
-  "src/features/zones/update-store.ts createUpdateStore": [109, "one journal and its states"],
   "src/features/transfers/zone-versions.ts createZoneVersions": [
     95,
     "one comparison of two tables",
@@ -181,6 +180,12 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/zones/update-in.ts": "test/rfc/rfc2136.test.ts runs it with nsupdate as its client",
   "src/features/zones/change.ts":
     "test/rfc/rfc2136.test.ts asks by UPDATE, test/e2e/acme.test.ts over the API",
+  "src/features/zones/prepare.ts": "test/unit/features/zones/commit.test.ts commits through it",
+  "src/features/zones/stored-zone.ts": "test/unit/features/zones/commit.test.ts reads through it",
+  "src/features/zones/rebases.ts": "test/slow/stored-zones.test.ts waits for one",
+  "src/compile/stored-rows.ts": "test/unit/reload/served-rows.test.ts edits files beside rows",
+  "src/compile/row-edit.ts": "test/unit/reload/served-rows.test.ts compares it with compilations",
+  "src/compile/zone-changes.ts": "test/unit/reload/served-rows.test.ts has rows, and damages one",
   "src/features/acme/place.ts": "test/e2e/acme.test.ts asks for every kind of place",
   "src/features/acme/service.ts": "test/e2e/acme.test.ts adds, removes and restarts",
   "src/features/acme/challenge.ts": "test/e2e/acme.test.ts adds and removes each kind of record",

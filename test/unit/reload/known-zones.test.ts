@@ -11,11 +11,17 @@ import { createLoop } from "../../../src/reload/loop.ts";
 import type { Zone } from "../../../src/resource/types.ts";
 import { KNOWN_ZONES_NAME } from "../../../src/state/known-zones.ts";
 import { updatesPath } from "../../../src/state/updates-file.ts";
+import { openStoreReader } from "../../../src/store/reader.ts";
+import { openStoreWriter } from "../../../src/store/writer.ts";
+import { writesOfNewZone } from "../../../src/store/zone-rows.ts";
 import { currentRoot } from "../../../src/table/publish.ts";
 import { createLog } from "../../../src/telemetry/log.ts";
 import { createTransitionRing } from "../../../src/telemetry/transitions.ts";
+import { indexZone, rrsetsOf } from "../../../src/zone/owner-index.ts";
 import { createFolder, desiredState } from "../../support/control.ts";
 import { until, zoneText } from "../../support/daemon.ts";
+import { NO_TRANSFER } from "../../support/no-transfer.ts";
+import { zoneValue } from "../../support/tables.ts";
 
 const COUNT = 70;
 const compilerEntry = new URL("../../../workers/compiler.ts", import.meta.url);
@@ -33,7 +39,10 @@ async function startOn(
   const publisher = createPublisher(memory);
   const known = createKnownZones(folder, compilerEntry, () => publisher.image, log);
   const compiled: string[] = [];
+  const reader = openStoreReader(folder);
+  t.after(reader.close);
   const loop = createLoop({
+    store: { reader, head: reader.head, report() {} },
     publisher,
     compilerEntry,
     log,
@@ -130,3 +139,24 @@ test("a zone that changes later is appended to what was saved, and is known at t
 function log() {
   return createLog({ thread: "test", level: "silent" });
 }
+
+test("zones of the store are compiled at a start only if their rows have changed", async (t) => {
+  const { folder } = createFolder(t);
+  const writer = openStoreWriter(folder, false);
+  t.after(writer.close);
+  const create = (apex: string, base: number, ...lines: string[]) => {
+    const zone = zoneValue(apex, zoneText(1, ...lines));
+    return { base, reads: [], writes: writesOfNewZone(apex, [...rrsetsOf(zone, indexZone(zone))]) };
+  };
+  const apexes = Array.from({ length: COUNT }, (_, i) => `z${i}.example.`).sort();
+  writer.apply(apexes.map((apex) => create(apex, 0)));
+  const settings = { file: "", isFromStore: true, steered: [], transfer: NO_TRANSFER } as const;
+  const zones = apexes.map((apex) => ({ apex, ...settings }));
+  const first = await startOn(t, folder, zones);
+  await first.known.save(first.loop);
+  // Made again, with the same serial.
+  writer.apply([create("z5.example.", COUNT, "new A 192.0.2.1")]);
+  const second = await startOn(t, folder, zones, first.memory);
+  assert.deepEqual(second.compiled, ["z5.example."]);
+  assert.equal(second.loop.rows.served("z6.example.")?.serial, 1);
+});

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { compileZone } from "../../../src/compile/zone.ts";
+import type { Head, Row } from "../../../src/store/transaction.ts";
 import { writesOfNewZone, writesOfSerialAbove, zoneScope } from "../../../src/store/zone-rows.ts";
 import { until } from "../../support/daemon.ts";
 import { NO_TRANSFER } from "../../support/no-transfer.ts";
@@ -112,6 +113,24 @@ test("a zone without a file is served from its rows, and a file can take it over
   await server.commit({ pin: true });
   assert.deepEqual([server.served(), server.serial()], [[www(3), 'x 300 TXT "a"'], 7]);
   assert.deepEqual(shared.rows(), ["x.example.org. TXT"]);
+});
+
+test("after a copy of another store, zones have its rows, also at the same version", async (t) => {
+  const [shared, other] = [createSharedStore(t), createSharedStore(t)];
+  const server = await startServer(t, shared, { lines: [www(1)] });
+  await server.put(www(2));
+  await (await startServer(t, other, { lines: [www(1)] })).put(www(3));
+  const replace = (rows: readonly Row[], head: Head): void => {
+    const copy = shared.writer.beginCopy();
+    copy.add(rows);
+    assert.ok(copy.finish(head));
+  };
+  replace(other.reader.changes(0, 100), other.reader.head());
+  await until("the other row is served", () => server.served()[0] === www(3));
+  replace([], { version: 0, digest: 0 });
+  await until("the file is served", () => server.served()[0] === www(1));
+  await until("nothing lags", () => server.loop.rows.lags().length === 0);
+  assert.equal((await server.put(www(4))).outcome, "done");
 });
 
 test("V3: a damaged row is reported, and the file is not served without the others", async (t) => {
