@@ -26,6 +26,7 @@ import type { Made, Unserved } from "../../store/progress.ts";
 import type { Result } from "../../store/transaction.ts";
 import { zoneScope } from "../../store/zone-rows.ts";
 import type { TransferContext } from "../../threads/transfer/context.ts";
+import { TooLarge } from "../../threads/transfer/store-log.ts";
 import { type Applied, type ChangeRequest, refuse } from "./change.ts";
 import { type Prepared, type PreparedChanges, prepare } from "./prepare.ts";
 
@@ -49,7 +50,9 @@ interface Stored {
   readonly made: Made | null;
 }
 
+/** A transaction takes no further request when it has so many, or so many RRsets and records. */
 const REQUESTS_MAX = 256;
+const RECORDS_MAX = 2000;
 /** Changes that meet conflicts are prepared again for so long. Milliseconds. */
 const CONFLICTS_MS_MAX = 10_000;
 
@@ -92,9 +95,13 @@ export function createCommits(context: TransferContext): Commits {
 /** Other rows are not read through the changes before, so a request with such rows ends the list. */
 function takeRequests(queue: (Waiting | Job)[]): Waiting[] {
   const taken: Waiting[] = [];
+  let count = 0;
   while (taken.length < REQUESTS_MAX && typeof queue[0] === "object") {
+    const { sets, records, also } = queue[0].request;
+    count += sets.length + records.length;
+    if (taken.length > 0 && count > RECORDS_MAX) break;
     taken.push(queue.shift() as Waiting);
-    if (taken.at(-1)!.request.also !== undefined) break;
+    if (also !== undefined) break;
   }
   return taken;
 }
@@ -131,6 +138,7 @@ async function storeOrFail(
     return await store(context, apex, requests);
   } catch (error) {
     const reason = reasonOf(error);
+    if (error instanceof TooLarge) return all(refuse(Rcode.REFUSED, reason));
     context.count(COUNTER_UPDATE_FAILED, requests.filter(({ pin }) => !pin).length);
     if (requests.some(({ pin }) => !pin))
       context.log.warn({ zone: apex, reason }, "a change has failed");
