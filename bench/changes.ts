@@ -47,9 +47,10 @@ const { values, positionals } = parseArgs({
 const NAMES = 1000;
 const SIZES = values.smoke
   ? { rounds: 1, secs: 0.5, singles: 5, count: 20, records: 5000, zones: 2000 }
-  : { rounds: 5, secs: 2, singles: 51, count: 300, records: 1_000_000, zones: 100_000 };
+  : { rounds: 5, secs: 1.5, singles: 51, count: 300, records: 1_000_000, zones: 100_000 };
 
 const RATE = `changes per second, ${WRITERS} writers`;
+const ALONE = "changes per second, one writer";
 const SERVED = "until served, ms";
 
 /** Medians by side. The first round warms up. */
@@ -60,6 +61,7 @@ async function measureSides(sides: Readonly<Record<string, Side>>): Promise<read
   const got = await interleave(Object.fromEntries(runs), SIZES.rounds + 1);
   return Object.values(got).map(([, ...rounds]) => ({
     perSec: round(median(rounds.map(({ perSec }) => perSec)), 1),
+    alonePerSec: round(median(rounds.map(({ alonePerSec }) => alonePerSec)), 1),
     servedMs: round(median(rounds.map(({ servedMs }) => servedMs)), 2),
     failed: rounds.reduce((sum, { failed }) => sum + failed, 0),
   }));
@@ -109,6 +111,7 @@ async function measureSingle(folder: string, program: string): Promise<Table> {
     const rows = [
       row(RATE, "perSec"),
       row("changes that failed", "failed"),
+      row(ALONE, "alonePerSec"),
       row(SERVED, "servedMs"),
     ];
     return { title: "One server", head: ["", "Azimuth", "PowerDNS", "Azimuth ÷ PowerDNS"], rows };
@@ -133,6 +136,7 @@ async function measureCluster(folder: string, program: string): Promise<Table> {
     const rows = [
       [RATE, got!.perSec],
       ["changes that failed", got!.failed],
+      [ALONE, got!.alonePerSec],
       ["until served by all, ms", got!.servedMs],
     ];
     return { title: "Three servers", head: ["", "Azimuth"], rows };

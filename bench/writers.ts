@@ -65,14 +65,18 @@ export interface Side {
 export interface Round {
   readonly perSec: number;
   readonly failed: number;
+  /** Of one writer, who meets no locks. */
+  readonly alonePerSec: number;
   readonly servedMs: number;
 }
 
 export async function measureRound(side: Side, secs: number, singles: number): Promise<Round> {
-  return { ...(await measureRate(side, secs)), servedMs: await measureServed(side, singles) };
+  const rate = await measureRate(side, WRITERS, secs);
+  const { perSec: alonePerSec } = await measureRate(side, 1, secs / 2);
+  return { ...rate, alonePerSec, servedMs: await measureServed(side, singles) };
 }
 
-async function measureRate({ writes }: Side, secs: number): Promise<Omit<Round, "servedMs">> {
+async function measureRate({ writes }: Side, writers: number, secs: number) {
   const begun = performance.now();
   let done = 0;
   let failed = 0;
@@ -84,7 +88,7 @@ async function measureRate({ writes }: Side, secs: number): Promise<Omit<Round, 
       else failed += 1;
     }
   };
-  await Promise.all(Array.from({ length: WRITERS }, run));
+  await Promise.all(Array.from({ length: writers }, run));
   return { perSec: (1000 * done) / (performance.now() - begun), failed };
 }
 

@@ -14,6 +14,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask, askUdp } from "../support/daemon-client.ts";
+import { requesterOf, tokensOf } from "../support/limited.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const ZONES = "/api/v1/zones";
@@ -26,7 +27,13 @@ async function isRefused({ v4 }: TestDaemon, name: string): Promise<boolean> {
 
 test("zones by API", async (t) => {
   const secret = Buffer.alloc(32, 1).toString("base64");
-  const base = { zoneTemplate, keys: { k1: { secret } }, zones: {} };
+  const tokens = tokensOf({ tenant: [{ zones: ["*.tenant.example"], manage: true }] });
+  const base = {
+    node: { apiAccess: { tokens } },
+    zoneTemplate,
+    keys: { k1: { secret } },
+    zones: {},
+  };
   const site = createSite(t, base);
   let server = await startTestDaemon(site);
   const create = (body: object, query = "") => server.api(ZONES + query, "POST", body);
@@ -195,6 +202,47 @@ test("zones by API", async (t) => {
       await second.stop();
     },
   );
+
+  await t.test("a limited token makes and deletes its own zones, and no others", async () => {
+    const tenant = requesterOf(server, "tenant");
+    for (const [method, path, body, status] of [
+      ["POST", "", { zone: "a.tenant.example" }, 201],
+      ["POST", "", { zone: "other.example" }, 403],
+      ["GET", "/two.example/settings", undefined, 403],
+      ["PUT", "/two.example/settings", { settings: {} }, 403],
+      ["POST", "/two.example/records/two.example/TXT/add", { data: ["x"] }, 403],
+      ["DELETE", "/two.example", undefined, 403],
+      ["DELETE", "/a.tenant.example", undefined, 200],
+    ] as const) {
+      assert.equal((await tenant(method, ZONES + path, body)).status, status, `${method} ${path}`);
+    }
+  });
+
+  await t.test("steered names go with their zone", async () => {
+    const steering = {
+      pops: { fra: { latitude: 50.11, longitude: 8.68, country: "DE" } },
+      pools: { web: { endpoints: { one: { pop: "fra", v4: "192.0.2.80" } } } },
+      maps: { world: { default: "EU" } },
+      policies: { near: { pool: "web" } },
+    };
+    await configure(steering);
+    await create({ zone: "cdn.example" });
+    const name = "/api/v1/resources/names/www.cdn.example";
+    const steered = await server.api(name, "PUT", { value: { policy: "near" } });
+    assert.deepEqual(await ask(server.v4, "www.cdn.example"), ["192.0.2.80"], steered.text);
+    await server.api(`${ZONES}/cdn.example`, "DELETE");
+    await create({ zone: "cdn.example" });
+    assert.deepEqual(await ask(server.v4, "www.cdn.example"), []);
+    await server.api(`${ZONES}/cdn.example`, "DELETE");
+  });
+
+  await t.test("they are served and changed after the end of the control thread", async () => {
+    await server.daemon.threads.get("control")!.terminate();
+    const isMade = async () => (await create({ zone: "three.example" })).status === 201;
+    await until("a zone is made", isMade);
+    assert.deepEqual(await ask(server.v4, "h7.one.example"), ["192.0.2.7"]);
+    assert.equal((await server.api(`${ZONES}/three.example`, "DELETE")).status, 200);
+  });
 
   await t.test("they do not hide that a changed file removes all of its zones", async () => {
     site.write("file", zoneText(1));
