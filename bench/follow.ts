@@ -60,6 +60,7 @@ async function openMany(cluster: Cluster, count: number) {
         ownTrouble: () => "",
         onFrame(frame) {
           opened.resolve();
+          if (frame.kind === "rows") return;
           if (frame.kind === "files") hasFiles = true;
           else if (hasFiles && (decode(frame.payload) as Published).kind === "revision") {
             arrived.push(performance.now());

@@ -33,6 +33,7 @@ export const features = [
   "redirect",
   "overview",
   "upgrade",
+  "recovery",
   "import",
 ] as const;
 

@@ -101,6 +101,8 @@ export interface SavedCluster {
   forced: readonly SharedForced[];
   /** The last changes, the latest last. Only with etcd, and not from earlier versions. */
   marks?: readonly ChangeMark[];
+  /** The term with which the last recovery began this cluster (recovery.ts); not given without one. */
+  recoveredTerm?: number;
 }
 
 export interface ClusterState extends SavedCluster {
@@ -160,8 +162,16 @@ export function savedOf({
   servers,
   forced,
   marks = [],
+  recoveredTerm,
 }: ClusterState): SavedCluster {
-  const saved = { index, snapshot, revisions, servers, forced };
+  const saved = {
+    index,
+    snapshot,
+    revisions,
+    servers,
+    forced,
+    ...(recoveredTerm && { recoveredTerm }),
+  };
   return marks.length === 0 ? saved : { ...saved, marks };
 }
 

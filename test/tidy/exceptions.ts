@@ -72,6 +72,18 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/system/descriptors.ts": "test/e2e/upgrade.test.ts hands sockets of both kinds over",
   "src/server/upgrade/upgrade.ts":
     "test/e2e/upgrade.test.ts has one program take over and one fail",
+  "src/features/recovery/commands.ts": "test/e2e/backup.test.ts and test/slow/recovery.test.ts",
+  "src/features/recovery/text.ts": "test/slow/recovery.test.ts reads the output",
+  "src/features/recovery/recover.ts": "test/slow/recovery.test.ts recovers whole clusters",
+  "src/features/recovery/backup.ts": "test/unit/features/recovery/restore.test.ts restores them",
+  "src/features/recovery/unpack.ts": "test/unit/features/recovery/restore.test.ts",
+  "src/features/recovery/known-serials.ts": "test/e2e/backup.test.ts has each source of serials",
+  "src/features/cluster/saved-revisions.ts": "test/slow/recovery.test.ts restores a server",
+  "src/features/cluster/raft/succession.ts": "test/unit/features/cluster/raft/recover.test.ts",
+  "src/features/cluster/follow/rows.ts": "test/slow/follow-store.test.ts has a relay",
+  "src/features/cluster/publish/store-publishing.ts": "test/slow/follow-store.test.ts",
+  "src/features/cluster/publish/store-feed.ts":
+    "test/unit/features/cluster/follow/store-follower.test.ts takes its pages",
   "src/features/cluster/follow/install.ts":
     "test/unit/features/cluster/follow/run.test.ts installs revisions",
   "src/features/cluster/follow/saved.ts":
@@ -328,6 +340,8 @@ export const corePackages: Readonly<Record<string, readonly string[]>> = {
 export const featureImports: Readonly<Record<string, readonly string[]>> = {
   // A drain applies to all servers, and a staged revision runs its own strategies and has the changes by API.
   "features/cluster": ["features/drain", "features/resources", "features/strategies"],
+  // A backup has the revisions of a cluster, and a recovery is ordered over its socket.
+  "features/recovery": ["features/cluster"],
   // The prefixes are announced only while the server is ready.
   "features/anycast": ["features/status"],
   // The list of endpoints shows the forced state of each.

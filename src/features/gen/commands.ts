@@ -10,6 +10,7 @@ import { commands as zones_commands } from "../zones/commands.ts";
 import { commands as redirect_commands } from "../redirect/commands.ts";
 import { commands as overview_commands } from "../overview/commands.ts";
 import { commands as upgrade_commands } from "../upgrade/commands.ts";
+import { commands as recovery_commands } from "../recovery/commands.ts";
 import { commands as import_commands } from "../import/commands.ts";
 
 export const commands = [
@@ -24,5 +25,6 @@ export const commands = [
   redirect_commands,
   overview_commands,
   upgrade_commands,
+  recovery_commands,
   import_commands,
 ] as const;

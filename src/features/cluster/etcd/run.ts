@@ -42,8 +42,8 @@ const POLL_MS = 500;
 type Data = RaftData & { readonly cluster: EtcdCluster };
 
 /** Runs until the command `stop`. */
-export function runEtcd(data: Data, post: Post, onCommand: OnCommand): Promise<void> {
-  return runBackend(data, post, onCommand, (context) => openBackend(data, context));
+export async function runEtcd(data: Data, post: Post, onCommand: OnCommand): Promise<void> {
+  await runBackend(data, post, onCommand, (context) => openBackend(data, context));
 }
 
 async function openBackend(data: Data, context: ThreadContext): Promise<Backend> {
@@ -87,8 +87,9 @@ async function assemble(data: Data, context: ThreadContext) {
   const { publish } = cluster;
   const others = async (): Promise<readonly FollowerLists[]> =>
     [...session.statuses.values()].flatMap(({ subscribers }) => subscribers ?? []);
-  const publishing =
-    publish && (await publishByEtcd({ name, log, store, clock, others }, publish, isConnected));
+  const { storeFile, onFollowersProgress } = context;
+  const publishingParts = { name, log, store, storeFile, clock, others, onFollowersProgress };
+  const publishing = publish && (await publishByEtcd(publishingParts, publish, isConnected));
   const notifier = createNotifier(store, publishing?.announce(post) ?? post, post);
   const inTurn = createTurns();
   const statuses = () => session.statuses;

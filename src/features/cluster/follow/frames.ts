@@ -5,6 +5,10 @@ import type { Beliefs } from "../../../health/beliefs.ts";
 import type { SavedCluster } from "../../../revision/changes.ts";
 import type { FollowerStatus } from "../../../revision/followers.ts";
 import type { Generation } from "../../../revision/generation.ts";
+import type { Page } from "../../../store/copy.ts";
+import type { Progress } from "../../../store/progress.ts";
+import type { Cursor } from "../../../store/reader.ts";
+import type { FollowersProgress } from "../publish/follower-progress.ts";
 
 /** The first frame of a follower: what it has already. */
 export interface FollowHello {
@@ -13,6 +17,8 @@ export interface FollowHello {
   readonly name: string;
   /** Of the state of the cluster; 0 for none. */
   readonly index: number;
+  /** It takes the rows of the store. Earlier versions would fail on those frames. */
+  readonly hasStore?: true;
 }
 
 /** Follower → server. */
@@ -20,7 +26,36 @@ export type FollowerFrame =
   | FollowHello
   /** Its own status first, and then those of its own followers. */
   | { readonly kind: "report"; readonly statuses: readonly FollowerStatus[] }
-  | { readonly kind: "ask"; readonly id: number; readonly question: PieceQuestion };
+  | ({ readonly kind: "progress" } & ProgressReport)
+  | { readonly kind: "ask"; readonly id: number; readonly question: PieceQuestion | PageQuestion };
+
+/** How much of the store a follower serves. */
+export interface ProgressReport {
+  readonly progress: Progress;
+  /** Why it cannot save changes; "" if it can. */
+  readonly trouble: string;
+  /** Of its own followers. */
+  readonly behind: FollowersProgress;
+}
+
+/** Is answered with a signed `PlacedPage`. */
+export interface PageQuestion {
+  readonly kind: "page";
+  readonly after: Cursor;
+  /** The page must be of this version of the store, or of a later one. */
+  readonly atLeast: number;
+}
+
+/** Rows of the store, and where they begin. */
+export interface PlacedPage extends Page {
+  readonly after: Cursor;
+}
+
+/** A signed `PlacedPage`, with the version of its head. */
+export interface PageUpdate {
+  readonly version: number;
+  readonly signed: Signed;
+}
 
 export interface PieceQuestion {
   readonly kind: "piece";
@@ -31,6 +66,8 @@ export interface PieceQuestion {
 /** Server → follower. */
 export type PublisherFrame =
   | Signed
+  /** The latest changes of the store: a `PlacedPage`. */
+  | { readonly kind: "rows"; readonly signed: Signed }
   /** Files that the next revision has and the last one had not: they need not be requested. */
   | { readonly kind: "files"; readonly files: readonly Uint8Array[] }
   | {
@@ -47,7 +84,7 @@ export interface Signed {
   /** Its certificate, and those of intermediate authorities (DER). */
   readonly certificates: readonly Uint8Array[];
   readonly signature: Uint8Array;
-  /** A `Published`, encoded. */
+  /** A `Published` or a `PlacedPage`, encoded. */
   readonly payload: Uint8Array;
 }
 
@@ -61,4 +98,6 @@ export interface StateTable {
   readonly beliefs: Beliefs;
   /** When it was published, by the clock of the cluster (clock.ts). Not given by earlier versions. */
   readonly atMs?: number;
+  /** Of the store at that time. Not given by earlier versions. */
+  readonly storeVersion?: number;
 }

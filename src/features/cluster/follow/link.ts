@@ -12,13 +12,20 @@ import {
   SILENCE_MS,
   settle,
 } from "../raft/link.ts";
-import type { FollowerFrame, PieceQuestion, PublisherFrame } from "./frames.ts";
+import type {
+  FollowerFrame,
+  PageQuestion,
+  PieceQuestion,
+  ProgressReport,
+  PublisherFrame,
+} from "./frames.ts";
 
 export interface FollowLink {
   readonly server: string;
   isOpen(): boolean;
-  ask(question: PieceQuestion): Promise<unknown>;
+  ask(question: PieceQuestion | PageQuestion): Promise<unknown>;
   report(statuses: readonly FollowerStatus[]): void;
+  progress(report: ProgressReport): void;
   close(): void;
 }
 
@@ -64,7 +71,7 @@ export function openFollowLink(
     // From here on the silence of tables counts, and not that of the connection (sources.ts).
     socket.setTimeout(0);
     isOpen = true;
-    send({ kind: "follow", protocol: PROTOCOL, name, index });
+    send({ kind: "follow", protocol: PROTOCOL, name, index, hasStore: true });
   });
   socket.on("error", (error) => {
     reason = certificateTrouble(error) || error.message;
@@ -100,6 +107,7 @@ export function openFollowLink(
         send({ kind: "ask", id: lastId, question });
       }),
     report: (statuses) => send({ kind: "report", statuses }),
+    progress: (report) => send({ kind: "progress", ...report }),
     close: () => void socket.destroy(),
   };
 }

@@ -21,6 +21,7 @@ import { compareGenerations, generationText } from "../../../revision/generation
 import type { FollowedReport } from "../../../threads/messages.ts";
 import type { Published, PublisherFrame, Signed, StateTable } from "./frames.ts";
 import type { SavedState } from "./saved.ts";
+import type { StoreFollower } from "./store-follower.ts";
 
 /** Before a revision is taken over again for which the disk had no room. Milliseconds. */
 const AGAIN_MS = 10_000;
@@ -29,6 +30,8 @@ const LACK_MS = 5000;
 
 export interface Receiver {
   take(frame: Exclude<PublisherFrame, { kind: "answer" }>): void;
+  /** A page of the store was refused for this reason; "": one was accepted. */
+  refusePage(reason: string): void;
   /** Has what was kept of the last run announced. */
   begin(): void;
   /** Returns a check whether a message has newer health than this server has now. It changes nothing. */
@@ -52,6 +55,8 @@ export interface ReceiverOptions {
   readonly alive: () => void;
   /** The number of the revision that is here. */
   readonly revision?: () => number;
+  /** Takes the pages of the store. */
+  readonly rows?: Pick<StoreFollower, "take" | "isWithheld">;
   /** A new table was published at this time of the cluster. */
   readonly onTime?: (atMs: number) => void;
   readonly onRefused: (reason: string) => void;
@@ -75,7 +80,8 @@ export function createReceiver(options: ReceiverOptions): Receiver {
   let offered = 0;
   const isWithheld = createLackTimer(options);
 
-  const takeTable = (signed: Signed, { generation, beliefs, atMs }: StateTable): void => {
+  const takeTable = (signed: Signed, table: StateTable): void => {
+    const { generation, beliefs, atMs, storeVersion = 0 } = table;
     const mark = saved.marks().generation;
     const [what, than] = [generation, mark].map(generationText) as [string, string];
     const compare = (): number => compareGenerations(generation, saved.marks().generation);
@@ -87,7 +93,8 @@ export function createReceiver(options: ReceiverOptions): Receiver {
     if (!sameValue(beliefs, last, "loads")) saved.save();
     last = beliefs;
     saved.mark({ generation });
-    if (!isWithheld(generation.revision, offered)) options.alive();
+    const lacksRows = options.rows?.isWithheld(storeVersion) ?? false;
+    if (!isWithheld(generation.revision, offered) && !lacksRows) options.alive();
     options.forward(signed);
     const { revision } = generation;
     announce({ kind: "followed", revision, beliefs, unixMs, own: saved.content.own });
@@ -98,7 +105,14 @@ export function createReceiver(options: ReceiverOptions): Receiver {
 
   return {
     refused: refusals.state,
+    refusePage: (reason) =>
+      reason === "" ? refusals.clear("changes") : refusals.add("changes", reason),
     take(frame) {
+      if (frame.kind === "rows") {
+        if (saved.checkReset()) options.onReset();
+        options.rows?.take({ ...frame.signed });
+        return;
+      }
       if (frame.kind === "files") {
         ({ files } = frame);
         return;
@@ -117,25 +131,32 @@ export function createReceiver(options: ReceiverOptions): Receiver {
       files = [];
     },
     newerThanNow: () => isNewerThan(saved.marks().generation, options),
-    begin() {
-      const { table, tableMs: unixMs, own } = saved.content;
-      if (table === null) return;
-      // It was verified when it came; its certificate may have expired since then.
-      const { generation, beliefs } = decode(table.payload) as StateTable;
-      announce({ kind: "followed", revision: generation.revision, beliefs, unixMs, own });
-      options.forward(table);
-    },
+    begin: () => announceSaved(options),
   };
+}
+
+function announceSaved({ saved, announce, forward }: ReceiverOptions): void {
+  const { table, tableMs: unixMs, own } = saved.content;
+  if (table === null) return;
+  // It was verified when it came; its certificate may have expired since then.
+  const { generation, beliefs } = decode(table.payload) as StateTable;
+  announce({ kind: "followed", revision: generation.revision, beliefs, unixMs, own });
+  forward(table);
 }
 
 function isNewerThan(
   generation: StateTable["generation"],
   { verify }: ReceiverOptions,
 ): ReturnType<Receiver["newerThanNow"]> {
+  let hasRows = false;
   return (frame) => {
-    if (frame.kind === "files" || verify(frame) !== "") return false;
+    hasRows ||= frame.kind === "rows";
+    if (frame.kind !== "signed" || verify(frame) !== "") return false;
     const published = decode(frame.payload) as Published;
-    return published.kind === "table" && compareGenerations(published.generation, generation) > 0;
+    if (published.kind !== "table") return false;
+    // A relay of an earlier version passes on no rows, and would be left again.
+    const isComplete = hasRows || !published.storeVersion;
+    return isComplete && compareGenerations(published.generation, generation) > 0;
   };
 }
 
@@ -203,7 +224,7 @@ function createRevisionTaker(
   return takeRevision;
 }
 
-type About = "health" | "configuration" | "signature";
+type About = "health" | "configuration" | "changes" | "signature";
 /** The event that ends a refusal: that of an older revision also ends without a newer one. */
 type Kind = About | "older";
 

@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The cluster thread with `node.cluster.follow`: this server takes over the configuration and the health
- * of endpoints, and has no vote. It starts from its disk, and keeps its configuration while nobody
+ * The cluster thread with `node.cluster.follow`: this server takes over the configuration, the store
+ * and the health of endpoints, and has no vote. It starts from its disk, and keeps its configuration while nobody
  * can be reached.
  *
  * With `listen` it is a relay: it passes on what it gets, with the signatures of the cluster.
  */
 import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import type { FollowCluster } from "../../../config/node/follow.ts";
 import { currentNumber } from "../../../revision/changes.ts";
 import type { ClusterDocument, ClusterQuestion } from "../../../revision/documents.ts";
@@ -24,6 +25,8 @@ import type {
 import { createIdentity, listenToFollowers } from "../publish/follower-port.ts";
 import { createFollowerBoard, type FollowerBoard, followerDocument } from "../publish/followers.ts";
 import { createVerifier, identityTrouble } from "../publish/signatures.ts";
+import { openStoreFile } from "../store/file.ts";
+import type { ReplicaQuestion } from "../store/replica.ts";
 import type { Agreement } from "../thread/agreement.ts";
 import { announceUrgent } from "../thread/catch-up.ts";
 import { createChangeService } from "../thread/changes.ts";
@@ -43,6 +46,7 @@ import {
 import { forgetRevisions, openStore, type Store, StoreDamaged } from "../thread/store.ts";
 import type { PieceQuestion } from "./frames.ts";
 import { installSigned } from "./install.ts";
+import type { FollowLink } from "./link.ts";
 import {
   createReceiver,
   isOfSystem,
@@ -51,8 +55,9 @@ import {
   type RevisionMessage,
 } from "./receiver.ts";
 import { createRelayOffer } from "./relay-offer.ts";
+import { createRows, type Rows, type RowsOptions } from "./rows.ts";
 import { openSavedState, type SavedState } from "./saved.ts";
-import { openSources, type Sources } from "./sources.ts";
+import { openSources, type Sources, type SourcesOptions } from "./sources.ts";
 
 /** How often this server reports itself: a server ends connections that are silent for 5 s. Milliseconds. */
 const REPORT_MS = 2000;
@@ -60,6 +65,8 @@ const REPORT_MS = 2000;
 const GATHER_MS = 100;
 /** Health that has not changed is written so rarely: with the loads there is always something new. */
 const SAVE_MS = 60_000;
+/** A later revision, which may be a drain, waits no longer for the rows that came before it. */
+const ROWS_MS = 500;
 
 /** Runs until the command `stop`. */
 export async function runFollow(
@@ -80,6 +87,7 @@ export async function runFollow(
   let savedAt = performance.now();
   const pollTimer = setInterval(() => {
     parts.report();
+    parts.rows.poll();
     figures.write(figuresOf(store, saved, parts));
     if (performance.now() - savedAt < SAVE_MS) return;
     saved.save();
@@ -90,6 +98,7 @@ export async function runFollow(
     onCommand((command) => {
       if (command.kind === "stop") resolve();
       else if (command.kind === "beliefs") parts.onBeliefs(command);
+      else if (command.kind === "store-progress") parts.rows.progressed(command.progress);
       else if (command.kind === "loaded" || command.kind === "serving") parts.onServed(command);
     });
   });
@@ -117,6 +126,7 @@ interface Parts {
   readonly receiver: Receiver;
   readonly sources: Sources;
   readonly board: FollowerBoard;
+  readonly rows: Rows;
   readonly trouble: () => string;
   readonly served: () => Served;
   /** Failures that are not believed yet. */
@@ -128,16 +138,24 @@ interface Parts {
 }
 
 async function assemble(
-  { name, cluster }: Parameters<typeof runFollow>[0],
+  data: Parameters<typeof runFollow>[0],
   store: Store,
   saved: SavedState,
   post: (report: RaftReport) => void,
   log: Log,
 ): Promise<Parts> {
-  const { follow, relays, files } = cluster;
+  const { name, cluster } = data;
   const notifier = createNotifier(store, post);
   const inTurn = createTurns();
-  const board = createFollowerBoard(name, store, { onReport: gathered(() => report()) });
+  const report = (): void => {
+    const own = statusOf(served, receiver.refused(), doubted, saved, rows);
+    link()?.report([own, ...board.statuses()]);
+    rows.report();
+  };
+  const link = (): FollowLink | null => sources.link();
+  const onRefused = (reason: string): void => receiver.refusePage(reason);
+  const rows: Rows = openRows(data, { post, log }, { saved, link, onRefused, board: () => board });
+  const board = createFollowerBoard(name, store, { ...rows.relaying, onReport: gathered(report) });
   const offer = createRelayOffer(board, saved, () => currentNumber(store.state));
   let trouble = "";
   let doubted = 0;
@@ -145,39 +163,27 @@ async function assemble(
   const install = (message: RevisionMessage): Promise<void> =>
     inTurn(async () => {
       const { published, signed, files: given } = message;
+      await afterRows(rows, store);
       await installAndAnnounce(sources, store, message, notifier, post);
       offer.revision({ index: published.saved.index, signed, files: given });
     });
-  const intake = { saved, install, forward: offer.table };
+  const intake = { saved, install, rows, forward: offer.table };
   const receiver = openReceiver(cluster, { store, post, log }, intake, () => sources);
-  const context = createIdentity(files);
+  const context = createIdentity(cluster.files);
   await inTurn(notifier.begin);
   receiver.begin();
   offer.begin();
   const closeRelay = await listenToFollowers(name, cluster.listen, context, board.add);
-  const sources = openSources({
-    name,
-    relays,
-    follow,
-    context,
-    onFrame: receiver.take,
-    newerThanNow: receiver.newerThanNow,
-    index: () => saved.marks().index,
-    ownTrouble: () => identityTrouble(name, files),
-    onTrouble(text) {
-      trouble = text;
-      if (text !== "") offer.release();
-      logTrouble(log, store, text);
-    },
+  const sources = connect(data, { saved, receiver, context }, (text) => {
+    trouble = text;
+    if (text !== "") offer.release();
+    logTrouble(log, store, text);
   });
-  const report = (): void => {
-    const own = statusOf(served, receiver.refused(), doubted, saved);
-    sources.link()?.report([own, ...board.statuses()]);
-  };
   return {
     receiver,
     sources,
     board,
+    rows,
     report,
     trouble: () => trouble,
     served: () => served,
@@ -194,14 +200,57 @@ async function assemble(
     async close() {
       sources.close();
       await closeRelay();
+      await rows.close();
     },
   };
+}
+
+function connect(
+  { name, cluster: { follow, relays, files } }: Parameters<typeof runFollow>[0],
+  {
+    saved,
+    receiver,
+    context,
+  }: { readonly saved: SavedState; readonly receiver: Receiver } & Pick<SourcesOptions, "context">,
+  onTrouble: SourcesOptions["onTrouble"],
+): Sources {
+  return openSources({
+    name,
+    relays,
+    follow,
+    context,
+    onTrouble,
+    onFrame: receiver.take,
+    newerThanNow: receiver.newerThanNow,
+    index: () => saved.marks().index,
+    ownTrouble: () => identityTrouble(name, files),
+  });
+}
+
+function openRows(
+  { stateFolder, storeEntry, cluster }: Parameters<typeof runFollow>[0],
+  { post, log }: Pick<ThreadContext, "post" | "log">,
+  parts: Pick<RowsOptions, "saved" | "link" | "board" | "onRefused">,
+): Rows {
+  const authors = cluster.follow.map((one) => one.name);
+  return createRows({
+    ...parts,
+    file: openStoreFile({ stateFolder, storeEntry, post, log }),
+    verify: createVerifier({ authors, ca: cluster.files.ca }, "page"),
+    onTrouble: (text) => (text === "" ? log.info("changes are saved again") : log.error(text)),
+  });
+}
+
+/** A server that has no revision yet is not ready, and must not become so without the rows. */
+function afterRows(rows: Rows, { state }: Store): Promise<void> {
+  if (state.index === 0) return rows.settled();
+  return Promise.race([rows.settled(), pause(ROWS_MS, undefined, { ref: false })]);
 }
 
 function openReceiver(
   { follow, files }: FollowCluster,
   { store, post, log }: Pick<ThreadContext, "store" | "post" | "log">,
-  intake: Pick<ReceiverOptions, "saved" | "install" | "forward">,
+  intake: Pick<ReceiverOptions, "saved" | "install" | "forward" | "rows">,
   sources: () => Sources,
 ): Receiver {
   return createReceiver({
@@ -247,11 +296,13 @@ function statusOf(
   { reason: refusal, revision: notTaken }: ReturnType<Receiver["refused"]>,
   doubted: number,
   saved: SavedState,
+  rows: Rows,
 ): FollowerStatus {
   const doubts = `it doubts ${doubted} failures, and probes these endpoints itself`;
   const reasons = [
     ...served.reasons,
     ...(refusal === "" ? [] : [`${REFUSES} ${refusal}`]),
+    ...(rows.trouble() === "" ? [] : [rows.trouble()]),
     ...(doubted === 0 ? [] : [doubts]),
   ];
   const generation = generationText(saved.marks().generation);
@@ -312,7 +363,10 @@ function createAnswers(
   const agreement: Agreement = { confirmed: refuse, submit: refuse };
   const changes = createChangeService(store, agreement, null);
   return async (question) => {
-    const asked = question as ClusterQuestion;
+    const asked = question as ClusterQuestion | ReplicaQuestion;
+    if (asked.kind === "store") {
+      throw new Error(`${name} only follows the cluster: send changes to ${servers}`);
+    }
     if (asked.kind === "fleet") return document();
     const isKept = (revision: number | null): boolean => revision === currentNumber(store.state);
     if (asked.kind === "files") return isKept(asked.revision) ? changes.answer(asked) : refuse();
@@ -326,7 +380,7 @@ function clusterOf(
   name: string,
   store: Store,
   saved: SavedState,
-  { receiver, sources, board, trouble, doubted, served }: Parts,
+  { receiver, sources, board, rows, trouble, doubted, served }: Parts,
 ): ClusterDocument {
   const { generation } = saved.marks();
   const { table, tableMs } = saved.content;
@@ -335,7 +389,7 @@ function clusterOf(
   // A server that sends what is refused is no silent one, whatever was wrong with the others.
   const revision = Math.max(currentNumber(store.state), generation.revision);
   const { reasons, report = NO_REPORT } = standingOf(served(), currentNumber(store.state));
-  const reason = (sources.link() !== null && refuses) || trouble() || refuses;
+  const reason = (sources.link() !== null && refuses) || trouble() || refuses || rows.trouble();
   return {
     name,
     leader: "",

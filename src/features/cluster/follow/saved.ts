@@ -2,7 +2,7 @@
 /**
  * The state that a follower saves beside the configuration, to start without a cluster.
  *
- *   cluster/generation   the newest revision and table that it has accepted, as numbers
+ *   cluster/generation   the newest revision, table and store that it has accepted, as numbers
  *   cluster/followed     the last messages with their signatures, and what the server believed
  *
  * Invariants
@@ -26,6 +26,8 @@ export interface Marks {
   /** Of the state of the cluster: revisions and forced states. */
   readonly index: number;
   readonly generation: Generation;
+  /** Version of the store. */
+  readonly store: number;
 }
 
 export interface SavedContent {
@@ -50,7 +52,7 @@ export interface SavedState {
   save(): void;
 }
 
-const NO_MARKS: Marks = { index: 0, generation: NO_GENERATION };
+const NO_MARKS: Marks = { index: 0, generation: NO_GENERATION, store: 0 };
 const NO_CONTENT: SavedContent = { revision: null, table: null, tableMs: 0, own: null };
 /** So long that a shorter text always covers the longer one before it. */
 const MARKS_LENGTH = 80;
@@ -76,8 +78,8 @@ export function openSavedState(
     marks: () => marks,
     mark(next) {
       marks = { ...marks, ...next };
-      const { index, generation } = marks;
-      const numbers = [index, generation.revision, generation.term, generation.tick];
+      const { index, generation, store } = marks;
+      const numbers = [index, generation.revision, generation.term, generation.tick, store];
       const text = `${numbers.join(" ").padEnd(MARKS_LENGTH)}\n`;
       write(marksFile, () => writeInPlace(marksFile, text));
       hasMarks = existsSync(marksFile);
@@ -129,9 +131,9 @@ function writeInPlace(file: string, text: string): void {
 function readMarks(file: string): Marks {
   if (!existsSync(file)) return NO_MARKS;
   const numbers = readFileSync(file, "utf8").trim().split(" ").map(Number);
-  const [index = Number.NaN, revision = 0, term = 0, tick = 0] = numbers;
-  if (![index, revision, term, tick].every(Number.isSafeInteger)) return NO_MARKS;
-  return { index, generation: { revision, term, tick } };
+  const [index = Number.NaN, revision = 0, term = 0, tick = 0, store = 0] = numbers;
+  if (![index, revision, term, tick, store].every(Number.isSafeInteger)) return NO_MARKS;
+  return { index, generation: { revision, term, tick }, store };
 }
 
 /** A damaged file is worth nothing: the cluster sends everything again. */

@@ -6,8 +6,8 @@
 import type { AbsentFollower, FollowerStatus } from "../../../revision/followers.ts";
 
 /** After that it counts as removed for good. Milliseconds. */
-const REMEMBERED_MS = 24 * 3600 * 1000;
-const REMEMBERED_MAX = 10_000;
+export const REMEMBERED_MS = 24 * 3600 * 1000;
+export const REMEMBERED_MAX = 10_000;
 
 export interface Absences {
   /** These are connected now, or were until a moment ago. */

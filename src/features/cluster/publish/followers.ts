@@ -6,8 +6,9 @@
  *
  * Invariants
  *   B1  A follower that reads slowly, or never, delays no other and costs a bounded amount of memory:
- *       while its connection takes nothing, only the latest table and the latest revision wait for it.
- *   B2  The latest revision goes before a table, which may be about its endpoints.
+ *       while its connection takes nothing, only the latest table, revision and page wait for it.
+ *   B2  The latest revision goes before a table, which may be about its endpoints. The rows go first of
+ *       all, so that a new follower does not serve its first revision without them.
  */
 import type { Duplex } from "node:stream";
 import { sameValue } from "../../../base/same-value.ts";
@@ -20,14 +21,29 @@ import type {
   FollowerStatus,
 } from "../../../revision/followers.ts";
 import type { ServerReport, ZoneSerial } from "../../../revision/served.ts";
-import type { FollowerFrame, FollowHello, PublisherFrame, Signed } from "../follow/frames.ts";
+import type {
+  FollowerFrame,
+  FollowHello,
+  PageQuestion,
+  PageUpdate,
+  PublisherFrame,
+  Signed,
+} from "../follow/frames.ts";
 import { PIECE_SIZE } from "../raft/install.ts";
 import type { Store } from "../thread/store.ts";
+import {
+  type Exception,
+  type FollowersProgress,
+  readReport as readProgressReport,
+} from "./follower-progress.ts";
+import { createProgressBoard, LATE_MS, type Reporting } from "./progress-board.ts";
 
 /** Connections; more are refused, and try another server. */
 export const FOLLOWERS_MAX = 4096;
 /** Octets of answers that may wait in a connection: a follower asks for a few pieces at a time. */
 const ANSWERS_MAX = 16 * PIECE_SIZE;
+/** Questions of one follower that may be unanswered. */
+const QUESTIONS_MAX = 16;
 /** Statuses of others that a relay may pass on. */
 const REPORTED_MAX = 1000;
 /** Of one of them, and letters of a text. */
@@ -53,42 +69,53 @@ export interface FollowerBoard {
   add(socket: Duplex, hello: FollowHello): ((frame: FollowerFrame) => void) | null;
   table(signed: Signed): void;
   revision(update: RevisionNotifier): void;
+  rows(update: PageUpdate): void;
+  /** `gone`: followers to name beside those that are connected. */
+  progress(gone?: readonly Exception[]): FollowersProgress;
   /** Of those that are connected, and of those behind them. */
   statuses(): readonly FollowerStatus[];
   count(): number;
 }
 
-interface Follower {
+interface Follower extends Reporting {
   readonly socket: Duplex;
   statuses: readonly FollowerStatus[];
+  report: Reporting["report"];
+  questions: number;
   /** B1. */
+  rows: Buffer | null;
   revision: readonly Buffer[] | null;
   table: Buffer | null;
 }
 
-export interface BoardListeners {
+export interface BoardOptions {
   /** These are no longer connected to this server, or to a relay behind it. */
   readonly onGone?: (statuses: readonly FollowerStatus[]) => void;
   /** A follower has come, or serves something else. */
-  readonly onReport?: () => void;
+  readonly onReport?: (statuses: readonly FollowerStatus[]) => void;
+  /** `progress()` may have changed. */
+  readonly onProgress?: () => void;
+  readonly page?: (question: PageQuestion) => Promise<Signed>;
+  /** After this time a follower that does not serve a change is not waited for. Milliseconds. */
+  readonly lateMs?: number;
 }
 
 export function createFollowerBoard(
   name: string,
   store: Pick<Store, "has" | "piece">,
-  { onGone = () => {}, onReport = () => {} }: BoardListeners = {},
+  options: BoardOptions = {},
 ): FollowerBoard {
+  const { onGone = () => {}, onProgress = () => {}, lateMs = LATE_MS.server } = options;
   const followers = new Set<Follower>();
+  const progress = createProgressBoard(lateMs, onProgress);
   let table: Buffer | null = null;
+  let rows: Buffer | null = null;
   let latest: { readonly index: number; readonly frame: Buffer } | null = null;
-
-  const take = (one: Follower, statuses: readonly FollowerStatus[]): void => {
-    const before = one.statuses;
-    one.statuses = statuses;
-    if (sameValue(before, statuses, "generation")) return;
-    const names = new Set(statuses.map((status) => status.name));
-    onGone(before.filter((status) => !names.has(status.name)));
-    onReport();
+  const sendAll = (queue: (one: Follower) => void): void => {
+    for (const one of followers) {
+      queue(one);
+      flush(one);
+    }
   };
 
   return {
@@ -96,59 +123,86 @@ export function createFollowerBoard(
       if (followers.size >= FOLLOWERS_MAX) return null;
       const isBehind = latest !== null && latest.index !== hello.index;
       const revision = isBehind ? [latest!.frame] : null;
-      const one: Follower = { socket, statuses: [], revision, table };
+      const hasStore = hello.hasStore === true;
+      const waiting = { rows: hasStore ? rows : null, revision, table };
+      const reports = { statuses: [], report: null, questions: 0 };
+      const one: Follower = { socket, name: hello.name, hasStore, ...reports, ...waiting };
       followers.add(one);
       socket.on("close", () => {
         followers.delete(one);
         onGone(one.statuses);
+        onProgress();
       });
       socket.on("drain", () => flush(one));
       flush(one);
+      onProgress();
       return (frame) => {
-        if (frame.kind === "ask") void answer(store, one, frame);
-        else if (frame.kind === "report") {
-          // The first status is always its own.
-          const [own, ...others] = readStatuses(frame.statuses);
-          if (own !== undefined)
-            take(one, [{ ...own, name: hello.name, follows: name }, ...others]);
+        if (frame.kind === "ask") void answer(store, options, one, frame);
+        else if (frame.kind === "report") takeStatuses(name, options, one, frame.statuses);
+        else if (frame.kind === "progress") {
+          one.report = readProgressReport(frame);
+          onProgress();
         }
       };
     },
     table(signed) {
       table = encodeFrame(signed satisfies PublisherFrame);
-      for (const one of followers) {
-        one.table = table;
-        flush(one);
-      }
+      sendAll((one) => (one.table = table));
     },
     revision({ index, signed, files }) {
       const frame = encodeFrame(signed satisfies PublisherFrame);
       const first = encodeFrame({ kind: "files", files } satisfies PublisherFrame);
       latest = { index, frame };
-      for (const one of followers) {
-        one.revision = files.length === 0 ? [frame] : [first, frame];
-        flush(one);
-      }
+      sendAll((one) => (one.revision = files.length === 0 ? [frame] : [first, frame]));
     },
+    rows({ version, signed }) {
+      rows = encodeFrame({ kind: "rows", signed } satisfies PublisherFrame);
+      sendAll((one) => (one.rows = one.hasStore ? rows : null));
+      progress.sent(version);
+    },
+    progress: (gone = []) => progress.summary(followers, gone),
     statuses: () => [...followers].flatMap((one) => one.statuses),
     count: () => followers.size,
   };
 }
 
+function takeStatuses(server: string, options: BoardOptions, one: Follower, sent: unknown): void {
+  // The first status is always its own.
+  const [own, ...others] = readStatuses(sent);
+  if (own === undefined) return;
+  const before = one.statuses;
+  const statuses = [{ ...own, name: one.name, follows: server }, ...others];
+  one.statuses = statuses;
+  if (sameValue(before, statuses, "generation")) return;
+  const names = new Set(statuses.map((status) => status.name));
+  options.onGone?.(before.filter((status) => !names.has(status.name)));
+  options.onReport?.(statuses);
+  if (!one.hasStore) options.onProgress?.();
+}
+
 async function answer(
   store: Pick<Store, "has" | "piece">,
-  { socket }: Follower,
+  { page }: BoardOptions,
+  one: Follower,
   { id, question }: Extract<FollowerFrame, { kind: "ask" }>,
 ): Promise<void> {
+  const { socket } = one;
+  const find = (): Promise<unknown> => {
+    if (question.kind === "page") {
+      if (one.questions > QUESTIONS_MAX) throw new Error("too many questions at once");
+      return page?.(question) ?? Promise.reject(new Error("there is no store"));
+    }
+    if (!store.has(question.digest)) throw new Error("no revision has this file");
+    return store.piece(question.digest, question.at, PIECE_SIZE);
+  };
   let reply: PublisherFrame;
+  one.questions += 1;
   try {
-    const { digest, at } = question;
-    if (!store.has(digest)) throw new Error("no revision has this file");
-    const value = await store.piece(digest, at, PIECE_SIZE);
-    reply = { kind: "answer", id, value, error: "" };
+    reply = { kind: "answer", id, value: await find(), error: "" };
   } catch (error) {
     reply = { kind: "answer", id, value: null, error: (error as Error).message };
   }
+  one.questions -= 1;
   if (socket.writableLength > ANSWERS_MAX) socket.destroy();
   else if (socket.writable) sendFrame(socket, reply);
 }
@@ -219,7 +273,11 @@ export function followerDocument({ sinceMs, ...status }: FollowerStatus): Follow
 }
 
 function flush(one: Follower): void {
-  const { socket, revision } = one;
+  const { socket, rows, revision } = one;
+  if (rows !== null && isFree(socket)) {
+    one.rows = null;
+    socket.write(rows);
+  }
   if (revision !== null && isFree(socket)) {
     one.revision = null;
     for (const frame of revision) socket.write(frame);

@@ -33,6 +33,8 @@ export interface StatePublisherOptions {
   readonly lead: () => Omit<Generation, "tick"> | null;
   /** Not given: the tables of a term are counted. */
   readonly tick?: () => number;
+  /** By which a follower notices that it does not get the rows. */
+  readonly storeVersion?: () => number;
   /** To the other servers of the cluster. */
   readonly sendAll: (table: StateTable) => void;
   /** For the followers of this server. */
@@ -56,7 +58,12 @@ export function createStatePublisher(options: StatePublisherOptions): StatePubli
     if (term === null || beliefs === null) return;
     sentAt = performance.now();
     const tick = options.tick?.() ?? last.tick + 1;
-    const table = { generation: { ...term, tick }, beliefs };
+    const storeVersion = options.storeVersion?.() ?? 0;
+    const table = {
+      generation: { ...term, tick },
+      beliefs,
+      ...(storeVersion > 0 && { storeVersion }),
+    };
     options.sendAll(table);
     take(table);
   };

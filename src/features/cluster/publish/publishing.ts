@@ -8,7 +8,6 @@ import { currentNumber } from "../../../revision/changes.ts";
 import type { ClusterDocument } from "../../../revision/documents.ts";
 import type { AbsentFollower, FollowerStatus } from "../../../revision/followers.ts";
 import { NO_REPORT } from "../../../revision/served.ts";
-import type { Log } from "../../../telemetry/log.ts";
 import type { RaftReport } from "../../../threads/messages.ts";
 import type { StateTable } from "../follow/frames.ts";
 import type { PeerQuestion } from "../raft/peer-questions.ts";
@@ -16,13 +15,8 @@ import type { Peers } from "../raft/peers.ts";
 import type { ClusterClock } from "../thread/clock.ts";
 import type { Store } from "../thread/store.ts";
 import { createAbsences } from "./absences.ts";
-import { createIdentity, listenToFollowers, type ServerFiles } from "./follower-port.ts";
-import {
-  createFollowerBoard,
-  type FollowerBoard,
-  type FollowerLists,
-  followerDocument,
-} from "./followers.ts";
+import { createIdentity, listenToFollowers } from "./follower-port.ts";
+import { type FollowerBoard, type FollowerLists, followerDocument } from "./followers.ts";
 import {
   createStatePublisher,
   type StatePublisher,
@@ -30,6 +24,7 @@ import {
 } from "./publisher.ts";
 import { createRevisionNotifier } from "./revision-notifier.ts";
 import { createSigner } from "./signatures.ts";
+import { createStorePublishing, type StorePublishingOptions } from "./store-publishing.ts";
 
 /** How long `azimuth fleet` waits for another server's list of followers. Milliseconds. */
 const ANSWER_MS = 1000;
@@ -53,20 +48,16 @@ export interface Publishing extends StatePublisher {
 }
 
 export interface PublishingOptions
-  extends Pick<StatePublisherOptions, "lead" | "tick" | "sendAll"> {
-  readonly name: string;
-  readonly files: Omit<ServerFiles, "ca">;
+  extends Pick<StatePublisherOptions, "lead" | "tick" | "sendAll">,
+    StorePublishingOptions {
   readonly store: Store;
-  readonly log: Log;
   readonly clock: Pick<ClusterClock, "now">;
-  /** Followers of the other servers that can be reached. */
-  readonly others: () => Promise<readonly FollowerLists[]>;
 }
 
 export function createPublishing(options: PublishingOptions): Publishing {
   const { name, files, store, log, lead, tick, sendAll } = options;
   const absences = createAbsences();
-  const board = createFollowerBoard(name, store, { onGone: absences.seen });
+  const { board, feed } = createStorePublishing(options, absences.seen);
   const sign = createSigner(name, files);
   const sendRevision = createRevisionNotifier(store, sign, board);
   /** The latest table as long as no follower needs it: a signature takes longer than the table. */
@@ -79,10 +70,21 @@ export function createPublishing(options: PublishingOptions): Publishing {
     unsigned = { ...table, atMs: options.clock.now() };
     if (board.count() > 0) passOn();
   };
-  const publisher = createStatePublisher({ lead, sendAll, publish, ...(tick && { tick }) });
+  const publisher = createStatePublisher({
+    lead,
+    sendAll,
+    publish,
+    storeVersion: feed.version,
+    ...(tick && { tick }),
+  });
   return {
     ...publisher,
+    close() {
+      publisher.close();
+      feed.close();
+    },
     add(socket, hello) {
+      feed.send();
       passOn();
       return board.add(socket, hello);
     },
@@ -92,6 +94,8 @@ export function createPublishing(options: PublishingOptions): Publishing {
     announce: (post) => (report) => {
       post(report);
       if (!["revision", "forced", "staged"].includes(report.kind)) return;
+      // Rows that were written under the revision before go first.
+      if (board.count() > 0) feed.send();
       sendRevision().catch((error) => log.warn(`subscribers do not get the revision: ${error}`));
     },
     async withFollowers(document) {
@@ -117,7 +121,7 @@ export function publishAsLed({
   raft,
   peers,
   ...options
-}: Pick<PublishingOptions, "name" | "files" | "store" | "log" | "clock"> & {
+}: Omit<PublishingOptions, "lead" | "sendAll" | "others"> & {
   readonly raft: Raft;
   /** Null while the thread starts. */
   readonly peers: () => Peers | null;
@@ -177,7 +181,7 @@ export function followersForEtcd(publishing: Publishing): FollowerLists {
  * orders their tables, so their clocks must not be seconds apart.
  */
 export async function publishByEtcd(
-  options: Pick<PublishingOptions, "name" | "log" | "store" | "clock" | "others">,
+  options: Omit<PublishingOptions, "lead" | "sendAll" | "files">,
   { listen, files }: NonNullable<EtcdCluster["publish"]>,
   isConnected: () => boolean,
 ): Promise<Publishing> {

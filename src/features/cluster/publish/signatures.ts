@@ -14,10 +14,14 @@ import { createPrivateKey, type KeyObject, sign, verify, X509Certificate } from 
 import { encode } from "@msgpack/msgpack";
 import { isCertificateFor, isValidNow, PEM_SIZE_MAX } from "../../../net/tls-files.ts";
 import { readRegular } from "../../../system/file.ts";
-import type { Published, Signed } from "../follow/frames.ts";
+import type { PlacedPage, Published, Signed } from "../follow/frames.ts";
 
-/** Nothing else that is signed with this key begins like this. */
-const CONTEXT = new TextEncoder().encode("azimuth publishes\0");
+/**
+ * Nothing else that is signed with this key begins like this. Pages have their own, so that a relay
+ * cannot pass one off as a message, which earlier versions would take for a revision.
+ */
+const CONTEXTS = { message: "azimuth publishes\0", page: "azimuth shares rows\0" } as const;
+type Purpose = keyof typeof CONTEXTS;
 /** Certificates between that of a server and a trusted one. */
 const CHAIN_MAX = 4;
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
@@ -26,7 +30,8 @@ const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 export function createSigner(
   name: string,
   files: { readonly certificate: string; readonly key: string },
-): (published: Published) => Signed {
+  purpose: Purpose = "message",
+): (published: Published | PlacedPage) => Signed {
   const identity = createReader([files.certificate, files.key], ([certificate = "", key = ""]) => ({
     certificates: certificatesIn(certificate).map(({ raw }) => Uint8Array.from(raw)),
     key: createPrivateKey(key),
@@ -34,7 +39,7 @@ export function createSigner(
   return (published) => {
     const { certificates, key } = identity();
     const payload = encode(published);
-    const signature = Uint8Array.from(sign(digestFor(key), signedOctets(payload), key));
+    const signature = Uint8Array.from(sign(digestFor(key), signedOctets(purpose, payload), key));
     return { kind: "signed", author: name, certificates, signature, payload };
   };
 }
@@ -46,7 +51,10 @@ export interface VerifierOptions {
 }
 
 /** Gives why a message does not count; "" if it does. */
-export function createVerifier({ authors, ca }: VerifierOptions): (signed: Signed) => string {
+export function createVerifier(
+  { authors, ca }: VerifierOptions,
+  purpose: Purpose = "message",
+): (signed: Signed) => string {
   const trusted = createReader([ca], ([text = ""]) => certificatesIn(text));
   return ({ author, certificates, signature, payload }) => {
     if (!authors.includes(author)) return `${author} is not in node.cluster.follow`;
@@ -61,7 +69,8 @@ export function createVerifier({ authors, ca }: VerifierOptions): (signed: Signe
         return `the file ca does not accept the certificate of ${author}`;
       }
       const { publicKey } = own;
-      const isSigned = verify(digestFor(publicKey), signedOctets(payload), publicKey, signature);
+      const octets = signedOctets(purpose, payload);
+      const isSigned = verify(digestFor(publicKey), octets, publicKey, signature);
       return isSigned ? "" : `the signature of ${author} is wrong`;
     } catch (error) {
       return `a message of ${author} is damaged: ${(error as Error).message}`;
@@ -114,8 +123,8 @@ function digestFor({ asymmetricKeyType: type }: KeyObject): string | null {
   return type === "ed25519" || type === "ed448" ? null : "sha256";
 }
 
-function signedOctets(payload: Uint8Array): Uint8Array {
-  return Buffer.concat([CONTEXT, payload]);
+function signedOctets(purpose: Purpose, payload: Uint8Array): Uint8Array {
+  return Buffer.concat([Buffer.from(CONTEXTS[purpose]), payload]);
 }
 
 function certificatesIn(text: string): readonly X509Certificate[] {

@@ -36,9 +36,11 @@ export interface History {
   readonly revisions: readonly { readonly number: number; readonly request: string }[];
   /** Some entry has changed its saved state. */
   readonly hasState: boolean;
+  /** See `SavedCluster`. */
+  readonly recoveredTerm?: number;
 }
 
-type State = Pick<SavedCluster, "index" | "revisions">;
+type State = Pick<SavedCluster, "index" | "revisions" | "recoveredTerm">;
 /** By name. Servers of earlier versions send no history. */
 type Statuses = ReadonlyMap<string, { readonly history?: History }>;
 
@@ -52,6 +54,7 @@ export function historyOf({ id, log, commit }: Raft, state: State): History {
     committed: { index, term: termAt(log, index) ?? 0 },
     revisions: ends.map(({ number, request }) => ({ number, request })),
     hasState: state.index > 0,
+    ...(state.recoveredTerm && { recoveredTerm: state.recoveredTerm }),
   };
 }
 

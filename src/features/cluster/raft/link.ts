@@ -23,8 +23,8 @@ export type Frame =
     }
   /** The caller belongs to no cluster, and follows this one (followers.ts). */
   | FollowHello
-  /** The caller is no server of this cluster, or is one no more. */
-  | { readonly kind: "stranger" };
+  /** The caller is no server of this cluster, or is one no more. Earlier versions give no term. */
+  | { readonly kind: "stranger"; readonly recoveredTerm?: number };
 
 /** Raised when servers could no longer understand each other. */
 export const PROTOCOL = 1;
@@ -58,7 +58,7 @@ export interface LinkOptions {
   /** Gets each answer to `statusQuestion`, and null when the server cannot be reached any more. */
   readonly onStatus: (name: string, status: unknown) => void;
   /** That server does not take this one for a server of its cluster. */
-  readonly onRefused: (name: string) => void;
+  readonly onRefused: (name: string, recoveredTerm: number) => void;
 }
 
 /**
@@ -148,7 +148,7 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
     });
     receiveFrames(own, FRAME_MAX, (value) => {
       const frame = value as Frame;
-      if (frame.kind === "stranger") onRefused(name);
+      if (frame.kind === "stranger") onRefused(name, frame.recoveredTerm ?? 0);
       if (frame.kind === "answer") settle(waiting, frame);
     });
   };

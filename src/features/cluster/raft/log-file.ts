@@ -183,6 +183,12 @@ async function replace(
   return next;
 }
 
+/** Makes a log that does not begin empty, in a folder without one. */
+export async function beginLogFile(folder: string, content: LogContent): Promise<void> {
+  makeFolder(folder, 0o700);
+  await (await begin(folder, 1, content)).log.close();
+}
+
 /** Makes a file with this content, durable before it has its name, and removes those before it. */
 async function begin(folder: string, number: number, content: LogContent): Promise<OpenFile> {
   const { octets, sum } = recordOf({ format: FORMAT, ...content }, 0);
@@ -231,7 +237,7 @@ export function parseLog(octets: Buffer, path: string, onTorn: () => void): LogC
 }
 
 function damageText(path: string, at: number): string {
-  return `${path} is damaged at byte ${at}: stop the server, move the folder ${dirname(path)} away, and start it again. It then gets everything from the others; without others, apply your configuration again`;
+  return `${path} is damaged at byte ${at}: stop the server, move the folder ${dirname(path)} away, and start it again. It then gets everything from the others; without others, run \`azimuth fleet recover\``;
 }
 
 /** D2. */

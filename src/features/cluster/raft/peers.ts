@@ -68,6 +68,10 @@ export interface PeersOptions extends Pick<LinkOptions, "name" | "statusQuestion
   /** Answers `question` of another server; what it throws is sent as the reason. */
   readonly onQuestion: (name: string, question: unknown) => Promise<unknown>;
   readonly onFollower: FollowerBoard["add"];
+  /** Is told to servers that are refused (succession.ts); 0 if the cluster was never recovered. */
+  readonly recoveredTerm?: () => number;
+  /** A server has refused this one, and told that term. */
+  readonly onRecovered?: (name: string, recoveredTerm: number) => void;
 }
 
 /** The options for incoming connections. */
@@ -87,7 +91,11 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
   };
   context();
   const board = createStatusBoard();
-  const { statuses, since, refusedBy, troubles, onStatus, onRefused } = board;
+  const { statuses, since, refusedBy, troubles, onStatus } = board;
+  const onRefused = (by: string, recoveredTerm: number): void => {
+    board.onRefused(by);
+    options.onRecovered?.(by, recoveredTerm);
+  };
   const links = new Map<string, Link>();
   const onTrouble = (of: string, text: string): void => {
     troubles.set(of, text);
@@ -203,7 +211,7 @@ export async function listen(
   }).catch((error) => refuseAddress({ host, port, family }, "TCP, node.cluster", error));
   return {
     dismissStrangers() {
-      for (const [caller, socket] of callers) if (!isKnown(caller)) dismiss(socket);
+      for (const [caller, socket] of callers) if (!isKnown(caller)) dismiss(socket, options);
     },
     close: () =>
       new Promise((resolve) => {
@@ -214,18 +222,19 @@ export async function listen(
   };
 }
 
-function dismiss(socket: TLSSocket): void {
-  sendFrame(socket, { kind: "stranger" } satisfies Frame);
+function dismiss(socket: TLSSocket, { recoveredTerm }: ListenerOptions): void {
+  sendFrame(socket, { kind: "stranger", recoveredTerm: recoveredTerm?.() ?? 0 } satisfies Frame);
   socket.end();
 }
 
 /** Takes what one server sends. `callers`: the latest connection of each. */
 function receiveCalls(
   socket: TLSSocket,
-  { name, onMessage, onCall, onLeft, onQuestion, onFollower }: ListenerOptions,
+  options: ListenerOptions,
   callers: Map<string, TLSSocket>,
   isKnown: (name: string) => boolean,
 ): void {
+  const { name, onMessage, onCall, onLeft, onQuestion, onFollower } = options;
   let caller = "";
   let follower: ReturnType<FollowerBoard["add"]> = null;
   socket.setNoDelay(true);
@@ -241,7 +250,7 @@ function receiveCalls(
     else if (frame.kind === "follow") {
       follower = onFollower(socket, frame);
       if (follower === null) socket.destroy();
-    } else if (!isKnown(frame.name)) dismiss(socket);
+    } else if (!isKnown(frame.name)) dismiss(socket, options);
     else {
       caller = frame.name;
       // C2.

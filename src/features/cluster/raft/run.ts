@@ -9,6 +9,7 @@
  * may have sent before a restart (C2 of peers.ts). So there is never a second cluster.
  */
 import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
 import type { RaftCluster } from "../../../config/node/cluster.ts";
 import { lastIndex, membersOf, snapshotAt, termAt } from "../../../raft/log.ts";
@@ -18,7 +19,7 @@ import type { Raft } from "../../../raft/state.ts";
 import type { Entry, Message, Timing } from "../../../raft/types.ts";
 import { type Command, finishedIndex } from "../../../revision/changes.ts";
 import type { Log } from "../../../telemetry/log.ts";
-import type { RaftData } from "../../../threads/messages.ts";
+import type { RaftCommand, RaftData } from "../../../threads/messages.ts";
 import { type Publishing, publishAsLed } from "../publish/publishing.ts";
 import {
   createRaftReplica,
@@ -64,6 +65,7 @@ import {
   type PeerQuestion,
 } from "./peer-questions.ts";
 import { openPeers, type Peers } from "./peers.ts";
+import { beginAnew, CONNECTED_MS, planRecovery } from "./recover.ts";
 import { createSubmitter, type Submitter } from "./submit.ts";
 
 /**
@@ -80,8 +82,27 @@ const now = (): number => performance.now();
 type Data = RaftData & { readonly cluster: RaftCluster };
 
 /** Runs until the command `stop`. */
-export function runRaft(data: Data, post: Post, onCommand: OnCommand): Promise<void> {
-  return runBackend(data, post, onCommand, (context) => openBackend(data, context));
+export async function runRaft(data: Data, post: Post, onCommand: OnCommand): Promise<void> {
+  let handle: ((command: RaftCommand) => void) | null = null;
+  let isStopped = false;
+  // The main thread repeats its reports for each backend that is ready, but not the command to stop.
+  const onOwnCommand: OnCommand = (next) => {
+    const isFirst = handle === null;
+    handle = next;
+    if (isStopped) next({ kind: "stop" });
+    if (!isFirst) return;
+    onCommand((command) => {
+      isStopped ||= command.kind === "stop";
+      handle!(command);
+    });
+  };
+  for (;;) {
+    const recovery = await runBackend(data, post, onOwnCommand, (one) => openBackend(data, one));
+    if (recovery === null) return;
+    handle = () => {};
+    await beginAnew(data.stateFolder, recovery);
+    post({ kind: "store-changed" });
+  }
 }
 
 async function openBackend(data: Data, context: ThreadContext): Promise<Backend> {
@@ -101,6 +122,11 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
     trouble: () => clusterDocument(view()).trouble,
     isConnected: () => driver.raft.leader !== "",
     changeServer: (options) => changeServer(options, services.changes, view()),
+    async planRecovery(revisionMin) {
+      const waitMs = Math.min(view().startedAtMs + CONNECTED_MS - Date.now(), CONNECTED_MS);
+      if (waitMs > 0) await pause(waitMs);
+      return planRecovery(view(), revisionMin);
+    },
     startTimer: everySecond,
     poll() {
       const present = view();
@@ -112,13 +138,22 @@ async function openBackend(data: Data, context: ThreadContext): Promise<Backend>
       if (present.diskTrouble) fetchDrains(present).catch(() => {});
       return figuresOf(driver, present);
     },
-    async close() {
+    async close(isForGood) {
       const others = [...view().statuses.values()].map(({ id }) => id);
       const next = membersOf(driver.raft.log).voters.find((id) => others.includes(id)) ?? null;
       await driver.stop(next, disk.close);
+      if (isForGood) await applyRest(driver.raft, store, replica);
       await Promise.all([replica.close(), peers.close()]);
     },
   };
+}
+
+/** X1 of recover.ts. */
+async function applyRest({ log }: Raft, store: Store, replica: RaftReplica): Promise<void> {
+  for (const entry of log.entries) {
+    if (entry.kind === "data") await store.apply(entry.index, decode(entry.data) as Command);
+  }
+  await replica.finish(lastIndex(log));
 }
 
 /** Creates all parts; from then on the server takes part in the cluster. */
@@ -136,12 +171,12 @@ async function assemble(data: Data, context: ThreadContext) {
     stage: services.rollout.own(),
     store: storeStanding(storeFile),
   });
-  const knowledge = createKnowledge({ name, cluster, state, raft, origin, log, disk, present });
+  const knowledge = createKnowledge({ ...data, state, raft, origin, log, disk, present });
   const { view, own, passes } = knowledge;
   const { files } = cluster;
   const peerTime = createPeerTime(name, view, () => peers);
   const clock = createClusterClock(peerTime, post, log);
-  const publishing = publishAsLed({ name, files, store, raft, log, clock, peers: () => peers });
+  const publishing = publishAsLed({ ...context, name, files, raft, clock, peers: () => peers });
   const notifier = createNotifier(store, publishing.announce(post), post);
   const inTurn = createTurns();
   await notifier.begin(true);
@@ -224,6 +259,8 @@ function connect(
     cluster,
     onCall: driver.called,
     onLeft: driver.left,
+    recoveredTerm: () => answering.store.state.recoveredTerm ?? 0,
+    onRecovered: knowledge.succession.take,
     statusQuestion: { kind: "status" } satisfies PeerQuestion,
     onMessage: (message) => {
       // Others are for an earlier life of this server.

@@ -36,6 +36,8 @@ export interface RaftReplica extends Replica {
   /** Up to where the log may be compacted, after `save`. */
   finished(): number;
   save(): Promise<void>;
+  /** Applies the entries up to here to the file on disk, committed or not. */
+  finish(last: number): Promise<void>;
   answer(from: string, question: StoreQuestion): Promise<unknown>;
   /** To be called every second. */
   poll(): void;
@@ -76,6 +78,7 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
     finished: () => (file.isShared() ? applier.place().position : Number.POSITIVE_INFINITY),
     // A copy may take long, and needs nothing of the log.
     save: async () => (file.isShared() ? inTurn(applier.save) : undefined),
+    finish: (last) => inTurn(() => applier.advance(last).then(applier.save)),
     async answer(from, question) {
       if (question.kind === "store-report") return serving.take(from, question.report);
       if (question.kind === "store-page") return inTurn(() => page(question.after));

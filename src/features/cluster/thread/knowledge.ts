@@ -6,10 +6,11 @@ import type { Raft } from "../../../raft/state.ts";
 import type { Message } from "../../../raft/types.ts";
 import type { ClusterState } from "../../../revision/changes.ts";
 import type { Log } from "../../../telemetry/log.ts";
-import { hasCaughtUp, historyOf, isForeign, mayElect } from "../raft/history.ts";
+import { type History, hasCaughtUp, historyOf, isForeign, mayElect } from "../raft/history.ts";
 import type { LogOrigin } from "../raft/log-origin.ts";
 import type { Peers } from "../raft/peers.ts";
 import { connectedServers, currentServers } from "../raft/servers.ts";
+import { openSuccession, type Succession } from "../raft/succession.ts";
 import type { Disk } from "./disk.ts";
 import {
   type ClusterView,
@@ -26,6 +27,7 @@ const SUSPECT =
 
 export interface KnowledgeOptions {
   readonly name: string;
+  readonly stateFolder: string;
   readonly cluster: RaftCluster;
   readonly state: ClusterState;
   readonly raft: Raft;
@@ -42,6 +44,7 @@ export interface KnowledgeOptions {
 export function createKnowledge(options: KnowledgeOptions) {
   const { name, cluster, state, raft, origin, log } = options;
   const startedAtMs = Date.now();
+  const succession = openSuccession(options.stateFolder, raft.log);
   let served: Served = { revision: 0, sinceMs: startedAtMs, reasons: [] };
   let logged = "";
   let hasMetMajority = false;
@@ -56,19 +59,12 @@ export function createKnowledge(options: KnowledgeOptions) {
   const view = (): ClusterView => {
     const { peers } = options.present();
     const status = own();
-    const statuses = new Map<string, ServerStatus>();
-    const foreign: string[] = [];
-    for (const [of, other] of (peers?.statuses ?? []) as Iterable<[string, ServerStatus]>) {
-      if (isForeign(other.history, status.history, state)) foreign.push(of);
-      else statuses.set(of, other);
-    }
     return {
       name,
       raft,
       state,
       startedAtMs,
-      statuses,
-      foreign,
+      ...sortOut(peers, status.history, state, succession),
       own: status,
       diskTrouble: status.diskTrouble,
       isSuspect: origin.isSuspect(),
@@ -80,15 +76,19 @@ export function createKnowledge(options: KnowledgeOptions) {
   };
   const belongs = (now: ClusterView): boolean => {
     hasMetMajority ||= 2 * (now.statuses.size + 1) > now.servers.length;
+    // A recovered server decides alone until others have joined.
+    hasMetMajority ||= state.recoveredTerm !== undefined && raft.role === "leader";
     return hasMetMajority && !isOutsider(now);
   };
   return {
     own,
     view,
+    succession,
     /** The servers to connect to. */
     connected: (now = view()) => connectedServers(cluster.servers, latestServers(now), raft),
     /** Whether a message may be sent or taken in. */
     passes(message: Message): boolean {
+      if (succession.successor() !== "") return false;
       if (message.kind !== "prevote" && message.kind !== "vote") return true;
       const now = view();
       return !isOutsider(now) && mayElect(message, now);
@@ -107,6 +107,24 @@ export function createKnowledge(options: KnowledgeOptions) {
       served = servedAfter(served, update);
     },
   };
+}
+
+/** The servers that can be reached: those of this cluster, and those of others. */
+function sortOut(peers: Peers | null, own: History, state: ClusterState, succession: Succession) {
+  const statuses = new Map<string, ServerStatus>();
+  const foreign: string[] = [];
+  let outdated = 0;
+  for (const [of, other] of (peers?.statuses ?? []) as Iterable<[string, ServerStatus]>) {
+    if (!isForeign(other.history, own, state)) {
+      statuses.set(of, other);
+      continue;
+    }
+    const { committed, recoveredTerm = 0 } = other.history!;
+    foreign.push(of);
+    succession.take(of, recoveredTerm);
+    if (committed.term < (state.recoveredTerm ?? 0)) outdated += 1;
+  }
+  return { statuses, foreign, outdated, successor: succession.successor() };
 }
 
 /**

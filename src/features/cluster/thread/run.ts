@@ -15,7 +15,9 @@ import type {
 import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
 import { createLog, type Log } from "../../../telemetry/log.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../../threads/messages.ts";
+import type { FollowersProgress } from "../publish/follower-progress.ts";
 import type { Publishing } from "../publish/publishing.ts";
+import type { RecoverQuestion, Recovery, RecoveryPlan } from "../raft/recover.ts";
 import { openStoreFile, type StoreFile } from "../store/file.ts";
 import { answerCall, type Replica, type ReplicaQuestion, storeFigures } from "../store/replica.ts";
 import type { Agreement } from "./agreement.ts";
@@ -51,6 +53,7 @@ export interface ThreadContext {
   readonly store: Store;
   /** The changes made at run time. */
   readonly storeFile: StoreFile;
+  readonly onFollowersProgress: (followers: FollowersProgress) => void;
   readonly log: Log;
   readonly board: ReturnType<typeof createFigureBoard>;
   readonly post: Post;
@@ -76,33 +79,45 @@ export interface Backend extends Services {
   /** There is a leader, or etcd answers. */
   isConnected(): boolean;
   changeServer(options: ServerOptions): Promise<unknown>;
+  /** Rejects with the reason if this server must not begin a new cluster. Not given with etcd. */
+  planRecovery?(revisionMin: number): Promise<RecoveryPlan>;
   onServed(report: ServedReport): void;
   /** Calls `poll` at the pace of this backend. Returns the function that stops it. */
   startTimer(poll: () => void): () => void;
   /** Does its periodic work, and returns its metrics. */
   poll(): Partial<Figures>;
-  close(): Promise<void>;
+  /** `isForGood`: a recovery follows, which needs all that the log has. */
+  close(isForGood: boolean): Promise<void>;
 }
 
-/** Runs until the command `stop`. */
+const ETCD_RECOVERY =
+  "with etcd the servers need no recovery: restore etcd or start an empty one, and they write their data back";
+
+/** Runs until the command `stop`, or until an operator orders a recovery, which is then the result. */
 export async function runBackend(
   { stateFolder, logLevel, storeEntry }: RaftData,
   post: Post,
   onCommand: OnCommand,
   open: (context: ThreadContext) => Promise<Backend>,
-): Promise<void> {
+): Promise<Recovery | null> {
   const log = createLog({ thread: "raft", level: logLevel });
   const store = await openStore(stateFolder);
   const board = createFigureBoard();
   const storeFile = openStoreFile({ stateFolder, storeEntry, post, log });
-  const backend = await open({ store, storeFile, log, board, post });
+  // A follower may connect before the backend is complete.
+  const serving = Promise.withResolvers<Replica["serving"]>();
+  const onFollowersProgress = (followers: FollowersProgress): void =>
+    void serving.promise.then((one) => one.followed(followers));
+  const backend = await open({ store, storeFile, onFollowersProgress, log, board, post });
+  serving.resolve(backend.replica.serving);
+  const ended = Promise.withResolvers<Recovery | null>();
   const { replica, vantages, publishing, forced, rollout } = backend;
   const proposals = createProposals(store, post);
   const socket = join(stateFolder, CLUSTER_SOCKET_NAME);
   const closeOperators = await listenToOperators(socket, async (asked) => {
-    const question = asked as ClusterQuestion | ReplicaQuestion;
+    const question = asked as Question;
     if (question.kind === "change") await proposals.prepare(question);
-    return answerOperator(backend, question);
+    return answerOperator(backend, question, ended.resolve);
   });
   const pollSerials = watchFollowerSerials(() => publishing?.followers() ?? [], post);
   const stopTimer = backend.startTimer(() => {
@@ -119,30 +134,46 @@ export async function runBackend(
     pollSerials();
   });
   post({ kind: "ready", figures: board.shared });
-  await new Promise<void>((resolve) => {
-    onCommand((command) => {
-      if (command.kind === "stop") resolve();
-      else if (command.kind === "revision-prepared") proposals.prepared(command);
-      else if (command.kind === "vantage") vantages.change(command.report);
-      else if (command.kind === "beliefs") publishing?.change(command.beliefs);
-      else if (command.kind === "loaded" || command.kind === "serving") backend.onServed(command);
-      else if (command.kind === "store-progress") replica.serving.progressed(command.progress);
-      else rollout.take(command);
-    });
+  onCommand((command) => {
+    if (command.kind === "stop") ended.resolve(null);
+    else if (command.kind === "revision-prepared") proposals.prepared(command);
+    else if (command.kind === "vantage") vantages.change(command.report);
+    else if (command.kind === "beliefs") publishing?.change(command.beliefs);
+    else if (command.kind === "loaded" || command.kind === "serving") backend.onServed(command);
+    else if (command.kind === "store-progress") replica.serving.progressed(command.progress);
+    else rollout.take(command);
   });
+  const recovery = await ended.promise;
   stopTimer();
   publishing?.close();
   await closeOperators();
-  await backend.close();
+  await backend.close(recovery !== null);
   await storeFile.close();
+  return recovery;
+}
+
+type Question = ClusterQuestion | ReplicaQuestion | RecoverQuestion;
+
+async function answerRecover(
+  backend: Backend,
+  { order, revisionMin }: RecoverQuestion,
+  begin: (recovery: Recovery) => void,
+): Promise<RecoveryPlan> {
+  if (backend.planRecovery === undefined) throw new Error(ETCD_RECOVERY);
+  const plan = await backend.planRecovery(revisionMin);
+  // After the reply, because the socket is closed for it.
+  if (order) setImmediate(begin, { ...plan, ...order, term: backend.document().term });
+  return plan;
 }
 
 async function answerOperator(
   backend: Backend,
-  question: ClusterQuestion | ReplicaQuestion,
+  question: Question,
+  recover: (recovery: Recovery) => void,
 ): Promise<unknown> {
   const { publishing, document, rollout } = backend;
   if (question.kind === "store") return answerCall(backend.replica, question.call);
+  if (question.kind === "recover") return answerRecover(backend, question, recover);
   if (isAboutForced(question)) return backend.forced.answer(question);
   switch (question.kind) {
     case "fleet":

@@ -113,6 +113,10 @@ export interface ClusterView {
   readonly statuses: ReadonlyMap<string, ServerStatus>;
   /** Those with the history of another cluster; they are not among `statuses`. */
   readonly foreign: readonly string[];
+  /** How many of those are of the cluster that this one was recovered from. */
+  readonly outdated?: number;
+  /** A server of the cluster that was recovered from this one; "" or not given if there is none. */
+  readonly successor?: string;
   /** Why this server cannot save changes; "" if it can. */
   readonly diskTrouble?: string;
   /** The own log may lack what this server has confirmed. */
@@ -200,14 +204,17 @@ export function staysText(state: Pick<ClusterState, "revisions">): string {
   return revision === 0 ? "" : `; revision ${revision} stays in use`;
 }
 
-/** Most servers have another history than this one. */
-export function isOutsider({ foreign, servers }: ClusterView): boolean {
-  return foreign.length * 2 > servers.length;
+/** Most servers have another history than this one, or the cluster was recovered without it. */
+export function isOutsider({ foreign, servers, outdated = 0, successor }: ClusterView): boolean {
+  return Boolean(successor) || (foreign.length - outdated) * 2 > servers.length;
 }
 
 /** Why this server cannot take part until an operator has decided which data counts; "" if it can. */
 export function historyTrouble(view: ClusterView): string {
   const { name, own, statuses, foreign, servers, raft } = view;
+  if (view.successor) {
+    return `the cluster was recovered without ${name}, and goes on with ${view.successor}. To join it, stop ${name}, move the folder cluster out of its state folder, start it, and run \`azimuth fleet add ${name}\` there`;
+  }
   if (isOutsider(view)) {
     return `the state folder of ${name} is of another cluster than that of ${foreign.toSorted().join(", ")}. To join them, stop ${name}, move the folder cluster out of its state folder, and start it again`;
   }
@@ -220,7 +227,7 @@ export function historyTrouble(view: ClusterView): string {
   const isNew = all.length === servers.length && all.every(([, one]) => !one.isMember);
   const old = all.filter(([, one]) => isNew && one.history?.hasState).map(([of]) => of);
   if (old.length === 0) return "";
-  return `no server has a log, but there are revisions of an earlier cluster on ${old.sort().join(", ")}. Stop these, remove cluster/revisions in their state folders, start them, and apply your configuration`;
+  return `no server has a log, but there are revisions of an earlier cluster on ${old.sort().join(", ")}. \`azimuth fleet recover\` on the one with the latest continues that cluster`;
 }
 
 /** Why there is no leader, and what that means. */
@@ -239,6 +246,9 @@ export function troubleOf(view: ClusterView): string {
   const list = missing
     .map((one) => (troubles.has(one) ? `${one} (${troubles.get(one)})` : one))
     .join(", ");
+  if (membersOf(raft.log).voters.length === 0 && state.index > 0 && list !== "") {
+    return `${name} has no log, and does not reach ${list}${stays}. If the others are lost for good, run \`azimuth fleet recover\``;
+  }
   if (membersOf(raft.log).voters.length === 0) {
     return `the cluster begins when all its servers can be reached; ${list === "" ? "they are being asked" : `${name} does not reach ${list}`}`;
   }

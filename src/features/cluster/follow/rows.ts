@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The store in the thread of a follower: connects it with the server above and the followers below. */
+import { decode } from "@msgpack/msgpack";
+import { NO_PROGRESS, type Progress } from "../../../store/progress.ts";
+import { shortened } from "../publish/follower-progress.ts";
+import type { BoardOptions, FollowerBoard } from "../publish/followers.ts";
+import { paced } from "../publish/paced.ts";
+import { createPageCache } from "../publish/page-cache.ts";
+import { LATE_MS } from "../publish/progress-board.ts";
+import type { PageQuestion, PlacedPage, Signed } from "./frames.ts";
+import type { FollowLink } from "./link.ts";
+import {
+  createStoreFollower,
+  type StoreFollower,
+  type StoreFollowerOptions,
+} from "./store-follower.ts";
+
+export interface Rows extends StoreFollower {
+  /** What the board of a relay needs to pass pages and progress on. */
+  readonly relaying: BoardOptions;
+  /** What this server serves now. */
+  progressed(progress: Progress): void;
+  /** Reports the progress, if it has changed or the connection is a new one. */
+  report(): void;
+}
+
+export interface RowsOptions extends Omit<StoreFollowerOptions, "ask" | "forward"> {
+  readonly link: () => FollowLink | null;
+  readonly board: () => Pick<FollowerBoard, "rows" | "progress">;
+}
+
+export function createRows({ link, board, ...options }: RowsOptions): Rows {
+  let progress = NO_PROGRESS;
+  let reported: { readonly link: FollowLink; readonly text: string } | null = null;
+  const report = paced(() => {
+    const to = link();
+    if (to === null) return;
+    const next = { progress, trouble: follower.trouble(), behind: board().progress() };
+    const text = JSON.stringify(next);
+    if (to !== reported?.link || text !== reported.text) to.progress(next);
+    reported = { link: to, text };
+  });
+  const ask = (question: PageQuestion): Promise<unknown> =>
+    link()?.ask(question) ?? Promise.reject(new Error("the cluster cannot be reached"));
+  const follower = createStoreFollower({
+    ...options,
+    ask,
+    forward: (update) => board().rows(update),
+    onTrouble(text) {
+      options.onTrouble(text);
+      report();
+    },
+  });
+  // A relay cannot sign the rows of its own file. Its followers verify what it fetches for them.
+  const page = createPageCache(async (question) => {
+    const signed = (await ask(question)) as Signed;
+    return { signed, version: (decode(signed.payload) as PlacedPage).head.version };
+  });
+  return {
+    ...follower,
+    report,
+    relaying: { page, onProgress: report, lateMs: LATE_MS.relay },
+    take(signed) {
+      follower.take(signed);
+      report();
+    },
+    progressed(next) {
+      progress = shortened(next);
+      report();
+    },
+  };
+}

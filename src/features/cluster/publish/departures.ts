@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Followers that have left this server and have not appeared at another one. Each change names them as
+ * absent. The lists of other servers are large, so they are fetched only while somebody is missing.
+ */
+import { REMEMBERED_MAX, REMEMBERED_MS } from "./absences.ts";
+import { absentFollower, type Exception } from "./follower-progress.ts";
+
+/** A follower that has changed its server is known there after this time. Milliseconds. */
+const MOVE_MS = 1000;
+/** Between two searches that changes of the store cause. */
+const AGAIN_MS = 5000;
+
+type Named = readonly { readonly name: string }[];
+
+export interface Departures {
+  left(followers: Named): void;
+  found(followers: Named): void;
+  /** Asks the other servers, unless that was done a moment ago. */
+  search(): void;
+  absent(): readonly Exception[];
+}
+
+/** `everywhere` gives the followers of all servers, this one too. */
+export function createDepartures(
+  everywhere: () => Promise<Named>,
+  onChange: () => void,
+): Departures {
+  /** By name: when it left. The latest last. */
+  const gone = new Map<string, number>();
+  let searchedAt = Number.NEGATIVE_INFINITY;
+  let timer: NodeJS.Timeout | null = null;
+  const found = (followers: Named): void => {
+    const before = gone.size;
+    for (const { name } of followers) gone.delete(name);
+    if (gone.size < before) onChange();
+  };
+  const search = (): void => {
+    searchedAt = performance.now();
+    if (gone.size > 0) everywhere().then(found, () => {});
+  };
+  return {
+    found,
+    left(followers) {
+      if (followers.length === 0) return;
+      for (const { name } of followers) {
+        gone.delete(name);
+        gone.set(name, performance.now());
+      }
+      timer ??= setTimeout(() => {
+        timer = null;
+        search();
+      }, MOVE_MS).unref();
+      onChange();
+    },
+    search() {
+      if (performance.now() - searchedAt >= AGAIN_MS) search();
+    },
+    absent() {
+      for (const [name, leftAt] of gone) {
+        if (gone.size <= REMEMBERED_MAX && performance.now() - leftAt < REMEMBERED_MS) break;
+        gone.delete(name);
+      }
+      return [...gone.keys()].map((name) => absentFollower(name, "it cannot be reached"));
+    },
+  };
+}

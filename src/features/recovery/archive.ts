@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The file of a backup: a tar archive, compressed or not.
+ *
+ *   config/…        files in and below the folder of the configuration
+ *   state/…         files of the state folder
+ *   outside/…       other files that the configuration names, by their absolute paths
+ *   manifest.json   the last member: the digest of each of the others
+ *
+ * Tar has no checksum of the content, and an archive that was cut between two members looks complete.
+ */
+import { createHash } from "node:crypto";
+import { createReadStream, createWriteStream } from "node:fs";
+import { open } from "node:fs/promises";
+import { Readable, type Writable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { createGunzip, createGzip } from "node:zlib";
+import tar from "tar-stream";
+import * as z from "zod";
+import { reasonOf } from "../../base/reason.ts";
+import { isInside } from "../../revision/revision.ts";
+
+const MANIFEST = "manifest.json";
+const FORMAT = 1;
+/** Enough for a million files. Octets. */
+const MANIFEST_SIZE_MAX = 256 * 1024 * 1024;
+
+export const AREAS = ["config", "state", "outside"] as const;
+export type Area = (typeof AREAS)[number];
+
+const manifestShape = z.object({
+  format: z.literal(FORMAT),
+  /** Of the program. */
+  version: z.string(),
+  madeAt: z.string(),
+  /** `node.name`. */
+  name: z.string(),
+  /** Absolute path of the configuration on the machine of the backup. */
+  config: z.string(),
+  /** SHA-256 by the name of the member. */
+  digests: z.record(z.string(), z.string()),
+});
+
+export type Manifest = z.infer<typeof manifestShape>;
+
+export interface Member {
+  readonly area: Area;
+  /** Within the area. */
+  readonly path: string;
+  readonly size: number;
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+}
+
+export type Content = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+export type AddMember = (member: Member, content: Content) => Promise<void>;
+
+/** The archive cannot be used. The message is for people. */
+export class BadArchive extends Error {}
+
+export const memberName = ({ area, path }: Pick<Member, "area" | "path">): string =>
+  `${area}/${path}`;
+
+/** Creates `file`, for its owner alone, and forces it to disk. `fill` adds one member after the other. */
+export async function writeArchive(
+  file: string,
+  isCompressed: boolean,
+  about: Omit<Manifest, "format" | "digests">,
+  fill: (add: AddMember) => Promise<void>,
+): Promise<void> {
+  const pack = tar.pack();
+  const output = createWriteStream(file, { flags: "wx", mode: 0o600, flush: true });
+  const source = pack as unknown as Readable;
+  const written = isCompressed ? pipeline(source, createGzip(), output) : pipeline(source, output);
+  const digests: Record<string, string> = {};
+  const add: AddMember = async (member, content) => {
+    const { size, mode, uid, gid } = member;
+    const name = memberName(member);
+    const hash = createHash("sha256");
+    const entry = pack.entry({ name, size, mode, uid, gid }) as unknown as Writable;
+    await pipeline(Readable.from(hashed(content, hash)), entry);
+    digests[name] = hash.digest("hex");
+  };
+  const filled = fill(add).then(() => {
+    const manifest: Manifest = { format: FORMAT, ...about, digests };
+    pack.entry({ name: MANIFEST, mode: 0o600 }, `${JSON.stringify(manifest, null, 2)}\n`);
+    pack.finalize();
+  });
+  try {
+    await Promise.all([written, filled]);
+  } finally {
+    pack.destroy();
+  }
+}
+
+async function* hashed(content: Content, hash: ReturnType<typeof createHash>) {
+  for await (const part of content) {
+    hash.update(part);
+    yield part;
+  }
+}
+
+/**
+ * Gives each member to `take`, which has to read all of it. Nothing is known to be right until the
+ * result is there. Rejects with BadArchive, or with the error of `take`.
+ */
+export async function readArchive(file: string, take: AddMember): Promise<Manifest> {
+  const digests = new Map<string, string>();
+  let manifest: Manifest | null = null;
+  for await (const { header, content } of entriesOf(file)) {
+    if (manifest !== null) throw new BadArchive(`${header.name} is no part of the backup`);
+    if (header.name === MANIFEST && (header.size ?? 0) <= MANIFEST_SIZE_MAX) {
+      manifest = parseManifest(await contentOf(content));
+      continue;
+    }
+    if (digests.has(header.name)) throw new BadArchive(`it has ${header.name} twice`);
+    const hash = createHash("sha256");
+    await take(memberOf(header), hashed(content, hash));
+    digests.set(header.name, hash.digest("hex"));
+  }
+  if (manifest === null)
+    throw new BadArchive(`it has no ${MANIFEST}: it is incomplete, or no backup`);
+  for (const name of new Set([...Object.keys(manifest.digests), ...digests.keys()])) {
+    if (digests.get(name) === manifest.digests[name]) continue;
+    throw new BadArchive(`${name} is ${digests.has(name) ? "damaged" : "missing"}`);
+  }
+  return manifest;
+}
+
+export async function contentOf(content: Content): Promise<Buffer> {
+  const parts: Uint8Array[] = [];
+  for await (const part of content) parts.push(part);
+  return Buffer.concat(parts);
+}
+
+async function* entriesOf(file: string) {
+  const entries = tar.extract();
+  const input = createReadStream(file).on("error", () => {});
+  try {
+    const sink = entries as unknown as Writable;
+    const read = (await isGzip(file))
+      ? pipeline(input, createGunzip(), sink)
+      : pipeline(input, sink);
+    // The loop gets the same error.
+    read.catch(() => {});
+    for await (const entry of entries) {
+      yield { header: entry.header, content: unlessDamaged(entry as AsyncIterable<Uint8Array>) };
+    }
+  } catch (error) {
+    throw damage(error);
+  } finally {
+    input.destroy();
+  }
+}
+
+async function* unlessDamaged(content: AsyncIterable<Uint8Array>) {
+  try {
+    yield* content;
+  } catch (error) {
+    throw damage(error);
+  }
+}
+
+function damage(error: unknown): BadArchive {
+  const isOfSystem = (error as NodeJS.ErrnoException).syscall !== undefined;
+  const what = isOfSystem ? "it cannot be read" : "it is damaged, or no backup";
+  return new BadArchive(`${what}: ${reasonOf(error)}`);
+}
+
+async function isGzip(file: string): Promise<boolean> {
+  const handle = await open(file);
+  const { buffer } = await handle.read(Buffer.alloc(2), 0, 2, 0).finally(() => handle.close());
+  return buffer[0] === 0x1f && buffer[1] === 0x8b;
+}
+
+function memberOf({ name, type, size = 0, mode = 0, uid = 0, gid = 0 }: tar.Header): Member {
+  const area = AREAS.find((one) => name.startsWith(`${one}/`));
+  if (area === undefined || !isInside(name)) {
+    throw new BadArchive(`it has the path ${name}, which no backup has`);
+  }
+  if (type !== "file") throw new BadArchive(`${name} is not a regular file`);
+  return { area, path: name.slice(area.length + 1), size, mode: mode & 0o777, uid, gid };
+}
+
+function parseManifest(octets: Buffer): Manifest {
+  let value: { readonly format?: unknown } | null = null;
+  try {
+    value = JSON.parse(octets.toString());
+  } catch {
+    // It has no valid shape either.
+  }
+  if (Number(value?.format) > FORMAT) throw new BadArchive("a later version of Azimuth made it");
+  const { data } = manifestShape.safeParse(value);
+  if (data === undefined) throw new BadArchive(`${MANIFEST} is damaged`);
+  return data;
+}

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The commands for a loss of data or of servers. They work on the files of this machine. */
+import { parseServer, type ServerAddress } from "../../resource/server-address.ts";
+import { must } from "../../terminal/checks.ts";
+import {
+  type Call,
+  type Commands,
+  type Outcome,
+  pathOf,
+  type Verb,
+  withConfig,
+} from "../../terminal/command.ts";
+import { printDocument, printFaults, refuse } from "../../terminal/context.ts";
+import { color, config, exitCodes, json, type OptionRow } from "../../terminal/verb-rows.ts";
+import type { SerialOptions } from "./serials.ts";
+import { backupText, printWarnings, restoreText } from "./text.ts";
+
+/** Far below half of all serials, beyond which a serial would count as older. */
+const STEP_MAX = 1_000_000_000;
+
+interface Options {
+  readonly force?: true;
+  readonly outside?: true;
+  readonly dryRun?: true;
+  readonly yes?: true;
+  readonly serialsFrom?: string;
+  readonly raiseSerials?: string;
+  readonly revision?: string;
+}
+
+const serversIn = (text = ""): readonly (ServerAddress | string)[] =>
+  text === "" ? [] : text.split(",").map((one) => parseServer(one.trim(), 53));
+
+function serialRows(step: number): readonly OptionRow[] {
+  return [
+    {
+      flags: "--serials-from <addresses>",
+      check: must(
+        (text) => serversIn(text).every((one) => typeof one !== "string"),
+        "It must be IP addresses with commas between them, such as 192.0.2.1,192.0.2.2:5353.",
+      ),
+      doc: "Name servers that may have later serials, beside those that the zones notify. Each zone continues above them.",
+    },
+    {
+      flags: "--raise-serials <number>",
+      check: must(
+        (text) => /^\d+$/.test(text) && Number(text) <= STEP_MAX,
+        `It must be a number, 0 to ${STEP_MAX}.`,
+      ),
+      default: String(step),
+      doc: "Add this to the serial of every zone, for name servers that cannot be asked.",
+    },
+  ];
+}
+
+const verbs: readonly Verb[] = [
+  {
+    name: "backup",
+    summary: "write the configuration, the zones and the state into one file",
+    doc: "The file is a tar archive, compressed if its name ends in .gz. It has the configuration with all files that it names, the changes made at run time, drains, the audit log and the revisions of a cluster. The server may be running.",
+    arguments: [
+      { name: "file", required: true, doc: "File to write. Only its owner can read it." },
+    ],
+    options: [{ flags: "--force", doc: "Replace the file if it exists." }, config, json, color],
+    negative: "the file exists or cannot be written, or a file of the server cannot be read",
+    examples: [{ line: "azimuth backup ns1.tar.gz", doc: "all that this server needs" }],
+    run: backup,
+  },
+  {
+    name: "restore",
+    summary: "put the files of a backup in place",
+    doc: "Checks the whole backup, and then writes the configuration, the zone files and the state. The server must be stopped. On a single server, serials continue above those that it and its secondaries have served since.",
+    arguments: [{ name: "file", required: true, doc: "File that `azimuth backup` has written." }],
+    options: [
+      { flags: "--force", doc: "Replace what is there. It is kept in the state folder." },
+      {
+        flags: "--outside",
+        doc: "Also write files outside the folders of the configuration and the state, at the paths that they had.",
+      },
+      { flags: "--dry-run", doc: "Only check the backup, and whether it could be restored." },
+      ...serialRows(0),
+      {
+        ...config,
+        doc: `Where to put the configuration. Default: the first that exists of ./azimuth.yaml and /etc/azimuth/azimuth.yaml.`,
+      },
+      json,
+      color,
+    ],
+    negative:
+      "the backup is damaged, the server runs, files would be replaced without --force, or the restored configuration has errors",
+    examples: [
+      { line: "azimuth restore ns1.tar.gz -c /etc/azimuth/azimuth.yaml", doc: "on a new machine" },
+      { line: "azimuth restore ns1.tar.gz --force", doc: "return to the time of the backup" },
+    ],
+    run: restore,
+  },
+  {
+    name: "fleet recover",
+    summary: "make this server a cluster again, after the majority is lost",
+    doc: "Run it on one running server that is left, or that was restored from a backup. It keeps its history, records and drains, removes the lost servers, and takes changes again. Followers continue with it by themselves.",
+    arguments: [],
+    options: [
+      { flags: "-y, --yes", doc: "Do not ask." },
+      { flags: "--dry-run", doc: "Only show what would happen." },
+      {
+        flags: "--revision <number>",
+        check: must((text) => /^[1-9]\d{0,7}$/.test(text), "It must be the number of a revision."),
+        doc: "Lowest number for the new revision. It must be above that of every follower. Default: the next thousand that is at least 500 ahead.",
+      },
+      ...serialRows(1000),
+      config,
+      json,
+      color,
+    ],
+    negative:
+      "a majority of the servers can be reached, another server has later changes, or the cluster uses etcd",
+    examples: [{ line: "azimuth fleet recover", doc: "go on without the lost servers" }],
+    run: recover,
+  },
+];
+
+export const commands: Commands = { heading: "Recovery", verbs };
+
+function serialOptions({ serialsFrom, raiseSerials }: Options): SerialOptions {
+  const servers = serversIn(serialsFrom).filter((one) => typeof one !== "string");
+  return { servers, step: Number(raiseSerials) };
+}
+
+function backup(call: Call<Options>): Promise<Outcome> {
+  return withConfig(call, undefined, async (path) => {
+    const { makeBackup } = await import("./backup.ts");
+    const report = await makeBackup(path, pathOf(call, call.args[0]!), call.options.force === true);
+    if ("error" in report) return refuse(call, report);
+    printWarnings(call, report.warnings);
+    printDocument(call, report, backupText);
+    return exitCodes.GOOD;
+  });
+}
+
+function restore(call: Call<Options>): Promise<Outcome> {
+  const { options } = call;
+  return withConfig(call, undefined, async (path) => {
+    const { restoreBackup } = await import("./restore.ts");
+    const isDryRun = options.dryRun === true;
+    const result = await restoreBackup(pathOf(call, call.args[0]!), {
+      ...serialOptions(options),
+      config: path,
+      overwrites: options.force === true,
+      writesOutside: options.outside === true,
+      isDryRun,
+    });
+    if ("error" in result) return refuse(call, result);
+    const { faults, ...document } = result;
+    printFaults(call, faults);
+    printWarnings(call, result.warnings);
+    printDocument(call, document, () => restoreText(result, isDryRun));
+    return isDryRun || result.role !== null ? exitCodes.GOOD : exitCodes.NEGATIVE;
+  });
+}
+
+function recover(call: Call<Options>): Promise<Outcome> {
+  const { options } = call;
+  return withConfig(call, undefined, async (path) => {
+    const { runRecover } = await import("./recover.ts");
+    return runRecover(call, {
+      ...serialOptions(options),
+      config: path,
+      revision: Number(options.revision ?? 0),
+      isConfirmed: options.yes === true,
+      isDryRun: options.dryRun === true,
+    });
+  });
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Finds the serials that were served after the data of this server was current. */
+import { randomInt } from "node:crypto";
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import { createMemory } from "../../dataplane/memory.ts";
+import { readTable } from "../../dataplane/saved/read-table.ts";
+import { SAVED_TABLE_NAME } from "../../dataplane/saved/saved-name.ts";
+import { composeQuery } from "../../dns/compose.ts";
+import { Type } from "../../dns/iana.ts";
+import { isMessage, readMessage } from "../../dns/message.ts";
+import { equalName, lowerName, nameFromText } from "../../dns/names.ts";
+import { askUdp } from "../../net/ask-udp.ts";
+import type { ServerAddress } from "../../resource/server-address.ts";
+import { openStoreReader } from "../../store/reader.ts";
+import { readZoneHead, zoneScope } from "../../store/zone-rows.ts";
+import { servedZone } from "../../table/zone-records.ts";
+import { soaSerial } from "../../zone/serial.ts";
+
+export type OnSerial = (apex: string, serial: number) => void;
+
+/** Milliseconds. */
+const WAIT_MS = 2000;
+const AGAIN_MS = 700;
+const AT_ONCE = 16;
+/** A server is given up after so many questions in a row without an answer. */
+const SILENCES_MAX = 2 * AT_ONCE;
+
+/** Reads the store and the table of a replaced state. They may be damaged: that is often why it was replaced. */
+export function readSerials(
+  folder: string,
+  apexes: readonly string[],
+  tableMiB: number,
+  onSerial: OnSerial,
+): void {
+  const reader = openStoreReader(folder);
+  try {
+    for (const apex of reader.head().version === 0 ? [] : apexes) {
+      const { file, serial } = readZoneHead(reader, zoneScope(apex));
+      if (file !== null) onSerial(apex, serial);
+    }
+  } catch {
+    // The table has nearly the same.
+  } finally {
+    reader.close();
+  }
+  if (statSync(join(folder, SAVED_TABLE_NAME), { throwIfNoEntry: false }) === undefined) return;
+  const memory = createMemory(tableMiB);
+  const { header } = readTable(memory, folder);
+  if (header === null) return;
+  for (const apex of apexes) {
+    const zone = servedZone(memory.table, header.root, nameFromText(apex)!);
+    if (zone !== null) onSerial(apex, zone.serial);
+  }
+}
+
+/** Asks one server for the SOA of each zone. False if an answer is missing. */
+export async function askSerials(
+  server: ServerAddress,
+  apexes: readonly string[],
+  onSerial: OnSerial,
+): Promise<boolean> {
+  const queue = apexes.values();
+  let silences = 0;
+  let isComplete = true;
+  const work = async (): Promise<void> => {
+    for (const apex of queue) {
+      if (silences >= SILENCES_MAX) return;
+      const name = nameFromText(apex)!;
+      const id = randomInt(0x10000);
+      const accepts = (reply: Uint8Array): boolean => (reply[0]! << 8) + reply[1]! === id;
+      const query = composeQuery({ name, type: Type.SOA, id, edns: {} });
+      const reply = await askUdp(server, query, WAIT_MS, { accepts, againMs: AGAIN_MS });
+      silences = reply === null ? silences + 1 : 0;
+      isComplete &&= reply !== null;
+      const serial = reply && serialIn(reply, name);
+      if (serial !== null) onSerial(apex, serial);
+    }
+  };
+  await Promise.all(Array.from({ length: AT_ONCE }, work));
+  return isComplete;
+}
+
+function serialIn(reply: Uint8Array, apex: Uint8Array): number | null {
+  const message = readMessage(reply);
+  if (!isMessage(message) || !message.aa) return null;
+  const soa = message.answers.find(
+    ({ type, owner }) => type === Type.SOA && equalName(lowerName(owner), apex),
+  );
+  return soa === undefined || soa.rdata.length < 22 ? null : soaSerial(soa.rdata);
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides which serials a restored or recovered server has to raise. Older data has older serials, and a
+ * secondary that has seen a later one would keep its data for good.
+ */
+import { existsSync } from "node:fs";
+import { readZone } from "../../compile/zone.ts";
+import type { Loaded } from "../../config/load.ts";
+import { Type } from "../../dns/iana.ts";
+import { hasOwnFile } from "../../resource/roles.ts";
+import { printServer, type ServerAddress } from "../../resource/server-address.ts";
+import type { Zone } from "../../resource/types.ts";
+import { updatesPath } from "../../state/updates-file.ts";
+import type { RaisedSerial } from "../../store/raise-serials.ts";
+import { openStoreReader, type StoreReader } from "../../store/reader.ts";
+import { nextCount } from "../../store/transaction.ts";
+import {
+  apexOfScope,
+  NO_FILE,
+  readZoneHead,
+  ZONE_SCOPES,
+  zoneScope,
+} from "../../store/zone-rows.ts";
+import { isSignedFile, laterSerial, rrsetsAt, serialOf } from "../../store/zone-rule.ts";
+import { serialAdd, serialNewer, soaSerial } from "../../zone/serial.ts";
+import { askSerials, readSerials } from "./known-serials.ts";
+import { replacedFolders } from "./state-files.ts";
+
+export interface SerialOptions {
+  /** Are asked for the serial of each zone, beside those that it notifies. */
+  readonly servers: readonly ServerAddress[];
+  /** Is added to every serial, for servers that cannot be asked. */
+  readonly step: number;
+}
+
+export interface SerialPlan {
+  readonly raises: readonly RaisedSerial[];
+  readonly warnings: readonly string[];
+}
+
+/** A zone of which this server is the primary; null: it has no file. */
+type Primaries = ReadonlyMap<string, Zone | null>;
+
+export async function planSerials(loaded: Loaded, options: SerialOptions): Promise<SerialPlan> {
+  const reader = openStoreReader(loaded.node.stateFolder);
+  try {
+    const zones = primariesOf(loaded, reader);
+    const warnings: string[] = [];
+    const known = await findSerials(loaded, zones, options.servers, warnings);
+    const raises: RaisedSerial[] = [];
+    for (const [apex, zone] of zones) {
+      const seen = known.get(apex);
+      if (seen === undefined && options.step === 0) continue;
+      const { serial: served, file, obstacle } = presentOf(loaded, reader, apex, zone);
+      const isBehind = seen !== undefined && serialNewer(seen, served);
+      if (obstacle !== "") {
+        if (isBehind) warnings.push(`${apex} had the serial ${seen}, and ${obstacle}`);
+      } else if (isBehind || options.step > 0) {
+        const stepped = serialAdd(served, options.step) || 1;
+        const serial = isBehind ? laterSerial(stepped, nextCount(seen)) : stepped;
+        raises.push({ apex, serial, file });
+      }
+    }
+    return { raises, warnings };
+  } finally {
+    reader.close();
+  }
+}
+
+function primariesOf({ state }: Loaded, reader: StoreReader): Primaries {
+  const zones = new Map<string, Zone | null>();
+  for (const scope of reader.scopes(ZONE_SCOPES)) {
+    const apex = apexOfScope(scope);
+    if (apex && readZoneHead(reader, scope).file?.digest === NO_FILE) zones.set(apex, null);
+  }
+  for (const zone of state.zones) if (hasOwnFile(zone)) zones.set(zone.apex, zone);
+  return zones;
+}
+
+/** The latest serial that is known of each zone. */
+async function findSerials(
+  { node, state }: Loaded,
+  zones: Primaries,
+  servers: readonly ServerAddress[],
+  warnings: string[],
+): Promise<ReadonlyMap<string, number>> {
+  const known = new Map<string, number>();
+  const onSerial = (apex: string, serial: number): void =>
+    void known.set(apex, laterSerial(serial, known.get(apex) ?? serial));
+  const all = [...zones.keys()];
+  for (const folder of replacedFolders(node.stateFolder)) {
+    readSerials(folder, all, node.limits.tableMiB, onSerial);
+  }
+  const ask = async (server: ServerAddress, apexes: readonly string[]): Promise<void> => {
+    if (await askSerials(server, apexes, onSerial)) return;
+    warnings.push(`${printServer(server)} does not answer, and may have higher serials`);
+  };
+  const notified = state.remotes.flatMap(({ id, addresses }) => {
+    const apexes = all.filter((apex) => zones.get(apex)?.transfer.notify.includes(id) ?? true);
+    return ask(addresses[0]!, apexes);
+  });
+  await Promise.all([...servers.map((server) => ask(server, all)), ...notified]);
+  return known;
+}
+
+/** What the zone would be served with. `obstacle`: why its serial cannot be raised; "" if it can. */
+function presentOf(
+  { node, revision }: Loaded,
+  reader: StoreReader,
+  apex: string,
+  zone: Zone | null,
+): Pick<RaisedSerial, "serial" | "file"> & { readonly obstacle: string } {
+  const head = readZoneHead(reader, zoneScope(apex));
+  const stored = { serial: head.serial, file: head.file ?? { digest: NO_FILE, serial: 0 } };
+  if (zone === null) return { ...stored, obstacle: "" };
+  const { zone: scanned, digest } = readZone({ apex, file: zone.file, steered: zone.steered });
+  if (scanned === null) {
+    return { ...stored, obstacle: head.file ? "" : "its file has errors: give it a higher one" };
+  }
+  const soa = rrsetsAt(scanned, scanned.value.apex).find(({ type }) => type === Type.SOA)!;
+  const written = { digest, serial: soaSerial(soa.rdatas[0]!) };
+  const file = revision === undefined ? written : { ...written, revision };
+  if (isSignedFile(scanned)) {
+    return { serial: file.serial, file, obstacle: "is signed: sign it again with a higher one" };
+  }
+  // Rows would take the place of the journal.
+  const hasJournal = head.file === null && existsSync(updatesPath(node.stateFolder, apex));
+  const obstacle = hasJournal
+    ? "has updates of an earlier version: give its file a higher one"
+    : "";
+  return { serial: serialOf(head, file), file, obstacle };
+}

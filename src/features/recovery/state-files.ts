@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * What a backup and a restore do with each name in the state folder (docs/state.md). Other names are
+ * left alone: the folder may be that of the configuration.
+ */
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+
+/** The files and folders that a backup takes as they are. The store and `cluster` need more care. */
+const COPIED = [
+  /^(updates|updates\.taken|zones|cluster\.joined)$/,
+  /^(forced|delays|challenges|catalogs|latencies)\.json$/,
+  /^api\.(crt|key)$/,
+  /^resolvers-.+\.csv$/,
+  /^(resolvers|latency)-.+\.last$/,
+];
+
+/** The server makes these again. Beside restored data they would be wrong. */
+const DERIVED = [
+  /^(journal|table\.azimuth|zones\.known|configuration\.last(-base)?)$/,
+  /^(health|steering)\.json$/,
+];
+
+/** A restore puts what it replaces into a folder of the state folder whose name begins with this. */
+export const REPLACED = "replaced-";
+
+export const isAuditLog = (name: string): boolean => /^audit(\.\d+)?\.jsonl$/.test(name);
+
+export function isCopied(name: string): boolean {
+  return isAuditLog(name) || COPIED.some((pattern) => pattern.test(name));
+}
+
+/** The audit log stays: it has the entries of the backup, and later ones. */
+export function isReplaced(name: string): boolean {
+  const isOwn = name === "cluster" || /^store\.(.+\.)?db(-wal|-shm|-journal)?$/.test(name);
+  return isOwn || [...COPIED, ...DERIVED].some((pattern) => pattern.test(name));
+}
+
+export function namesIn(folder: string): readonly string[] {
+  return existsSync(folder) ? readdirSync(folder).sort() : [];
+}
+
+/** The earlier states of this server. */
+export function replacedFolders(stateFolder: string): readonly string[] {
+  return namesIn(stateFolder)
+    .filter((name) => name.startsWith(REPLACED))
+    .map((name) => join(stateFolder, name));
+}

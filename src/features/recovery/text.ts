@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The output of backup, restore and recovery. */
+import type { VerbContext } from "../../terminal/context.ts";
+import { printable } from "../../terminal/table.ts";
+import type { RecoveryPlan } from "../cluster/raft/recover.ts";
+import type { BackupReport } from "./backup.ts";
+import type { RestoreReport } from "./restore.ts";
+
+const count = (number: number, noun: string): string =>
+  `${number} ${noun}${number === 1 ? "" : "s"}`;
+
+const linesText = (lines: readonly (string | false)[]): string =>
+  lines.map((line) => (line === false ? "" : `${printable(line)}\n`)).join("");
+
+export function printWarnings({ terminal }: VerbContext, warnings: readonly string[]): void {
+  for (const one of warnings) terminal.err(`azimuth: ${printable(one)}\n`);
+}
+
+export function backupText({ file, files, octets }: BackupReport): string {
+  return linesText([
+    `${file} has ${count(files, "file")} in ${octets} bytes. It contains secrets.`,
+  ]);
+}
+
+const NEXT_STEPS = {
+  single: "Start the server.",
+  follower: "Start the server. It gets later changes from the cluster.",
+  member:
+    "Start the server. It gets later changes from its cluster; if that is lost, run `azimuth fleet recover`.",
+} as const;
+
+export function restoreText(report: RestoreReport, isDryRun: boolean): string {
+  const { name, madeAt, config, stateFolder, files, replaced, raised, role } = report;
+  const what = `The backup of ${name} from ${madeAt}`;
+  const where = `${count(files, "file")} for ${config} and ${stateFolder}`;
+  if (isDryRun) return linesText([`${what} is complete. It would write ${where}.`]);
+  return linesText([
+    `${what} is restored: ${where}.`,
+    replaced !== null && `What was there before is in ${replaced}.`,
+    raised > 0 && `The serial is raised in ${count(raised, "zone")}.`,
+    role !== null && NEXT_STEPS[role],
+  ]);
+}
+
+const namesOf = ({ lost }: RecoveryPlan): string => lost.map(({ name }) => name).join(", ");
+
+export function planText(plan: RecoveryPlan, raised: number): string {
+  const { name, revision, lost } = plan;
+  return linesText([
+    `${name} begins a new cluster with its history, records and drains.`,
+    lost.length > 0 && `Removed, with any change that only they have: ${namesOf(plan)}.`,
+    revision > 0 && `The configuration in force becomes revision ${revision}.`,
+    raised > 0 && `The serial is raised in ${count(raised, "zone")}.`,
+  ]);
+}
+
+export function recoveredText({ name, lost }: RecoveryPlan): string {
+  return linesText([
+    `${name} takes changes again.`,
+    lost.length > 0 &&
+      "To add a server, start it without the folder cluster in its state folder, and run `azimuth fleet add`.",
+  ]);
+}

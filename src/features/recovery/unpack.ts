@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Writes the files of a checked backup aside, and then puts all of them in place (T1, T2 of restore.ts). */
+import {
+  chownSync,
+  copyFileSync,
+  existsSync,
+  lchownSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  type Stats,
+  statSync,
+} from "node:fs";
+import { open } from "node:fs/promises";
+import { dirname, join, relative } from "node:path";
+import { reasonOf } from "../../base/reason.ts";
+import { sameValue } from "../../base/same-value.ts";
+import { syncFolder } from "../../state/write-file.ts";
+import { openForReading } from "../../store/database.ts";
+import { makeFolder } from "../../system/folder.ts";
+import { BadArchive, type Content, type Member, memberName, readArchive } from "./archive.ts";
+import { isAuditLog, isReplaced, namesIn, REPLACED } from "./state-files.ts";
+
+export interface Placement {
+  readonly stateFolder: string;
+  /** The absolute path of each member that is to be written, by its name. */
+  readonly targets: ReadonlyMap<string, string>;
+  /** Of the manifest that was checked. */
+  readonly digests: Readonly<Record<string, string>>;
+}
+
+type Owner = Pick<Stats, "uid" | "gid">;
+
+interface Move {
+  readonly name: string;
+  readonly from: string;
+  readonly to: string;
+}
+
+/** The folder for files of the state, and the ending of the others, until they are put in place. */
+const ASIDE = "restoring";
+
+const isRoot = (): boolean => process.getuid?.() === 0;
+
+/** `replaced`: the folder with what was there before. `owner`: of the state in the backup. */
+export async function unpack(
+  archive: string,
+  { stateFolder, targets, digests }: Placement,
+): Promise<{ readonly replaced: string | null; readonly owner: Owner | null }> {
+  const aside = join(stateFolder, ASIDE);
+  const moves: Move[] = [];
+  let owner: Owner | null = null;
+  rmSync(aside, { recursive: true, force: true });
+  try {
+    const manifest = await readArchive(archive, async (member, content) => {
+      const name = memberName(member);
+      const to = targets.get(name);
+      if (to === undefined) {
+        for await (const _ of content);
+        return;
+      }
+      const isState = member.area === "state";
+      const from = isState ? join(aside, member.path) : `${to}.${ASIDE}`;
+      if (isState) owner ??= member;
+      makeFolder(dirname(from), isState ? 0o700 : 0o755);
+      moves.push({ name, from, to });
+      await writeMember(from, member, content);
+    }).catch((error) => {
+      if (error instanceof BadArchive) throw error;
+      throw new Error(`nothing was restored: ${reasonOf(error)}`);
+    });
+    if (!sameValue(manifest.digests, digests)) throw new BadArchive("it has changed meanwhile");
+    checkStore(aside);
+    return { replaced: replaceAll(stateFolder, moves), owner };
+  } finally {
+    for (const { from } of moves) rmSync(from, { force: true });
+    rmSync(aside, { recursive: true, force: true });
+  }
+}
+
+async function writeMember(file: string, member: Member, content: Content): Promise<void> {
+  // A link of that name must not be followed.
+  rmSync(file, { force: true });
+  const handle = await open(file, "wx", 0o600);
+  try {
+    for await (const part of content) await handle.appendFile(part);
+    if (isRoot()) await handle.chown(member.uid, member.gid);
+    await handle.chmod(member.mode);
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+}
+
+/** A store of a later version has the right digest, but cannot be used. */
+function checkStore(folder: string): void {
+  try {
+    openForReading(folder)?.close();
+  } catch (error) {
+    throw new BadArchive(reasonOf(error));
+  }
+}
+
+function replaceAll(stateFolder: string, moves: readonly Move[]): string | null {
+  const time = new Date().toISOString().replace(/[-:]/g, "");
+  const replaced = join(stateFolder, `${REPLACED}${time}`);
+  const keptAs = (name: string): string => {
+    makeFolder(replaced, 0o700);
+    makeFolder(dirname(join(replaced, name)));
+    return join(replaced, name);
+  };
+  const isMoved = (file: string): boolean => isReplaced(relative(stateFolder, file).split("/")[0]!);
+  // First what needs room on the disk.
+  for (const { name, to } of moves) {
+    if (!isMoved(to) && existsSync(to)) copyFileSync(to, keptAs(name));
+  }
+  for (const name of namesIn(stateFolder).filter(isReplaced)) {
+    renameSync(join(stateFolder, name), keptAs(name));
+  }
+  for (const { from, to } of moves) {
+    makeFolder(dirname(to), 0o700);
+    renameSync(from, to);
+  }
+  for (const folder of new Set(moves.map(({ to }) => dirname(to)))) syncFolder(folder);
+  return existsSync(replaced) ? replaced : null;
+}
+
+/** Null if there is no such folder. */
+export function ownerOf(folder: string): Owner | null {
+  return statSync(folder, { throwIfNoEntry: false }) ?? null;
+}
+
+/** The server has to write what root has restored. */
+export function giveToOwner(stateFolder: string, owner: Owner | null): void {
+  if (owner === null || !isRoot()) return;
+  const give = (path: string, isFolder: boolean): void => {
+    lchownSync(path, owner.uid, owner.gid);
+    if (!isFolder) return;
+    for (const one of readdirSync(path, { withFileTypes: true })) {
+      give(join(path, one.name), one.isDirectory());
+    }
+  };
+  chownSync(stateFolder, owner.uid, owner.gid);
+  for (const one of readdirSync(stateFolder, { withFileTypes: true })) {
+    const { name } = one;
+    if (isReplaced(name) || isAuditLog(name)) give(join(stateFolder, name), one.isDirectory());
+  }
+}

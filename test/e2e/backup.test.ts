@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A single server is backed up while it runs, and restored twice. Its secondary follows each time. */
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { test } from "node:test";
+import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
+import { ask } from "../support/daemon-client.ts";
+import { freePort } from "../support/ports.ts";
+import { runVerb } from "../support/verbs.ts";
+
+test("after a restore the server and its secondary serve the backup, with higher serials", async (t) => {
+  const [first, second] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+  const site = createSite(t, {
+    node: { listen: [first] },
+    remotes: { other: { addresses: [second] } },
+    zones: {
+      "example.org": { file: "org", notify: ["other"], allowTransfer: ["127.0.0.1"] },
+      "example.net": { file: "net" },
+    },
+  });
+  site.write("org", zoneText(7));
+  site.write("net", zoneText(3));
+  let server = await startTestDaemon(site);
+  const secondary = await startTestDaemon(
+    createSite(t, {
+      node: { listen: [second] },
+      remotes: { first: { addresses: [first] } },
+      zones: { "example.org": { primaries: ["first"] } },
+    }),
+  );
+  const put = async (address: string): Promise<void> => {
+    const path = "/api/v1/zones/example.org/records/www.example.org/A";
+    assert.equal((await server.api(path, "PUT", { ttl: 60, data: [address] })).status, 200);
+  };
+  const serialOf = async (zone: string, at = server) =>
+    (await ask(at.v4, zone, "SOA"))[0]!.split(" ")[2];
+  const bothServe = async (address: string, serial: number): Promise<void> => {
+    for (const one of [server, secondary]) {
+      await until(
+        `serial ${serial}`,
+        async () => (await serialOf("example.org", one)) === `${serial}`,
+      );
+      assert.deepEqual(await ask(one.v4, "www.example.org"), [address]);
+    }
+  };
+  const restore = async (...args: string[]): Promise<void> => {
+    const done = await runVerb(site, "restore", "backup.tar.gz", ...args);
+    assert.deepEqual([done.code, done.err], [0, ""]);
+    server = await startTestDaemon(site);
+  };
+  await put("192.0.2.1");
+  const made = await runVerb(site, "backup", "backup.tar.gz");
+  assert.deepEqual([made.code, made.err], [0, ""]);
+  await put("192.0.2.2");
+  await bothServe("192.0.2.2", 9);
+  site.replace("net", zoneText(40));
+  await until("the edit is served", async () => (await serialOf("example.net")) === "40");
+  assert.equal((await runVerb(site, "restore", "backup.tar.gz", "--force")).code, 1);
+
+  // Only the replaced state knows the serial of example.net.
+  await server.stop();
+  await restore("--force");
+  await bothServe("192.0.2.1", 10);
+  assert.equal(await serialOf("example.net"), "41");
+  await put("192.0.2.3");
+  await bothServe("192.0.2.3", 11);
+
+  // The machine is lost. Only the secondary knows the serial of example.org.
+  await server.stop();
+  for (const name of ["state", "org", "net", "azimuth.yaml"])
+    rmSync(site.path(name), { recursive: true });
+  await restore("-c", "azimuth.yaml");
+  await bothServe("192.0.2.1", 12);
+  assert.equal(await serialOf("example.net"), "3");
+});

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Changes of records reach followers and relays, whatever is wrong with some of them. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { until } from "../support/daemon.ts";
+import { earlierProgram, lacksCommit } from "../support/earlier-version.ts";
+import { makeSubscriber, stateFolder, untilFollowing } from "../support/follow.ts";
+import { freeze } from "../support/freeze.ts";
+import { createRecordCluster } from "../support/record-cluster.ts";
+
+const RELEASED = "9f1ebea6";
+
+type World = Awaited<ReturnType<typeof createRecordCluster>>;
+
+/** Makes changes on `server` until the reply names exactly these. All others serve each when it returns. */
+function createChanger(world: World, server: string, followers: readonly string[]) {
+  let count = 0;
+  return (named: readonly string[], status = 200) => {
+    let broken: unknown = null;
+    const once = async () => {
+      count += 1;
+      const address = `10.0.${count >> 8}.${count & 0xff}`;
+      const reply = await world.put(server, "a", address);
+      const found = followers.filter((name) => new RegExp(`\\b${name}\\b`).test(reply.text));
+      if (reply.status !== status || found.join() !== named.join()) return false;
+      for (const name of followers.filter((one) => !named.includes(one))) {
+        const served = await world.addressAt(name, "a");
+        if (served !== address && !/followers/.test(reply.text)) broken = `${name} has ${served}`;
+      }
+      return { address, text: reply.text };
+    };
+    return until(`a change names ${named}`, once).finally(() => assert.equal(broken, null));
+  };
+}
+
+test("a change returns when the followers of all servers serve it, or names them", async (t) => {
+  const followers = ["relay", "edge", "far"];
+  const world = await createRecordCluster(t, { names: ["ns1", "ns2"] }, followers);
+  const { cluster, serve } = world;
+  makeSubscriber(cluster, "relay", { follow: ["ns1"], isRelay: true });
+  makeSubscriber(cluster, "edge", { follow: ["ns1"], relays: ["relay"] });
+  makeSubscriber(cluster, "far", { follow: ["ns2"] });
+  const disk = stateFolder(cluster, "far");
+  mkdirSync(disk);
+  const hasDisk = spawnSync("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", disk]).status === 0;
+  if (hasDisk) world.site.atEnd(async () => spawnSync("umount", ["--lazy", disk]));
+  for (const name of ["ns1", "ns2", "relay", "far"]) cluster.start(name);
+  await cluster.until("ns1", ({ trouble }) => trouble === "");
+  await world.apply("ns1", 1);
+  assert.equal((await world.put("ns2", "first", "192.0.2.9")).status, 200);
+  await untilFollowing(cluster, "relay", ({ server }) => server === "ns1");
+  cluster.start("edge");
+  await untilFollowing(
+    cluster,
+    "edge",
+    ({ server, inForce }) => server === "relay" && inForce === 1,
+  );
+  assert.equal(await world.addressAt("edge", "first"), "192.0.2.9");
+  const change = createChanger(world, "ns1", followers);
+  for (let i = 0; i < 10; i += 1) await change([]);
+
+  const refused = await world.put("edge", "a", "192.0.2.1");
+  assert.equal(refused.status, 503);
+  assert.match(refused.text, /edge only follows the cluster: send changes to ns1/);
+
+  await freeze(cluster.pid("edge"));
+  const missed = await change(["edge"]);
+  cluster.signal("edge", "SIGCONT");
+  await serve(["edge"], { a: missed.address });
+
+  await cluster.end("far");
+  const away = await change(["far"]);
+  cluster.start("far");
+  await serve(["far"], { a: away.address });
+  await change([]);
+
+  await t.test("a full disk", { skip: !hasDisk && "needs the right to mount" }, async () => {
+    const ballast = join(disk, "ballast");
+    assert.throws(() => writeFileSync(ballast, Buffer.alloc(9 << 20)), /ENOSPC/);
+    const { address, text } = await change(["far"], 503);
+    assert.match(text, /cannot save changes/);
+    assert.equal(await world.addressAt("far", "first"), "192.0.2.9");
+    rmSync(ballast);
+    await serve(["far"], { a: address });
+    await change([]);
+  });
+});
+
+test("released followers and relays work beside new ones", {
+  skip: lacksCommit(RELEASED),
+}, async (t) => {
+  const world = await createRecordCluster(t, { names: ["ns1"] }, ["old", "edge"]);
+  const { cluster, serve } = world;
+  const released = earlierProgram(RELEASED, world.site.path("released"));
+  makeSubscriber(cluster, "old", { follow: ["ns1"], isRelay: true });
+  makeSubscriber(cluster, "edge", { follow: ["ns1"], relays: ["old"] });
+  for (const name of ["ns1", "old"]) cluster.start(name, released);
+  await cluster.until("ns1", ({ trouble }) => trouble === "");
+  await untilFollowing(cluster, "old", ({ server }) => server === "ns1");
+  cluster.start("edge");
+  await world.apply("ns1", 1, "file A 192.0.2.1");
+  await serve(["old", "edge"], { file: "192.0.2.1" });
+  await untilFollowing(cluster, "edge", ({ server }) => server === "old");
+
+  // The new follower leaves the relay, which passes on no records.
+  await cluster.end("ns1", "SIGTERM");
+  cluster.start("ns1");
+  await serve(["ns1"], { file: "192.0.2.1" });
+  await createChanger(world, "ns1", ["old", "edge"])(["old"]);
+  await world.apply("ns1", 2, "file A 192.0.2.2");
+  await serve(["old", "edge"], { file: "192.0.2.2" });
+  assert.equal((await cluster.ask("old", { kind: "fleet" })).following!.refused, 0);
+});

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Backups of real folders, and their restore. test/e2e/backup.test.ts has running servers. */
+import assert from "node:assert/strict";
+import { chownSync, existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { makeBackup } from "../../../../src/features/recovery/backup.ts";
+import { type RestoreOptions, restoreBackup } from "../../../../src/features/recovery/restore.ts";
+import { openStoreReader } from "../../../../src/store/reader.ts";
+import { openStoreWriter } from "../../../../src/store/writer.ts";
+import { claimFolder } from "../../../../src/threads/claim.ts";
+import { createFolder } from "../../../support/control.ts";
+import { createSite, zoneText } from "../../../support/daemon.ts";
+import { put } from "../../store/support.ts";
+
+async function setUp(t: TestContext) {
+  const elsewhere = createFolder(t);
+  const outside = elsewhere.write("net.zone", zoneText(1));
+  const site = createSite(t, {
+    zones: { "example.org": { file: "z/org" }, "example.net": { file: outside } },
+  });
+  site.write("z/org", zoneText(1, "$INCLUDE hosts"));
+  site.write("z/hosts", "www A 192.0.2.1\n");
+  for (const name of ["forced.json", "audit.jsonl", "table.azimuth"])
+    site.write(`state/${name}`, "then");
+  const writer = openStoreWriter(site.path("state"), false);
+  writer.apply([{ base: 0, reads: [], writes: [put("a", "only in the log of SQLite")] }]);
+  const archive = join(elsewhere.folder, "backup.tar");
+  const made = await makeBackup(site.configFile, archive, false);
+  writer.close();
+  assert.deepEqual(made, { ...made, files: 7, warnings: [] });
+  const restore = async (config: string, options: Partial<RestoreOptions> = {}) => {
+    const flags = { overwrites: false, writesOutside: false, isDryRun: false };
+    const result = await restoreBackup(archive, {
+      config,
+      servers: [],
+      step: 0,
+      ...flags,
+      ...options,
+    });
+    return "error" in result ? result.error : "";
+  };
+  return { site, archive, outside, restore, fresh: join(elsewhere.folder, "new") };
+}
+
+const textOf = (...path: string[]): string => readFileSync(join(...path), "utf8");
+
+test("a new machine gets the configuration, included files, the store and the state", async (t) => {
+  const { site, archive, restore, fresh } = await setUp(t);
+  assert.equal(await restore(join(fresh, "other.yaml"), { isDryRun: true }), "");
+  assert.equal(existsSync(fresh), false);
+  assert.equal(await restore(join(fresh, "other.yaml")), "");
+  assert.equal(textOf(fresh, "other.yaml"), textOf(site.configFile));
+  assert.equal(textOf(fresh, "z/hosts"), "www A 192.0.2.1\n");
+  assert.deepEqual(readdirSync(join(fresh, "state")), ["audit.jsonl", "forced.json", "store.db"]);
+  assert.equal(statSync(join(fresh, "state")).mode & 0o777, 0o700);
+  const reader = openStoreReader(join(fresh, "state"));
+  t.after(reader.close);
+  assert.equal(`${Buffer.from(reader.list("s")[0]!.value)}`, "only in the log of SQLite");
+  assert.deepEqual(await makeBackup(site.configFile, archive, false), {
+    error: `${archive} exists; --force replaces it`,
+  });
+});
+
+test("T1, T2: files are replaced only with leave and without a server, and are kept", async (t) => {
+  const { site, outside, restore } = await setUp(t);
+  for (const name of ["z/hosts", "state/forced.json", "state/audit.jsonl"]) site.write(name, "now");
+  assert.match(await restore(site.configFile), /would replace .*z\/hosts.*--force/);
+  const release = await claimFolder(site.path("state"), null);
+  assert.match(await restore(site.configFile, { overwrites: true }), /Stop it first/);
+  release();
+  rmSync(outside);
+  assert.match(await restore(site.configFile, { overwrites: true }), /net\.zone\. --outside/);
+  assert.equal(textOf(site.path("z/hosts")), "now");
+
+  assert.equal(await restore(site.configFile, { overwrites: true, writesOutside: true }), "");
+  const state = site.path("state");
+  const replaced = readdirSync(state).find((name) => name.startsWith("replaced-"))!;
+  assert.deepEqual([textOf(state, "forced.json"), textOf(state, "audit.jsonl")], ["then", "now"]);
+  assert.deepEqual([existsSync(outside), existsSync(join(state, "table.azimuth"))], [true, false]);
+  for (const name of ["forced.json", "config/z/hosts"])
+    assert.equal(textOf(state, replaced, name), "now");
+});
+
+test("what root restores belongs to the owner of the state folder", {
+  skip: process.getuid?.() !== 0 && "needs root",
+}, async (t) => {
+  const { site, restore } = await setUp(t);
+  chownSync(site.path("state"), 1234, 1234);
+  assert.equal(await restore(site.configFile, { overwrites: true }), "");
+  assert.equal(statSync(site.path("state/store.db")).uid, 1234);
+});

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { loadConfig } from "../../../../src/config/load.ts";
+import { planSerials } from "../../../../src/features/recovery/serials.ts";
+import { raiseSerials } from "../../../../src/store/raise-serials.ts";
+import { NO_FILE } from "../../../../src/store/zone-rows.ts";
+import { createSite, zoneText } from "../../../support/daemon.ts";
+import { freePort } from "../../../support/ports.ts";
+
+test("a serial rises above a later one that is known, or by a step; what is not known is named", async (t) => {
+  const names = ["same", "behind", "wraps", "journal"];
+  const site = createSite(t, {
+    zones: Object.fromEntries(names.map((one) => [one, { file: one }])),
+  });
+  for (const name of names) site.write(name, zoneText(name === "wraps" ? 0xffff_fff0 : 10));
+  for (const name of ["updates/journal.jnl", "replaced-1/x"]) site.write(`state/${name}`, "");
+  const store = (folder: string, serials: Readonly<Record<string, number>>): void => {
+    const file = { digest: NO_FILE, serial: 1 };
+    const rows = Object.entries(serials).map(([name, serial]) => ({
+      apex: `${name}.`,
+      serial,
+      file,
+    }));
+    raiseSerials(site.path(folder), rows);
+  };
+  store("state", { api: 3 });
+  store("state/replaced-1", { same: 10, behind: 20, wraps: 5, journal: 30, api: 4 });
+  const loaded = loadConfig(site.configFile, { defaultCountryFile: "" }).value!;
+  const plan = async (step: number, servers: { host: string; port: number }[] = []) => {
+    const { raises, warnings } = await planSerials(loaded, { servers, step });
+    return { raises: raises.map(({ apex, serial }) => `${apex}${serial}`).sort(), warnings };
+  };
+  const { raises, warnings } = await plan(0, [{ host: "127.0.0.1", port: await freePort() }]);
+  assert.deepEqual(raises, ["api.5", "behind.21", "wraps.6"]);
+  assert.match(
+    warnings.join("\n"),
+    /^127\.0\.0\.1:\d+ does not answer.*\njournal\. had the serial 30/,
+  );
+  assert.deepEqual((await plan(100)).raises, ["api.103", "behind.110", "same.110", "wraps.84"]);
+});
