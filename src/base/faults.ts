@@ -635,6 +635,11 @@ export const faults = {
     severity: "error",
     text: "a name and type can be either steered or in the zone file, not both",
   },
+  ZONE_STEERED_LEFT_OUT: {
+    severity: "warning",
+    text: "a name that was steered by API gives way to later records of the zone that do not fit it",
+    see: "docs/resources.md",
+  },
   ZONE_STEERED_CNAME: {
     severity: "error",
     text: "a name with a CNAME, steered or not, may have no other data",

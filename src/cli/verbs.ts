@@ -70,7 +70,7 @@ export const commandSets: readonly Commands[] = [
 const ORDER =
   `serve agent announce check explain what-if test select compile status top zones zone acme
   database endpoints endpoint pool policy steer resource drain undrain resume force apply rollback rollout history diff fleet transitions
-  audit reload stop upgrade backup restore import * completion version`.split(/\s+/);
+  audit reload stop upgrade backup restore import export * completion version`.split(/\s+/);
 
 function inOrder<Row extends { readonly name: string }>(rows: readonly Row[]): readonly Row[] {
   const rank = ({ name }: Row): number => {

@@ -34,6 +34,7 @@ import { createScanner, type IncludedFile } from "../zone/scan.ts";
 import { FILES_MAX, POOL_SIZE_MAX } from "../zone/state.ts";
 import { refusesStrict } from "../zone/strict.ts";
 import { RECORD_WORDS, type SteeredOwner, type ZoneValue } from "../zone/value.ts";
+import { withoutUnfit } from "./left-out.ts";
 import { HELPER_SIZE_MIN } from "./pool.ts";
 import type { WorkLink } from "./shared-work.ts";
 import type { StoreJob } from "./stored-rows.ts";
@@ -196,10 +197,9 @@ export function compileZone(
   const reading = openReading(job, files, link, changes.needsDigest);
   if ("key" in reading) return failed([reading]);
   if (reading.isSlow) onSlow();
-  const steered = job.steered.map(steeredOwner);
-  const scanned = withChanges(scanText(reading, link), reading, { changes, steered, onSlow });
+  const scanned = scanChanged(reading, changes, link, onSlow);
   if ("key" in scanned) return failed([scanned]);
-  const { checkpoints, standing } = scanned;
+  const { checkpoints, standing, steered } = scanned;
   const shared = scanned.zone.octets.buffer instanceof SharedArrayBuffer;
   const fitting = fitZone(scanned.zone, scanned.index, steered, shared ? sharedBuffer : undefined);
   const { zone, index } = fitting;
@@ -234,6 +234,39 @@ export function compileQuick(job: ZoneJob, sizeMax: number): ZoneResult | null {
     // The full compilation finds the reason.
     return null;
   }
+}
+
+/** The records that are to be served, and the steered names that fit them. */
+function scanChanged(
+  reading: Reading,
+  changes: Changes,
+  link: WorkLink | null,
+  onSlow: () => void,
+) {
+  const { steered: names } = reading.job;
+  const owners = names.map(steeredOwner);
+  const scanned = withChanges(scanText(reading, link), reading, {
+    changes,
+    steered: owners,
+    onSlow,
+  });
+  if ("key" in scanned) return scanned;
+  const { steered, faults } = withoutUnfit(scanned, names, owners);
+  return { ...scanned, steered, faults: [...scanned.faults, ...faults] };
+}
+
+/** A zone with its changes, checked; nothing is built of it. Null: not to be used. */
+export function readChangedZone(
+  job: Omit<ZoneJob, "known" | "strict">,
+): Omit<ReturnType<typeof readZone>, "digest"> {
+  const changes = findChanges(job, () => {});
+  if ("key" in changes) return { zone: null, faults: [changes] };
+  const reading = openReading({ ...job, known: null }, [], null, true);
+  const scanned = "key" in reading ? reading : scanChanged(reading, changes, null, () => {});
+  if ("key" in scanned) return { zone: null, faults: [scanned] };
+  const { zone, index, faults: cut } = fitZone(scanned.zone, scanned.index, scanned.steered);
+  const faults = [...scanned.faults, ...cut, ...checkFittedZone(zone, index, scanned.steered)];
+  return { zone: hasError(faults) ? null : { value: zone, index }, faults };
 }
 
 /** What was scanned, with the changes that were made at run time. */

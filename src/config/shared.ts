@@ -140,5 +140,12 @@ function sharedFile(stateFolder: string): string {
 
 /** A configuration as it is shared. Its lines stay; section `node` must be an indented block. */
 export function withoutNode(text: string): string {
-  return text.replace(/^node:.*(?:\r?\n(?:[ \t].*)?(?=\r?\n|$))*\r?\n?/m, "");
+  return text.replace(NODE_BLOCK, "");
 }
+
+/** What `withoutNode` removes, as whole lines. */
+export function nodeText(text: string): string {
+  return NODE_BLOCK.exec(text)?.[0].replace(/\n?$/, "\n") ?? "";
+}
+
+const NODE_BLOCK = /^node:.*(?:\r?\n(?:[ \t].*)?(?=\r?\n|$))*\r?\n?/m;

@@ -35,6 +35,7 @@ export const features = [
   "upgrade",
   "recovery",
   "import",
+  "export",
 ] as const;
 
 export type Feature = (typeof features)[number];

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The steering resources of the store on top of a configuration, for a server and for offline commands. */
+/** The zones and steering resources of the store on top of a configuration, for offline commands. */
 import { dirname, resolve } from "node:path";
 import { type Fault, fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
@@ -9,10 +9,12 @@ import { type CombineContext, withCombined } from "../resource/overlay/combine.t
 import { conflictLines, type Merged, merge } from "../resource/overlay/merge.ts";
 import { viewOfFiles } from "../resource/overlay/view.ts";
 import type { DesiredState } from "../resource/types.ts";
+import type { ZoneSettings } from "../resource/zone-settings.ts";
 import { openStoreReader, type StoreReader } from "../store/reader.ts";
 import { readOverrides } from "../store/steering-rows.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
 import type { LastGood } from "../threads/messages.ts";
+import { createStoredZones } from "./stored-zones.ts";
 
 /** `node` is asked each time, since a reload may change the location of the server. */
 export function combineContext(configFile: string, node: () => NodeConfig): CombineContext {
@@ -35,16 +37,30 @@ export interface Stored {
   readonly state: DesiredState;
   /** Null if no steering resource was changed by API. */
   readonly merged: Merged | null;
+  /** Of a zone of the API. */
+  settingsOf(apex: string): ZoneSettings | null;
 }
 
 /** Throws if the store cannot be read. */
 export function readStored(configFile: string, loaded: LastGood, reader: StoreReader): Stored {
-  const { state, node, revision } = loaded;
+  const { node, revision } = loaded;
+  const error = (fields: object): never => {
+    throw new Error((fields as { readonly reason: string }).reason);
+  };
+  const { stateFolder } = node;
+  const zones = createStoredZones({
+    reader: () => reader,
+    stateFolder,
+    log: { error },
+    served: () => [],
+  });
+  const state = zones.extend(loaded.state);
+  const settingsOf = (apex: string) => zones.rowOf(apex)?.settings ?? null;
   const overrides = readOverrides(reader);
-  if (overrides.rows.size === 0) return { state, merged: null };
+  if (overrides.rows.size === 0) return { state, merged: null, settingsOf };
   const context = combineContext(configFile, () => node);
   const merged = merge(viewOfFiles(state), overrides, revision, context);
-  return { state: withCombined(state, merged), merged };
+  return { state: withCombined(state, merged), merged, settingsOf };
 }
 
 /** The same from a state folder, with a warning for each change by API that these files override. */

@@ -215,6 +215,11 @@ function ownerOf(written: string, origin: Uint8Array): Uint8Array | null {
   return nameFromText(written, origin);
 }
 
+/** The owner that a valid key of `steer` stands for. */
+export function steeredOwnerText(written: string, origin: Uint8Array): string {
+  return nameToText(lowerName(ownerOf(written, origin)!));
+}
+
 /**
  * Whether a name that was completed by the zone was probably meant as it is written: it ends like the
  * zone's name, or differs in the end alone. `www.exmaple.org` and `www.example.com` in example.org.

@@ -292,6 +292,8 @@ export interface SteeredName {
   /** Mnemonics, or TYPEnnn. */
   readonly types: readonly string[];
   readonly policy: string;
+  /** It gives way to records of the zone that do not fit it, instead of being an error. */
+  readonly isFromApi?: true;
 }
 
 /** A TSIG key. */

@@ -12,6 +12,7 @@ const SPARED: ReadonlySet<Fault["key"]> = new Set([
   "ZONE_NAME_LETTERS",
   "ZONE_NAME_REMARK",
   "ZONE_SOA_MAILBOX",
+  "ZONE_STEERED_LEFT_OUT",
   "ZONE_TEXT_LETTERS",
   "ZONE_TEXT_QUOTES",
   "ZONE_TTL_UNSET",

@@ -11,6 +11,8 @@ export const CALM = { ams: "198.51.100.201", sjc: "198.51.100.202" };
 export const CALM_V6 = { ams: "2001:db8:e::201", sjc: "2001:db8:e::202" };
 /** Endpoints of video.example.org. All of its clients are near lhr. */
 export const VIDEO = { lhr1: "198.51.100.211", lhr2: "198.51.100.212", cdg1: "198.51.100.213" };
+/** Endpoints of managed.calm.example, as the files have them. */
+export const MANAGED = { one: "203.0.113.1", two: "203.0.113.2" };
 export const LHR_CAPACITY = 1000;
 const CDG_CAPACITY = 10_000;
 

@@ -2,7 +2,7 @@
 /** The files that an operator writes for a world. Timers are short by configuration. */
 import { join } from "node:path";
 import { stringify } from "yaml";
-import { CALM, CALM_V6, VIDEO } from "./endpoints.ts";
+import { CALM, CALM_V6, MANAGED, VIDEO } from "./endpoints.ts";
 import { addressOf, CLIENTS, type Config, MACHINES, ROLE_ZONES } from "./model.ts";
 import { ANYCAST, ANYCAST_PREFIXES, ETCD, PEERS } from "./network.ts";
 import type { Server } from "./server.ts";
@@ -86,6 +86,12 @@ function pools({ shape }: World, config: Config): object {
   return {
     www: { probes: ["web"], endpoints: Object.fromEntries(www) },
     calm: { probes: ["web"], endpoints: { ams1: calm("ams"), sjc1: calm("sjc") } },
+    managed: {
+      endpoints: {
+        one: { pop: "ams", v4: MANAGED.one },
+        two: { pop: "ams", v4: MANAGED.two, weight: 0 },
+      },
+    },
     own: shape.load ? loaded(shape.load.hasTwoPools ? lhr : { ...lhr, ...cdg }) : undefined,
     rented: shape.load?.hasTwoPools ? loaded(cdg) : undefined,
   };
@@ -103,6 +109,7 @@ function policies({ shape }: World, { ttl }: Config): object {
   return {
     www: { pool: "www", ...timers(ttl) },
     calm: { pool: "calm", ...timers(2) },
+    managed: { pool: "managed", ...timers(2) },
     video: video || undefined,
     cheap: scored("cheap"),
     fragile: scored("fragile"),
@@ -130,7 +137,10 @@ function zones(world: World, config: Config): object {
     return [zone, rows[config.roles[zone]!]];
   });
   return Object.fromEntries([
-    ["calm.example", { file: "calm.zone", notify: ["steady"], steer: { www: "calm" } }],
+    [
+      "calm.example",
+      { file: "calm.zone", notify: ["steady"], steer: { www: "calm", managed: "managed" } },
+    ],
     ["steady.example", { primaries: ["steady"] }],
     [
       "example.org",

@@ -61,6 +61,12 @@ export interface Model {
   readonly disturbed: Set<string>;
   /** Possible texts of names that UPDATE, API and ACME change; "NXDOMAIN" for none. */
   readonly records: Map<string, Set<string>>;
+  /** Of managed.calm.example: the possible addresses of its first endpoint, and the endpoints that may be no standby. */
+  readonly managed: {
+    readonly addresses: Set<string>;
+    readonly active: Set<string>;
+    changes: number;
+  };
   /** Zones that the catalog lists. */
   readonly members: Set<string>;
   /** Serial of the zones of the primary `second`. */
@@ -81,6 +87,7 @@ export function createModel(ttl: number): Model {
     dead: new Set(),
     disturbed: new Set(),
     records: new Map(),
+    managed: { addresses: new Set(["203.0.113.1"]), active: new Set(["one"]), changes: 0 },
     members: new Set(),
     primarySerial: 1000,
     cheapPop: "ams",

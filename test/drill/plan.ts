@@ -9,6 +9,7 @@
 import { catalogActions } from "./actions-catalog.ts";
 import { configActions, TTLS } from "./actions-config.ts";
 import { madeZoneActions } from "./actions-made-zones.ts";
+import { steeringActions } from "./actions-steering.ts";
 import { DEMANDS, trafficActions } from "./actions-traffic.ts";
 import { zoneActions } from "./actions-zones.ts";
 import { createDice, type Dice } from "./dice.ts";
@@ -23,6 +24,7 @@ export const ACTIONS: readonly Row[] = [
   ...madeZoneActions,
   ...trafficActions,
   ...catalogActions,
+  ...steeringActions,
 ];
 export const TROUBLES: readonly Row[] = [...processTroubles, ...machineTroubles, ...otherTroubles];
 

@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { catalogListsTheZones } from "./actions-catalog.ts";
+import { steeringIsServed } from "./actions-steering.ts";
 import { apply, edit, nextConfig, reload } from "./change.ts";
 import { deadInAnswers } from "./decisions.ts";
 import { ask, askText, show } from "./dns.ts";
@@ -66,6 +67,7 @@ export async function afterTroubles(world: World): Promise<void> {
   await settleForcedStates(world);
   await changesWork(world);
   await catalogListsTheZones(world);
+  await steeringIsServed(world);
   await loadIsShared(world);
   await routesLeadSomewhere(world, true);
   await noThreadHasEnded(world);

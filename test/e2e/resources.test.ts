@@ -146,4 +146,12 @@ test("steering resources", async (t) => {
     await until("the old file is served", async () => (await address()) === "192.0.2.1");
     assert.equal((await server.api(`${PATH}/pools/spare`)).body.source, "file");
   });
+
+  await t.test("later records of the zone win over a name that was steered by API", async () => {
+    site.replace("org", zone(2, "video A 192.0.2.8"));
+    await until("the record is served", async () => (await address("video")) === "192.0.2.8");
+    const { body } = await server.api("/api/v1/zones/example.org");
+    assert.match(body.faults.join(), /video\.example\.org\. is not steered/);
+    assert.equal(await address(), "192.0.2.1");
+  });
 });

@@ -265,6 +265,37 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/explain/service.ts": "test/e2e/steer.test.ts asks a server for explanations",
   "src/features/overview/service.ts":
     "test/e2e/api-page.test.ts reads POPs and history, in a browser",
+  "src/resource/written.ts":
+    "test/unit/resource/overlay/settle.test.ts compares and patches with it",
+  "src/resource/overlay/keys.ts": "test/unit/resource/overlay/merge.test.ts names resources by it",
+  "src/resource/overlay/view.ts": "test/unit/resource/overlay/merge.test.ts follows references",
+  "src/resource/overlay/combine.ts":
+    "test/unit/resource/overlay/merge.test.ts compares it with a file",
+  "src/store/steering-rows.ts":
+    "test/unit/resource/overlay/settle.test.ts writes and reads its rows",
+  "src/reload/stored-steering.ts": "test/e2e/resources.test.ts explains offline",
+  "src/compile/left-out.ts": "test/e2e/resources.test.ts edits a zone against a name",
+  "workers/trial.ts": "a thread entry; test/e2e/resources.test.ts makes a dry run",
+  "src/features/resources/types.ts":
+    "test/unit/features/resources/prepare.test.ts gets its refusals",
+  "src/features/resources/edit.ts":
+    "test/unit/features/resources/prepare.test.ts looks at its rows",
+  "src/features/resources/guards.ts":
+    "test/unit/features/resources/prepare.test.ts asks with each role",
+  "src/features/resources/fit.ts": "test/e2e/resources.test.ts steers names that do not fit",
+  "src/features/resources/read.ts": "test/e2e/resources.test.ts reads and lists",
+  "src/features/resources/changes.ts": "test/e2e/resources.test.ts makes changes at once",
+  "src/features/resources/dry-run.ts": "test/e2e/resources.test.ts makes a dry run",
+  "src/features/resources/overlay.ts": "test/e2e/resources.test.ts edits the files of a server",
+  "src/features/resources/upkeep.ts": "test/e2e/export.test.ts waits until no row is left",
+  "src/features/resources/service.ts": "test/e2e/resources.test.ts restarts a server",
+  "src/features/resources/routes.ts": "test/e2e/resources.test.ts asks by REST and gRPC",
+  "src/features/resources/documents.ts": "test/e2e/resources.test.ts asks by REST and gRPC",
+  "src/features/resources/commands.ts": "test/e2e/resources.test.ts runs them",
+  "src/features/export/commands.ts": "test/e2e/export.test.ts runs it",
+  "src/features/export/export.ts": "test/e2e/export.test.ts checks and applies its files",
+  "src/features/export/sections.ts": "test/e2e/export.test.ts checks and applies its files",
+  "src/features/export/zone-files.ts": "test/e2e/export.test.ts checks and applies its files",
   "src/features/probes/routes.ts": "test/unit/api/routes.test.ts calls each row",
   "src/features/probes/service.ts": "test/e2e/probes.test.ts and load-push.test.ts list endpoints",
   "src/features/redirect/service.ts": "test/e2e/select.test.ts asks a running server",

@@ -12,6 +12,7 @@ import { commands as overview_commands } from "../overview/commands.ts";
 import { commands as upgrade_commands } from "../upgrade/commands.ts";
 import { commands as recovery_commands } from "../recovery/commands.ts";
 import { commands as import_commands } from "../import/commands.ts";
+import { commands as export_commands } from "../export/commands.ts";
 
 export const commands = [
   drain_commands,
@@ -27,4 +28,5 @@ export const commands = [
   upgrade_commands,
   recovery_commands,
   import_commands,
+  export_commands,
 ] as const;

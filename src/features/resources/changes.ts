@@ -3,6 +3,7 @@
 import { createTurns } from "../../http/turns.ts";
 import type { Host } from "../../reload/service.ts";
 import { runTrial, trialJob } from "./dry-run.ts";
+import { setsInTheWay } from "./fit.ts";
 import { NOT_COMBINED } from "./lags.ts";
 import { type Checked, type Present, prepareChange } from "./prepare.ts";
 import {
@@ -50,28 +51,16 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
     const revision = data.node.cluster ? { revision: now.revision ?? 0 } : {};
     return { ...checked, base: store.head().version, ...revision };
   };
-  const commit: Changes["change"] = async (changes, options) => {
-    let last: PreparedChange | undefined;
-    const result = await store.commit<Refused | null>(() => {
-      const prepared = prepare(changes, options);
-      if ("refusal" in prepared) return { declined: prepared };
-      last = prepared;
-      const { reads, writes, revision } = prepared;
-      if (writes.length === 0) return { declined: null };
-      return { transaction: { reads, writes, ...(revision !== undefined && { revision }) } };
-    });
-    if (result.kind === "unavailable") return refused(503, `The change failed: ${result.reason}.`);
-    if (result.kind === "declined" && result.value !== null) return result.value;
-    const { resources, warnings } = last!;
-    return { resources, warnings, unserved: result.kind === "done" ? result.unserved : [] };
-  };
   return {
     prepare: async (changes, options) => prepare(changes, options),
     // Any two changes conflict, so each begins when the one before it is stored.
     change: (changes, options) =>
       new Promise((resolve) => {
         void inTurn("change", async () => {
-          const done = commit(changes, options);
+          const again = () => prepare(changes, options);
+          const done = options?.replacesRecords
+            ? commitReplacing(host, changes, again)
+            : commit(host, again);
           resolve(done);
           await Promise.race([done, nextRows()]).catch(() => {});
         });
@@ -91,3 +80,58 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
       }),
   };
 }
+
+type Prepare = () => PreparedChange | Refused;
+
+async function commit({ store }: Host, prepare: Prepare): Promise<Changed | Refused> {
+  let last: PreparedChange | undefined;
+  const result = await store.commit<Refused | null>(() => {
+    const prepared = prepare();
+    if ("refusal" in prepared) return { declined: prepared };
+    last = prepared;
+    const { reads, writes, revision } = prepared;
+    if (writes.length === 0) return { declined: null };
+    return { transaction: { reads, writes, ...(revision !== undefined && { revision }) } };
+  });
+  if (result.kind === "unavailable") return refused(503, `The change failed: ${result.reason}.`);
+  if (result.kind === "declined" && result.value !== null) return result.value;
+  const { resources, warnings } = last!;
+  return { resources, warnings, unserved: result.kind === "done" ? result.unserved : [] };
+}
+
+/** Of a change that conflicts with others each time. */
+const TRIES_MAX = 20;
+
+/** Deletes the records that are in the way in the same transaction, so the name never lacks an answer. */
+async function commitReplacing(
+  host: Host,
+  changes: readonly ResourceChange[],
+  prepare: Prepare,
+): Promise<Changed | Refused> {
+  const owners = new Set(changes.flatMap(({ kind, id }) => (kind === "names" ? id : [])));
+  for (let tries = 0; tries < TRIES_MAX; tries += 1) {
+    host.store.poll();
+    const prepared = prepare();
+    if ("refusal" in prepared) return prepared;
+    const { base, reads, writes, resources, warnings } = prepared;
+    const [zone, other] = [...prepared.steered].flatMap(([apex, steered]) => {
+      const own = steered.filter(({ owner }) => owners.has(owner));
+      const sets = setsInTheWay(host.memory, apex, own);
+      return sets.length === 0 ? [] : { apex, steered, sets };
+    });
+    if (zone === undefined) return commit(host, prepare);
+    if (other !== undefined)
+      return replaceRefusal("One change can replace records of one zone only.");
+    const { apex, ...own } = zone;
+    const change = { ...own, serial: null, records: [], by: "API", also: { base, reads, writes } };
+    const { outcome, reason, isSaved, unserved = [] } = await host.transfer.change(apex, change);
+    if (outcome === "done" || (isSaved && unserved.length > 0))
+      return { resources, warnings, unserved };
+    if (outcome === "refused") return replaceRefusal(`The records cannot be replaced: ${reason}.`);
+    if (outcome === "unavailable") return refused(503, `The change failed: ${reason}.`);
+  }
+  return refused(503, "Other changes were faster every time: try again.");
+}
+
+const replaceRefusal = (detail: string): Refused =>
+  refused(422, detail, [{ field: "replace", detail }]);

@@ -76,13 +76,18 @@ const ifMatch: OptionRow = {
   flags: "--if-match <etag>",
   doc: "Make the change only if the resource still has this ETag, which `show` prints.",
 };
+const replace: OptionRow = {
+  flags: "--replace",
+  doc: "Delete the records that are in the way of a steered name, in the same step.",
+};
 const file: OptionRow = {
   flags: "--file <file>",
   doc: "YAML or JSON file with the whole resource. Fields on the command line change it.",
 };
 const fields: ArgumentRow = {
-  name: "fields...",
+  name: "fields",
   required: false,
+  isRepeated: true,
   doc: "Each is key=value, with the keys and values of azimuth.yaml. A dot leads into a mapping, and an empty value removes the key.",
 };
 
@@ -108,6 +113,7 @@ function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Ver
     examples: [{ line: `azimuth ${name} ${action} ${line}`, doc: does }],
     run: (call: ChangeCall) => run(call, action, kind),
   });
+  const ofNames = kind === "names" ? [replace] : [];
   const waits = "Returns when every server serves the change.";
   const shows =
     "Prints it as in azimuth.yaml, with its source: the files or the API. Without an id, lists all.";
@@ -122,7 +128,7 @@ function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Ver
     {
       ...verb("add", `create ${one}`, waits, examples[0], "create it"),
       arguments: [...named(idRow), fields],
-      options: [file, ...changeOptions, ...ofServer],
+      options: [file, ...ofNames, ...changeOptions, ...ofServer],
     },
     {
       ...verb(
@@ -133,7 +139,7 @@ function verbsOf({ name, kind, one, many, id, examples }: Subject): readonly Ver
         examples[2],
       ),
       arguments: [...named(idRow), fields],
-      options: [file, ...changeOptions, ifMatch, ...ofServer],
+      options: [file, ...ofNames, ...changeOptions, ifMatch, ...ofServer],
     },
     verb("remove", `delete ${one}`, `It may be one of the files. ${waits}`, id, "delete it"),
     verb("reset", `return ${one} to the files`, resets, id, "serve what the files say"),
@@ -156,7 +162,7 @@ const ofAll: readonly Verb[] = [
     summary: "change several resources together",
     doc: `The file has the kinds as sections (${resourceKinds.join(", ")}), and in them whole resources by id. An id without a value is deleted. All changes are made, or none.`,
     arguments: [{ name: "file", required: true, doc: "YAML or JSON file." }],
-    options: [...changeOptions, ...ofServer],
+    options: [replace, ...changeOptions, ...ofServer],
     negative: REFUSED,
     examples: [
       { line: "azimuth resource apply video.yaml --dry-run", doc: "show what it would move" },

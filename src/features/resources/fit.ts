@@ -8,16 +8,19 @@ import { compileMap } from "../../compile/map.ts";
 import { readZone } from "../../compile/zone.ts";
 import type { ControlCore } from "../../control/state.ts";
 import type { Memory } from "../../dataplane/memory.ts";
+import { typeNumber } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
 import type { FieldError } from "../../http/problem.ts";
 import { resourceOf, zoneAt } from "../../resource/changes.ts";
 import { checkPlanRows } from "../../resource/check.ts";
 import { pathOfKey, type ResourceKey } from "../../resource/overlay/keys.ts";
 import { pathText, placeNowhere } from "../../resource/place.ts";
-import type { DesiredState, GeoMap } from "../../resource/types.ts";
+import type { DesiredState, GeoMap, SteeredName } from "../../resource/types.ts";
+import { isSteeredAway } from "../../store/zone-rule.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { servedZone, zoneNode, zoneSoa } from "../../table/zone-records.ts";
 import { masterFile } from "../../zone/master.ts";
+import type { RRset } from "../../zone/records.ts";
 
 const isError = (one: Fault): boolean => severityOf(one) === "error";
 
@@ -50,6 +53,22 @@ export function nameErrors(
   });
   const field = pathText(pathOfKey(key));
   return after!.filter((detail) => !before!.includes(detail)).map((detail) => ({ field, detail }));
+}
+
+/** The RRsets that steered names of a zone replace, without their records. */
+export function setsInTheWay(
+  { table, control }: Pick<Memory, "table" | "control">,
+  apex: string,
+  names: readonly SteeredName[],
+): RRset[] {
+  const header = servedZone(table, currentRoot(control), nameFromText(apex)!);
+  return [...Map.groupBy(names, ({ owner }) => owner)].flatMap(([owner, own]) => {
+    const steered = own.flatMap(({ types }) => types.map(typeNumber));
+    const node = header && zoneNode(table, header, nameFromText(owner)!);
+    return [...(node?.rrsets.values() ?? [])]
+      .filter(({ type }) => isSteeredAway(steered, type))
+      .map((rrset) => ({ ...rrset, owner: rrset.owner.slice(), rdatas: [] }));
+  });
 }
 
 /** A country database has fewer. */

@@ -63,6 +63,7 @@ function servingOf(
     if (zone?.compiling === false && zone.phase !== "loaded") {
       failures.push(errorIn(zone.faults) ?? `the zone ${parent} has no data`);
     }
+    if (zone?.compiling === false) failures.push(leftOutIn(zone.faults, id));
     if (map?.compiling === false) failures.push(errorIn(map.faults));
   }
   if (isLate) failures.push(errorIn(core.refusal));
@@ -70,6 +71,11 @@ function servingOf(
     failures.push(errorIn(maps.flatMap(({ faults }) => faults)));
   }
   return failures.find((one) => one !== undefined) ?? !isLate;
+}
+
+function leftOutIn(faults: readonly Fault[], owner: string): string | undefined {
+  const own = faults.filter(({ key }) => key === "ZONE_STEERED_LEFT_OUT");
+  return own.find(({ detail }) => detail.startsWith(`${owner} `))?.detail;
 }
 
 function errorIn(faults: readonly Fault[]): string | undefined {

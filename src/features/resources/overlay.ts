@@ -6,7 +6,7 @@
 import { createFilter } from "../../base/sorted-list.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import { byCode } from "../../resource/decode-rows.ts";
-import { type CombineContext, withCombined } from "../../resource/overlay/combine.ts";
+import { type CombineContext, type Earlier, withCombined } from "../../resource/overlay/combine.ts";
 import { keyOf, type Overrides } from "../../resource/overlay/keys.ts";
 import { type Merged, merge } from "../../resource/overlay/merge.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";
@@ -28,7 +28,7 @@ export function createOverlay(context: CombineContext): Overlay {
     readonly apexes: ReadonlySet<string>;
     readonly merged: Merged;
   } | null = null;
-  const results = new WeakMap<Merged, DesiredState>();
+  let earlier: (Earlier & { readonly merged: Merged }) | undefined;
   const merged: Overlay["merged"] = (state, overrides, revision) => {
     if (last?.overrides === overrides && last.revision === revision) {
       const { files, view } = last.merged;
@@ -51,8 +51,11 @@ export function createOverlay(context: CombineContext): Overlay {
     extend(state, overrides, revision) {
       if (overrides.rows.size === 0 || state.written === undefined) return state;
       const found = merged(state, overrides, revision);
-      if (!results.has(found)) results.set(found, withCombined(state, found));
-      return results.get(found)!;
+      if (earlier?.merged !== found) {
+        const result = withCombined(state, found, earlier);
+        earlier = { state, names: found.names, merged: found, result };
+      }
+      return earlier.result;
     },
   };
 }

@@ -53,6 +53,7 @@ const flag = z.enum(["true", "false"]).default("false");
 const changeQuery = z.strictObject({
   dryRun: flag.describe("Change nothing, only return which clients would move."),
   force: flag.describe("Make the change even if names lose their addresses."),
+  replace: flag.describe("Delete the records that are in the way of a steered name."),
 });
 const listQuery = pageQuery.extend({
   kind: kindField.optional(),
@@ -289,7 +290,12 @@ function changeReply(
       changes.push(change);
     }
     const method = query.dryRun === "true" ? resources.dryRun : resources.change;
-    const outcome = await method(changes, { role, force: query.force === "true" });
+    const options = {
+      role,
+      force: query.force === "true",
+      replacesRecords: query.replace === "true",
+    };
+    const outcome = await method(changes, options);
     return "refusal" in outcome ? refusalReply(outcome) : resultReply(outcome);
   });
 }

@@ -24,6 +24,7 @@ export type Action = "show" | "add" | "set" | "remove" | "reset";
 interface ChangeOptions {
   readonly dryRun?: true;
   readonly force?: true;
+  readonly replace?: true;
   readonly ifMatch?: string;
   readonly file?: string;
 }
@@ -111,11 +112,11 @@ export async function runChanges(call: ChangeCall): Promise<Outcome> {
 }
 
 function send(call: ChangeCall, changes: readonly object[]): Promise<Outcome> {
-  const { dryRun = false, force = false } = call.options;
+  const { dryRun = false, force = false, replace = false } = call.options;
   return withServer(call, (server) =>
     ask(server, {
       method: "POST",
-      path: `${PATH}?dryRun=${dryRun}&force=${force}`,
+      path: `${PATH}?dryRun=${dryRun}&force=${force}&replace=${replace}`,
       body: { changes },
       read: () => (value) => resultShape.safeParse(value).data ?? null,
       print: resultText,

@@ -44,7 +44,7 @@ export interface ChangeOptions {
   readonly role?: Role;
   /** Apexes of zones that the same transaction creates. */
   readonly newZones?: readonly string[];
-  /** The same transaction removes the records that are in the way of steered names. */
+  /** Records may be in the way of steered names: `change` deletes them, and a caller of `prepare` has to. */
   readonly replacesRecords?: boolean;
 }
 

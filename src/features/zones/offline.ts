@@ -16,6 +16,7 @@ import { compileZone, readZone } from "../../compile/zone.ts";
 import { loadConfig } from "../../config/load.ts";
 import type { ZoneStatus } from "../../control/documents.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
+import { withStored } from "../../reload/stored-steering.ts";
 import type { SteeredName } from "../../resource/types.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import type { Refusal } from "../../terminal/actions.ts";
@@ -111,7 +112,8 @@ export function checkZoneFile(request: CheckRequest, text?: string): ZoneReport 
 function steeredBy(config: string, apex: string): readonly SteeredName[] | Refusal {
   const loaded = loadConfig(resolve(config), { defaultCountryFile: defaultCountryFile() });
   if (loaded.value === null) return { error: `${config} has errors`, faults: loaded.faults };
-  const zone = loaded.value.state.zones.find((one) => one.apex === apex);
+  const { state } = withStored(config, loaded.value, loaded.value.node.stateFolder);
+  const zone = state.zones.find((one) => one.apex === apex);
   return zone?.steered ?? { error: `there is no zone ${apex} in ${config}` };
 }
 

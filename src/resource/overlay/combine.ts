@@ -4,7 +4,8 @@
  * that differ from the files are decoded, and all others stay the same objects.
  */
 import { type Fault, fault, hasError, type Place, severityOf } from "../../base/faults.ts";
-import { changeState, resourceOf, zoneAt } from "../changes.ts";
+import { withChanges } from "../../base/sorted-list.ts";
+import { apexOf, resourceOf, zoneAt, zoneChanges } from "../changes.ts";
 import { checkState } from "../check.ts";
 import { type Decoded, type DecodeOptions, decodeState } from "../decode.ts";
 import { byCode } from "../decode-rows.ts";
@@ -93,13 +94,29 @@ export function combine(files: View, view: View, context: CombineContext): Combi
   return { view, parts: placed, names, errors: of("error"), warnings: of("warning") };
 }
 
-/** The state with what was combined. `state` may have other zones than the files had then. */
-export function withCombined(state: DesiredState, { parts, names }: Combined): DesiredState {
-  const put = [...names].flatMap(([apex, steered]) => {
-    const zone = zoneAt(state, apex);
-    return zone === undefined ? [] : [withNames(zone, steered)];
+/** An earlier call of `withCombined`. */
+export interface Earlier {
+  readonly state: DesiredState;
+  readonly names: Combined["names"];
+  readonly result: DesiredState;
+}
+
+/**
+ * The state with what was combined. `state` may have other zones than the files had then. With `earlier`
+ * the list of zones is derived from that result, so its readers find the changes without a comparison.
+ */
+export function withCombined(
+  state: DesiredState,
+  { parts, names }: Combined,
+  earlier: Earlier = { state, names, result: state },
+): DesiredState {
+  const { removed, put: others } = zoneChanges(earlier.state, state);
+  const apexes = new Set([...others.map(apexOf), ...earlier.names.keys(), ...names.keys()]);
+  const put = [...apexes].flatMap((apex) => {
+    const [zone, steered] = [zoneAt(state, apex), names.get(apex)];
+    return zone === undefined ? [] : [steered === undefined ? zone : withNames(zone, steered)];
   });
-  return changeState({ ...state, ...parts }, { zones: { removed: [], put } });
+  return { ...state, ...parts, zones: withChanges(earlier.result.zones, { removed, put }, apexOf) };
 }
 
 const steeredZones = new WeakMap<Zone, Zone>();
@@ -188,6 +205,14 @@ export function decodeName(key: ResourceKey, value: unknown): readonly SteeredNa
   return hasError(faults) ? [] : decoded.steers.map(({ steered }) => steered);
 }
 
+const markedNames = new WeakMap<SteeredName, SteeredName>();
+
+/** The same object each time, for `withNames`. */
+function markedName(name: SteeredName): SteeredName {
+  if (!markedNames.has(name)) markedNames.set(name, { ...name, isFromApi: true });
+  return markedNames.get(name)!;
+}
+
 function namesOf(view: View, decode: Decode, faults: Fault[]) {
   const steers: WrittenSteer[] = [];
   const changed = new Map<string, SteeredName[]>();
@@ -202,7 +227,7 @@ function namesOf(view: View, decode: Decode, faults: Fault[]) {
     const own = value === null ? [] : decode(text, rawName(key, value)).steers;
     steers.push(...own);
     if (!changed.has(key.parent)) changed.set(key.parent, []);
-    changed.get(key.parent)!.push(...own.map(({ steered }) => steered));
+    changed.get(key.parent)!.push(...own.map(({ steered }) => markedName(steered)));
   }
   for (const { apex, steered: all } of view.steeredZones) {
     for (const steered of all) {

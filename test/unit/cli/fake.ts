@@ -12,6 +12,7 @@ import { runProgram } from "../../../src/cli/program.ts";
 import type { AnycastActions } from "../../../src/features/anycast/commands.ts";
 import type { ClusterActions } from "../../../src/features/cluster/run-context.ts";
 import type { DatabaseActions } from "../../../src/features/databases/run.ts";
+import type { ExportActions } from "../../../src/features/export/commands.ts";
 import type { ImportActions } from "../../../src/features/import/commands.ts";
 import type { ResourceActions } from "../../../src/features/resources/run.ts";
 import type { WhatIfActions } from "../../../src/features/what-if/commands.ts";
@@ -33,6 +34,7 @@ export type AllActions = Actions &
   ImportActions &
   WhatIfActions &
   ResourceActions &
+  ExportActions &
   ZoneActions;
 
 export interface Ran {
@@ -115,6 +117,7 @@ export function fakeActions(changes: Partial<AllActions> = {}): AllActions {
     }),
     askCluster: async () => ({ kind: "unreachable", detail: "no cluster" }),
     readYaml: async () => ({ value: {} }),
+    exportFiles: async (config) => ({ config, resources: 0, zones: 0, links: [], warnings: [] }),
     sharedFiles: async () => ({ files: [] }),
     lostAddresses: async () => [],
     controlSocket: async () => null,

@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The sections of azimuth.yaml with the steering resources and the zones of the API. */
+import { nameFromText } from "../../dns/names.ts";
+import { addressId } from "../../resource/address-remote.ts";
+import { resourceOf } from "../../resource/changes.ts";
+import { canonicalName } from "../../resource/decode-rows.ts";
+import { steeredOwnerText } from "../../resource/decode-zones.ts";
+import { lacksLoad } from "../../resource/overlay/combine.ts";
+import { keyOf } from "../../resource/overlay/keys.ts";
+import type { Merged } from "../../resource/overlay/merge.ts";
+import { valueAt } from "../../resource/place.ts";
+import { isMapping, type Written, writtenSections } from "../../resource/written.ts";
+import { hasPrimaries, type ZoneSettings } from "../../resource/zone-settings.ts";
+
+/** The sections while they are changed. Nothing of the original is modified. */
+export interface Draft {
+  /** Sets keys of the row of a zone, which is made if there is none. */
+  setZone(apex: string, fields: Written): void;
+  zoneRow(apex: string): Written;
+  /** The id of a remote with this address and key, which is made if there is none. */
+  remoteFor(text: string, key: string | undefined): string;
+  set(section: string, value: unknown): void;
+  result(): Written;
+}
+
+export function createDraft(raw: Written): Draft {
+  const sections = new Map(Object.entries(raw));
+  const zones = new Map<string, unknown>(Object.entries(raw["zones"] ?? {}));
+  const remotes = new Map<string, unknown>(Object.entries(raw["remotes"] ?? {}));
+  const keys = new Map([...zones.keys()].map((key) => [canonicalName(key), key]));
+  const made = new Map<string, string>();
+  const zoneRow = (apex: string): Written => (zones.get(keys.get(apex) ?? "") ?? {}) as Written;
+  return {
+    zoneRow,
+    setZone(apex, fields) {
+      const row = { ...zoneRow(apex), ...fields };
+      if (!keys.has(apex)) keys.set(apex, apex === "." ? apex : apex.slice(0, -1));
+      const entries = Object.entries(row).filter(([, value]) => value !== undefined);
+      zones.set(keys.get(apex)!, Object.fromEntries(entries));
+    },
+    remoteFor(text, key) {
+      const described = remotes.has(text) ? null : addressId(text, key);
+      if (described === null || made.has(described)) return made.get(described ?? "") ?? text;
+      const stem = `at-${described.replaceAll(/[^\w.]+/g, "-").slice(0, 50)}`;
+      let id = stem;
+      for (let count = 2; remotes.has(id); count += 1) id = `${stem}-${count}`;
+      remotes.set(id, { addresses: [text], ...(key !== undefined && { key }) });
+      made.set(described, id);
+      return id;
+    },
+    set: (section, value) =>
+      value === undefined ? sections.delete(section) : sections.set(section, value),
+    result() {
+      if (zones.size > 0) sections.set("zones", Object.fromEntries(zones));
+      if (made.size > 0) sections.set("remotes", Object.fromEntries(remotes));
+      return Object.fromEntries(sections);
+    },
+  };
+}
+
+/** In a file, other servers are named by the ids of remotes. */
+export function addZone(
+  draft: Draft,
+  apex: string,
+  settings: ZoneSettings,
+  hasUpdates: boolean,
+): void {
+  const { key, primaries, notify, ...rest } = settings;
+  const ids = (list?: readonly string[]) => list?.map((text) => draft.remoteFor(text, key));
+  // A secondary cannot take the updates that `zoneDefaults` allows.
+  const closed = hasPrimaries(settings) && hasUpdates ? { allowUpdate: [] } : {};
+  const from = hasPrimaries(settings) ? { primaries: ids(primaries) } : {};
+  draft.setZone(apex, { ...from, ...closed, ...rest, notify: ids(notify) });
+}
+
+export function addSteering(draft: Draft, { files, view, parts }: Merged): void {
+  for (const section of writtenSections) {
+    if (view.sections[section].size + files.sections[section].size === 0) continue;
+    const rows = [...view.sections[section]].map(([id, value]) => {
+      const row = value as Written;
+      // The map may be left out only while there is exactly one.
+      if (section === "policies" && view.sections.maps.size > 1) {
+        return [id, { map: resourceOf(parts.policies, id)!.map, ...row }];
+      }
+      const { load: _load, ...rest } = row;
+      return [id, section === "pools" && lacksLoad(view, row) ? rest : row];
+    });
+    draft.set(section, Object.fromEntries(rows));
+  }
+  const names = [...view.names].map(([text, value]) => ({ ...keyOf(text), value }));
+  for (const [apex, own] of Map.groupBy(names, ({ parent }) => parent)) {
+    const steer = new Map<string, unknown>(
+      Object.entries(valueAt(draft.zoneRow(apex), ["steer"]) ?? {}),
+    );
+    const origin = nameFromText(apex)!;
+    const spellings = Map.groupBy(steer.keys(), (written) => steeredOwnerText(written, origin));
+    for (const { id, value } of own) {
+      const [written = shortName(id, apex), ...others] = spellings.get(id) ?? [];
+      for (const other of others) steer.delete(other);
+      if (value === null) steer.delete(written);
+      else steer.set(written, isMapping(value) && !("types" in value) ? value["policy"] : value);
+    }
+    draft.setZone(apex, { steer: steer.size === 0 ? undefined : Object.fromEntries(steer) });
+  }
+}
+
+/** Relative where that cannot be misread. */
+function shortName(owner: string, apex: string): string {
+  if (owner === apex) return "@";
+  const label = owner.slice(0, -apex.length - 1);
+  return apex !== "." && /^[\w*-]+$/.test(label) ? label : owner;
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Decides which file each exported zone gets. A zone without changes keeps its text, and one with changes
+ * is written from its records. All files are below the folder, as `azimuth apply` needs them.
+ */
+import { dirname, isAbsolute, join, relative } from "node:path";
+import { type Fault, severityOf } from "../../base/faults.ts";
+import { readChangedZone } from "../../compile/zone.ts";
+import { expandFolders, zoneOfFile } from "../../config/folders.ts";
+import { Type } from "../../dns/iana.ts";
+import { canonicalName } from "../../resource/decode-rows.ts";
+import { savedFile } from "../../resource/decode-zones.ts";
+import { placeNowhere } from "../../resource/place.ts";
+import type { Zone } from "../../resource/types.ts";
+import type { Written } from "../../resource/written.ts";
+import { isInside } from "../../revision/revision.ts";
+import { updatesFinder } from "../../state/updates-file.ts";
+import type { StoreReader } from "../../store/reader.ts";
+import { RRSET_KEYS, zoneScope } from "../../store/zone-rows.ts";
+import { rrsetsAt } from "../../store/zone-rule.ts";
+import { readRegular } from "../../system/file.ts";
+import type { Refusal } from "../../terminal/actions.ts";
+import { lookAhead } from "../../zone/ahead.ts";
+import { masterFile } from "../../zone/master.ts";
+import { rrsetsOf } from "../../zone/owner-index.ts";
+import type { Draft } from "./sections.ts";
+
+/** For zones without a file, and those whose file cannot keep its place. No zone folder may list it. */
+const OWN_FOLDER = "exported-zones";
+
+export interface ZoneSources {
+  /** Where relative paths of zone files begin. */
+  readonly folder: string;
+  readonly stateFolder: string;
+  readonly reader: StoreReader;
+  readonly raw: Written;
+}
+
+export interface ZoneFiles {
+  /** By path below the folder. */
+  readonly files: ReadonlyMap<string, Uint8Array>;
+  readonly changed: number;
+  readonly warnings: readonly string[];
+}
+
+/** `zones`: the primaries. Changes `draft` where a zone gets another file. */
+export function zoneFiles(
+  zones: readonly Zone[],
+  sources: ZoneSources,
+  draft: Draft,
+): ZoneFiles | Refusal {
+  const { folder, stateFolder, reader } = sources;
+  const updatesOf = updatesFinder(stateFolder);
+  const files = new Map<string, Uint8Array>();
+  const warnings: string[] = [];
+  const uses = Map.groupBy(zones, ({ file }) => file);
+  const listed = keepFolders(sources, draft);
+  const isListed = ({ apex, file }: Zone): boolean =>
+    listed.has(file) && canonicalName(zoneOfFile(file)) === apex;
+  const hasRows = ({ apex }: Zone): boolean =>
+    reader.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 }).length > 0;
+  const changed = new Set(zones.filter((zone) => hasRows(zone) || updatesOf(zone) !== null));
+  // Other zones may name these files too.
+  const rewritten = new Set([...changed].filter(isListed).map(({ file }) => file));
+  for (const zone of zones) {
+    const { apex, isFromStore = false } = zone;
+    const path = relative(folder, zone.file);
+    const copies =
+      changed.has(zone) || isFromStore || rewritten.has(zone.file) ? null : textsOf(folder, path);
+    const isAlone = !isFromStore && isInside(path) && uses.get(zone.file)!.length === 1;
+    const own = copies !== null || isAlone || isListed(zone) ? path : savedFile(OWN_FOLDER, apex);
+    const written = draft.zoneRow(apex)["file"];
+    const isNamed = written === undefined ? isListed(zone) : !isAbsolute(String(written));
+    if (own !== path || !isNamed) draft.setZone(apex, { file: own });
+    for (const [name, octets] of copies ?? []) files.set(name, octets);
+    if (copies !== null && !zone.steered.some(({ isFromApi }) => isFromApi)) continue;
+    const { zone: read, faults } = readChangedZone({
+      ...zone,
+      updates: updatesOf(zone),
+      store: { stateFolder },
+    });
+    if (read === null)
+      return { error: `the zone ${apex} has errors`, faults: faults.filter(isError) };
+    for (const { key, detail } of faults) {
+      if (key === "ZONE_STEERED_LEFT_OUT") warnings.push(`${detail}; remove one of the two`);
+    }
+    if (copies !== null) continue;
+    const soa = rrsetsAt(read, read.value.apex).find(({ type }) => type === Type.SOA)!;
+    const pieces = masterFile(soa, rrsetsOf(read.value, read.index));
+    files.set(own, Buffer.concat(Array.from(pieces, (piece) => Buffer.from(piece))));
+  }
+  return { files, changed: changed.size, warnings };
+}
+
+const isError = (one: Fault): boolean => severityOf(one) === "error";
+
+/** Removes the zone folders that are not below the configuration. Gives the files of the others. */
+function keepFolders({ raw, folder }: ZoneSources, draft: Draft): ReadonlySet<string> {
+  const rows = [raw["zoneFolders"] ?? []].flat();
+  const kept = rows.filter((row) => {
+    const path = String(typeof row === "string" ? row : Object.values(row)[0]);
+    return !isAbsolute(path) && !relative(folder, join(folder, path)).startsWith("..");
+  });
+  if (kept.length < rows.length) draft.set("zoneFolders", kept.length === 0 ? undefined : kept);
+  return new Set(expandFolders(kept, (path) => join(folder, path), placeNowhere("")).files);
+}
+
+/** A file with those that it includes, by path; null unless all can be read below the folder. */
+function textsOf(folder: string, first: string): ReadonlyMap<string, Uint8Array> | null {
+  const texts = new Map<string, Uint8Array>();
+  // It grows by the files that these include.
+  const paths = new Set([first]);
+  for (const path of paths) {
+    const octets = isInside(path) ? readRegular(join(folder, path)) : "";
+    if (typeof octets === "string") return null;
+    texts.set(path, octets);
+    lookAhead(octets, (included) => {
+      paths.add(isAbsolute(included) ? included : join(dirname(path), included));
+      return 0;
+    });
+  }
+  return texts;
+}

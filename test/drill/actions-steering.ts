@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Actions that change the endpoints of managed.calm.example by API. No edit of the files touches them. */
+import { ask, show } from "./dns.ts";
+import { MANAGED } from "./endpoints.ts";
+import type { Model } from "./model.ts";
+import { Broken, eventually, forAll, type Objection } from "./patience.ts";
+import type { Row } from "./row.ts";
+import { api, command, type Server } from "./server.ts";
+import { deciders, type World } from "./world.ts";
+
+async function servesManaged(
+  { managed }: Model,
+  server: Server,
+  ...more: string[]
+): Promise<Objection> {
+  const allowed = [...managed.active].flatMap((id) =>
+    id === "one" ? [...managed.addresses] : MANAGED.two,
+  );
+  const served = show(await ask(server.host.v4, "managed.calm.example", "A"));
+  return [...allowed, ...more].includes(served)
+    ? null
+    : `${server.name} gives out ${served}, not ${allowed}`;
+}
+
+export function steeringIsServed({ model, servers }: World): Promise<void> {
+  return eventually("D1", "the steering that was acknowledged is served", () =>
+    forAll(servers, (server) => servesManaged(model, server)),
+  );
+}
+
+/** Tells the model that `values` has this one now, or may have. */
+async function record(
+  world: World,
+  server: Server,
+  values: Set<string>,
+  value: string,
+  isDone: boolean,
+) {
+  if (isDone) values.clear();
+  values.add(value);
+  if (!isDone) return;
+  // Without troubles success speaks for all servers and followers.
+  const asked = world.broken.size === 0 ? world.servers : [server];
+  const objection = await forAll(asked, (one) => servesManaged(world.model, one, "TIMEOUT"));
+  if (objection !== null) throw new Broken("D2", "acknowledged steering is served", objection);
+}
+
+export const steeringActions: readonly Row[] = [
+  {
+    name: "set an address by API",
+    async run(world, dice) {
+      const server = dice.pick(deciders(world));
+      if (server === undefined) return false;
+      const { managed } = world.model;
+      managed.changes += 1;
+      const v4 = `203.0.113.${100 + (managed.changes % 100)}`;
+      const path = "/api/v1/resources/endpoints/managed/one";
+      const { status, text } = await api(server, "PATCH", path, { set: { v4 } });
+      world.note(`${server.name}: set the address ${v4} → ${status}: ${text}`);
+      await record(world, server, managed.addresses, v4, status === 200);
+      return true;
+    },
+  },
+  {
+    name: "set weights by command",
+    async run(world, dice) {
+      const server = dice.pick(deciders(world));
+      if (server === undefined) return false;
+      const { managed } = world.model;
+      const [active, standby] = dice.some(["one", "two"], 2);
+      // A new weight each time: a request that writes nothing would not rule out an earlier one that has failed.
+      managed.changes += 1;
+      const fields = [
+        `endpoints.${active}.weight=${managed.changes}`,
+        `endpoints.${standby}.weight=0`,
+      ];
+      const { code } = await command(world, server, ["pool", "set", "managed", ...fields]);
+      await record(world, server, managed.active, active!, code === 0);
+      return true;
+    },
+  },
+];

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth export`: its files pass `check`, change no answer, and end the changes by API. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { exportFiles } from "../../src/features/export/export.ts";
+import { createSite, runAzimuth, startTestDaemon, until, zoneText } from "../support/daemon.ts";
+import { ask } from "../support/daemon-client.ts";
+
+const SECTIONS = `pops:
+  fra: { latitude: 50.11, longitude: 8.68 }
+maps:
+  world: { default: EU }
+pools:
+  # The large machines.
+  edge:
+    endpoints:
+      fra1: { pop: fra, v4: 192.0.2.1 } # since May
+policies:
+  web: { pool: edge }
+keys:
+  transfer: { secretFile: secret }
+zoneFolders: [zones]
+zones:
+  example.org:
+    steer: { www: web, old: web }
+`;
+
+test("export", async (t) => {
+  const site = createSite(t, {});
+  const read = (name: string): string => readFileSync(site.path(name), "utf8");
+  site.write("azimuth.yaml", read("azimuth.yaml") + SECTIONS);
+  site.write("secret", Buffer.alloc(32, 7).toString("base64"));
+  site.write("zones/example.org.zone", zoneText(1, "plain A 192.0.2.7"));
+  site.write("zones/example.net.zone", zoneText(1, "; a comment"));
+  const server = await startTestDaemon(site);
+  const send = async (path: string, method: string, body: object) => {
+    const reply = await server.api(`/api/v1/${path}`, method, body);
+    assert.ok(reply.status < 300, reply.text);
+  };
+  const settings = { notify: ["127.0.0.1:9"], key: "transfer" };
+  await send("zones", "POST", { zone: "api.example", nameservers: ["ns.example.com."], settings });
+  await send("zones/example.org/records/example.org/TXT", "PUT", { ttl: 60, data: ['"new"'] });
+  await send("resources?replace=true", "POST", {
+    changes: [
+      { kind: "endpoints", id: "edge/fra1", set: { v4: "192.0.2.2" } },
+      { kind: "maps", id: "second", value: { default: "NA" } },
+      { kind: "names", id: "old.example.org", delete: true },
+      { kind: "names", id: "plain.example.org", value: { policy: "web", types: "A" } },
+      { kind: "names", id: "api.example", value: "web" },
+    ],
+  });
+  const answers = async () => [
+    ...(await ask(server.v4, "example.org", "TXT")),
+    ...(await ask(server.v4, "api.example", "NS")),
+    ...(await Promise.all(
+      ["www.example.org", "old.example.org", "plain.example.org", "api.example"].map(async (name) =>
+        (await ask(server.v4, name)).join(),
+      ),
+    )),
+  ];
+  const expected = ['"new"', "ns.example.com.", "192.0.2.2", "", "192.0.2.2", "192.0.2.2"];
+  assert.deepEqual(await answers(), expected);
+
+  await t.test("a new folder passes the check, and keeps the comments", async () => {
+    for (const args of [
+      ["export", "out"],
+      ["check", "out/azimuth.yaml"],
+    ]) {
+      const run = runAzimuth(site, args);
+      assert.equal(await run.ended, 0, run.stdout() + run.stderr());
+    }
+    assert.match(read("out/azimuth.yaml"), /# The large machines\..*192\.0\.2\.2 } # since May/s);
+    assert.equal(read("out/zones/example.net.zone"), read("zones/example.net.zone"));
+    assert.ok("error" in exportFiles(site.configFile, site.path("out"), false));
+  });
+
+  await t.test("in force, the files change no answer and end the changes", async () => {
+    assert.ok("config" in exportFiles(site.configFile, site.folder, true));
+    assert.equal((await server.api("/api/v1/reload", "POST")).status, 200);
+    assert.deepEqual(await answers(), expected);
+    assert.deepEqual((await server.api("/api/v1/resources?changed=true")).body, []);
+    await until("no row is left", () => {
+      const report = exportFiles(site.configFile, site.path("again"), true);
+      return "config" in report && report.resources + report.zones === 0;
+    });
+    assert.equal(read("again/azimuth.yaml"), read("out/azimuth.yaml"));
+  });
+});

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Steering by API in a cluster: on every server, beside `apply`, a rollout and a rollback. */
+import assert from "node:assert/strict";
+import { mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { createCluster, isWhole } from "../support/cluster.ts";
+import { createSite, until, zoneText } from "../support/daemon.ts";
+import { ask } from "../support/daemon-client.ts";
+import { runVerb } from "../support/verbs.ts";
+
+const NAMES = ["ns1", "ns2", "ns3"];
+
+const files = (v4: string, hasSpare = true) => ({
+  pops: { fra: { latitude: 50, longitude: 8 } },
+  maps: { world: { default: "EU" } },
+  pools: {
+    edge: { endpoints: { fra1: { pop: "fra", v4 } } },
+    ...(hasSpare && { spare: { endpoints: { one: { pop: "fra", v4: "192.0.2.50" } } } }),
+  },
+  policies: { web: { pool: "edge" } },
+  zones: { "example.org": { file: "zone", steer: { www: "web" } } },
+});
+
+test("steering by API in a cluster", async (t) => {
+  const site = createSite(t, files("192.0.2.1"));
+  site.write("zone", zoneText(1));
+  const folder = mkdtempSync(join(tmpdir(), "azimuth-steering-"));
+  const cluster = await createCluster({ folder, names: NAMES, profile: "wan" });
+  t.after(() => cluster.endAll());
+  const verb = async (name: string, words: string) => {
+    const { code, out, err } = await runVerb(site, ...words.split(" "), "-c", cluster.config(name));
+    return { code, text: out + err };
+  };
+  const succeed = async (name: string, words: string): Promise<string> => {
+    const { code, text } = await verb(name, words);
+    assert.equal(code, 0, `${words}: ${text}`);
+    return text;
+  };
+  /** Of all servers, for clients that a rollout divides. */
+  const answers = async (label = "www"): Promise<string> => {
+    const asked = NAMES.flatMap((name) =>
+      Array.from({ length: 12 }, (_, i) => {
+        const server = { host: "127.0.0.1", port: cluster.port(name) };
+        return ask(server, `${label}.example.org.`, "A", `10.${i}.0.0/24`);
+      }),
+    );
+    return [...new Set((await Promise.all(asked)).map(String))].sort().join();
+  };
+  for (const name of NAMES) cluster.start(name);
+  await cluster.until("ns1", isWhole);
+  await succeed("ns1", "apply azimuth.yaml --yes");
+
+  await t.test("all servers serve a change when the command ends", async () => {
+    await succeed("ns2", "endpoint set edge/fra1 v4=192.0.2.2");
+    assert.equal(await answers(), "192.0.2.2");
+  });
+
+  await t.test("of two changes that exclude each other one is refused", async () => {
+    const both = await Promise.all([
+      verb("ns1", "pool remove spare"),
+      verb("ns3", "policy add video pool=spare"),
+    ]);
+    assert.deepEqual(both.map(({ code }) => code).sort(), [0, 1], JSON.stringify(both));
+    if (both[0].code !== 0) return;
+    await succeed("ns2", "pool reset spare");
+    await succeed("ns2", "policy add video pool=spare");
+  });
+
+  await t.test("a change during a rollout reaches all clients, and outlasts it", async () => {
+    await succeed("ns3", "steer add video.example.org policy=video");
+    site.configure(files("192.0.2.3"));
+    await succeed("ns1", "apply azimuth.yaml --yes --staged --stages 50");
+    await until("both are served", async () => (await answers()) === "192.0.2.2,192.0.2.3");
+    await succeed("ns2", "endpoint set edge/fra1 v4=192.0.2.4");
+    assert.equal(await answers(), "192.0.2.4");
+    await succeed("ns1", "rollout promote --to 100");
+    await until("the rollout is over", async () => (await verb("ns1", "fleet")).code === 0);
+    assert.equal(await answers(), "192.0.2.4");
+  });
+
+  await t.test("apply names what it overrides, and a needed pool is held", async () => {
+    site.configure(files("192.0.2.5", false));
+    const refused = await verb("ns1", "apply azimuth.yaml --yes");
+    assert.equal(refused.code, 1, refused.text);
+    assert.match(refused.text, /pool spare stays as it was/);
+    assert.match(
+      await succeed("ns1", "apply azimuth.yaml --yes --force"),
+      /endpoint edge\/fra1, set/,
+    );
+    assert.deepEqual([await answers(), await answers("video")], ["192.0.2.5", "192.0.2.50"]);
+  });
+
+  await t.test("an export can be applied, and ends the changes", async () => {
+    await succeed("ns2", "export out");
+    await succeed("ns2", "apply out/azimuth.yaml --yes");
+    assert.deepEqual([await answers(), await answers("video")], ["192.0.2.5", "192.0.2.50"]);
+    assert.equal(await succeed("ns3", "resource changes"), "There are none.\n");
+  });
+});

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+/** A change of steering counts as served only when the table has it. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fault } from "../../../../src/base/faults.ts";
+import { createCore } from "../../../../src/control/core.ts";
+import { createLags } from "../../../../src/features/resources/lags.ts";
+
+const fitting = () => ({ suspended: new Map(), early: [] });
+const lag = (since: number, reason?: string) => [
+  { scope: "steering", since, ...(reason && { reason }) },
+];
+
+test("it lags until the steering is published, with the reason of a refusal", () => {
+  const [core, lags] = [createCore(), createLags()];
+  lags.note([{ key: "pops  fra", version: 3 }]);
+  lags.note([{ key: "pops  ams", version: 4 }]);
+  core.steeringDirty = true;
+  assert.deepEqual(lags.list(core, fitting), lag(3));
+  core.refusal = [fault("CONFIG_LIMIT", { file: "", line: 0, column: 0 }, "too many")];
+  assert.deepEqual(lags.list(core, fitting), lag(3, "too many"));
+  Object.assign(core, { steeringDirty: false, refusal: [] });
+  assert.deepEqual(lags.list(core, fitting), []);
+});
+
+test("a row that this server suspends fails its own change, and no later one", () => {
+  const [core, lags] = [createCore(), createLags()];
+  const row = { value: {}, base: "" };
+  const suspended = new Map([["policies  site", { row, reason: "no location" }]]);
+  const merged = () => ({ suspended, early: [] });
+  lags.note([{ key: "policies  site", version: 3 }]);
+  assert.deepEqual(lags.list(core, merged), lag(3, "no location"));
+  lags.note([{ key: "pops  fra", version: 4 }]);
+  assert.deepEqual(lags.list(core, merged), []);
+});

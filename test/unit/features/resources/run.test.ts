@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Fields on the command line. test/e2e/resources.test.ts runs the commands against a server. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { patchOf } from "../../../../src/features/resources/run.ts";
+
+test("fields have the values of YAML, and dots lead into mappings", () => {
+  const patch = patchOf(["weight=5", "v6=2001:db8::", "v4=", "match.EU/DE=[a, b]", "match.NA=c"]);
+  const match = { "EU/DE": ["a", "b"], NA: "c" };
+  assert.deepEqual(JSON.parse(JSON.stringify(patch)), {
+    weight: 5,
+    v6: "2001:db8::",
+    v4: null,
+    match,
+  });
+  assert.equal(patchOf(["weight"]), '"weight" is not key=value');
+  assert.equal(patchOf(["pools=[a"]), "the value of pools is not valid YAML");
+});

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Small configurations, and changes by API on top of them, without a server. */
+import assert from "node:assert/strict";
+import { loadConfigText } from "../../../../src/config/load.ts";
+import { createCore } from "../../../../src/control/core.ts";
+import type { Memory } from "../../../../src/dataplane/memory.ts";
+import { type Present, prepareChange } from "../../../../src/features/resources/prepare.ts";
+import type { ChangeOptions, ResourceChange } from "../../../../src/features/resources/types.ts";
+import { combineContext } from "../../../../src/reload/stored-steering.ts";
+import { keyOf, NO_OVERRIDES } from "../../../../src/resource/overlay/keys.ts";
+import { merge, wantedCopies } from "../../../../src/resource/overlay/merge.ts";
+import { valueIn, viewOfFiles } from "../../../../src/resource/overlay/view.ts";
+import { mergePatch } from "../../../../src/resource/written.ts";
+import { type Put, steeringWrites, withRows } from "../../../../src/store/steering-rows.ts";
+
+const FILE = "/etc/azimuth/azimuth.yaml";
+
+const FILES = {
+  pops: { fra: { latitude: 50, longitude: 8 } },
+  maps: {
+    world: { default: "EU", networks: { office: { prefixes: ["10.0.0.0/8"], location: "fra" } } },
+  },
+  pools: {
+    edge: { endpoints: { a: { pop: "fra", v4: "192.0.2.1" }, b: { pop: "fra", v4: "192.0.2.2" } } },
+    spare: { endpoints: { c: { pop: "fra", v4: "192.0.2.3" } } },
+  },
+  policies: { web: { pool: "edge" } },
+  zones: { "example.org": { file: "org", steer: { www: "web" } } },
+};
+
+/** The usual files with a merge patch. */
+export function loadFiles(patch: object = {}) {
+  const text = JSON.stringify(mergePatch(FILES, patch));
+  const { value, faults } = loadConfigText(FILE, Buffer.from(text), { defaultCountryFile: "/c" });
+  assert.ok(value !== null, JSON.stringify(faults));
+  return value;
+}
+
+/** `key` as `keyText` gives it. */
+export const changeOf = (key: string, change: Partial<ResourceChange>): ResourceChange => ({
+  ...keyOf(key),
+  ...change,
+});
+
+/** A server without a table. */
+const memory = { control: new Int32Array(64), table: null } as unknown as Memory;
+
+/** `revision`: the first one of a cluster. */
+export function createWorld(patch: object = {}, revision?: number) {
+  const { node, state } = loadFiles(patch);
+  const context = combineContext(FILE, () => node);
+  const world = {
+    files: viewOfFiles(state),
+    overrides: NO_OVERRIDES,
+    revision,
+    staged: null as Present["staged"],
+    context,
+    merged: () => merge(world.files, world.overrides, world.revision, context),
+    value: (key: string) => valueIn(world.merged().view, keyOf(key)),
+    prepare: (changes: readonly ResourceChange[], options: ChangeOptions = {}) =>
+      prepareChange(
+        { ...world, merged: world.merged(), core: createCore(), memory },
+        changes,
+        options,
+      ),
+    change(...changes: ResourceChange[]) {
+      const prepared = world.prepare(changes);
+      assert.ok(!("refusal" in prepared), JSON.stringify(prepared));
+      world.overrides = withRows(world.overrides, prepared.writes as Put[]);
+      return prepared;
+    },
+    /** Brings other files into force, and writes what a server writes then. */
+    edit(next: object) {
+      world.files = viewOfFiles(loadFiles(next).state);
+      if (world.revision !== undefined) world.revision += 1;
+      const merged = world.merged();
+      const writes = steeringWrites(world.overrides, merged.updates, wantedCopies(merged));
+      world.overrides = withRows(world.overrides, writes);
+      return merged;
+    },
+  };
+  return world;
+}
