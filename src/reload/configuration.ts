@@ -275,11 +275,14 @@ function createPeriods(wanted: () => DesiredState, onChange: () => void) {
   return {
     desired(): DesiredState {
       const now = applyPeriods(wanted(), Date.now());
-      endsAt = now.nextAt;
+      // Who only reads the state after that time must not make `check` miss it.
+      endsAt = Math.min(endsAt, now.nextAt);
       return now.state;
     },
     check(): void {
-      if (Date.now() >= endsAt) onChange();
+      if (Date.now() < endsAt) return;
+      endsAt = Number.POSITIVE_INFINITY;
+      onChange();
     },
   };
 }

@@ -104,6 +104,16 @@ test("steering resources", async (t) => {
     },
   );
 
+  await t.test("an endpoint of the API can be drained, and stays so through a change", async () => {
+    const path = `${PATH}/endpoints/edge/fra2`;
+    await server.api(path, "PUT", { value: { pop: "fra", v4: "192.0.2.20" } });
+    assert.equal((await server.api("/api/v1/forced/drain?subject=edge/fra2", "POST")).status, 200);
+    await server.api(path, "PATCH", { set: { v4: "192.0.2.21", weight: 65_535 } });
+    assert.equal(await address(), "192.0.2.2");
+    assert.equal((await server.api(FRA1, "DELETE")).status, 422);
+    assert.equal((await server.api(path, "DELETE")).status, 200);
+  });
+
   await t.test("gRPC carries values as JSON text", async () => {
     const proto = loadSync(join(import.meta.dirname, "../../docs/reference/gen/azimuth.proto"));
     // biome-ignore lint/suspicious/noExplicitAny: made of the file at run time.
@@ -140,8 +150,6 @@ test("steering resources", async (t) => {
     await until("the edit is served", async () => (await address()) === "192.0.2.9");
     assert.equal(await address("video"), "192.0.2.50");
     assert.match((await server.api("/readyz")).text, /pool spare stays as it was/);
-    // Any change writes what the edit has left to do.
-    await change([{ kind: "pops", id: "fra", reset: true }]);
     site.configure(files("192.0.2.1"));
     await until("the old file is served", async () => (await address()) === "192.0.2.1");
     assert.equal((await server.api(`${PATH}/pools/spare`)).body.source, "file");

@@ -43,7 +43,7 @@ test("steering by API in a cluster", async (t) => {
     const asked = NAMES.flatMap((name) =>
       Array.from({ length: 12 }, (_, i) => {
         const server = { host: "127.0.0.1", port: cluster.port(name) };
-        return ask(server, `${label}.example.org.`, "A", `10.${i}.0.0/24`);
+        return ask(server, `${label}.example.org.`, "A", `81.${i}.7.0/24`);
       }),
     );
     return [...new Set((await Promise.all(asked)).map(String))].sort().join();

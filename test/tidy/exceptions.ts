@@ -289,6 +289,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/resources/overlay.ts": "test/e2e/resources.test.ts edits the files of a server",
   "src/features/resources/upkeep.ts": "test/e2e/export.test.ts waits until no row is left",
   "src/features/resources/service.ts": "test/e2e/resources.test.ts restarts a server",
+  "src/features/resources/stored.ts": "test/e2e/resources.test.ts restarts a server",
   "src/features/resources/routes.ts": "test/e2e/resources.test.ts asks by REST and gRPC",
   "src/features/resources/documents.ts": "test/e2e/resources.test.ts asks by REST and gRPC",
   "src/features/resources/commands.ts": "test/e2e/resources.test.ts runs them",

@@ -24,7 +24,8 @@ export interface TrialJob {
 
 /** Combinations of policies that are compared. Each takes a part of a second. */
 const CASES_MAX = 20;
-const DEADLINE_MS = 60_000;
+/** The thread gives way to all others, so a busy server makes it slow. Milliseconds. */
+const DEADLINE_MS = 300_000;
 
 /** Null if no steered name is concerned. `leftOut`: the number of concerned names that it lacks. */
 export function trialJob(

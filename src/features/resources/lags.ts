@@ -16,8 +16,7 @@ export interface Lags {
   list(core: ControlCore, merged: () => Pick<Merged, "suspended" | "early"> | null): readonly Lag[];
 }
 
-export const NOT_COMBINED =
-  "the configuration has errors, and the last good one was saved by an earlier version";
+export const NOT_COMBINED = "the server has no usable configuration or store, see `azimuth status`";
 
 export function createLags(): Lags {
   let pending: { since: number; keys: Set<string>; reason?: string } | null = null;

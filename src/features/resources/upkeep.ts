@@ -4,9 +4,9 @@
  * transaction removes overridden rows and renews the copies. Any server of a cluster may be the first.
  */
 import type { Host } from "../../reload/service.ts";
-import type { Overrides } from "../../resource/overlay/keys.ts";
 import { conflictLines, type Merged, wantedCopies } from "../../resource/overlay/merge.ts";
 import { STEERING_SCOPE, steeringWrites } from "../../store/steering-rows.ts";
+import type { Stored } from "./stored.ts";
 
 export interface Upkeep {
   /** Files or rows have changed. */
@@ -18,11 +18,11 @@ export interface Upkeep {
 /** After a failure, as on a follower or without a majority. Milliseconds. */
 const RETRY_MS = 5000;
 
-/** `present` gives null while there are no overrides. */
 export function createUpkeep(
   { store, log, data, configuration, now }: Host,
-  present: () => { readonly merged: Merged; readonly overrides: Overrides } | null,
+  stored: Stored,
 ): Upkeep {
+  const present = () => (stored.hasRows() ? stored.present() : null);
   let logged = new Set<string>();
   let conflicts: readonly string[] = [];
   let dueAt = Number.POSITIVE_INFINITY;
@@ -62,8 +62,10 @@ export function createUpkeep(
       for (const line of lines) if (!logged.has(line)) log.warn(line);
       logged = new Set(lines);
       dueAt = 0;
-      // At once, so that an edit that is taken back does not bring an overridden row back.
-      if (merged !== undefined && merged.updates.size > 0) setImmediate(tick);
+      if (merged === undefined || merged.updates.size === 0) return;
+      // An edit that is taken back must not bring an overridden row back.
+      if (!data.node.cluster && !configuration.state.isRefused) stored.end(merged.updates);
+      setImmediate(tick);
     },
     tick,
     warnings: () => conflicts,

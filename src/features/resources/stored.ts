@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The steering rows of the store in a running server, and their combination with the configuration.
+ *
+ * Invariant
+ *   V1  The rows are read before the first configuration is applied, so the values of the files alone
+ *       are not served after a start, unless the store cannot be read.
+ */
+import { reasonOf } from "../../base/reason.ts";
+import type { Host } from "../../reload/service.ts";
+import type { StoreChanges } from "../../reload/store.ts";
+import { combineContext } from "../../reload/stored-steering.ts";
+import { NO_OVERRIDES, type Override } from "../../resource/overlay/keys.ts";
+import type { Merged } from "../../resource/overlay/merge.ts";
+import { viewOfFiles } from "../../resource/overlay/view.ts";
+import type { Staged } from "../../resource/staged.ts";
+import type { DesiredState } from "../../resource/types.ts";
+import type { Lag } from "../../store/progress.ts";
+import { STEERING_SCOPE, withRows } from "../../store/steering-rows.ts";
+import { createLags } from "./lags.ts";
+import { createOverlay } from "./overlay.ts";
+import type { Present } from "./prepare.ts";
+
+export interface Stored {
+  /** False if nothing of steering has changed. */
+  take(changes: StoreChanges): boolean;
+  /** Why the rows could not be read; null if they could. */
+  trouble(): string | null;
+  hasRows(): boolean;
+  lags(): readonly Lag[];
+  extend(state: DesiredState): DesiredState;
+  stage(staged: Staged | null): Staged | null;
+  /** Null while the rows or the written form of the files are not known. */
+  present(): Present | null;
+  /** Overridden rows stop counting for good, before the store has been written. */
+  end(updates: Merged["updates"]): void;
+}
+
+export function createStored({ configuration, data, store, loop, memory }: Host): Stored {
+  const contextOf = () => combineContext(data.configFile, () => configuration.state.loaded.node);
+  const context = contextOf();
+  const [overlay, stagedOverlay] = [createOverlay(context), createOverlay(contextOf())];
+  const lags = createLags();
+  let overrides = NO_OVERRIDES;
+  let trouble: string | null = null;
+  let files: DesiredState | undefined;
+  let staged: Staged | null = null;
+  const stored: Stored = {
+    take(changes) {
+      const isWhole = changes === null || trouble !== null;
+      try {
+        const all = isWhole ? store.reader.list(STEERING_SCOPE) : changes;
+        const rows = all.filter(({ scope }) => scope === STEERING_SCOPE);
+        const gone = isWhole ? [...overrides.rows.keys()] : [];
+        trouble = null;
+        if (rows.length + gone.length === 0) return false;
+        overrides = withRows(isWhole ? NO_OVERRIDES : overrides, rows);
+        lags.note([...rows, ...gone.map((key) => ({ key, version: 1 }))]);
+        return true;
+      } catch (error) {
+        trouble = `the steering of the API cannot be read from the store: ${reasonOf(error)}`;
+        return false;
+      }
+    },
+    trouble: () => trouble,
+    hasRows: () => overrides.rows.size + overrides.copies.size > 0,
+    lags() {
+      if (trouble !== null) return [{ scope: STEERING_SCOPE, since: 1, reason: trouble }];
+      return lags.list(loop.core, () => stored.present()?.merged ?? null);
+    },
+    extend(state) {
+      files = state;
+      return overlay.extend(state, overrides, configuration.state.loaded.revision);
+    },
+    stage(next) {
+      staged = next;
+      return next && { ...next, state: stagedOverlay.extend(next.state, overrides, next.revision) };
+    },
+    present() {
+      // It calls `extend`, whose last argument may have been a configuration that was refused.
+      configuration.desired();
+      const { isConfigured, loaded } = configuration.state;
+      if (files?.written === undefined || !isConfigured || trouble !== null) return null;
+      const { revision } = loaded;
+      const merged = overlay.merged(files, overrides, revision);
+      const next = staged && { revision: staged.revision, files: viewOfFiles(staged.state, []) };
+      return { merged, overrides, revision, staged: next, context, core: loop.core, memory };
+    },
+    end(updates) {
+      const ended = [...overrides.rows]
+        .filter(([text, { base }]) => base !== null && updates.get(text) === null)
+        .map(([text, { value }]) => [text, { value, base: null }] as const);
+      if (ended.length === 0) return;
+      const rows = new Map<string, Override>([...overrides.rows, ...ended]);
+      overrides = { ...overrides, rows };
+    },
+  };
+  stored.take(null);
+  return stored;
+}
