@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Changes of records in a cluster of real servers, while it is upgraded and beside a full disk. */
+/** Changes of records in a cluster of real servers, while it is upgraded, and beside a full or slow disk. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
+import { decode } from "@msgpack/msgpack";
+import type { SavedCluster } from "../../src/revision/changes.ts";
 import { conditionOf } from "../../src/revision/progress.ts";
 import { changeFiles, createCluster, isWhole } from "../support/cluster.ts";
 import { compactedUpTo, useClusterStore } from "../support/cluster-store.ts";
@@ -90,10 +93,17 @@ test("a cluster of the released version is upgraded server by server under chang
   // The released servers pass these entries on, and then drop them.
   const store = useClusterStore(t, stateOf);
   while (![second, last].every((name) => compactedUpTo(stateOf(name)) > 0)) {
-    await store.put(first, "filler", randomBytes(50_000));
+    const fill = (_: unknown, i: number) => store.put(first, `filler ${i}`, randomBytes(50_000));
+    // A busy machine may cause an election.
+    await Promise.allSettled(Array.from({ length: 20 }, fill));
   }
-  await changeFiles(cluster, second, 1, filesOf(2));
-  assert.deepEqual((await cluster.ask(last, { kind: "forced-list" })).list, []);
+  await until("a released server makes a revision", async () => {
+    if ((await cluster.ask(second, { kind: "history" })).length === 2) return true;
+    await changeFiles(cluster, second, 1, filesOf(2));
+    return false;
+  });
+  const saved = decode(readFileSync(join(stateOf(second), "cluster/revisions"))) as SavedCluster;
+  assert.deepEqual([saved.revisions.length, saved.forced], [2, []]);
   await written(first);
 
   // Only the first server has the changes, so the others must not go on without them.
@@ -149,4 +159,20 @@ test("a server with a full disk refuses changes, is named, and catches up", asyn
   rmSync(join(disk, "filler"));
   await written("ns3");
   await allServe();
+});
+
+test("a store that is slow to write holds up neither the other servers nor a revision", async (t) => {
+  const { site, cluster, stateOf } = await prepare(t);
+  site.atEnd(cluster.endAll);
+  for (const name of NAMES) cluster.start(name);
+  const { leader } = await cluster.until("ns1", isWhole);
+  const store = useClusterStore(t, stateOf);
+  await store.put(leader, "first");
+  const lock = new DatabaseSync(join(stateOf(leader), "store.db"));
+  lock.exec("BEGIN IMMEDIATE");
+  await store.put(NAMES.find((name) => name !== leader)!, "second");
+  await changeFiles(cluster, leader, 0, filesOf(1));
+  assert.deepEqual(store.keys(leader), ["first"]);
+  lock.close();
+  await store.allHave(NAMES, ["first", "second"]);
 });

@@ -5,7 +5,7 @@
  *
  * Left out is what may differ between sound servers:
  *   - the records of secondary zones, which each server transfers at its own time
- *   - serials, which an ACME challenge raises on one server for good
+ *   - serials, which a server may raise before the cluster has agreed on them
  *   - maps with learned resolvers, paths of files, and the place of the server
  */
 import { createHash, hash } from "node:crypto";

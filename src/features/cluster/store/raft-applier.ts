@@ -118,6 +118,8 @@ function markedPlace({ stateFolder, file, log, history }: ApplierOptions): Place
   const mark = readMark(stateFolder);
   const { version, position } = file.head();
   if (mark?.history !== history || version < mark.version) return null;
+  // It was a single server meanwhile.
+  if (position === 0 && version > 0) return null;
   // A log that has lost its end may get other entries there.
   const isInLog = Math.max(mark.position, position) <= lastIndex(log);
   return isInLog && mark.position >= log.snapshot.index ? mark : null;

@@ -14,7 +14,10 @@ import { put } from "../../../store/support.ts";
 
 function writeAlone(folder: string, keys: readonly string[]): void {
   const writer = openStoreWriter(folder, false);
-  writer.apply(keys.map((key) => ({ base: 0, reads: [], writes: [put(key, key)] })));
+  writer.apply(
+    keys.map((key) => ({ base: 0, reads: [], writes: [put(key, key)] })),
+    0,
+  );
   writer.close();
 }
 
@@ -32,6 +35,12 @@ test("single servers bring their stores along, and a new log keeps the cluster's
   const aside = names.map((name) => readdirSync(folder(name)).includes("store.replaced.db"));
   assert.deepEqual(aside, [true, false]);
   assert.ok(readFileSync(join(folder("ns1"), "store.replaced.db")).includes("fewer"));
+
+  await threads.stop("ns2");
+  writeAlone(folder("ns2"), ["while it had left"]);
+  threads.start("ns2");
+  await store.allHave(names, ["a", "b", "c"]);
+  assert.ok(readFileSync(join(folder("ns2"), "store.replaced.db")).includes("while it had left"));
 
   await Promise.all(names.map(threads.stop));
   for (const name of names) rmSync(join(folder(name), "cluster/log"), { recursive: true });
