@@ -375,7 +375,10 @@ function readJson(text: unknown): { readonly body?: unknown } | string {
  */
 function send(reply: FastifyReply, given: Reply, broken?: (error: unknown) => void): FastifyReply {
   const { raw } = reply.hijack();
-  if (raw.headersSent || raw.destroyed) return reply;
+  if (raw.headersSent || raw.destroyed) {
+    given.release?.();
+    return reply;
+  }
   const { status, media, body, headers, pieces } = inDialect(reply.request.url, given);
   // Fastify sets it, too, when it stops to read a body.
   const last = reply.hasHeader("connection") ? { connection: "close" } : {};
@@ -386,7 +389,9 @@ function send(reply: FastifyReply, given: Reply, broken?: (error: unknown) => vo
     ...last,
   };
   if (pieces !== undefined) {
-    sendPieces(raw, status, { "content-type": media, ...common }, pieces).catch(broken);
+    sendPieces(raw, status, { "content-type": media, ...common }, pieces)
+      .catch(broken)
+      .finally(given.release);
     return reply;
   }
   const size = Buffer.byteLength(body);

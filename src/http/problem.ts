@@ -22,6 +22,8 @@ export interface Reply {
   readonly body: string;
   /** In place of `body`: a long text that is made while it is sent. A piece may be empty. */
   readonly pieces?: Iterable<string>;
+  /** Called when `pieces` are sent or given up. */
+  readonly release?: () => void;
   /** For the audit log, of a route that has read the body by itself: what was asked for. */
   readonly audited?: Readonly<Record<string, unknown>>;
   /** The value of `body`, if that is JSON. */

@@ -9,6 +9,7 @@
 import { catalogActions } from "./actions-catalog.ts";
 import { configActions, TTLS } from "./actions-config.ts";
 import { madeZoneActions } from "./actions-made-zones.ts";
+import { powerDnsActions } from "./actions-powerdns.ts";
 import { steeringActions } from "./actions-steering.ts";
 import { DEMANDS, trafficActions } from "./actions-traffic.ts";
 import { zoneActions } from "./actions-zones.ts";
@@ -22,6 +23,7 @@ export const ACTIONS: readonly Row[] = [
   ...configActions,
   ...zoneActions,
   ...madeZoneActions,
+  ...powerDnsActions,
   ...trafficActions,
   ...catalogActions,
   ...steeringActions,

@@ -144,7 +144,7 @@ async function startCluster(t: TestContext) {
     names,
     profile: "wan",
     api: (name) => (name === "ns1" ? `127.0.0.1:${apiPort}` : "off"),
-    more: () => [`apiAccess: ${JSON.stringify({ tokens })}`],
+    more: () => [`apiAccess: ${JSON.stringify({ tokens, loopbackRole: "none" })}`],
   });
   t.after(cluster.endAll);
   for (const name of names) cluster.start(name);

@@ -76,6 +76,9 @@ test("an import serves what PowerDNS serves, and names the rest", { skip }, asyn
     [201, "POST /zones", { ...zone, name: "0/25.2.0.192.in-addr.arpa." }],
     [201, "POST /zones", { ...zone, name: "signed.test.", dnssec: true }],
     [201, "POST /zones", { name: "copy.test.", kind: "Slave", masters: ["127.0.0.1:1"] }],
+    [201, "POST /zones", { ...zone, name: "out.test.", kind: "Producer" }],
+    [201, "POST /zones", { ...zone, name: "listed.test.", kind: "Master", catalog: "out.test." }],
+    [201, "POST /zones", { name: "in.test.", kind: "Consumer", masters: ["127.0.0.1:1"] }],
     [200, "PUT /zones/a.test./metadata/ALLOW-AXFR-FROM", { metadata: ["192.0.2.0/24"] }],
   ]);
   site.write("key", `${KEY}\n`);
@@ -115,4 +118,9 @@ test("an import serves what PowerDNS serves, and names the rest", { skip }, asyn
   const ours = clientOf(server.daemon.api[0]!);
   await sendAll(ours, [[204, "PATCH /zones/a.test.", { rrsets: rrsets.slice(-1) }]]);
   assert.ok((await rrsetsOf(ours, "a.test.")).has("geo.b.a.test. LUA"));
+  await until("the catalog lists its member", async () =>
+    (await ours("GET /zones/out.test.")).text.includes("listed.test."),
+  );
+  const kindOf = async (name: string) => (await ours(`GET /zones/${name}`)).body.kind;
+  assert.deepEqual([await kindOf("out.test."), await kindOf("in.test.")], ["Producer", "Consumer"]);
 });

@@ -12,6 +12,7 @@ import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, servedZone, zoneNode } from "../../table/zone-records.ts";
 import type { RRset } from "../../zone/records.ts";
 import { service as acmeService } from "../acme/service.ts";
+import { reserveNames } from "./copies.ts";
 import { contentsOf, extraKey, NO_EXTRA, readExtras } from "./extras.ts";
 import { type Comment, LUA, rdataKey } from "./rrsets.ts";
 import { sentDynamics } from "./steering.ts";
@@ -30,6 +31,8 @@ export interface ZoneContents {
   readonly serial: number | null;
   /** Made as they are read. Null stands for work without a result. */
   readonly rrsets: Iterable<RRsetDocument | null>;
+  /** To be called when they are read. */
+  readonly release: () => void;
 }
 
 /** The zone as it is now, or one name of it. */
@@ -44,9 +47,10 @@ export async function readContents(
   );
   const { table, control } = host.memory;
   const header = servedZone(table, currentRoot(control), nameFromText(apex)!);
-  if (header === null) return { serial: null, rrsets: [] };
-  const served = owner === null ? copiedRRsets(table, header) : rrsetsAt(host, apex, owner);
+  if (header === null) return { serial: null, rrsets: [], release: reserveNames(0) };
   const hidden = temporaryRecords(host, apex);
+  const release = reserveNames(owner === null ? header.ownerCount : 1);
+  const served = owner === null ? copiedRRsets(table, header) : rrsetsAt(host, apex, owner);
   function* documents(): Generator<RRsetDocument | null> {
     const reading = readExtras(host.store.reader, apex, name);
     let step = reading.next();
@@ -73,7 +77,7 @@ export async function readContents(
       yield isAlone ? documentOf(name, Number(type), 0, [], comments) : null;
     }
   }
-  return { serial: header.serial, rrsets: documents() };
+  return { serial: header.serial, rrsets: documents(), release };
 }
 
 /** The served RRsets of one name. */

@@ -7,6 +7,7 @@ import { finishInSlices } from "../../http/work-queue.ts";
 import type { ZoneResource } from "../zones/resource.ts";
 import { type Call, isShown, parameterOf, zoneOf } from "./call.ts";
 import { type RRsetDocument, readContents, typeWord } from "./contents.ts";
+import { reserveCopy } from "./copies.ts";
 import { idOf, nameAt, quoted, Refusal } from "./fields.ts";
 import { documentReply, listPieces, piecesReply } from "./protocol.ts";
 import { typeOf } from "./rrsets.ts";
@@ -18,7 +19,7 @@ export function listZones(call: Call): Reply {
   const all =
     name === undefined ? zones.resources() : [zones.resource(nameToText(nameAt(name, "zone")))];
   function* summaries(): Generator<object | null> {
-    for (const zone of all) yield isListed(call, zone) ? zoneSummary(zone) : null;
+    for (const zone of all) yield isListed(call, zone) ? zoneSummary(call.host, zone) : null;
   }
   return piecesReply(listPieces(summaries()));
 }
@@ -44,14 +45,14 @@ export async function zoneReply(call: Call, zone: ZoneResource, status: number):
   }
   const word = owner === null ? "ANY" : (parameterOf(call, "rrset_type") ?? "ANY");
   const type = typeWord(typeOf(word));
-  const { serial, rrsets } = await readContents(host, zone.zone, owner);
+  const { serial, rrsets, release } = await readContents(host, zone.zone, owner);
   const head = JSON.stringify(zoneDetails(host, { ...zone, serial: serial ?? 0 }));
   function* pieces(): Generator<string> {
     yield `${head.slice(0, -1)},"rrsets":`;
     yield* listPieces(type === "ANY" ? rrsets : [...rrsets].filter((one) => one?.type === type));
     yield "}\n";
   }
-  return piecesReply(pieces(), status);
+  return { ...piecesReply(pieces(), status), release };
 }
 
 function ownerOf(text: string): Uint8Array {
@@ -61,16 +62,19 @@ function ownerOf(text: string): Uint8Array {
 }
 
 /** A master file, or JSON with it for a client that asks for that. */
-export async function exportZone(call: Call): Promise<Reply> {
+export function exportZone(call: Call): Reply {
   const { zone } = zoneOf(call);
+  const release = reserveCopy(call.host, zone);
   const file = call.zones.zoneFile(zone) ?? [];
-  if (!call.request.accept.includes("application/json")) return piecesReply(file, 200, TEXT_MEDIA);
+  if (!call.request.accept.includes("application/json")) {
+    return { ...piecesReply(file, 200, TEXT_MEDIA), release };
+  }
   function* pieces(): Generator<string> {
     yield '{"zone":"';
     for (const piece of file) yield JSON.stringify(piece).slice(1, -1);
     yield '"}\n';
   }
-  return piecesReply(pieces());
+  return { ...piecesReply(pieces()), release };
 }
 
 const RESULTS_DEFAULT = 100;
@@ -108,7 +112,7 @@ export async function search(call: Call): Promise<Reply> {
   await finishInSlices(inZones());
   for (const zone of wanted === "zone" ? [] : apexes) {
     if (found.length >= max) break;
-    const { rrsets } = await readContents(call.host, zone);
+    const { rrsets, release } = await readContents(call.host, zone);
     function* inRRsets(): Generator<void> {
       for (const rrset of rrsets) {
         if (found.length >= max) return;
@@ -116,7 +120,7 @@ export async function search(call: Call): Promise<Reply> {
         yield;
       }
     }
-    await finishInSlices(inRRsets());
+    await finishInSlices(inRRsets()).finally(release);
   }
   return documentReply(found.slice(0, max));
 }

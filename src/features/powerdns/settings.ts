@@ -27,7 +27,8 @@ const KINDS: Readonly<Record<string, string>> = {
   secondary: "Slave",
 };
 
-function kindOf({ role, isCatalog, attributes }: ZoneResource): string {
+function kindOf({ loop }: Host, { zone, role, isCatalog, attributes }: ZoneResource): string {
+  if (loop.core.zones.get(zone)?.zone.transfer.isProduced) return "Producer";
   if (role === "secondary") return isCatalog ? "Consumer" : "Slave";
   return attributes["kind"] === "Native" ? "Native" : "Master";
 }
@@ -39,7 +40,7 @@ export function serverText(text: string): string {
   return server.port === 53 ? server.host : printServer(server);
 }
 
-export function zoneSummary(zone: ZoneResource) {
+export function zoneSummary(host: Host, zone: ZoneResource) {
   const { zone: name, serial, attributes, primaries } = zone;
   const id = idOf(name);
   return {
@@ -48,7 +49,7 @@ export function zoneSummary(zone: ZoneResource) {
     dnssec: false,
     edited_serial: serial,
     id,
-    kind: kindOf(zone),
+    kind: kindOf(host, zone),
     last_check: 0,
     masters: primaries.map(serverText),
     name,
@@ -63,7 +64,7 @@ export function zoneDetails(host: Host, zone: ZoneResource) {
   const ids = (keys: readonly string[]) => keys.map((key) => idOf(keyName(host, key)));
   const { soa_edit_api: serialRule = "" } = attributes;
   return {
-    ...zoneSummary(zone),
+    ...zoneSummary(host, zone),
     api_rectify: attributes["api_rectify"] === "1",
     master_tsig_key_ids: ids(keysIn(settings.allowTransfer)),
     nsec3narrow: false,
@@ -126,8 +127,9 @@ export function editedBy(
   if (document["api_rectify"] === true) attributes["api_rectify"] = "1";
   if (document["api_rectify"] === false) delete attributes["api_rectify"];
 
-  const given = isMissing(document["kind"]) && zone !== null ? kindOf(zone) : document["kind"];
-  const kind = zone !== null && given === kindOf(zone) ? kindOf(zone) : kindAt(given);
+  const given =
+    isMissing(document["kind"]) && zone !== null ? kindOf(host, zone) : document["kind"];
+  const kind = zone !== null && given === kindOf(host, zone) ? kindOf(host, zone) : kindAt(given);
   const masters = textsAt(document["masters"], "masters")?.map(masterAt);
   const isSecondary = kind === "Slave" || kind === "Consumer";
   if (kind === "Native") attributes["kind"] = kind;

@@ -73,12 +73,26 @@ async function convert(draft: Draft, client: Client, zonesFolder: string): Promi
   const zones = await client.get("/zones?dnssec=false", shapes.zones);
   zones.sort((a, b) => (a.name < b.name ? -1 : 1));
   const isConsumer = ({ kind }: ZoneEntry): boolean => kind === "Consumer";
+  const isProducer = ({ kind }: ZoneEntry): boolean => kind === "Producer";
+  // With an SQL backend the list does not have the catalog of a zone.
+  for (const zone of zones.some((one) => isConsumer(one) || isProducer(one)) ? zones : []) {
+    const path = `/zones/${inPath(zone.id)}?rrsets=false`;
+    zone.catalog = (await client.get(path, shapes.membership)).catalog;
+  }
   for (const zone of zones.filter(isConsumer)) await addZone(server, zone);
   for (const zone of zones) {
     // The catalog will bring its members again.
     const isMember =
       zone.kind === "Slave" && draft.zones.get(wireName(zone.catalog ?? ""))?.catalog;
-    if (!isConsumer(zone) && !isMember) await addZone(server, zone);
+    if (!isConsumer(zone) && !isProducer(zone) && !isMember) await addZone(server, zone);
+  }
+  for (const producer of zones.filter(isProducer)) {
+    const listed = zones.filter(
+      ({ kind, catalog }) =>
+        kind === "Master" && wireName(catalog ?? "") === wireName(producer.name),
+    );
+    const members = listed.map(({ name }) => wireName(name)).filter((one) => draft.zones.has(one));
+    await addZone(server, producer, members);
   }
 }
 
@@ -97,14 +111,18 @@ function addListeners({ draft, at, settings }: Server): void {
   draft.listen.push("127.0.0.1:53");
 }
 
-async function addZone(server: Server, entry: ZoneEntry): Promise<void> {
+/** `members`: of a catalog that is produced. */
+async function addZone(
+  server: Server,
+  entry: ZoneEntry,
+  members: readonly string[] = [],
+): Promise<void> {
   const { draft, at, client, zonesFolder } = server;
   const { kind } = entry;
   const name = wireName(entry.name);
   const say = (text: string): void => note(draft, at, `zone ${name}: ${text}`);
   const apex = nameFromText(entry.name);
   if (apex === null) return say("it is left out: its name is not a domain name");
-  if (kind === "Producer") return say("this catalog is left out: write it in the section catalogs");
   const path = `/zones/${inPath(entry.id)}`;
   const rows = await client.get(`${path}/metadata`, shapes.metadata);
   const metadata = new Map(rows.map((row) => [row.kind, row.metadata]));
@@ -112,6 +130,7 @@ async function addZone(server: Server, entry: ZoneEntry): Promise<void> {
     if (!KNOWN_METADATA.has(word) && values.some(Boolean)) say(`metadata ${word} is not mapped`);
   }
   const source: ZoneSource = { ...server, name, metadata };
+  if (kind === "Producer") return addCatalog(source, members);
   if (kind === "Slave" || kind === "Consumer") {
     const primaries = primariesOf(source, entry.masters);
     if (primaries.length === 0) return say("it is left out: it has no primary that can be used");
@@ -132,4 +151,17 @@ async function addZone(server: Server, entry: ZoneEntry): Promise<void> {
   const file = join(zonesFolder, `${idOf(nameToText(lowerName(apex)))}zone`);
   draft.files.push({ path: file, text });
   putZone(draft, at, name, { file, ...(isSteered ? { steer } : {}), ...rulesOf(source, kind) });
+}
+
+function addCatalog(source: ZoneSource, members: readonly string[]): void {
+  const { draft, at, name } = source;
+  const say = (text: string): void => note(draft, at, `catalog ${name}: ${text}`);
+  if (members.length === 0) {
+    say("it is left out: it has no members");
+    return;
+  }
+  say("its members get new ids, so secondaries fetch them anew; their groups are not mapped");
+  const { notify, allowTransfer } = rulesOf(source, "Producer");
+  const zones = members.map((one) => one.replaceAll("*", "\\*"));
+  draft.catalogs.set(name, { zones, notify, allowTransfer });
 }

@@ -37,7 +37,8 @@ async function importOf(t: TestContext, config: object, zones: Record<string, Zo
     const id = name.replaceAll("/", "=2F");
     replies.set(`/zones/${id}`, { rrsets: [soa(name)], ...zone });
     replies.set(`/zones/${id}/metadata`, listOf(metadata, "kind", "metadata"));
-    return { id, name, ...zone };
+    replies.set(`/zones/${id}?rrsets=false`, zone);
+    return { id, name, ...zone, catalog: "" };
   });
   replies.set("/zones?dnssec=false", list);
   const server = createServer(({ url = "", headers }, response) => {
@@ -108,13 +109,18 @@ test("kinds, primaries and access rules are converted, and none allows more", as
   };
   const masters = ["192.0.2.1"];
   const { made, notes } = await importOf(t, config, {
-    "master.test.": { kind: "Master", metadata: { ...metadata, "TSIG-ALLOW-DNSUPDATE": ["k"] } },
+    "master.test.": {
+      kind: "Master",
+      catalog: "list.test.",
+      metadata: { ...metadata, "TSIG-ALLOW-DNSUPDATE": ["k"] },
+    },
     "native.test.": { kind: "Native", metadata: { ...metadata, "LUA-AXFR-SCRIPT": ["x"] } },
     "slave.test.": { kind: "Slave", masters, metadata: { "AXFR-MASTER-TSIG": ["k."] } },
     "weak.test.": { kind: "Slave", masters, metadata: { "AXFR-MASTER-TSIG": ["old."] } },
     "in.test.": { kind: "Consumer", masters },
     "member.test.": { kind: "Slave", masters, catalog: "in.test." },
     "out.test.": { kind: "Producer" },
+    "list.test.": { kind: "Producer" },
     "empty.test.": { kind: "Master", rrsets: [] },
   });
   const { zones, remotes } = made;
@@ -135,6 +141,8 @@ test("kinds, primaries and access rules are converted, and none allows more", as
     key: "k",
   });
   assert.ok(zones["in.test"].catalog);
+  const listed = { zones: ["master.test"], allowTransfer: ["127.0.0.0/8"] };
+  assert.deepEqual(made.catalogs, { "list.test": listed });
   for (const note of [
     "key old",
     "AUTO-NS",
