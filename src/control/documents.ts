@@ -214,14 +214,16 @@ export interface ChallengeRequest {
   readonly forMs: number;
   /** The caller, for the log. */
   readonly by: string;
+  /** Why the caller may not write the record where CNAMEs have led; null if it may. */
+  readonly guard?: (record: Pick<ChallengeStatus, "zone" | "name">) => string | null;
 }
 
-/** `unknown`: no zone of this server has the name. */
+/** `unknown`: no zone of this server has the name. `denied`: by `guard`. */
 export type ChallengeReply =
   | { readonly challenge: ChallengeStatus }
   | {
       readonly refusal: string;
-      readonly outcome: Exclude<ChangeResult["outcome"], "done"> | "unknown";
+      readonly outcome: Exclude<ChangeResult["outcome"], "done"> | "unknown" | "denied";
     };
 
 /** One line of the audit log: a change over the API, or one that was refused. */

@@ -8,7 +8,7 @@ import { nameFromText } from "../../src/dns/names.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { updatedZone } from "../support/dynamic-zone.ts";
-import { requesterOf, tokensOf } from "../support/limited.ts";
+import { type Requester, requesterOf, tokensOf } from "../support/limited.ts";
 
 const ACME = [{ zones: ["example.org"], names: ["_acme-challenge.**"], types: ["TXT"] }];
 const RECORDS = "/api/v1/zones/example.org/records";
@@ -17,12 +17,12 @@ const TXT = { ttl: 60, data: ["x"] };
 
 test("rights limit a caller on every route", async (t) => {
   const site = createSite(t, {
-    node: { apiAccess: { tokens: tokensOf({ acme: ACME }) } },
+    node: { apiAccess: { tokens: tokensOf({ acme: ACME, shop: [{ zones: ["*.shops.example"], manage: true }] }) } },
     keys: { acme: { secret: SECRET.toString("base64"), rights: ACME } },
     zoneDefaults: { allowUpdate: [{ key: "acme" }] },
     zones: { "example.org": { file: "zone" }, "secret.example": { file: "zone" } },
   });
-  site.write("zone", zoneText(1, "www A 192.0.2.1"));
+  site.write("zone", zoneText(1, "www A 192.0.2.1", "_acme-challenge.alias CNAME www"));
   const server = await startTestDaemon(site);
   const acme = requesterOf(server, "acme");
   const lastAudit = async () => (await server.api("/api/v1/audit?limit=1")).body[0];
@@ -60,6 +60,36 @@ test("rights limit a caller on every route", async (t) => {
       const { who, detail } = await lastAudit();
       return who === "key acme" && /change _acme-challenge.example.org. A /.test(detail);
     });
+  });
+
+  await t.test("a challenge needs the right where its record is written", async () => {
+    const value = "v".repeat(43);
+    const post = async (verb: string, fqdn: string) =>
+      (await acme("POST", `/api/v1/acme/${verb}`, { fqdn, value })).status;
+    const [own, foreign] = ["_acme-challenge.www.example.org", "_acme-challenge.secret.example"];
+    await server.api("/api/v1/acme/present", "POST", { fqdn: foreign, value });
+    assert.equal(await post("present", own), 200);
+    assert.equal((await acme("GET", "/api/v1/acme")).body.length, 1);
+    for (const fqdn of ["www.example.org", "_acme-challenge.alias.example.org", foreign]) {
+      assert.equal(await post("present", fqdn), 403, fqdn);
+    }
+    assert.equal(await post("cleanup", "secret.example"), 403);
+    // By the name of the certificate, and again when it is gone.
+    for (const _ of [1, 2]) assert.equal(await post("cleanup", "www.example.org"), 200);
+    assert.equal((await server.api("/api/v1/acme")).body.length, 1);
+  });
+
+  await t.test("with `manage` a token makes and deletes its own zones", async () => {
+    const shop = requesterOf(server, "shop");
+    const make = async (as: Requester, zone: string, query = "") =>
+      (await as("POST", `/api/v1/zones${query}`, { zone, nameservers: ["ns.invalid"] })).status;
+    assert.equal(await make(shop, "a.shops.example"), 201);
+    assert.equal(await make(shop, "www.example.org"), 403);
+    assert.equal(await make(shop, "secret.example", "?dryRun=true"), 403);
+    assert.equal(await make(acme, "example.org"), 403);
+    const steer = "/api/v1/zones/a.shops.example/steer/www";
+    assert.equal((await shop("PUT", steer, { policy: "any" })).status, 403);
+    assert.equal((await shop("DELETE", "/api/v1/zones/a.shops.example")).status, 200);
   });
 
   await t.test("it sees its own zones, and cannot manage them", async () => {

@@ -6,11 +6,13 @@
  * Traefik and others also use. So these programs need only the address and a token.
  */
 import * as z from "zod";
-import type { ChallengeReply } from "../../control/documents.ts";
+import type { ChallengeReply, ChallengeRequest } from "../../control/documents.ts";
 import { DURATION_WORDS, parseDuration } from "../../control/forced-order.ts";
+import { Type } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
 import { digestTag } from "../../http/condition.ts";
-import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { fieldReply, jsonReply, type Problem, problemReply, type Reply } from "../../http/problem.ts";
+import { type Holder, mayRead, refuseWrite } from "../../http/rights.ts";
 import { CHANGED, list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
 import { type ChallengeService, service } from "./service.ts";
 
@@ -48,7 +50,22 @@ const problems = [
   one("Problem", "The zone cannot be changed at the moment. Try again.", 503),
 ];
 
-const challengesTag = (acme: ChallengeService): string => digestTag(acme.list());
+const visible = (acme: ChallengeService, request: Holder) =>
+  acme.list().filter(({ zone }) => mayRead(request, zone));
+
+const challengesTag = (acme: ChallengeService, request: Holder): string =>
+  digestTag(visible(acme, request));
+
+function requesterOf(request: Holder): Pick<ChallengeRequest, "by" | "guard"> {
+  if (request.rights === undefined) return { by: request.caller };
+  return {
+    by: request.caller,
+    guard({ zone, name }) {
+      const refusal = refuseWrite(request, zone, [{ owner: nameFromText(name)!, type: Type.TXT }]);
+      return refusal && (refusal.document as Problem).detail;
+    },
+  };
+}
 
 export const routes: readonly RouteRow[] = [
   route({
@@ -56,25 +73,27 @@ export const routes: readonly RouteRow[] = [
     tagOf: challengesTag,
     method: "GET",
     role: "read",
+    rights: "own",
     path: "/api/v1/acme",
     doc: "The records of ACME challenges that are served now.",
     query: noQuery,
     replies: [list("Challenge", "The challenges.")],
-    handle: (acme) => jsonReply(acme.list()),
+    handle: (acme, _, request) => jsonReply(visible(acme, request)),
   }),
   route({
     id: "presentChallenge",
     tagOf: challengesTag,
     method: "POST",
     role: "operate",
+    rights: "own",
     path: "/api/v1/acme/present",
     doc: "Adds the TXT record of an ACME challenge. The reply is sent when it is served.",
     query: noQuery,
     body: presentBody,
     replies: [one("Challenge", "The record is served."), ...problems],
-    handle: async (acme, _, { caller }, { for: duration, ...rest }) => {
+    handle: async (acme, _, request, { for: duration, ...rest }) => {
       const forMs = parseDuration(duration)!;
-      return replyOf(await acme.add({ ...rest, forMs, by: caller }));
+      return replyOf(await acme.add({ ...rest, forMs, ...requesterOf(request) }));
     },
   }),
   route({
@@ -82,18 +101,20 @@ export const routes: readonly RouteRow[] = [
     tagOf: challengesTag,
     method: "POST",
     role: "operate",
+    rights: "own",
     path: "/api/v1/acme/cleanup",
     doc: "Removes the TXT record of an ACME challenge before its time.",
     query: noQuery,
     body: cleanupBody,
     replies: [one("Challenge", "The record is gone."), ...problems],
-    handle: async (acme, _, { caller }, body) =>
-      replyOf(await acme.remove({ ...body, by: caller })),
+    handle: async (acme, _, request, body) =>
+      replyOf(await acme.remove({ ...body, ...requesterOf(request) })),
   }),
 ];
 
 function replyOf(result: ChallengeReply): Reply {
   if ("challenge" in result) return jsonReply(result.challenge);
+  if (result.outcome === "denied") return problemReply(403, result.refusal);
   const detail = `${result.refusal}.`;
   if (result.outcome === "unknown") return fieldReply("fqdn", detail, 404);
   return problemReply(result.outcome === "unavailable" ? 503 : 422, detail);

@@ -122,11 +122,15 @@ async function add(c: Challenges, request: ChallengeRequest): Promise<ChallengeR
   const { fqdn, value, forMs, by } = request;
   const first = placeOf(c, fqdn);
   if ("refusal" in first) return first;
+  const denied = denialOf(request, challengeOf(first, value, ""));
+  if (denied !== null) return denied;
   return untilDecided(c, first.zone, async (base) => {
     // Others had their turn since it was looked up.
     const place = placeOf(c, fqdn);
     if ("refusal" in place) return place;
     const made = challengeOf(place, value, new Date(unixNow(c) + forMs).toISOString());
+    const deniedNow = denialOf(request, made);
+    if (deniedNow !== null) return deniedNow;
     const before = c.rows.get(keyOf(made));
     if (before === undefined && c.rows.size >= CHALLENGES_MAX) {
       return { refusal: `there are ${CHALLENGES_MAX} challenges already`, outcome: "unavailable" };
@@ -139,8 +143,9 @@ async function add(c: Challenges, request: ChallengeRequest): Promise<ChallengeR
 
 async function remove(
   c: Challenges,
-  { fqdn, value, by }: Omit<ChallengeRequest, "forMs">,
+  request: Omit<ChallengeRequest, "forMs">,
 ): Promise<ChallengeReply> {
+  const { fqdn, value, by } = request;
   const now = new Date(unixNow(c)).toISOString();
   const asked = [fqdn, otherForm(fqdn)].map((name) => {
     const place = placeOf(c, name);
@@ -151,8 +156,14 @@ async function remove(
   if (c.old.waiting().some((one) => keys.includes(keyOf(one)))) {
     return unavailable(new Error("the journal of its zone is not taken over yet"));
   }
-  const one = keys.map((key) => c.rows.get(key)).find(Boolean) ?? asked[0]!;
-  return "refusal" in one ? one : end(c, one, by, () => true);
+  const isAllowed = (one: Challenge | NoPlace): boolean => "refusal" in one || !denialOf(request, one);
+  const one = keys.map((key) => c.rows.get(key)).find(Boolean) ?? asked.find(isAllowed) ?? asked[0]!;
+  return "refusal" in one ? one : (denialOf(request, one) ?? end(c, one, by, () => true));
+}
+
+function denialOf({ guard }: Pick<ChallengeRequest, "guard">, challenge: Challenge): ChallengeReply | null {
+  const refusal = guard?.(challenge) ?? null;
+  return refusal === null ? null : { refusal, outcome: "denied" };
 }
 
 /** False if something is left. */
