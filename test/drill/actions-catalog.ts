@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { ask } from "./dns.ts";
 import { PRODUCED_CATALOG } from "./files.ts";
-import { Broken, eventually, forAll } from "./patience.ts";
+import { eventually, forAll } from "./patience.ts";
 import type { Row } from "./row.ts";
 import { api } from "./server.ts";
 import { deciders, type World } from "./world.ts";
@@ -36,7 +36,6 @@ function memberName(zone: string): string {
 /** When the troubles have ended. */
 export async function catalogListsTheZones(world: World): Promise<void> {
   if (!world.shape.hasManyZones) return;
-  let serial = 0;
   await eventually("D1", "the produced catalog lists the zones, with one serial", async () => {
     const serials = new Set<string>();
     const objection = await forAll(world.servers, async ({ name, host }) => {
@@ -48,12 +47,6 @@ export async function catalogListsTheZones(world: World): Promise<void> {
       }
       return null;
     });
-    serial = Number([...serials][0]);
     return objection ?? (serials.size === 1 ? null : `the serials are ${[...serials]}`);
   });
-  const before = serialsSeen.get(world) ?? 0;
-  if (serial < before) throw new Broken("D1", "a serial never falls", `${before}, then ${serial}`);
-  serialsSeen.set(world, serial);
 }
-
-const serialsSeen = new WeakMap<World, number>();

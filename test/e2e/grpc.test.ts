@@ -264,3 +264,24 @@ test("zones and single records", async (t) => {
   assert.equal((await ask("deleteZone", { zone })).code, 0);
   assert.equal((await ask("getZone", { zone })).code, 5);
 });
+
+test("a token with rights has the same limits as over REST", async (t) => {
+  const rights = [{ zones: ["example.org"], names: ["_acme-challenge.**"], types: ["TXT"] }];
+  const tokens = { acme: { role: "operate", sha256: hash("acme"), rights } };
+  const { server, address } = await start(t, { apiAccess: { tokens, loopbackRole: "none" } });
+  const ask = clientOf(t, address, null);
+  const put = (name: string) =>
+    ask("putRecords", { zone: "example.org", name, type: "TXT", ttl: 60, data: ["x"] }, "acme");
+  assert.equal((await put("_acme-challenge.example.org")).code, 0);
+  const { code, details } = await put("a.example.org");
+  assert.equal(code, 7);
+  assert.match(details, /may not change a\.example\.org\. TXT/);
+  assert.equal((await ask("getZone", { zone: "example.net" }, "acme")).code, 7);
+  assert.equal((await ask("getStatus", {}, "acme")).code, 7);
+  assert.equal((await ask("listZones")).code, 16);
+  assert.equal((await server.api("/api/v1/zones")).status, 401);
+  const metadata = new Metadata();
+  metadata.set("x-api-key", "acme");
+  const [error] = await once(openClient(t, address).watch({}, metadata), "error");
+  assert.equal(error.code, 7);
+});

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { routes } from "../../src/api/routes.ts";
 import { Rcode } from "../../src/dns/iana.ts";
 import { nameFromText } from "../../src/dns/names.ts";
+import { dialectRows } from "../../src/features/powerdns/rows.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { updatedZone } from "../support/dynamic-zone.ts";
@@ -17,7 +18,11 @@ const TXT = { ttl: 60, data: ["x"] };
 
 test("rights limit a caller on every route", async (t) => {
   const site = createSite(t, {
-    node: { apiAccess: { tokens: tokensOf({ acme: ACME, shop: [{ zones: ["*.shops.example"], manage: true }] }) } },
+    node: {
+      apiAccess: {
+        tokens: tokensOf({ acme: ACME, shop: [{ zones: ["*.shops.example"], manage: true }] }),
+      },
+    },
     keys: { acme: { secret: SECRET.toString("base64"), rights: ACME } },
     zoneDefaults: { allowUpdate: [{ key: "acme" }] },
     zones: { "example.org": { file: "zone" }, "secret.example": { file: "zone" } },
@@ -87,8 +92,10 @@ test("rights limit a caller on every route", async (t) => {
     assert.equal(await make(shop, "www.example.org"), 403);
     assert.equal(await make(shop, "secret.example", "?dryRun=true"), 403);
     assert.equal(await make(acme, "example.org"), 403);
-    const steer = "/api/v1/zones/a.shops.example/steer/www";
-    assert.equal((await shop("PUT", steer, { policy: "any" })).status, 403);
+    const steer = "/api/v1/resources/names/www.a.shops.example";
+    assert.equal((await shop("PUT", steer, { value: { policy: "any" } })).status, 403);
+    const including = { zone: "b.shops.example", text: `$INCLUDE ${site.path("zone")}\n` };
+    assert.match((await shop("POST", "/api/v1/zones", including)).text, /INCLUDE/);
     assert.equal((await shop("DELETE", "/api/v1/zones/a.shops.example")).status, 200);
   });
 
@@ -108,6 +115,40 @@ test("rights limit a caller on every route", async (t) => {
       const { status, text } = await acme(method, filled);
       if (rights !== "own" || path.includes(":zone")) assert.equal(status, 403, path);
       else assert.doesNotMatch(text, /secret/, path);
+    }
+  });
+
+  await t.test("in its own zone, every other change than its records is refused", async () => {
+    const body = (path: string) => (/remove$/.test(path) ? { data: ["x"] } : TXT);
+    const changing = routes.filter(
+      ({ method, path }) => method !== "GET" && path.includes(":zone"),
+    );
+    for (const { method, path, id, body: shape } of changing) {
+      if (id === "notifyZone" || id === "changeRecords") continue;
+      const filled = path.replace(":zone", "example.org").replace(":name/:type", "example.org/TXT");
+      assert.equal((await acme(method, filled, shape ? body(path) : undefined)).status, 403, id);
+    }
+  });
+
+  await t.test("the API of PowerDNS has the same limits", async () => {
+    const patch = (name: string) => {
+      const records = [{ content: '"x"' }];
+      return { rrsets: [{ name, type: "TXT", ttl: 60, changetype: "REPLACE", records }] };
+    };
+    const zone = "/api/v1/servers/localhost/zones/example.org.";
+    assert.equal((await acme("PATCH", zone, patch("_acme-challenge.a.example.org."))).status, 204);
+    const forbidden = { name: "example.org.", ...patch("example.org.") };
+    for (const { method, path, id } of dialectRows) {
+      const call = (name: string) => {
+        const filled = path.replace(":id", name).replace(":kind", "X-A");
+        return acme(method, `${filled}?q=*`, method === "GET" ? undefined : forbidden);
+      };
+      const foreign = await call("secret.example.");
+      if (path.includes(":id")) assert.equal(foreign.status, 404, id);
+      else assert.doesNotMatch(foreign.text, /secret/, id);
+      // These change nothing.
+      if (method === "GET" || /notify|rectify|flushCache|createKey/.test(id)) continue;
+      assert.equal((await call("example.org.")).status, 403, id);
     }
   });
 });

@@ -3,7 +3,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openBrowser, skipBrowser } from "../support/browser.ts";
-import { countryMmdb, createSite, startTestDaemon, zoneText } from "../support/daemon.ts";
+import {
+  countryMmdb,
+  createSite,
+  runAzimuth,
+  startTestDaemon,
+  until,
+  zoneText,
+} from "../support/daemon.ts";
 import { skipWithout, startNginx } from "../support/load-sources.ts";
 import { blockOf } from "../support/page.ts";
 
@@ -43,4 +50,55 @@ test("behind a proxy a person drains a POP, and sees that as the reason", { skip
   await browser.sees(/fra[^\n]*1 of 1 draining[\s\S]*iad[^\n]*1 of 1 up\s+serves/, "#answer");
   await browser.open(`${publicUrl}api`);
   await browser.sees(/GET \/api\/v1\/status/, "#operations");
+});
+
+test("tokens, commands and the API of PowerDNS work below the path of a proxy", {
+  skip: skipWithout("nginx"),
+}, async (t) => {
+  const rights = [{ zones: ["*.shops.example"], manage: true }];
+  const tokens = {
+    shop: { role: "operate", file: "shop.token", rights },
+    admin: { role: "operate", file: "admin.token" },
+  };
+  const apiAccess = { tokens, loopbackRole: "none" };
+  const zones = { "example.org": { file: "org" } };
+  const site = createSite(t, { node: { apiAccess }, zones });
+  site.write("org", zoneText(1));
+  for (const name of Object.keys(tokens)) site.write(`${name}.token`, name);
+  const { daemon } = await startTestDaemon(site);
+  const own = daemon.api.find((one) => one.startsWith("http://"))!;
+  const location = blockOf("docs/api-access.md", "nginx").replace("http://127.0.0.1:8443", own);
+  const publicUrl = `http://127.0.0.1:${(await startNginx(t, location)).port}/dns/`;
+  site.configure({ node: { apiAccess: { ...apiAccess, publicUrl } }, zones });
+  const send = (token: string, path: string, method = "GET", origin = new URL(publicUrl).origin) =>
+    fetch(new URL(path, publicUrl), { method, headers: { "x-api-key": token, origin } });
+  await until("the origin is known", async () => (await send("admin", "api/v1/reload", "POST")).ok);
+
+  for (const path of ["", "api/v1/resources", "api/v1/servers/localhost/zones"]) {
+    assert.equal((await fetch(publicUrl + path)).status, 401, path);
+    assert.equal((await send("admin", path)).status, 200, path);
+  }
+  const page = await (await send("admin", "")).text();
+  const parts = [...page.matchAll(/(?:src|href)="([^"#:]+)"/g)].map(([, path]) => path!);
+  assert.ok(parts.length > 0);
+  for (const path of parts) assert.equal((await send("admin", path)).status, 200, path);
+
+  const run = async (line: string): Promise<string> => {
+    const done = runAzimuth(site, [
+      ...line.split(" "),
+      "--server",
+      publicUrl,
+      "--token-file",
+      "shop.token",
+    ]);
+    return `${await done.ended} ${done.stdout()}${done.stderr()}`;
+  };
+  assert.match(await run("zone add a.shops.example --nameservers ns.invalid"), /^0 /);
+  assert.match(await run("record add a.shops.example www A 192.0.2.1"), /^0 /);
+  assert.match(await run("record add example.org www A 192.0.2.1"), /^1 .*no rights in the zone/s);
+  const listed = await (await send("shop", "api/v1/servers/localhost/zones")).text();
+  assert.deepEqual(listed.match(/(?<="name":")[^"]+/g), ["a.shops.example."]);
+  const zone = "api/v1/servers/localhost/zones/a.shops.example.";
+  assert.equal((await send("shop", zone, "DELETE", "https://other.example")).status, 403);
+  assert.equal((await send("shop", zone, "DELETE")).status, 204);
 });

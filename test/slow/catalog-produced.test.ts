@@ -113,7 +113,7 @@ zones: { ${zones.map((zone) => `${zone}: { file: zone }`)} }\n`,
       assert.deepEqual(members.sort(), zones);
       return serialAt(cluster.port(at[0]!), "catalog.example.");
     });
-    assert.ok(last === 0 || serial === last + 1, `${serial} after ${last}`);
+    assert.ok(serial > last, `${serial} after ${last}`);
     last = serial;
   };
 

@@ -201,6 +201,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/acme/place.ts": "test/e2e/acme.test.ts asks for every kind of place",
   "src/features/acme/service.ts": "test/e2e/acme.test.ts adds, removes and restarts",
   "src/features/acme/challenge.ts": "test/e2e/acme.test.ts adds and removes each kind of record",
+  "src/features/catalogs/rows.ts": "test/unit/features/catalogs/producer.test.ts reads the rows",
   "src/features/acme/file.ts": "test/e2e/takeover.test.ts lets an old challenge expire",
   "src/features/takeover/service.ts": "test/e2e/takeover.test.ts starts with journals",
   "src/features/takeover/journals.ts": "test/e2e/takeover.test.ts and test/slow/takeover.test.ts",
@@ -385,7 +386,7 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   // A new database is refused if it moves too many clients.
   "features/databases": ["features/what-if"],
   // The zones and challenges of a server that joins a cluster are made again there.
-  "features/takeover": ["features/acme", "features/zones"],
+  "features/takeover": ["features/acme", "features/catalogs", "features/zones"],
   // A dry run prints what moves.
   "features/resources": ["features/what-if"],
 };

@@ -11,7 +11,13 @@ import { DURATION_WORDS, parseDuration } from "../../control/forced-order.ts";
 import { Type } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
 import { digestTag } from "../../http/condition.ts";
-import { fieldReply, jsonReply, type Problem, problemReply, type Reply } from "../../http/problem.ts";
+import {
+  fieldReply,
+  jsonReply,
+  type Problem,
+  problemReply,
+  type Reply,
+} from "../../http/problem.ts";
 import { type Holder, mayRead, refuseWrite } from "../../http/rights.ts";
 import { CHANGED, list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
 import { type ChallengeService, service } from "./service.ts";

@@ -156,12 +156,17 @@ async function remove(
   if (c.old.waiting().some((one) => keys.includes(keyOf(one)))) {
     return unavailable(new Error("the journal of its zone is not taken over yet"));
   }
-  const isAllowed = (one: Challenge | NoPlace): boolean => "refusal" in one || !denialOf(request, one);
-  const one = keys.map((key) => c.rows.get(key)).find(Boolean) ?? asked.find(isAllowed) ?? asked[0]!;
+  const isAllowed = (one: Challenge | NoPlace): boolean =>
+    "refusal" in one || !denialOf(request, one);
+  const one =
+    keys.map((key) => c.rows.get(key)).find(Boolean) ?? asked.find(isAllowed) ?? asked[0]!;
   return "refusal" in one ? one : (denialOf(request, one) ?? end(c, one, by, () => true));
 }
 
-function denialOf({ guard }: Pick<ChallengeRequest, "guard">, challenge: Challenge): ChallengeReply | null {
+function denialOf(
+  { guard }: Pick<ChallengeRequest, "guard">,
+  challenge: Challenge,
+): ChallengeReply | null {
   const refusal = guard?.(challenge) ?? null;
   return refusal === null ? null : { refusal, outcome: "denied" };
 }

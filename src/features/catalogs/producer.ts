@@ -9,8 +9,8 @@
  *       selection, and when the store was replaced.
  *   P2  A transaction reads the rows of its zones, and its sender names the revision. So a server that is
  *       behind cannot undo what a later change has brought.
- *   P3  The serial rises with each transaction that changes members. A new catalog begins with the time,
- *       or after the last serial of an earlier one of its name.
+ *   P3  The serial rises with each transaction that changes members, also over a removal of the catalog.
+ *       It is at least the UNIX time then, so that a store from a backup soon overtakes the secondaries.
  *   P4  One call of `next` looks at a bounded number of zones.
  */
 import { sameValue } from "../../base/same-value.ts";
@@ -18,9 +18,15 @@ import { ZONES_SCOPE } from "../../reload/stored-zones.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import type { DesiredState, ProducedCatalog } from "../../resource/types.ts";
 import type { StoreReader } from "../../store/reader.ts";
-import type { Transaction, Write } from "../../store/transaction.ts";
-import { readZoneHead, SERIAL_KEY, writesOfRemovedZone, zoneScope } from "../../store/zone-rows.ts";
-import { serialAdd, serialNewer } from "../../zone/serial.ts";
+import { nextCount, type Transaction, type Write } from "../../store/transaction.ts";
+import {
+  putSerial,
+  readZoneHead,
+  SERIAL_KEY,
+  writesOfRemovedZone,
+  zoneScope,
+} from "../../store/zone-rows.ts";
+import { serialNewer } from "../../zone/serial.ts";
 import {
   CATALOGS_SCOPE,
   type CatalogState,
@@ -81,6 +87,7 @@ export function createProducer(unixNow = Date.now): Producer {
     },
     next(reader) {
       const states = readStates(reader);
+      const unixSecs = Math.floor(unixNow() / 1000);
       const isWanted = (apex: string): boolean => works.has(apex) && !zoneAt(state, apex);
       for (const [apex, { phase }] of states) {
         if (phase !== "removed" && !isWanted(apex)) return removal(reader, state, apex);
@@ -90,27 +97,33 @@ export function createProducer(unixNow = Date.now): Producer {
         const known = states.get(apex);
         if (known === undefined || known.phase === "removed") {
           works.set(apex, whole(work.catalog));
-          return creation(apex, known, Math.floor(unixNow() / 1000));
+          return creation(apex, known, unixSecs);
         }
         const step = stepOf(reader, state, work);
-        if (step !== "done") return step;
-        if (known.phase === "filling") {
-          return { reads: [], writes: [putState(apex, { phase: "complete" }), raiseSerial(apex)] };
-        }
+        if (step === "more") return step;
+        if (step === "done" && known.phase === "complete") continue;
+        const { reads, writes } = step === "done" ? completion(apex) : step;
+        const scope = zoneScope(apex);
+        const serial = serialAfter(readZoneHead(reader, scope).serial, unixSecs);
+        return { reads, writes: [...writes, putSerial(scope, serial)] };
       }
       return "done";
     },
   };
 }
 
-const raiseSerial = (apex: string) =>
-  ({ kind: "increment", scope: zoneScope(apex), key: SERIAL_KEY }) as const;
+function serialAfter(serial: number, unixSecs: number): number {
+  return serialNewer(unixSecs, serial) ? unixSecs : nextCount(serial);
+}
+
+function completion(apex: string): Change {
+  return { reads: [], writes: [putState(apex, { phase: "complete" })] };
+}
 
 const rowOfZone = (key: string) => ({ scope: ZONES_SCOPE, key });
 
 function creation(apex: string, known: CatalogState | undefined, unixSecs: number): Change {
-  const after = known?.phase === "removed" ? serialAdd(known.serial, 1) || 1 : unixSecs;
-  const serial = serialNewer(after, unixSecs) ? after : unixSecs;
+  const serial = known?.phase === "removed" ? serialAfter(known.serial, unixSecs) : unixSecs;
   const writes = [...writesOfNewCatalog(apex, serial), putState(apex, { phase: "filling" })];
   return { reads: [rowOfZone(apex)], writes };
 }
@@ -144,5 +157,5 @@ function stepOf(reader: StoreReader, state: Zones, work: Work): Change | "more" 
     left -= 1;
     if (left === 0) break;
   }
-  return writes.length === 0 ? "more" : { reads, writes: [...writes, raiseSerial(catalog.apex)] };
+  return writes.length === 0 ? "more" : { reads, writes };
 }

@@ -7,16 +7,19 @@ import { rdatasFromText } from "../../dns/rdata-text.ts";
 import { labelsOf, zoneTest } from "../../resource/name-pattern.ts";
 import type { ProducedCatalog, Zone } from "../../resource/types.ts";
 import type { StoreReader } from "../../store/reader.ts";
-import type { Write } from "../../store/transaction.ts";
+import { nextCount, type Write } from "../../store/transaction.ts";
 import {
   baseOf,
   decodeRRset,
   putRRset,
+  putSerial,
   RRSET_KEYS,
+  readZoneHead,
   rowKey,
   writesOfNewZone,
   zoneScope,
 } from "../../store/zone-rows.ts";
+import { serialNewer } from "../../zone/serial.ts";
 
 /** The key of a row is the apex of a catalog. */
 export const CATALOGS_SCOPE = "catalogs";
@@ -37,6 +40,28 @@ export function readStates(reader: StoreReader): ReadonlyMap<string, CatalogStat
 export function putState(apex: string, state: CatalogState): Write {
   const value = new TextEncoder().encode(JSON.stringify(state));
   return { kind: "put", scope: CATALOGS_SCOPE, key: apex, value };
+}
+
+/**
+ * For a store that has replaced `old`: its catalog `apex` gets a newer serial than that one had, now or
+ * when it is produced. Its members follow from the zones.
+ */
+export function writesOfLaterSerial(reader: StoreReader, old: StoreReader, apex: string): Write[] {
+  const stateIn = (store: StoreReader) => {
+    const state = readStates(store).get(apex);
+    const serial =
+      state?.phase === "removed" ? state.serial : readZoneHead(store, zoneScope(apex)).serial;
+    return state && { phase: state.phase, serial };
+  };
+  const { serial } = stateIn(old)!;
+  const now = stateIn(reader);
+  if (now !== undefined && serialNewer(now.serial, serial)) return [];
+  const isProduced = now !== undefined && now.phase !== "removed";
+  return [
+    isProduced
+      ? putSerial(zoneScope(apex), nextCount(serial))
+      : putState(apex, { phase: "removed", serial }),
+  ];
 }
 
 /** Refresh, retry, expire. A lost NOTIFY costs minutes; an expired catalog would stop all changes. */

@@ -37,6 +37,7 @@ import { servedZone, zoneNode } from "../../table/zone-records.ts";
 import type { RRset } from "../../zone/records.ts";
 import { serialNewer, soaWithSerial } from "../../zone/serial.ts";
 import { CHALLENGE_SCOPE } from "../acme/challenge.ts";
+import { CATALOGS_SCOPE, readStates, writesOfLaterSerial } from "../catalogs/rows.ts";
 import { service as zoneService } from "../zones/service.ts";
 import type { Takeover } from "./journals.ts";
 import { rrsetLines } from "./unmerged.ts";
@@ -115,7 +116,8 @@ async function takeSettings(m: Merge, row: LiveRow): Promise<void> {
 async function takeZone(m: Merge, apex: string): Promise<void> {
   const { host, old } = m;
   const head = readZoneHead(old, zoneScope(apex));
-  if (head.file === null) return;
+  const catalog = readStates(old).get(apex);
+  if (head.file === null || (catalog !== undefined && catalog.phase !== "removed")) return;
   const rows = readRRsetRows(old, zoneScope(apex));
   const zone = host.loop.core.zones.get(apex)?.zone;
   if (zone === undefined || !isPrimary(zone)) {
@@ -187,10 +189,14 @@ async function change(
   return outcome === "done";
 }
 
-/** Challenges must still expire, and journals that were taken must not come again. */
+/** Challenges must still expire, journals that were taken must not come again, and no catalog may fall. */
 async function takeRows(m: Merge, scope: string): Promise<void> {
   const rows = m.old.list(scope);
-  if (scope !== CHALLENGE_SCOPE && scope !== MARK_SCOPE) {
+  if (scope === CATALOGS_SCOPE) {
+    const raise = () =>
+      rows.flatMap(({ key }) => writesOfLaterSerial(m.host.store.reader, m.old, key));
+    if (!m.isFollower) await commit(m.host, raise);
+  } else if (scope !== CHALLENGE_SCOPE && scope !== MARK_SCOPE) {
     for (const row of rows) noteOther(m, row);
   } else if (!m.isFollower) {
     const fresh = () => rows.filter((row) => m.host.store.reader.get(row) === null);

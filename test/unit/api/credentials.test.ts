@@ -96,3 +96,10 @@ test("a token is known by its hash or from its file, whose last good one counts"
   credentials.read(NO_ACCESS);
   assert.equal(credentials.ofToken("two"), null);
 });
+
+test("a client certificate has its rights", (t) => {
+  const credentials = open(t).make();
+  const rights = [{ zones: ["example.org"] }];
+  credentials.read({ ...NO_ACCESS, clients: [{ name: "shop", role: "operate", rights }] });
+  assert.deepEqual(credentials.ofCertificate(["shop"])?.rights, rights);
+});

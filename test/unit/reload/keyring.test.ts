@@ -44,6 +44,7 @@ test("K1: a key in force stays while its file has none, and goes with its row", 
   assert.equal(before.length, 1);
   write("secret", "");
   assert.deepEqual(keyring.read(keys), before);
+  assert.deepEqual(keyring.read([{ ...keys[0]!, rights: [] }])[0]!.rights, [], "new rights count");
   rmSync(secretFile);
   assert.deepEqual(keyring.read(keys), before);
   assert.match(told.join("\n"), /^key b stays as it was: .*secret: the file has no secret$/m);

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadConfigText } from "../../../src/config/load.ts";
 import type { CatalogTemplates, MemberTemplate } from "../../../src/resource/types.ts";
+import { expectMarked } from "../../support/marked-config.ts";
 
 const COMMON = `remotes:
   p: { addresses: [192.0.2.1] }
@@ -100,4 +101,10 @@ test("an error is reported once, at its place", () => {
   assert.match(wrong("{ members: { primaries: [] } }"), /CONFIG_RANGE@4/);
   assert.match(wrong("{ members: { allowUpdate: [any] } }"), /CONFIG_KEY_UNKNOWN@4/);
   assert.match(wrong("{ group: {} }"), /CONFIG_KEY_UNKNOWN@4 .*did you mean groups/);
+});
+
+test("a produced catalog needs a name of its own, and remotes that exist", () => {
+  expectMarked("zones: { a: { file: a } }\ncatalogs: { <CONFIG_ZONE_TWICE>A.: {} }");
+  expectMarked("zones: { a: { file: a } }\ncatalogs: { <CONFIG_NAME>a..b: {} }");
+  expectMarked("zones: { a: { file: a } }\ncatalogs: { c: { notify: [<CONFIG_REFERENCE>x] } }");
 });

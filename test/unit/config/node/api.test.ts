@@ -54,3 +54,16 @@ test("a proxy is known by its origin", () => {
   assert.equal(value?.node.apiAccess?.publicOrigin, "https://ops.example");
   expectMarked("node: { apiAccess: { publicUrl: <CONFIG_VALUE>ops.example } }");
 });
+
+test("clients have rights as tokens do, and an open loopback address is reported", () => {
+  const client = "{ role: operate, rights: [{ zones: [example.org] }] }";
+  const text = (row: string, more = "") =>
+    `zones: {}\nnode: { apiAccess: { clientCa: ca, clients: { a: ${row} }, ${more} } }`;
+  const { value, faults } = loadText(text(client, "loopbackRole: read"));
+  assert.deepEqual(value!.node.apiAccess!.clients[0]!.rights, [{ zones: ["example.org"] }]);
+  const isOpen = ({ key }: { readonly key: string }): boolean => key === "CONFIG_API_RIGHTS_OPEN";
+  assert.deepEqual(
+    [faults.some(isOpen), loadText(text(client)).faults.some(isOpen)],
+    [false, true],
+  );
+});

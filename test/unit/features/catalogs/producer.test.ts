@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { nameFromText } from "../../../../src/dns/names.ts";
 import { createProducer, type Producer } from "../../../../src/features/catalogs/producer.ts";
-import { readStates } from "../../../../src/features/catalogs/rows.ts";
+import { readStates, writesOfLaterSerial } from "../../../../src/features/catalogs/rows.ts";
 import { ZONES_SCOPE } from "../../../../src/reload/stored-zones.ts";
 import type { ProducedCatalog, Zone } from "../../../../src/resource/types.ts";
 import { openStoreReader } from "../../../../src/store/reader.ts";
@@ -121,8 +121,24 @@ test("P3: the serial rises with each change, also when a removed catalog comes b
   assert.deepEqual(reader.list(SCOPE), []);
   settle(start(NOW - 1000), [A]);
   serials.push(serial());
+  settle(start(NOW + 1000), [B]);
+  assert.ok(serial() >= NOW + 1000);
   assert.ok(
     serials.every((one, i) => i === 0 || one > serials[i - 1]!),
     String(serials),
   );
+});
+
+test("a store that replaces another one goes on after the serial of its catalog", (t) => {
+  const old = openStore(t);
+  old.settle(start(NOW + 1000), [A]);
+  for (const isProduced of [true, false]) {
+    const { settle, serial, reader, writer } = openStore(t);
+    if (isProduced) settle(start(), [A]);
+    const writes = writesOfLaterSerial(reader, old.reader, APEX);
+    writer.apply([{ base: reader.head().version, reads: [], writes }]);
+    settle(start(), [A]);
+    assert.ok(serial() > old.serial());
+    assert.deepEqual(writesOfLaterSerial(reader, old.reader, APEX), []);
+  }
 });
