@@ -89,7 +89,7 @@ export function decodeState(
   options: DecodeOptions,
 ): { decoded: Decoded; faults: readonly Fault[] } {
   const faults: Fault[] = [];
-  const { placeOf } = options;
+  const { placeOf, resolvePath } = options;
   const pops = readSection<PopFields>("pops", raw, placeOf, faults);
   const probes = readSection<ProbeFields>("probes", raw, placeOf, faults);
   const loads = readSection<LoadFields>("loads", raw, placeOf, faults);
@@ -100,7 +100,6 @@ export function decodeState(
   const keys = readSection<KeyFields>("keys", raw, placeOf, faults);
   const remotes = readSection<RemoteFields>("remotes", raw, placeOf, faults);
   const keyRows = rowsOf(keys.rows, (id, fields) => decodeKey(id, fields, { ...options, faults }));
-  const { resolvePath } = options;
   const remoteRows = rowsOf(remotes.rows, (id, row) => decodeRemote(id, row, resolvePath));
   const defaults = readDefaults(raw, placeOf, faults);
   const transfer: TransferContext = {

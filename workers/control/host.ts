@@ -96,10 +96,7 @@ export function openHost(
   };
   const configuration = openTraced(basics, (loaded, keep) => apply(loaded, keep));
   const checkCatalogs = (): void => {
-    const { isConfigured, loaded } = configuration.state;
-    const root = currentRoot(memory.control);
-    if (!isConfigured) return;
-    if (catalogs.check(storedZones.extend(loaded.state), memory.table, root)) configuration.apply();
+    if (configuration.state.isConfigured && haveOtherMembers(host)) configuration.apply();
   };
   const files = createChangedFiles({
     configFile: data.configFile,
@@ -169,6 +166,12 @@ function openStore(
       if (data.node.cluster) post({ kind: "store-progress", progress });
     },
   });
+}
+
+/** Reads the catalogs in the table. */
+function haveOtherMembers({ catalogs, storedZones, configuration, memory }: Host): boolean {
+  const state = storedZones.extend(configuration.state.loaded.state);
+  return catalogs.check(state, memory.table, currentRoot(memory.control));
 }
 
 function openStoredZones(host: () => Host, log: Log, stateFolder: string): StoredZones {
@@ -305,7 +308,7 @@ function createApply(host: ControlHost): ConfigurationOptions["onApply"] {
   return (loaded, keep) => {
     const root = currentRoot(memory.control);
     // Members of a saved table's catalogs are wanted from the first moment.
-    catalogs.check(host.storedZones.extend(loaded.state), memory.table, root);
+    haveOtherMembers(host);
     const state = configuration.desired();
     const refusal = settings.apply(loaded.node, kindsOf(state.zones));
     if (refusal !== null) log.error(refusal);

@@ -64,7 +64,9 @@ export function createZone(
   options: ZoneOptions = {},
 ): Promise<ZoneOutcome> {
   return carryOut(host, apex, options, (present) => {
-    if (present !== undefined)
+    // A catalog that this server produces is among the zones only when it has records.
+    const { catalogs = [] } = host.configuration.desired();
+    if (present !== undefined || catalogs.some((one) => one.apex === apex))
       return { outcome: "exists", reason: `The zone ${apex} exists already` };
     const { settings = {}, attributes = {}, ...records } = request;
     const checked = checkProperties(host, apex, { settings, attributes });
