@@ -22,7 +22,7 @@ import {
   COUNTER_NOTIFY_SENT,
 } from "../../layout/gen/counters.ts";
 import { tsigCrypto } from "../../net/tsig.ts";
-import type { Remote } from "../../resource/types.ts";
+import type { Remote, ZoneTransfer } from "../../resource/types.ts";
 import type { TransferContext, WantedChanges } from "../../threads/transfer/context.ts";
 import { createNotifyPlan, type NotifyTask } from "../../transfer/notify.ts";
 import { createNameServers, isNameServer } from "./name-servers.ts";
@@ -95,8 +95,7 @@ export function createNotifier(context: TransferContext): Notifier {
     const address = next % remote.addresses.length;
     const { host, port } = remote.addresses[address]!;
     const apex = nameFromText(task.apex)!;
-    let id = randomInt(65_536);
-    while (questions.has(keyOf(host, port, id))) id = randomInt(65_536);
+    const id = freeId(questions, host, port);
     const { octets, verifier } = compose(context, remote, apex, id);
     const key = keyOf(host, port, id);
     questions.set(key, { task, address, apex, verifier });
@@ -141,9 +140,7 @@ export function createNotifier(context: TransferContext): Notifier {
     },
     wanted({ removed, put }) {
       for (const apex of removed) plan.retain(apex, []);
-      for (const { apex, transfer } of put) {
-        plan.retain(apex, transfer.notify, transfer.notifyNs && isNameServer);
-      }
+      for (const { apex, transfer } of put) plan.retain(apex, transfer.notify, keptBy(transfer));
       run();
     },
     close() {
@@ -185,6 +182,15 @@ function createSockets(
   };
 
   return { socketFor, closeSockets };
+}
+
+/** The tasks of a zone that stay beside those of its `notify`. */
+const keptBy = ({ notifyNs }: ZoneTransfer) => notifyNs && isNameServer;
+
+function freeId(questions: ReadonlyMap<string, Question>, host: string, port: number): number {
+  let id = randomInt(65_536);
+  while (questions.has(keyOf(host, port, id))) id = randomInt(65_536);
+  return id;
 }
 
 function keyOf(host: string, port: number, id: number): string {
