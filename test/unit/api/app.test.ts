@@ -71,7 +71,7 @@ test("an unknown path is a 404 problem", async () => {
 
 test("a wrong method is a 405 problem that says which are right", async () => {
   const posted = await ask(base, "/api/v1/zones/example.org", { method: "POST" });
-  assert.deepEqual([posted.status, posted.headers["allow"]], [405, "GET, HEAD"]);
+  assert.deepEqual([posted.status, posted.headers["allow"]], [405, "GET, HEAD, DELETE"]);
   const got = await ask(base, "/api/v1/reload");
   assert.deepEqual([got.status, got.headers["allow"]], [405, "POST"]);
   assert.equal(reloads, 0);
