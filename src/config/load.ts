@@ -146,7 +146,7 @@ export function loadConfigText(
     learnedFolder: stateFolder,
   });
   append(faults, [...node.faults, ...folders.faults, ...shapeFaults]);
-  const state =
+  const placed =
     options.anywhere || node.node === null
       ? decoded.state
       : placeSite(decoded, node.node, placeOf, faults);
@@ -156,20 +156,12 @@ export function loadConfigText(
   faults.sort(byPlace);
   if (node.node === null || hasError(faults)) return bad(firstOf(faults));
 
+  const state = { ...placed, written: writtenRows(raw) };
   const files = filesOf(resolve(file), node.node, state, folders.folders);
   const { revision } = sections;
   const digest = isShared ? stampedDigest(octets, revision?.stamp ?? "") : octetsDigest(octets);
   const listed = { folders: folders.folders, zoneFiles: folders.files };
-  const whole = { ...state, written: writtenRows(raw) };
-  const loaded: Loaded = {
-    node: node.node,
-    state: whole,
-    files,
-    ...listed,
-    digest,
-    nodes,
-    placeOf,
-  };
+  const loaded: Loaded = { node: node.node, state, files, ...listed, digest, nodes, placeOf };
   if (revision !== undefined) return good({ ...loaded, revision: revision.number }, faults);
   const isWaiting =
     isShared && !options.stagedFolder && (isOnlyNode(ownRaw) || hasJoined(stateFolder));

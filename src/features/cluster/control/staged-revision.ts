@@ -57,16 +57,20 @@ interface Current {
   readonly staged: Staged;
 }
 
+/** The inputs and the result of `extend`. */
+interface Extended {
+  readonly from: DesiredState;
+  readonly by: Current;
+  /** With the changes by API. */
+  readonly staged: DesiredState;
+  readonly to: WithStaged;
+}
+
 export function createStagedRevision(options: StagedRevisionOptions): StagedRevisionService {
   const { apply, log, report, stateFolder } = options;
   const file = join(stateFolder, STAGE_FILE);
   let current = saved(options, file);
-  let last: {
-    readonly from: DesiredState;
-    readonly by: Current;
-    readonly staged: DesiredState;
-    readonly to: WithStaged;
-  } | null = null;
+  let last: Extended | null = null;
   const put = (next: Current | null): void => {
     current = next;
     try {
