@@ -51,6 +51,9 @@ test("steering by API in a cluster", async (t) => {
   for (const name of NAMES) cluster.start(name);
   await cluster.until("ns1", isWhole);
   await succeed("ns1", "apply azimuth.yaml --yes");
+  // The first change starts a thread, which a busy machine may not do in time.
+  const takesChanges = async (name: string) => (await verb(name, "pool reset edge")).code === 0;
+  await Promise.all(NAMES.map((name) => until(`${name} takes changes`, () => takesChanges(name))));
 
   await t.test("all servers serve a change when the command ends", async () => {
     await succeed("ns2", "endpoint set edge/fra1 v4=192.0.2.2");
