@@ -55,7 +55,7 @@ export interface RevisionsParts {
 export function createRevisions(parts: RevisionsParts, reload: () => Promise<unknown>): Revisions {
   const { configuration, loop } = parts;
   const { state } = configuration;
-  const { core, publisher, last } = loop;
+  const { core, publisher } = loop;
   const digester = createServedDigester(core, () => publisher.image);
   const post = onChange(parts.post);
   /** The revision that the cluster has sent last. */
@@ -66,32 +66,15 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
   let nextCheckAt = 0;
 
   const check = (): void => {
-    const { loaded, faults, credentialFaults } = state;
+    const { loaded } = state;
     if (!loaded.node.cluster) return;
     const expiring = parts.certificates.warnings();
     const offsetMs = parts.cluster.clockOffsetMs();
     const strategies = parts.strategies.versions();
     const storeVersion = parts.storeVersion();
     const added = parts.reportPart?.();
-    const counts = [
-      storeVersion,
-      offsetMs,
-      wanted,
-      expiring,
-      JSON.stringify(added),
-      last.publications,
-      last.compilations,
-    ];
-    const present = [
-      ...counts,
-      strategies,
-      loaded,
-      faults,
-      credentialFaults,
-      core.desired,
-      core.refusal,
-      core.forced,
-    ];
+    const ofServices = [storeVersion, offsetMs, expiring, strategies, JSON.stringify(added)];
+    const present = [wanted, ...ofServices, ...inputsOf(state, loop)];
     if (present.every((one, i) => one === seen[i])) return;
     const { revision = 0 } = loaded;
     // E1. A later revision was read by chance, and its own command follows.
@@ -130,6 +113,15 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
       if (performance.now() >= nextCheckAt) check();
     },
   };
+}
+
+/** One of them is another value after each change of what is served. */
+function inputsOf(
+  { loaded, faults, credentialFaults }: ConfigurationState,
+  { core, last }: RevisionsParts["loop"],
+): readonly unknown[] {
+  const counts = [last.publications, last.compilations];
+  return [...counts, loaded, faults, credentialFaults, core.desired, core.refusal, core.forced];
 }
 
 function clockLines(offsetMs: number): readonly string[] {
