@@ -2,7 +2,7 @@
 /** A DNS client that shares no code with the product. */
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
-import { isIPv6 } from "node:net";
+import { connect, isIPv6 } from "node:net";
 import packet from "dns-packet";
 
 export interface Answer {
@@ -65,4 +65,31 @@ export function show({ rcode, values }: Answer): string {
 
 export async function askText(address: string, name: string): Promise<string> {
   return show(await ask(address, name, "TXT"));
+}
+
+const TRANSFER_MS = 5000;
+
+/** All records of a zone by AXFR, as sorted lines; null if the transfer fails. */
+export async function transfer(address: string, name: string): Promise<string[] | null> {
+  const socket = connect({ host: address, port: 53, signal: AbortSignal.timeout(TRANSFER_MS) });
+  socket.write(packet.streamEncode({ type: "query", id: 1, questions: [{ name, type: "AXFR" }] }));
+  const records = [];
+  let rest = Buffer.alloc(0);
+  try {
+    for await (const chunk of socket) {
+      rest = Buffer.concat([rest, chunk]);
+      while (rest.length >= 2 && rest.length >= 2 + rest.readUInt16BE()) {
+        const { rcode, answers } = packet.streamDecode(rest);
+        if (rcode !== "NOERROR") return null;
+        rest = rest.subarray(2 + rest.readUInt16BE());
+        records.push(...answers);
+      }
+      if (records.length < 2 || records.at(-1).type !== "SOA") continue;
+      const textOf = ({ type, data }) => (type === "TXT" ? data.join("") : JSON.stringify(data));
+      return records.map((one) => `${one.name} ${one.ttl} ${one.type} ${textOf(one)}`).sort();
+    }
+  } catch {
+    // The caller tries again.
+  }
+  return null;
 }

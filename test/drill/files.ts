@@ -26,7 +26,7 @@ export function zoneFiles(config: Config): Record<string, string> {
   return {
     "example.org.zone": zone(config.version, `version TXT "${config.version}"`),
     "calm.zone": zone(config.calmVersion, `version TXT "${config.calmVersion}"`),
-    "dynamic.zone": zone(1, 'source TXT "file"'),
+    "dynamic.zone": zone(1, `source TXT "file"\nedited TXT "${config.edition ?? "first"}"`),
     "parked.zone": zone(1, 'source TXT "file"'),
     ...Object.fromEntries(ROLE_ZONES.map((name) => [`${name}.zone`, zone(1, 'source TXT "file"')])),
   };
@@ -119,8 +119,8 @@ function policies({ shape }: World, { ttl }: Config): object {
 function zones(world: World, config: Config): object {
   const { shape } = world;
   const notify = ["secondary", "steady"];
-  // The servers of a cluster do not share updates.
-  const allowUpdate = shape.kind === "single" ? [{ key: "update" }] : undefined;
+  const allowUpdate = [{ key: "update" }];
+  const allowTransfer = ["192.0.2.0/24"];
   const primaries = ["first", "second"];
   const steered = [
     "www",
@@ -146,7 +146,7 @@ function zones(world: World, config: Config): object {
       "example.org",
       { file: "example.org.zone", steer: Object.fromEntries(steered.map((id) => [id, id])) },
     ],
-    ["dynamic.example", { file: "dynamic.zone", allowUpdate, notify }],
+    ["dynamic.example", { file: "dynamic.zone", allowUpdate, allowTransfer, notify }],
     ["twin.example", { file: shape.sharesFile ? "dynamic.zone" : "parked.zone" }],
     ["received.example", { primaries }],
     ["catalog.example", { primaries: ["steady"], catalog: true }],

@@ -19,6 +19,8 @@ export interface Config {
   readonly version: number;
   /** The same for the bystander calm.example. */
   readonly calmVersion: number;
+  /** The text of `edited` in the file of dynamic.example, whose serial stays the same. */
+  readonly edition?: string;
   /** Selects the IPv4 addresses of the machines. */
   readonly addressing: number;
   /** The weight of fra2 is 0. */
@@ -67,6 +69,8 @@ export interface Model {
     readonly active: Set<string>;
     changes: number;
   };
+  /** Texts of writes that have failed since the last calm. They may take effect after later ones. */
+  readonly doubtful: Map<string, readonly string[]>;
   /** Zones that the catalog lists. */
   readonly members: Set<string>;
   /** Serial of the zones of the primary `second`. */
@@ -88,6 +92,7 @@ export function createModel(ttl: number): Model {
     disturbed: new Set(),
     records: new Map(),
     managed: { addresses: new Set(["203.0.113.1"]), active: new Set(["one"]), changes: 0 },
+    doubtful: new Map(),
     members: new Set(),
     primarySerial: 1000,
     cheapPop: "ams",

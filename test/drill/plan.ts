@@ -10,6 +10,7 @@ import { catalogActions } from "./actions-catalog.ts";
 import { configActions, TTLS } from "./actions-config.ts";
 import { madeZoneActions } from "./actions-made-zones.ts";
 import { powerDnsActions } from "./actions-powerdns.ts";
+import { recordActions } from "./actions-records.ts";
 import { steeringActions } from "./actions-steering.ts";
 import { DEMANDS, trafficActions } from "./actions-traffic.ts";
 import { zoneActions } from "./actions-zones.ts";
@@ -21,6 +22,7 @@ import { processTroubles } from "./troubles-process.ts";
 
 export const ACTIONS: readonly Row[] = [
   ...configActions,
+  ...recordActions,
   ...zoneActions,
   ...madeZoneActions,
   ...powerDnsActions,

@@ -90,6 +90,7 @@ async function calm(world: World): Promise<void> {
   await afterTroubles(world);
   world.broken.clear();
   world.model.disturbed.clear();
+  world.model.doubtful.clear();
   world.endpoints.hasMoved = false;
 }
 

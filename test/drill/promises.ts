@@ -6,7 +6,7 @@ import { catalogListsTheZones } from "./actions-catalog.ts";
 import { steeringIsServed } from "./actions-steering.ts";
 import { apply, edit, nextConfig, reload } from "./change.ts";
 import { deadInAnswers } from "./decisions.ts";
-import { ask, askText, show } from "./dns.ts";
+import { ask, askText, show, transfer } from "./dns.ts";
 import { CALM, LHR_CAPACITY, lhrLoad } from "./endpoints.ts";
 import {
   allowedAnswers,
@@ -68,6 +68,7 @@ export async function afterTroubles(world: World): Promise<void> {
   await changesWork(world);
   await catalogListsTheZones(world);
   await steeringIsServed(world);
+  await zonesAreEqual(world);
   await loadIsShared(world);
   await routesLeadSomewhere(world, true);
   await noThreadHasEnded(world);
@@ -240,6 +241,23 @@ async function changesWork(world: World): Promise<void> {
   await eventually("D2", "fleet succeeds when all servers serve the same", async () => {
     const { code, text } = await command(world, server, ["fleet"]);
     return code === 0 ? null : text;
+  });
+}
+
+/** Also their serials. */
+function zonesAreEqual({ servers }: World): Promise<void> {
+  return eventually("D1", "all servers have the same records", async () => {
+    const zones = await Promise.all(
+      servers.map(async ({ host }) => {
+        const lines = await transfer(host.v4, "dynamic.example");
+        return lines && [...lines, `example.org ${show(await ask(host.v4, "example.org", "SOA"))}`];
+      }),
+    );
+    return forAll([...servers.entries()], ([i, { name }]) => {
+      if (zones[i] === null) return `${name} does not transfer dynamic.example`;
+      const odd = new Set(zones[i]).symmetricDifference(new Set(zones[0]));
+      return odd.size === 0 ? null : `${name} and ns1 differ in ${[...odd].join("; ")}`;
+    });
   });
 }
 

@@ -15,6 +15,8 @@ interface Seen {
   /** The earliest entry of the model's history that fits the last answer. */
   position: number;
   isServing: boolean;
+  /** The last one of each zone. */
+  readonly serials: Record<string, number>;
 }
 
 const ROUND_MS = 100;
@@ -32,17 +34,19 @@ export function watch(world: World, report: Report): Promise<never> {
 }
 
 async function watchServer(world: World, server: Server, report: Report): Promise<never> {
-  let seen: Seen = { life: 0, position: 0, isServing: false };
+  const unseen = (life: number): Seen => ({ life, position: 0, isServing: false, serials: {} });
+  let seen = unseen(0);
   for (let round = 0; ; round++) {
     await pause(ROUND_MS);
     if (server.status !== "running") {
       world.endpoints.lhrShares.delete(server.name);
       continue;
     }
-    if (seen.life !== server.life) seen = { life: server.life, position: 0, isServing: false };
+    if (seen.life !== server.life) seen = unseen(server.life);
     try {
       await neverGoesBack(world, server, seen);
       if (round % 2 === 0) await keepsAnswering(world, server, seen);
+      else await noSerialFalls(server, seen);
       if (round % SELDOM === 0) await reportsAndLoad(world, server);
     } catch (error) {
       if (!(error instanceof Broken)) throw error;
@@ -65,6 +69,18 @@ async function neverGoesBack({ model }: World, { name, host }: Server, seen: See
     throw new Broken("D1", "no server goes back to an older state", text);
   }
   seen.position = position;
+}
+
+/** One zone changes by writers, the other one by revisions and their rollbacks. */
+async function noSerialFalls({ name, host }: Server, { serials }: Seen): Promise<void> {
+  for (const zone of ["dynamic.example", "example.org"]) {
+    const [before = 0, serial] = [serials[zone], Number(show(await ask(host.v4, zone, "SOA")))];
+    if (Number.isNaN(serial)) continue;
+    serials[zone] = serial;
+    if (serial < before) {
+      throw new Broken("D1", "no serial falls", `${name}: ${zone} has ${serial} after ${before}`);
+    }
+  }
 }
 
 async function keepsAnswering(world: World, { name, host }: Server, seen: Seen): Promise<void> {
