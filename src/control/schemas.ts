@@ -508,6 +508,9 @@ export const challengeShape = z.looseObject({
   /** When it is removed, unless somebody does so before. */
   until: time,
   missing: z.boolean().optional().describe("There was no such record to remove."),
+  absent: texts
+    .optional()
+    .describe("Servers and followers that could not be reached. They get it later."),
 });
 
 export const upgradeShape = z.looseObject({

@@ -8,7 +8,7 @@ export const protoFields: Readonly<Record<string, readonly string[]>> = {
   AnycastOrderReady: "ok reasons warnings".split(" "),
   AuditEntry: "at who from operation parameters status detail".split(" "),
   Caller: "name role".split(" "),
-  Challenge: "name zone value until missing".split(" "),
+  Challenge: "name zone value until missing absent".split(" "),
   ChangeRecordsRequest: "zone changes dryRun".split(" "),
   ChangeRecordsRequestChanges: "ttl data name type".split(" "),
   ChangeResourcesRequest: "dryRun force changes replace".split(" "),

@@ -109,7 +109,10 @@ function runAcmeAdd(
     path: `${PATH}/present`,
     body: { fqdn: challengeName(name), value, for: duration },
     read: ({ challenge }) => challenge,
-    print: (one) => `${printable(`${one.name} is served until ${one.until}.`)}\n`,
+    print: ({ name, until, absent = [] }) => {
+      const later = absent.length === 0 ? "" : ` ${absent.join(", ")} cannot be reached.`;
+      return `${printable(`${name} is served until ${until}.${later}`)}\n`;
+    },
   });
 }
 

@@ -230,9 +230,10 @@ async function change(
   const also = { base, reads: [{ scope: CHALLENGE_SCOPE, prefix: zoneKeys(zone) }], writes };
   const result = await host.transfer.change(zone, { serial: null, sets: [], records, by, also });
   host.store.poll();
-  const { outcome, reason, isOutdated } = result;
-  if (outcome === "done") return { challenge: statusOf(challenge) };
-  return isOutdated ? null : { refusal: reason, outcome };
+  const { outcome, reason, isOutdated, unserved = [] } = result;
+  if (outcome !== "done") return isOutdated ? null : { refusal: reason, outcome };
+  const absent = unserved.map(({ name }) => name);
+  return { challenge: { ...statusOf(challenge), ...(absent.length > 0 && { absent }) } };
 }
 
 function untilDecided(c: Challenges, zone: string, attempt: Attempt): Promise<ChallengeReply> {

@@ -202,7 +202,7 @@ const verbs: readonly Verb<ClusterActions>[] = [
       { line: "azimuth revision", doc: "the revision in force; 0 before the first one" },
       { line: "azimuth revision new.yaml", doc: "the revision that this checkout has" },
     ],
-    run: (call) => withServer(call, (server) => runRevision(server, call.args[0] ?? null)),
+    run: revision,
   },
   {
     name: "history",
@@ -295,6 +295,13 @@ async function apply(call: ClusterCall): Promise<Outcome> {
   const staged = stagesRequest(options);
   if (staged !== undefined && "misuse" in staged) return staged;
   return withServer(call, (server) => runApply(server, chosen.path, options, staged));
+}
+
+async function revision(call: ClusterCall): Promise<Outcome> {
+  const [file] = call.args;
+  const chosen = file === undefined ? { path: null } : chooseConfig(call.terminal, file, undefined);
+  if ("error" in chosen) return { misuse: chosen.error };
+  return withServer(call, (server) => runRevision(server, chosen.path));
 }
 
 /** How a change is to be rolled out; undefined: all clients get it at once. */

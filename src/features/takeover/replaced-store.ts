@@ -38,6 +38,7 @@ import type { RRset } from "../../zone/records.ts";
 import { serialNewer, soaWithSerial } from "../../zone/serial.ts";
 import { CHALLENGE_SCOPE } from "../acme/challenge.ts";
 import { CATALOGS_SCOPE, readStates, writesOfLaterSerial } from "../catalogs/rows.ts";
+import { LAST_SERIALS_SCOPE } from "../zones/resource-changes.ts";
 import { service as zoneService } from "../zones/service.ts";
 import type { Takeover } from "./journals.ts";
 import { rrsetLines } from "./unmerged.ts";
@@ -191,6 +192,8 @@ async function change(
 
 /** Challenges must still expire, journals that were taken must not come again, and no catalog may fall. */
 async function takeRows(m: Merge, scope: string): Promise<void> {
+  // Of deleted zones: nobody has written them, and nothing is served by them.
+  if (scope === LAST_SERIALS_SCOPE) return;
   const rows = m.old.list(scope);
   if (scope === CATALOGS_SCOPE) {
     const raise = () =>

@@ -46,7 +46,7 @@ import {
 import { propertiesShape } from "./schemas.ts";
 
 /** C1. By apex: the last serial of a zone whose records were removed. */
-const LAST_SERIALS_SCOPE = "last-serials";
+export const LAST_SERIALS_SCOPE = "last-serials";
 
 /** A change that is checked and not made yet. */
 interface Plan {

@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Revisions of a cluster beside changes made at run time: challenges, previews, serials, a server that joins. */
+import assert from "node:assert/strict";
+import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { stringify } from "yaml";
+import { skipTls } from "../support/certificates.ts";
+import { isWhole } from "../support/cluster.ts";
+import { until, zoneText } from "../support/daemon.ts";
+import { stateFolder } from "../support/follow.ts";
+import { openUpdateCluster, SERVERS, sectionsOf, watching } from "../support/update-cluster.ts";
+
+const [A, B] = ["a", "b"].map((letter) => letter.repeat(43)) as [string, string];
+
+type World = Awaited<ReturnType<typeof openUpdateCluster>>;
+
+const everywhere = async ({ zone }: World, owner: string, type = "A", name = "a") => {
+  const answers = SERVERS.map(async (one) =>
+    (await zone(one, name).ask(owner, type)).toSorted().join(),
+  );
+  return [...new Set(await Promise.all(answers))].join(" | ");
+};
+
+/** The same on all servers. */
+async function serialOf({ zone }: World, name = "a"): Promise<number> {
+  const serials = await Promise.all(SERVERS.map((one) => zone(one, name).serial()));
+  assert.equal(new Set(serials).size, 1, String(serials));
+  return serials[0]!;
+}
+
+function apply({ site, verb }: World, serial: number, www: number, more = ""): Promise<string> {
+  const text = zoneText(serial, `www A 192.0.2.${www}`, "* A 192.0.2.100");
+  for (const name of ["a", "quiet"]) site.write(`${name}.zone`, text);
+  return verb("ns1", `apply azimuth.yaml --yes${more}`);
+}
+
+test("revisions and changes at run time", { skip: skipTls }, async (t) => {
+  const world = await openUpdateCluster(t, ["a", "quiet"]);
+  const { cluster, step } = world;
+  await step("files that raise their serials need no store", async () => {
+    for (const name of SERVERS) cluster.start(name);
+    await cluster.until("ns1", (fleet) => isWhole(fleet) && fleet.subscribers?.length === 1);
+    await apply(world, 1, 1);
+    await apply(world, 5, 66, " --base 1");
+    assert.equal(await world.verb("ns2", "revision azimuth.yaml"), "2\n");
+    assert.equal(existsSync(join(stateFolder(cluster, "ns1"), "store.db")), false);
+  });
+  await step("two challenges of one name, made at once, both stay", () => challenges(world));
+  await step("a rollback is served, with a rising serial", () => rollbacks(world));
+  await step("an apply keeps changed records, or shows that it overrides them", () =>
+    overrides(world),
+  );
+  await step("a single server brings its records when it joins", () => joins(world));
+  await step("a challenge expires once, also without the server that took it", async () => {
+    const body = { fqdn: "_acme-challenge.www.a.example", value: A, for: "3s" };
+    const before = await serialOf(world);
+    assert.equal((await world.api("ns3", "/api/v1/acme/present", "POST", body)).status, 200);
+    await cluster.end("ns3");
+    for (const name of ["ns1", "ns2", "edge"]) {
+      await until(
+        "it is gone",
+        async () => (await world.api(name, "/api/v1/acme")).text.trim() === "[]",
+      );
+      await until(
+        "one change has removed it",
+        async () => (await world.zone(name).serial()) === before + 2,
+      );
+      assert.deepEqual(await world.zone(name).ask("_acme-challenge.www", "TXT"), []);
+    }
+  });
+});
+
+async function challenges(world: World): Promise<void> {
+  const { verb } = world;
+  await Promise.all([
+    verb("ns1", `acme add x.a.example ${A}`),
+    verb("ns2", `acme add x.a.example ${B}`),
+  ]);
+  assert.equal(await everywhere(world, "_acme-challenge.x", "TXT"), `"${A}","${B}"`);
+  assert.match(await verb("edge", `acme add y.a.example ${A}`, 1), /ns1/);
+  await verb("ns3", `acme remove x.a.example ${A}`);
+  assert.equal(await everywhere(world, "_acme-challenge.x", "TXT"), `"${B}"`);
+  assert.equal(await everywhere(world, "x"), "192.0.2.100");
+  await verb("ns1", `acme remove x.a.example ${B}`);
+  assert.doesNotMatch(await verb("ns2", "zone dump a.example"), /x\.a\.example/);
+  assert.equal(await serialOf(world), 9);
+}
+
+async function rollbacks(world: World): Promise<void> {
+  const zones = SERVERS.flatMap((one) => [world.zone(one), world.zone(one, "quiet")]);
+  await watching(zones, async () => {
+    for (const [i, revision] of [1, 2, 1].entries()) {
+      await world.verb(SERVERS[i]!, `rollback ${revision} --yes`);
+      for (const name of ["a", "quiet"]) {
+        const address = revision === 1 ? "192.0.2.1" : "192.0.2.66";
+        assert.equal(await everywhere(world, "www", "A", name), address);
+      }
+      assert.deepEqual([await serialOf(world), await serialOf(world, "quiet")], [10 + i, 6 + i]);
+    }
+  });
+}
+
+async function overrides(world: World): Promise<void> {
+  const { api, verb } = world;
+  for (const name of ["www", "api"]) {
+    const path = `/api/v1/zones/a.example/records/${name}.a.example/A`;
+    assert.equal((await api("ns2", path, "PUT", { ttl: 60, data: ["192.0.2.7"] })).status, 200);
+  }
+  await verb("ns1", "zone flush a.example");
+  const before = await serialOf(world);
+  assert.doesNotMatch(await apply(world, 2, 1), /override/);
+  assert.equal(await everywhere(world, "www"), "192.0.2.7");
+  assert.equal(await serialOf(world), before + 1);
+  const listed = /made at run time:\n {2}www\.a\.example\. A \(192\.0\.2\.7\)\n(?! )/;
+  assert.match(await apply(world, 3, 2, " --dry-run"), listed);
+  assert.match(await verb("ns3", "rollback 2 --dry-run"), listed);
+  assert.match(await apply(world, 3, 2), listed);
+  assert.equal(await everywhere(world, "www"), "192.0.2.2");
+  await verb("ns2", "rollback 1 --yes");
+  assert.equal(await everywhere(world, "www"), "192.0.2.1", "what was overridden stays away");
+  assert.equal(await everywhere(world, "api"), "192.0.2.7");
+}
+
+async function joins(world: World): Promise<void> {
+  const { cluster, zone, verb, api } = world;
+  const joined = readFileSync(cluster.config("ns4"), "utf8");
+  const alone = joined.replace(/ {2}cluster:\n( {4}.*\n)*/, "");
+  writeFileSync(cluster.config("ns4"), alone + stringify(sectionsOf("a")));
+  writeFileSync(join(cluster.folder("ns4"), "a.zone"), zoneText(500, "www A 192.0.2.44"));
+  cluster.start("ns4");
+  const lines = ["own 60 A 192.0.2.4", "www 60 A 192.0.2.45"];
+  await until("it takes updates", async () => (await zone("ns4").update(...lines)) === 0);
+  await verb("ns4", "zone add made.example --nameservers ns1.a.example");
+  const path = "/api/v1/zones/made.example/records/www.made.example/A";
+  assert.equal((await api("ns4", path, "PUT", { ttl: 60, data: ["192.0.2.8"] })).status, 200);
+  await cluster.end("ns4", "SIGTERM");
+  writeFileSync(cluster.config("ns4"), joined + stringify(sectionsOf("a")));
+  cluster.start("ns4");
+  await cluster.until("ns4", () => true);
+  await verb("ns1", `fleet add ns4 ${cluster.address("ns4")}`);
+  const files = (pattern: string) => globSync(join(stateFolder(cluster, "ns4"), pattern));
+  await until(
+    "it is merged",
+    () => files("unmerged/*").length > 0 && files("*.replaced*").length === 0,
+  );
+  assert.equal(await everywhere(world, "own"), "192.0.2.4");
+  assert.equal(await everywhere(world, "www"), "192.0.2.1");
+  assert.equal(await everywhere(world, "www", "A", "made"), "192.0.2.8");
+  assert.ok((await serialOf(world)) > 501);
+  assert.match(
+    readFileSync(files("unmerged/*")[0]!, "utf8"),
+    /^www\.a\.example\. 60 IN A 192\.0\.2\.45$/m,
+  );
+}
