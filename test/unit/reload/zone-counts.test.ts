@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { createZoneTable, putZone } from "../../../src/control/zone-table.ts";
 import { phaseOf, zoneCounts } from "../../../src/reload/zone-counts.ts";
 
 test("a version that the table refuses is not called loaded", () => {
@@ -9,8 +10,9 @@ test("a version that the table refuses is not called loaded", () => {
     { phase: "loaded", waiting: {}, inForce: false },
     { phase: "loaded", waiting: null, inForce: true },
   ];
-  const loopWith = (refusal: readonly unknown[]) =>
-    ({ core: { zones: new Map(records.entries()), refusal } }) as never;
+  const zones = createZoneTable();
+  for (const [i, record] of records.entries()) putZone(zones, `z${i}.`, record as never);
+  const loopWith = (refusal: readonly unknown[]) => ({ core: { zones, refusal } }) as never;
   const phasesWith = (refusal: readonly unknown[]) =>
     records.map((one) => phaseOf(loopWith(refusal), one as never));
   assert.deepEqual(phasesWith([]), ["loaded", "loaded", "loaded"]);

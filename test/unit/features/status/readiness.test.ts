@@ -3,15 +3,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createCore, NOTHING_DESIRED } from "../../../../src/control/core.ts";
+import { createZoneTable, putZone } from "../../../../src/control/zone-table.ts";
 import { dataWarnings } from "../../../../src/features/status/readiness.ts";
 
 test("after a start, zones of the saved table are warnings until their files are read", () => {
   const zone = (phase: string, inForce: boolean) => ({ phase, inForce, waiting: null });
-  const zones = new Map([
-    ["a.", zone("loading", true)],
-    ["b.", zone("loading", false)],
-    ["c.", zone("loaded", true)],
-  ]);
+  const zones = createZoneTable();
+  putZone(zones, "a.", zone("loading", true) as never);
+  putZone(zones, "b.", zone("loading", false) as never);
+  putZone(zones, "c.", zone("loaded", true) as never);
   const state = {
     isConfigured: true,
     isRefused: false,
