@@ -5,8 +5,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
 import { Rcode } from "../../src/dns/iana.ts";
+import { nameFromText } from "../../src/dns/names.ts";
 import { recordToText } from "../../src/dns/text.ts";
+import { putRRset, putSerial, writesOfNewZone, zoneScope } from "../../src/store/zone-rows.ts";
 import { skipTls } from "../support/certificates.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";
 import { createSite, httpRequest, startTestDaemon, until, zoneText } from "../support/daemon.ts";
@@ -14,6 +17,13 @@ import { ask, askUdp, framed, openStream } from "../support/daemon-client.ts";
 import { dynamicZone } from "../support/dynamic-zone.ts";
 import { stateFolder } from "../support/follow.ts";
 import { LAUNCHER } from "../support/program.ts";
+import {
+  APEX,
+  apexText,
+  createSharedStore,
+  setsOf,
+  startServer,
+} from "../support/record-servers.ts";
 import { transferQuery } from "../support/transfer-thread.ts";
 import { runVerb } from "../support/verbs.ts";
 
@@ -123,6 +133,28 @@ test("records of a single server", async (t) => {
     site.replace("state/store.db", good);
     await until("it is loaded without a restart", async () => (await state()) === "loaded");
   });
+});
+
+test("a zone of a million rows is served, and a change of it writes a few shards", async (t) => {
+  const shared = createSharedStore(t);
+  const scope = zoneScope(APEX);
+  shared.write(writesOfNewZone(APEX, setsOf(apexText(1))));
+  const [set] = setsOf("h A 192.0.2.1");
+  for (let part = 0; part < 100; part += 1) {
+    const puts = Array.from({ length: 10_000 }, (_, i) => {
+      return putRRset(scope, { ...set!, owner: nameFromText(`h${part}-${i}.${APEX}`)!, base: "" });
+    });
+    shared.write([...puts, putSerial(scope, part + 2)]);
+  }
+  const zone = { file: "", isFromStore: true } as const;
+  const { loop, put, serial } = await startServer(t, shared, { zone, tableMiB: 512 });
+  for (const deadline = Date.now() + 600_000; serial() === null && Date.now() < deadline; )
+    await pause(100);
+  assert.equal(loop.core.zones.get(APEX)!.owners, 1_000_001);
+  const compiled = loop.filesRead.zones.get(APEX);
+  assert.equal((await put("h7-7 A 192.0.2.2", "new TXT a")).serial, 102);
+  assert.equal(loop.filesRead.zones.get(APEX), compiled, "the zone was not compiled again");
+  assert.ok(loop.last.placedOctets < 512 * 1024, `${loop.last.placedOctets}`);
 });
 
 test("records of a cluster", { skip: skipTls }, async (t) => {

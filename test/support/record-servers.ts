@@ -88,6 +88,7 @@ export interface ServerOptions {
   readonly zone?: Partial<Zone>;
   /** Given for a member of a cluster. */
   readonly revision?: number;
+  readonly tableMiB?: number;
 }
 
 /** Resolves when its zone is compiled. */
@@ -107,7 +108,7 @@ function createServer(t: TestContext, shared: SharedStore, options: ServerOption
     write("zone", `${apexText(serial)}${lines.join("\n")}\n`);
   const file = writeFile(1, ...(options.lines ?? []));
   const state = { revision: options.revision, isDeaf: false, onConfirm: () => {} };
-  const { loop, context, logged } = createParts(t, shared, state);
+  const { loop, context, logged } = createParts(t, shared, state, options.tableMiB ?? 16);
   const commits = createCommits(context);
   const header = () =>
     servedZone(context.memory.table, currentRoot(context.memory.control), name(APEX));
@@ -164,8 +165,9 @@ function createParts(
   t: TestContext,
   shared: SharedStore,
   state: { revision: number | undefined; isDeaf: boolean; onConfirm: () => void },
+  tableMiB: number,
 ) {
-  const memory = createMemory(16);
+  const memory = createMemory(tableMiB);
   const logged: Record<string, unknown>[] = [];
   const destination = { write: (line: string) => void logged.push(JSON.parse(line)) };
   const log = createLog({ thread: "test", level: "warn", destination });
