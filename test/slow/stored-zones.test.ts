@@ -74,6 +74,16 @@ test("records of a single server", async (t) => {
     assert.deepEqual(await ask(server.v4, "app.cdn.example."), ["192.0.2.7"]);
   });
 
+  await t.test("a change that removes an obstacle has the zone compiled again", async () => {
+    const state = async () => (await server.api("/api/v1/zones/cdn.example")).body.state;
+    await put("cdn", "sub.", "NS", "ns.example.net.");
+    site.configure(sections({ "@": "near", "www.sub": "near" }));
+    await server.api("/api/v1/reload", "POST");
+    assert.equal(await state(), "stale");
+    assert.equal((await server.api(pathOf("cdn", "sub.", "NS"), "DELETE")).status, 200);
+    await dynamicZone(server.v4, "cdn").serves("www.sub", ["198.51.100.1"]);
+  });
+
   await t.test("secondaries get changes and edits by IXFR", async () => {
     await put("plain", "www.", "A", "192.0.2.2");
     await put("plain", "new.", "A", "192.0.2.4");

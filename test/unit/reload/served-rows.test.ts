@@ -52,6 +52,26 @@ test("what the file has caught up with leaves the store, so the file can change 
   assert.deepEqual(server.served(), ["app 300 A 192.0.2.8", www(1)]);
 });
 
+test("the table and the file give the same base, so an unrelated edit overrides nothing", async (t) => {
+  const lines = [
+    "h HTTPS 1 . ipv4hint=auto",
+    "h A 192.0.2.1",
+    "Case MX 1 Mail.EXAMPLE.org.",
+    "mixed 10 TXT a",
+    "mixed 20 TXT b",
+    `$GENERATE 1-300 large TXT $${"x".repeat(240)}`,
+    "sub NS NS.sub",
+    "ns.sub A 192.0.2.2",
+  ];
+  const shared = createSharedStore(t);
+  const server = await startServer(t, shared, { lines });
+  const names = ["case", "mixed", "large", "sub", "ns.sub"];
+  await server.update("h 0 ANY HTTPS", ...names.map((name) => `${name} 0 ANY ANY`));
+  await server.edit(1, ...lines, www(1));
+  await server.commit({ pin: true });
+  assert.deepEqual([server.served(), shared.rows().length], [["h 300 A 192.0.2.1", www(1)], 6]);
+});
+
 test("an edit that was not noticed yet is earlier than the change that follows it", async (t) => {
   const server = await startServer(t, createSharedStore(t), { lines: [www(1)] });
   await server.put(www(2));
