@@ -27,7 +27,7 @@ const MESSAGE_SIZE_MAX = 65_535;
 /** Characters of the comments of one RRset, as JSON. */
 const COMMENTS_SIZE_MAX = 65_535;
 /** Of one request: their policies are checked in one step, on the thread that also does failover. */
-const DYNAMICS_MAX = 250;
+const DYNAMICS_MAX = 100;
 const SINGLE_TYPES: ReadonlySet<number> = new Set([Type.CNAME, Type.DNAME, Type.SOA, LUA]);
 
 export interface Comment {
