@@ -90,8 +90,6 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "test/unit/features/cluster/follow/receiver.test.ts starts from it",
   "src/features/cluster/follow/link.ts":
     "test/unit/features/cluster/follow/sources.test.ts connects to servers",
-  "src/features/cluster/publish/publishing.ts":
-    "test/unit/features/cluster/follow/run.test.ts follows whole clusters",
   "src/features/cluster/publish/revision-notifier.ts":
     "test/unit/features/cluster/follow/run.test.ts gets revisions",
   "src/features/cluster/publish/follower-port.ts":

@@ -7,6 +7,7 @@ import { existsSync } from "node:fs";
 import { readZone } from "../../compile/zone.ts";
 import type { Loaded } from "../../config/load.ts";
 import { Type } from "../../dns/iana.ts";
+import { createStoredZones } from "../../reload/stored-zones.ts";
 import { hasOwnFile } from "../../resource/roles.ts";
 import { printServer, type ServerAddress } from "../../resource/server-address.ts";
 import type { Zone } from "../../resource/types.ts";
@@ -46,7 +47,10 @@ export async function planSerials(loaded: Loaded, options: SerialOptions): Promi
   try {
     const zones = primariesOf(loaded, reader);
     const warnings: string[] = [];
-    const known = await findSerials(loaded, zones, options.servers, warnings);
+    const { stateFolder } = loaded.node;
+    const parts = { reader: () => reader, stateFolder, log: { error() {} }, served: () => [] };
+    const state = createStoredZones(parts).extend(loaded.state);
+    const known = await findSerials({ ...loaded, state }, zones, options.servers, warnings);
     const raises: RaisedSerial[] = [];
     for (const [apex, zone] of zones) {
       const seen = known.get(apex);
@@ -95,9 +99,14 @@ async function findSerials(
     if (await askSerials(server, apexes, onSerial)) return;
     warnings.push(`${printServer(server)} does not answer, and may have higher serials`);
   };
-  const notified = state.remotes.flatMap(({ id, addresses }) => {
-    const apexes = all.filter((apex) => zones.get(apex)?.transfer.notify.includes(id) ?? true);
-    return ask(addresses[0]!, apexes);
+  const notified = state.remotes.map(({ id, addresses }) => {
+    const own = state.zones.filter(
+      ({ apex, transfer }) => zones.has(apex) && transfer.notify.includes(id),
+    );
+    return ask(
+      addresses[0]!,
+      own.map(({ apex }) => apex),
+    );
   });
   await Promise.all([...servers.map((server) => ask(server, all)), ...notified]);
   return known;

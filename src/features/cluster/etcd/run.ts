@@ -5,7 +5,7 @@ import { currentNumber } from "../../../revision/changes.ts";
 import type { ClusterDocument, ServerOptions } from "../../../revision/documents.ts";
 import type { RaftData } from "../../../threads/messages.ts";
 import type { FollowerLists } from "../publish/followers.ts";
-import { followersForEtcd, publishByEtcd } from "../publish/publishing.ts";
+import { createFollowersForEtcd, publishByEtcd } from "../publish/publishing.ts";
 import { createEtcdReplica, type EtcdReplica } from "../store/etcd-replica.ts";
 import { storeStanding } from "../store/replica.ts";
 import type { ChangeService } from "../thread/changes.ts";
@@ -90,6 +90,7 @@ async function assemble(data: Data, context: ThreadContext) {
   const { storeFile, onFollowersProgress } = context;
   const publishingParts = { name, log, store, storeFile, clock, others, onFollowersProgress };
   const publishing = publish && (await publishByEtcd(publishingParts, publish, isConnected));
+  const followers = publishing && createFollowersForEtcd(publishing);
   const notifier = createNotifier(store, publishing?.announce(post) ?? post, post);
   const inTurn = createTurns();
   const statuses = () => session.statuses;
@@ -122,7 +123,7 @@ async function assemble(data: Data, context: ThreadContext) {
     state,
     status: () => {
       const measured = { vantage: vantages.own(), stage: services.rollout.own() };
-      const subscribers = publishing ? followersForEtcd(publishing) : null;
+      const subscribers = followers?.() ?? null;
       return { ...own(), id: name, isMember: true, ...measured, subscribers };
     },
     onTrouble(text) {

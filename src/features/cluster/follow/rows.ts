@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The store in the thread of a follower: connects it with the server above and the followers below. */
 import { decode } from "@msgpack/msgpack";
+import type { StoreStanding } from "../../../revision/served.ts";
 import { NO_PROGRESS, type Progress } from "../../../store/progress.ts";
 import { shortened } from "../publish/follower-progress.ts";
 import type { BoardOptions, FollowerBoard } from "../publish/followers.ts";
 import { paced } from "../publish/paced.ts";
 import { createPageCache } from "../publish/page-cache.ts";
 import { LATE_MS } from "../publish/progress-board.ts";
+import { storeStanding } from "../store/replica.ts";
 import type { PageQuestion, PlacedPage, Signed } from "./frames.ts";
 import type { FollowLink } from "./link.ts";
 import {
@@ -18,6 +20,7 @@ import {
 export interface Rows extends StoreFollower {
   /** What the board of a relay needs to pass pages and progress on. */
   readonly relaying: BoardOptions;
+  standing(): StoreStanding;
   /** What this server serves now. */
   progressed(progress: Progress): void;
   /** Reports the progress, if it has changed or the connection is a new one. */
@@ -59,6 +62,7 @@ export function createRows({ link, board, ...options }: RowsOptions): Rows {
   return {
     ...follower,
     report,
+    standing: () => storeStanding({ head: options.file.head, isShared: () => true }),
     relaying: { page, onProgress: report, lateMs: LATE_MS.relay },
     take(signed) {
       follower.take(signed);

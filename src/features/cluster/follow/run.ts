@@ -309,7 +309,8 @@ function statusOf(
   const { revision, sinceMs } = served;
   const standing = standingOf(served, 0);
   const refused = Math.max(standing.refused ?? 0, notTaken);
-  return { ...standing, refused, revision, sinceMs, name: "", follows: "", generation, reasons };
+  const own = { refused, revision, sinceMs, generation, reasons, store: rows.standing() };
+  return { ...standing, ...own, name: "", follows: "" };
 }
 
 /** If the disk refuses, what is urgent is announced all the same. */

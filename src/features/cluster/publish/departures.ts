@@ -29,7 +29,7 @@ export function createDepartures(
   /** By name: when it left. The latest last. */
   const gone = new Map<string, number>();
   let searchedAt = Number.NEGATIVE_INFINITY;
-  let timer: NodeJS.Timeout | null = null;
+  let isDue = false;
   const found = (followers: Named): void => {
     const before = gone.size;
     for (const { name } of followers) gone.delete(name);
@@ -47,11 +47,13 @@ export function createDepartures(
         gone.delete(name);
         gone.set(name, performance.now());
       }
-      timer ??= setTimeout(() => {
-        timer = null;
+      onChange();
+      if (isDue) return;
+      isDue = true;
+      setTimeout(() => {
+        isDue = false;
         search();
       }, MOVE_MS).unref();
-      onChange();
     },
     search() {
       if (performance.now() - searchedAt >= AGAIN_MS) search();

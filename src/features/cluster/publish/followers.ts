@@ -217,7 +217,7 @@ const fieldsOf = (value: unknown): Record<string, unknown> => ({ ...(value as ob
 function readStatuses(sent: unknown): readonly FollowerStatus[] {
   if (!Array.isArray(sent)) return [];
   return sent.slice(0, REPORTED_MAX).map((value) => {
-    const { name, follows, revision, sinceMs, generation, reasons, refused, report } =
+    const { name, follows, revision, sinceMs, generation, reasons, refused, report, store } =
       fieldsOf(value);
     const status = {
       name: text(name),
@@ -229,7 +229,13 @@ function readStatuses(sent: unknown): readonly FollowerStatus[] {
     };
     // Earlier versions give neither.
     if (typeof refused !== "number") return status;
-    return { ...status, refused: number(refused), report: readReport(report) };
+    const standing = { ...status, refused: number(refused), report: readReport(report) };
+    if (store === undefined) return standing;
+    const { version, digest } = fieldsOf(store);
+    return {
+      ...standing,
+      store: { version: number(version), digest: text(digest), isShared: true },
+    };
   });
 }
 

@@ -32,6 +32,8 @@ const ANSWER_MS = 1000;
 /** In a status in etcd, which takes 1.5 MiB at a time: followers, and their bytes. */
 const IN_ETCD_MAX = 1000;
 const IN_ETCD_SIZE_MAX = 512 * 1024;
+/** What a list that differs only by changes of the store may add to the history of etcd. Octets a second. */
+const IN_ETCD_RATE_MAX = 20_000;
 /** Of a list with more bytes only so many keep their texts. */
 const IN_FULL_MAX = 10;
 
@@ -161,7 +163,7 @@ function createAskOthers(peers: () => Peers | null): PublishingOptions["others"]
  * The followers of this server for its status in etcd, where the others read them. Each write stays in
  * the history of etcd, so nothing in it changes by itself. Of too many, those that lag are kept.
  */
-export function followersForEtcd(publishing: Publishing): FollowerLists {
+function followersForEtcd(publishing: Pick<Publishing, "followers" | "absent">): FollowerLists {
   const all = publishing.followers().toSorted((a, b) => a.revision - b.revision);
   const present = all.slice(0, IN_ETCD_MAX).map((one) => ({ ...one, generation: "" }));
   const isLarge = JSON.stringify(present).length > IN_ETCD_SIZE_MAX;
@@ -173,6 +175,23 @@ export function followersForEtcd(publishing: Publishing): FollowerLists {
   return {
     present: isLarge ? present.map((one, i) => (i < IN_FULL_MAX ? one : brief(one))) : present,
     absent: publishing.absent().slice(0, IN_ETCD_MAX),
+  };
+}
+
+/** The same for one status after the other. Under steady changes a long list is renewed less often. */
+export function createFollowersForEtcd(publishing: Pick<Publishing, "followers" | "absent">) {
+  let last: { readonly lists: FollowerLists; readonly key: string; readonly until: number } | null =
+    null;
+  return (): FollowerLists => {
+    const lists = followersForEtcd(publishing);
+    const key = JSON.stringify(lists, (name, value) =>
+      name === "store" || name === "digest" ? undefined : value,
+    );
+    if (key !== last?.key || performance.now() >= last.until) {
+      const until = performance.now() + (JSON.stringify(lists).length / IN_ETCD_RATE_MAX) * 1000;
+      last = { lists, key, until };
+    }
+    return last.lists;
   };
 }
 

@@ -87,16 +87,17 @@ export async function beginAnew(stateFolder: string, recovery: Recovery): Promis
   const store = await openStore(stateFolder);
   const atMs = Date.now();
   const incarnation = randomBytes(8).toString("hex");
+  const id = `${recovery.name}/${incarnation}`;
   const snapshot: SnapshotMeta = {
     index: raisedVersion(store.state.index),
     term: Math.max(recovery.term + 1, Math.floor(atMs / 1000)),
-    members: { voters: [`${recovery.name}/${incarnation}`], learners: [] },
+    members: { voters: [id], learners: [] },
   };
   const { index, term } = snapshot;
   const logFolder = join(stateFolder, "cluster/log");
   rmSync(logFolder, { recursive: true, force: true });
   const version = continueStore(stateFolder, index, recovery.raises);
-  await writeMark(stateFolder, { history: incarnation, position: index, fence: index, version });
+  await writeMark(stateFolder, { history: id, position: index, fence: index, version });
   await store.install(
     recoveredState(store.state, { ...recovery, snapshot, atMs, request: incarnation }),
   );

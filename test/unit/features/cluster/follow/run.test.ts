@@ -5,12 +5,16 @@ import { hash } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { createClusterBackend } from "../../../../../src/features/cluster/store-backend.ts";
 import type { ChangeRequest } from "../../../../../src/revision/documents.ts";
+import type { Progress } from "../../../../../src/store/progress.ts";
+import { openStoreReader } from "../../../../../src/store/reader.ts";
 import type { RaftReport } from "../../../../../src/threads/messages.ts";
 import { newAuthority, skipTls } from "../../../../support/certificates.ts";
 import { until } from "../../../../support/daemon.ts";
 import { skipEtcd, startEtcd } from "../../../../support/etcd.ts";
 import { createRaftThreads, type RaftThreads } from "../../../../support/raft-threads.ts";
+import { put } from "../../../store/support.ts";
 
 const SERVERS = ["ns1", "ns2", "ns3"];
 /** A relay, and a server behind it. */
@@ -85,8 +89,29 @@ for (const [kind, skip] of Object.entries(kinds)) {
     }
     const told = await until("it knows", () => last(threads, EDGE, "followed") ?? null);
     assert.deepEqual([told.beliefs.statuses, told.revision], ["ud", 2]);
-    const { following } = await threads.ask(EDGE, { kind: "fleet" });
-    assert.equal(following!.server, RELAY);
+    await until("it follows the relay", async () => {
+      return (await threads.ask(EDGE, { kind: "fleet" })).following!.server === RELAY;
+    });
+
+    // A change of the store is waited for, from a server that has no followers itself.
+    const backend = createClusterBackend(threads.folder("ns2"));
+    t.after(backend.close);
+    await backend.confirm();
+    const [made] = await backend.apply([{ base: 0, reads: [], writes: [put("a", "1")] }]);
+    assert.ok(made?.kind === "done");
+    const progress = { version: made.version, lagging: [] };
+    const tell = async (name: string, report: Progress): Promise<void> => {
+      const reader = openStoreReader(threads.folder(name));
+      t.after(reader.close);
+      await until(`${name} has the row`, () => reader.list("s").length === 1);
+      threads.tell(name, { kind: "store-progress", progress: report });
+    };
+    for (const name of [...SERVERS, RELAY]) await tell(name, progress);
+    await tell(EDGE, { ...progress, lagging: [{ scope: "s", since: 1, reason: "refused" }] });
+    await until("the one that refuses it is named", async () => {
+      const unserved = await backend.served({ version: made.version, scopes: ["s"] });
+      return unserved.map(({ name, reason }) => `${name} ${reason}`).join() === `${EDGE} refused`;
+    });
 
     // Another server publishes when the leader is gone, or any other one with an etcd.
     const gone = (await threads.ask("ns2", { kind: "fleet" })).leader || "ns1";

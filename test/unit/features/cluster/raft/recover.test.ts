@@ -6,6 +6,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { askCluster } from "../../../../../src/features/cluster/client.ts";
+import { readMark } from "../../../../../src/features/cluster/store/mark.ts";
 import { skipTls } from "../../../../support/certificates.ts";
 import { until } from "../../../../support/daemon.ts";
 import { createRaftThreads } from "../../../../support/raft-threads.ts";
@@ -52,7 +53,10 @@ test("a survivor goes on with history and drains; old servers stand down, and jo
   assert.equal(await recover("ns1"), "");
   await until("it is recovered", async () => (await numbers("ns1")) === "1,1000");
   await threads.agree(["ns1"]);
-  assert.equal((await ask("ns1", { kind: "forced-list" })).list[0]!.subject, "pop:fra");
+  const { index, list } = await ask("ns1", { kind: "forced-list" });
+  assert.equal(list[0]!.subject, "pop:fra");
+  // The store belongs to the new log from its beginning.
+  assert.equal(readMark(threads.folder("ns1"))?.fence, index);
   await until("the follower has it", async () => (await numbers("ns4")) === "1000");
 
   // Together they were a majority. They stay down also without the server that told them.
