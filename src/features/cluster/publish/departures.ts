@@ -6,8 +6,9 @@
 import { REMEMBERED_MAX, REMEMBERED_MS } from "./absences.ts";
 import { absentFollower, type Exception } from "./follower-progress.ts";
 
-/** A follower that has changed its server is known there after this time. Milliseconds. */
+/** A follower that has changed its server is known there within so many searches, this far apart. Milliseconds. */
 const MOVE_MS = 1000;
+const SEARCHES = 10;
 /** Between two searches that changes of the store cause. */
 const AGAIN_MS = 5000;
 
@@ -30,6 +31,7 @@ export function createDepartures(
   const gone = new Map<string, number>();
   let searchedAt = Number.NEGATIVE_INFINITY;
   let isDue = false;
+  let searchesLeft = 0;
   const found = (followers: Named): void => {
     const before = gone.size;
     for (const { name } of followers) gone.delete(name);
@@ -38,6 +40,15 @@ export function createDepartures(
   const search = (): void => {
     searchedAt = performance.now();
     if (gone.size > 0) everywhere().then(found, () => {});
+  };
+  const searchLater = (): void => {
+    isDue = searchesLeft > 0 && gone.size > 0;
+    if (!isDue) return;
+    searchesLeft -= 1;
+    setTimeout(() => {
+      search();
+      searchLater();
+    }, MOVE_MS).unref();
   };
   return {
     found,
@@ -48,12 +59,8 @@ export function createDepartures(
         gone.set(name, performance.now());
       }
       onChange();
-      if (isDue) return;
-      isDue = true;
-      setTimeout(() => {
-        isDue = false;
-        search();
-      }, MOVE_MS).unref();
+      searchesLeft = SEARCHES;
+      if (!isDue) searchLater();
     },
     search() {
       if (performance.now() - searchedAt >= AGAIN_MS) search();

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { createClusterBackend } from "../../../../../src/features/cluster/store-backend.ts";
 import type { ChangeRequest } from "../../../../../src/revision/documents.ts";
 import type { Progress } from "../../../../../src/store/progress.ts";
@@ -42,6 +42,28 @@ function last<K extends RaftReport["kind"]>(
 ): Extract<RaftReport, { readonly kind: K }> | undefined {
   const found = reports.get(name)?.findLast((one) => one.kind === kind);
   return found as Extract<RaftReport, { readonly kind: K }> | undefined;
+}
+
+/** A change of the store is waited for, from a server that the relay does not follow. */
+async function changeStore(t: TestContext, threads: RaftThreads): Promise<void> {
+  const backend = createClusterBackend(threads.folder("ns2"));
+  t.after(backend.close);
+  await backend.confirm();
+  const [made] = await backend.apply([{ base: 0, reads: [], writes: [put("a", "1")] }]);
+  assert.ok(made?.kind === "done");
+  const progress = { version: made.version, lagging: [] };
+  const tell = async (name: string, report: Progress): Promise<void> => {
+    const reader = openStoreReader(threads.folder(name));
+    t.after(reader.close);
+    await until(`${name} has the row`, () => reader.list("s").length === 1);
+    threads.tell(name, { kind: "store-progress", progress: report });
+  };
+  for (const name of [...SERVERS, RELAY]) await tell(name, progress);
+  await tell(EDGE, { ...progress, lagging: [{ scope: "s", since: 1, reason: "refused" }] });
+  await until("the one that refuses it is named", async () => {
+    const unserved = await backend.served({ version: made.version, scopes: ["s"] });
+    return unserved.map(({ name, reason }) => `${name} ${reason}`).join() === `${EDGE} refused`;
+  });
 }
 
 const kinds = { "their own log": skipTls, etcd: skipTls || skipEtcd };
@@ -93,25 +115,8 @@ for (const [kind, skip] of Object.entries(kinds)) {
       return (await threads.ask(EDGE, { kind: "fleet" })).following!.server === RELAY;
     });
 
-    // A change of the store is waited for, from a server that has no followers itself.
-    const backend = createClusterBackend(threads.folder("ns2"));
-    t.after(backend.close);
-    await backend.confirm();
-    const [made] = await backend.apply([{ base: 0, reads: [], writes: [put("a", "1")] }]);
-    assert.ok(made?.kind === "done");
-    const progress = { version: made.version, lagging: [] };
-    const tell = async (name: string, report: Progress): Promise<void> => {
-      const reader = openStoreReader(threads.folder(name));
-      t.after(reader.close);
-      await until(`${name} has the row`, () => reader.list("s").length === 1);
-      threads.tell(name, { kind: "store-progress", progress: report });
-    };
-    for (const name of [...SERVERS, RELAY]) await tell(name, progress);
-    await tell(EDGE, { ...progress, lagging: [{ scope: "s", since: 1, reason: "refused" }] });
-    await until("the one that refuses it is named", async () => {
-      const unserved = await backend.served({ version: made.version, scopes: ["s"] });
-      return unserved.map(({ name, reason }) => `${name} ${reason}`).join() === `${EDGE} refused`;
-    });
+    // test/slow/follow-store.test.ts has the same with their own log.
+    if (etcd !== null) await changeStore(t, threads);
 
     // Another server publishes when the leader is gone, or any other one with an etcd.
     const gone = (await threads.ask("ns2", { kind: "fleet" })).leader || "ns1";
