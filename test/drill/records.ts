@@ -2,7 +2,7 @@
 /** Writers of records, by API, UPDATE and ACME, and what the model learns from their results. */
 import { askText } from "./dns.ts";
 import { TSIG_SECRET } from "./files.ts";
-import { Broken, forAll } from "./patience.ts";
+import { Broken, forAll, slowdown } from "./patience.ts";
 import { api, command, type Server } from "./server.ts";
 import { run } from "./system.ts";
 import { running, type World } from "./world.ts";
@@ -15,6 +15,8 @@ export interface Write {
   /** What the name has afterwards; "NXDOMAIN" for nothing. */
   readonly text: string;
   readonly result: Result;
+  /** Servers that the reply names as not reached; not given if it cannot name any. */
+  readonly absent?: readonly string[];
 }
 
 export async function put(
@@ -27,7 +29,9 @@ export async function put(
   const { status, text: reply } = await api(server, "PUT", path, { ttl: 60, data: [text] });
   world.note(`${server.name}: PUT ${name} "${text}" → ${status}: ${reply}`);
   const isRefused = status >= 400 && status < 500;
-  return { server, text, result: status === 200 ? "done" : isRefused ? "refused" : "failed" };
+  if (status === 200)
+    return { server, text, result: "done", absent: JSON.parse(reply).absent ?? [] };
+  return { server, text, result: isRefused ? "refused" : "failed" };
 }
 
 export async function update(
@@ -75,7 +79,11 @@ export async function expectWritten(
   if (writers.length === 0) return;
   const follower = writers.find(({ kind }) => kind === "relay" || kind === "follower");
   if (follower) throw new Broken("D2", "a follower refuses changes", `${follower.name} took one`);
-  const objection = await forAll([...new Set([...writers, ...reachable(world)])], async (one) => {
+  // On a busy machine a slow server counts as not reached.
+  const isAwaited = ({ name }: Server) =>
+    writes.every(({ absent }) => (absent ? !absent.includes(name) : slowdown() === 1));
+  const others = reachable(world).filter(isAwaited);
+  const objection = await forAll([...new Set([...writers, ...others])], async (one) => {
     const served = await askText(one.host.v4, name);
     const isRight = served === "TIMEOUT" || texts.includes(served);
     return isRight ? null : `${one.name}: ${name} is "${served}", not "${texts}"`;

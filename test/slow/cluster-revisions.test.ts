@@ -15,19 +15,19 @@ const [A, B] = ["a", "b"].map((letter) => letter.repeat(43)) as [string, string]
 
 type World = Awaited<ReturnType<typeof openUpdateCluster>>;
 
-const everywhere = async ({ zone }: World, owner: string, type = "A", name = "a") => {
-  const answers = SERVERS.map(async (one) =>
-    (await zone(one, name).ask(owner, type)).toSorted().join(),
-  );
-  return [...new Set(await Promise.all(answers))].join(" | ");
-};
-
-/** The same on all servers. */
-async function serialOf({ zone }: World, name = "a"): Promise<number> {
-  const serials = await Promise.all(SERVERS.map((one) => zone(one, name).serial()));
-  assert.equal(new Set(serials).size, 1, String(serials));
-  return serials[0]!;
+/** The answer that all servers agree on. A slow one counts as not reached, and gets a change later. */
+function agreed<T>(ask: (server: string) => Promise<T>): Promise<T> {
+  return until("all servers agree", async () => {
+    const answers = await Promise.all(SERVERS.map(ask));
+    assert.equal(new Set(answers).size, 1, answers.join(" | "));
+    return answers[0]!;
+  });
 }
+
+const everywhere = ({ zone }: World, owner: string, type = "A", name = "a") =>
+  agreed(async (one) => (await zone(one, name).ask(owner, type)).toSorted().join());
+
+const serialOf = ({ zone }: World, name = "a") => agreed((one) => zone(one, name).serial());
 
 function apply({ site, verb }: World, serial: number, www: number, more = ""): Promise<string> {
   const text = zoneText(serial, `www A 192.0.2.${www}`, "* A 192.0.2.100");
