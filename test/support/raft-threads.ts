@@ -106,6 +106,9 @@ export async function createRaftThreads(
     const data = { name, stateFolder: folder(name), logLevel: "silent" } as const;
     const post = (report: RaftReport): void => {
       own.push(report);
+      // As the control thread does: a revision waits for its answer.
+      if (report.kind !== "revision-proposed") return;
+      commands.emit("command", { kind: "revision-prepared", id: report.id, refusal: "" });
     };
     const ended = begin(data, post, (handle) => void commands.on("command", handle));
     running.set(name, { tell: (command) => commands.emit("command", command), ended });
