@@ -7,8 +7,8 @@
  *       Health and metrics are an exception if the operator has opened them.
  *   A2  A token or certificate never has more than its role and its rights. On a loopback address a client
  *       without one has the role that the operator has chosen. So has a client with a password that is no
- *       token, since a proxy may forward its own; a wrong token in `Bearer` or `X-API-Key` is refused
- *       if there are tokens.
+ *       token, since a proxy may forward its own; a wrong token in `Bearer` is refused if there are
+ *       tokens. So is one in `X-API-Key`, on the routes whose clients send it there.
  *   A3  No refusal, log line or metric contains a token or a part of one.
  *
  * RFC 6750 §2.1, §3; RFC 9110 §11.
@@ -45,6 +45,8 @@ export interface Proof {
   readonly authorization: string | undefined;
   /** The header X-API-Key, which clients of PowerDNS send. */
   readonly apiKey?: string | undefined;
+  /** The route is for such clients. On others the header may be that of a proxy. */
+  readonly expectsApiKey?: boolean;
   /** The connection, if it is encrypted. */
   readonly tls: TLSSocket | null;
 }
@@ -80,7 +82,8 @@ export function identify(
 ): Caller | Stranger {
   const known = callerOf(proof, credentials);
   if ("role" in known || local === null || local.loopbackRole === null) return known;
-  if (local.hasTokens && (isBearer(proof) || proof.apiKey !== undefined)) return known;
+  const hasApiKey = proof.expectsApiKey === true && proof.apiKey !== undefined;
+  if (local.hasTokens && (isBearer(proof) || hasApiKey)) return known;
   return { name: "", role: local.loopbackRole };
 }
 

@@ -243,6 +243,7 @@ function createAdmission(
       ...who,
       authorization,
       apiKey: headers["x-api-key"]?.toString(),
+      expectsApiKey: row.service === "powerdns",
       role,
       rights,
       bodyMax,

@@ -86,7 +86,7 @@ const actionTexts: Readonly<Record<ZoneAction, Pick<Verb, "summary" | "doc" | "e
   },
   flush: {
     summary: "write accepted updates to the file of a zone",
-    doc: "The journal of updates is then emptied. Comments and $INCLUDE lines of the file are lost. It is refused in a cluster.",
+    doc: "Comments and $INCLUDE lines of the file are lost. In a cluster the file stays as it is: use `azimuth export`.",
     examples: [{ line: "azimuth zone flush example.org", doc: "prepare the file for editing" }],
   },
 };

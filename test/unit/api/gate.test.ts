@@ -180,7 +180,8 @@ test("X-API-Key is a token, also beside the password of a proxy, and its guesses
   assert.equal(local(asked), acme);
   assert.equal(local({ ...asked, authorization: `Basic ${btoa("proxy:secret")}` }), acme);
   assert.equal(local({ ...asked, authorization: "Bearer acme", apiKey: "of a gateway" }), acme);
-  assert.equal(outcome(local({ ...asked, apiKey: "wrong" })), "token 401");
+  assert.equal(outcome(local({ ...asked, apiKey: "wrong", expectsApiKey: true })), "token 401");
+  assert.deepEqual(local({ ...asked, apiKey: "of a gateway" }), { name: "", role: "operate" });
   const open = gateOfAcme("0.0.0.0");
   for (let i = 0; i < 10; i += 1) open({ ...asked, apiKey: "wrong" });
   assert.equal(outcome(open(asked)), "token 429");
