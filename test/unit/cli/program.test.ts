@@ -129,7 +129,7 @@ test("a usage error is 2 and does nothing", async () => {
     "zone dump a.example z",
     "import",
     "import bind",
-    "import powerdns x",
+    "import tinydns x",
     "transitions --limit 0",
     "transitions --limit x",
     "status surplus",

@@ -51,14 +51,17 @@ test("every example is understood", async () => {
   const examples = [...rows.flatMap((row) => row.examples), ...programExamples];
   for (const { line } of examples) {
     const { code, err } = await run(line.replace(/^azimuth /, ""));
-    // There is no server here, and everything else about the line is good.
-    assert.ok(code === 0 || code === 3, `${line}: ${code} ${err}`);
+    // There is no server and no file here, and everything else about the line is good.
+    const lacksFile = code === 1 && /no such file/.test(err);
+    assert.ok(code === 0 || code === 3 || lacksFile, `${line}: ${code} ${err}`);
   }
 });
 
 test("the help lists each command below the heading of its feature", async () => {
   const sections = (await run("--help")).out.split("\n\n");
-  for (const { name, heading } of verbs) {
+  for (const { name } of verbs) {
+    // One line stands for all commands with the same first word.
+    const { heading } = verbs.find((one) => one.name.split(" ")[0] === name.split(" ")[0])!;
     const section = sections.find((one) => one.startsWith(`${heading}:\n`)) ?? "";
     assert.match(section, new RegExp(`^ {2}${name.split(" ")[0]} `, "m"), name);
   }

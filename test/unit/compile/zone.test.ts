@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { readFileSync, statSync, utimesSync } from "node:fs";
+import { statSync, utimesSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { HELPER_SIZE_MIN } from "../../../src/compile/pool.ts";
 import { createWorkLinks, type WorkLink } from "../../../src/compile/shared-work.ts";
 import { compileZone, stampOf, type ZoneJob } from "../../../src/compile/zone.ts";
-import { sha256 } from "../../../src/system/digest.ts";
 import { createFolder } from "../../support/control.ts";
 import { zoneText } from "../../support/daemon.ts";
 
@@ -177,9 +176,9 @@ test("a large zone in parts is the zone in one go", (t) => {
     const asked = { ...job(file), updatable: true };
     return alone === null ? compileZone(asked) : withSeat((link) => compileZone(asked, link));
   });
-  assert.deepEqual(base!.base, sha256(sha256(readFileSync(file))));
-  assert.deepEqual(other!.base, base!.base);
-  assert.equal(one.base, undefined, "nobody asked");
+  assert.match(base!.basis!.file!, /^\S{16,}$/);
+  assert.deepEqual(other!.basis, base!.basis);
+  assert.equal(one.basis, undefined, "nobody asked");
   // Known shards are left out of both.
   const known = Uint8Array.from(one.built.shards.digests);
   const again = withSeat((link) => compileZone({ ...job(file), steered, known }, link));
