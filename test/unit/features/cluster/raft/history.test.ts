@@ -200,7 +200,7 @@ const cases: Record<string, (t: TestContext) => Promise<void>> = {
     };
     await restartWithout("log");
     await cluster.says("ns1", /earlier cluster on ns1/);
-    await assert.rejects(cluster.change("ns1", 1, "two"), /remove cluster\/revisions/);
+    await assert.rejects(cluster.change("ns1", 1, "two"), /azimuth fleet recover/);
     await restartWithout("revisions");
     await cluster.agree(["ns1"]);
     await cluster.change("ns1", 0, "two");
