@@ -8,9 +8,10 @@ import { join } from "node:path";
 
 /** The files and folders that a backup takes as they are. The store and `cluster` need more care. */
 const COPIED = [
-  /^(updates|updates\.taken|zones|cluster\.joined)$/,
+  /^(updates|updates\.taken|unmerged|zones|cluster\.joined)$/,
   /^(forced|delays|challenges|catalogs|latencies)\.json$/,
   /^api\.(crt|key)$/,
+  /^store\.replaced(\.\d+)?\.db$/,
   /^resolvers-.+\.csv$/,
   /^(resolvers|latency)-.+\.last$/,
 ];
