@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Runs many files of tests in this process. */
+import { join } from "node:path";
+import { afterEach } from "node:test";
+import { pathToFileURL } from "node:url";
+import fc from "fast-check";
+import { collectGarbage } from "../../src/system/garbage.ts";
+
+/**
+ * A table reserves 1 GiB, which the collector does not count. Linux joins such mappings, and refuses to
+ * start a program from a process in which one is larger than the memory of the machine.
+ */
+const RESERVED_MAX = 3 * 2 ** 30;
+
+/** `files` are below `test`. Properties get the same inputs at each run, or those of SEED. */
+export async function runTogether(files: readonly string[]): Promise<void> {
+  fc.configureGlobal({ seed: Number(process.env["SEED"] ?? 20_261_219) });
+  afterEach(() => {
+    if (process.memoryUsage().arrayBuffers > RESERVED_MAX) collectGarbage();
+  });
+  for (const file of files.toSorted()) {
+    await import(pathToFileURL(join(import.meta.dirname, "..", file)).href);
+  }
+}
