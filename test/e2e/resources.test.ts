@@ -150,6 +150,8 @@ test("steering resources", async (t) => {
     await until("the edit is served", async () => (await address()) === "192.0.2.9");
     assert.equal(await address("video"), "192.0.2.50");
     assert.match((await server.api("/readyz")).text, /pool spare stays as it was/);
+    const { text } = await command("check");
+    assert.match(text, /warning CONFIG_OVERRIDE.*pool spare stays as it was/);
     site.configure(files("192.0.2.1"));
     await until("the old file is served", async () => (await address()) === "192.0.2.1");
     assert.equal((await server.api(`${PATH}/pools/spare`)).body.source, "file");
@@ -159,7 +161,7 @@ test("steering resources", async (t) => {
     site.replace("org", zone(2, "video A 192.0.2.8"));
     await until("the record is served", async () => (await address("video")) === "192.0.2.8");
     const { body } = await server.api("/api/v1/zones/example.org");
-    assert.match(body.faults.join(), /video\.example\.org\. is not steered/);
+    assert.match(body.faults.join(), /ZONE_STEERED_LEFT_OUT.*video\.example\.org\. is not steered/);
     assert.equal(await address(), "192.0.2.1");
   });
 });

@@ -30,10 +30,10 @@ function commandsOf(page: string): readonly Written[] {
   });
 }
 
-/** Words as a shell would give them; `<name>` and `[--for 1h]` stand for what they say, `…` for a time. */
+/** Words as a shell would give them; `<name>`, `$name` and `[--for 1h]` stand for what they say, `…` for a time. */
 function wordsOf(line: string): readonly string[] {
   const plain = line
-    .replaceAll(/<[^>]+>/g, "1")
+    .replaceAll(/<[^>]+>|\$[a-z]+/g, "1")
     .replaceAll(/\[|\]/g, "")
     .replaceAll("…", "2026-12-24");
   return [...plain.matchAll(/"([^"]*)"|(\S+)/g)].map(([, quoted, word]) => quoted ?? word!);

@@ -13,7 +13,9 @@ const steered = [{ owner: "www.example.org.", types: ["A"], policy: "nearest" }]
 
 let server: Awaited<ReturnType<typeof serveView>>;
 before(async () => {
-  server = await serveView(view({ zones: () => [{ ...zone, steered }] }));
+  server = await serveView(
+    view({ zoneStatus: (apex) => (apex === zone.zone ? { ...zone, steered } : null) }),
+  );
 });
 after(() => server.close());
 
@@ -118,7 +120,8 @@ test("zone status is bad if a zone does not serve the content of its file", asyn
   const v = view();
   const run = await runnerFor(t, v);
   const { zones } = v;
-  v.zones = () => [{ ...zone, state: "stale" }];
+  const stale = { ...zone, state: "stale" } as const;
+  Object.assign(v, { zones: () => [stale], zoneStatus: () => stale });
   assert.equal((await run("zone status")).code, 1);
   assert.equal((await run("zone status example.org")).code, 1);
   assert.equal((await run("zones")).code, 0);
