@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The unit tests of features, reloads and threads in one process, beside `all-units.test.ts`, which has the others. */
+/** The unit tests of features, reloads and threads in one process, but for those in `all-cluster.test.ts`. */
 import { globSync } from "node:fs";
 import { runTogether } from "./support/one-process.ts";
 
-await runTogether(
-  globSync("unit/{features,reload,workers}/**/*.test.ts", { cwd: import.meta.dirname }),
-);
+const found = globSync("unit/{features,reload,workers}/**/*.test.ts", { cwd: import.meta.dirname });
+await runTogether(found.filter((file) => !file.startsWith("unit/features/cluster/")));
