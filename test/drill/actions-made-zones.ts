@@ -1,32 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Actions that create and delete zones by API, on any server that takes changes. */
 import type { Dice } from "./dice.ts";
-import { askText } from "./dns.ts";
 import { Broken } from "./patience.ts";
+import { outcomeOf, record } from "./records.ts";
 import type { Row } from "./row.ts";
-import { api, type Server } from "./server.ts";
+import { api, type Reply, type Server } from "./server.ts";
 import { deciders, type World } from "./world.ts";
 
-const ZONES = ["made1.example", "made2.example"];
+export const MADE_ZONES = ["made1.example", "made2.example"];
 /** A zone is made with one of these names. The others must not be left of an earlier zone. */
 const LABELS = ["a", "b", "c"];
 
-/** Tells the model what each name of the zone is, or may be. What is acknowledged is served at once. */
-async function record(
-  { model }: World,
+/** Tells the model what each name of the zone is, or may be. */
+async function recordZone(
+  world: World,
   server: Server,
   zone: string,
   textOf: (label: string) => string,
-  isDone: boolean,
+  reply: Reply,
 ): Promise<void> {
   for (const label of LABELS) {
-    const name = `${label}.${zone}`;
-    const before = isDone ? [] : (model.records.get(name) ?? ["REFUSED"]);
-    model.records.set(name, new Set([...before, textOf(label)]));
-    const served = isDone ? await askText(server.host.v4, name) : "TIMEOUT";
-    if (served === textOf(label) || served === "TIMEOUT") continue;
-    const seen = `${name} is "${served}", not "${textOf(label)}"`;
-    throw new Broken("D2", "a zone is served as it was made, and not after its deletion", seen);
+    const write = { server, text: textOf(label), ...outcomeOf(reply) };
+    await record(world, `${label}.${zone}`, [write], "REFUSED");
   }
 }
 
@@ -43,7 +38,7 @@ function aimed(
 ): Row["run"] {
   return async (world, dice) => {
     const servers = deciders(world);
-    if (servers.length > 0) await run(world, dice.pick(servers), dice.pick(ZONES), dice);
+    if (servers.length > 0) await run(world, dice.pick(servers), dice.pick(MADE_ZONES), dice);
     return servers.length > 0;
   };
 }
@@ -51,19 +46,22 @@ function aimed(
 async function create(world: World, server: Server, zone: string, dice: Dice): Promise<void> {
   const [own, text] = [dice.pick(LABELS), `z${dice.seed()}`];
   const records = [{ name: `${own}.${zone}`, type: "TXT", ttl: 60, data: [text] }];
-  const body = { zone, nameservers: ["ns1.example.org"], records };
-  const { status } = await api(server, "POST", "/api/v1/zones", body);
-  world.note(`${server.name}: create ${zone} with ${own} "${text}" → ${status}`);
-  if (status === 409) return expectPossible(world, zone, true);
-  if (status === 201) expectPossible(world, zone, false);
-  await record(world, server, zone, (label) => (label === own ? text : "NXDOMAIN"), status === 201);
+  const settings = { allowTransfer: ["192.0.2.0/24"] };
+  const body = { zone, nameservers: ["ns1.example.org"], records, settings };
+  const reply = await api(server, "POST", "/api/v1/zones", body);
+  world.note(
+    `${server.name}: create ${zone} with ${own} "${text}" → ${reply.status}: ${reply.text}`,
+  );
+  if (reply.status === 409) return expectPossible(world, zone, true);
+  if (reply.status === 201) expectPossible(world, zone, false);
+  await recordZone(world, server, zone, (label) => (label === own ? text : "NXDOMAIN"), reply);
 }
 
 async function remove(world: World, server: Server, zone: string): Promise<void> {
-  const { status } = await api(server, "DELETE", `/api/v1/zones/${zone}`);
-  world.note(`${server.name}: delete ${zone} → ${status}`);
-  if (status === 404) return expectPossible(world, zone, false);
-  await record(world, server, zone, () => "REFUSED", status === 200);
+  const reply = await api(server, "DELETE", `/api/v1/zones/${zone}`);
+  world.note(`${server.name}: delete ${zone} → ${reply.status}: ${reply.text}`);
+  if (reply.status === 404) return expectPossible(world, zone, false);
+  await recordZone(world, server, zone, () => "REFUSED", reply);
 }
 
 export const madeZoneActions: readonly Row[] = [

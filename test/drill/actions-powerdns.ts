@@ -1,55 +1,66 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A client of the PowerDNS API, which changes a record, its comment and a dynamic record at once. */
 import { dynamicContent, poolOf, replace, SERVER } from "../support/powerdns-client.ts";
-import { ask, askText } from "./dns.ts";
-import { Broken } from "./patience.ts";
+import { ask, askText, show } from "./dns.ts";
+import { Broken, eventually, forAll, type Objection } from "./patience.ts";
+import { outcomeOf, record, serversBoundBy } from "./records.ts";
 import type { Row } from "./row.ts";
-import { api, type Server } from "./server.ts";
-import { deciders, running, type World } from "./world.ts";
+import { api, type Reply, type Server } from "./server.ts";
+import { deciders, type World } from "./world.ts";
 
-const ZONE = "pdns.example";
-const TEXT = `text.${ZONE}`;
-const DYNAMIC = `dynamic.${ZONE}`;
+export const POWERDNS_ZONE = "pdns.example";
+const TEXT = `text.${POWERDNS_ZONE}`;
+const DYNAMIC = `dynamic.${POWERDNS_ZONE}`;
+
+/** The text of a request tells its address. */
+const addressOf = (text: string): string => `192.0.2.${1 + (Number(text.slice(1)) % 250)}`;
 
 /** As octoDNS does, it creates the zone if that is missing. */
-async function sync(server: Server, text: string, address: string): Promise<number> {
-  const dynamic = dynamicContent("A", { only: poolOf(address) }, [{ pool: "only" }]);
+async function sync(server: Server, text: string): Promise<Reply> {
+  const dynamic = dynamicContent("A", { only: poolOf(addressOf(text)) }, [{ pool: "only" }]);
   const rrsets = [
     { ...replace(`${TEXT}.`, "TXT", `"${text}"`), comments: [{ account: "", content: text }] },
     replace(`${DYNAMIC}.`, "LUA", dynamic),
   ];
-  const { status } = await api(server, "PATCH", `${SERVER}/zones/${ZONE}.`, { rrsets });
-  if (status !== 404) return status;
-  const zone = { name: `${ZONE}.`, kind: "Master", nameservers: ["ns1.example.org."], rrsets };
-  return (await api(server, "POST", `${SERVER}/zones`, zone)).status;
+  const name = `${POWERDNS_ZONE}.`;
+  const reply = await api(server, "PATCH", `${SERVER}/zones/${name}`, { rrsets });
+  if (reply.status !== 404) return reply;
+  const zone = { name, kind: "Master", nameservers: ["ns1.example.org."], rrsets };
+  return api(server, "POST", `${SERVER}/zones`, zone);
 }
 
-async function expectServed({ name, host }: Server, text: string, address: string): Promise<void> {
-  const served = await askText(host.v4, TEXT);
-  const { rcode, values } = await ask(host.v4, DYNAMIC, "A");
-  if (served === "TIMEOUT" || rcode === "TIMEOUT") return;
-  if (served === text && values.join() === address) return;
-  const seen = `${name} has "${served}" and ${values}, not "${text}" and ${address}`;
-  throw new Broken("D2", "all parts of an acknowledged PATCH are served", seen);
+async function hasAllParts({ name, host }: Server): Promise<Objection> {
+  const text = await askText(host.v4, TEXT);
+  const address = show(await ask(host.v4, DYNAMIC, "A"));
+  if ([text, address].includes("TIMEOUT")) return null;
+  const expected = text === "REFUSED" ? text : addressOf(text);
+  return address === expected ? null : `${name} has "${text}" with ${address}, not ${expected}`;
+}
+
+/** When the troubles have ended. The model checks the text. */
+export async function patchesAreWhole({ model, servers }: World): Promise<void> {
+  if (!model.records.has(TEXT)) return;
+  await eventually("D1", "a PATCH is made as a whole or not at all", () =>
+    forAll(servers, hasAllParts),
+  );
 }
 
 export const powerDnsActions: readonly Row[] = [
   {
     name: "sync by the PowerDNS API",
-    async run(world: World, dice) {
-      const servers = deciders(world);
-      if (servers.length === 0) return false;
-      const [server, seed] = [dice.pick(servers), dice.seed()];
-      const [text, address] = [`p${seed}`, `192.0.2.${1 + (seed % 250)}`];
-      const status = await sync(server, text, address);
-      world.note(`${server.name}: sync ${ZONE} with "${text}" and ${address} → ${status}`);
-      const isDone = status === 201 || status === 204;
-      const before = isDone ? [] : (world.model.records.get(TEXT) ?? ["REFUSED"]);
-      world.model.records.set(TEXT, new Set([...before, text]));
-      // Without troubles success speaks for all servers and followers.
-      const servedBy = world.broken.size === 0 ? running(world) : [server];
-      for (const one of isDone ? servedBy : []) await expectServed(one, text, address);
-      return true;
+    async run(world, dice) {
+      const server = dice.pick(deciders(world));
+      if (server === undefined) return false;
+      const text = `p${dice.seed()}`;
+      const reply = await sync(server, text);
+      world.note(`${server.name}: sync with "${text}" → ${reply.status}: ${reply.text}`);
+      // This API cannot name the servers that were not reached.
+      const writes = [{ server, text, result: outcomeOf(reply).result }];
+      await record(world, TEXT, writes, "REFUSED");
+      if (world.model.records.get(TEXT)!.size > 1) return true;
+      const objection = await forAll(serversBoundBy(world, writes), hasAllParts);
+      if (objection === null) return true;
+      throw new Broken("D2", "all parts of an acknowledged PATCH are served", objection);
     },
   },
 ];

@@ -4,6 +4,7 @@ import { ask, show } from "./dns.ts";
 import { MANAGED } from "./endpoints.ts";
 import type { Model } from "./model.ts";
 import { Broken, eventually, forAll, type Objection } from "./patience.ts";
+import { outcomeOf, serversBoundBy, valuesAfter, type Write } from "./records.ts";
 import type { Row } from "./row.ts";
 import { api, command, type Server } from "./server.ts";
 import { deciders, type World } from "./world.ts";
@@ -28,20 +29,11 @@ export function steeringIsServed({ model, servers }: World): Promise<void> {
   );
 }
 
-/** Tells the model that `values` has this one now, or may have. */
-async function record(
-  world: World,
-  server: Server,
-  values: Set<string>,
-  value: string,
-  isDone: boolean,
-) {
-  if (isDone) values.clear();
-  values.add(value);
-  if (!isDone) return;
-  // Without troubles success speaks for all servers and followers.
-  const asked = world.broken.size === 0 ? world.servers : [server];
-  const objection = await forAll(asked, (one) => servesManaged(world.model, one, "TIMEOUT"));
+async function record(world: World, part: "addresses" | "active", write: Write): Promise<void> {
+  const { model } = world;
+  model.managed[part] = valuesAfter(world, part, model.managed[part], [write]);
+  const asked = serversBoundBy(world, [write]);
+  const objection = await forAll(asked, (one) => servesManaged(model, one, "TIMEOUT"));
   if (objection !== null) throw new Broken("D2", "acknowledged steering is served", objection);
 }
 
@@ -55,9 +47,9 @@ export const steeringActions: readonly Row[] = [
       managed.changes += 1;
       const v4 = `203.0.113.${100 + (managed.changes % 100)}`;
       const path = "/api/v1/resources/endpoints/managed/one";
-      const { status, text } = await api(server, "PATCH", path, { set: { v4 } });
-      world.note(`${server.name}: set the address ${v4} → ${status}: ${text}`);
-      await record(world, server, managed.addresses, v4, status === 200);
+      const reply = await api(server, "PATCH", path, { set: { v4 } });
+      world.note(`${server.name}: set the address ${v4} → ${reply.status}: ${reply.text}`);
+      await record(world, "addresses", { server, text: v4, ...outcomeOf(reply) });
       return true;
     },
   },
@@ -74,8 +66,10 @@ export const steeringActions: readonly Row[] = [
         `endpoints.${active}.weight=${managed.changes}`,
         `endpoints.${standby}.weight=0`,
       ];
-      const { code } = await command(world, server, ["pool", "set", "managed", ...fields]);
-      await record(world, server, managed.active, active!, code === 0);
+      const { code, text } = await command(world, server, ["pool", "set", "managed", ...fields]);
+      const absent = /^Not reached: (.*)\.$/m.exec(text)?.[1]?.split(", ") ?? [];
+      const result = code === 0 ? "done" : "failed";
+      await record(world, "active", { server, text: active!, result, absent });
       return true;
     },
   },

@@ -64,11 +64,13 @@ export interface Model {
   /** Possible texts of names that UPDATE, API and ACME change; "NXDOMAIN" for none. */
   readonly records: Map<string, Set<string>>;
   /** Of managed.calm.example: the possible addresses of its first endpoint, and the endpoints that may be no standby. */
-  readonly managed: {
-    readonly addresses: Set<string>;
-    readonly active: Set<string>;
-    changes: number;
-  };
+  readonly managed: { addresses: Set<string>; active: Set<string>; changes: number };
+  /** The same as `records` for the names of the steady writers, which are too many for queries. */
+  readonly ledger: Map<string, ReadonlySet<string>>;
+  /** The highest serial that any server has served, by zone. */
+  readonly serials: Map<string, number>;
+  /** What dynamic.example was transferred as, and by which server, by serial. */
+  readonly contents: Map<string, { readonly server: string; readonly lines: readonly string[] }>;
   /** Texts of writes that have failed since the last calm. They may take effect after later ones. */
   readonly doubtful: Map<string, readonly string[]>;
   /** Zones that the catalog lists. */
@@ -92,6 +94,9 @@ export function createModel(ttl: number): Model {
     disturbed: new Set(),
     records: new Map(),
     managed: { addresses: new Set(["203.0.113.1"]), active: new Set(["one"]), changes: 0 },
+    ledger: new Map(),
+    serials: new Map(),
+    contents: new Map(),
     doubtful: new Map(),
     members: new Set(),
     primarySerial: 1000,

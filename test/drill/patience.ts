@@ -24,8 +24,8 @@ export type Objection = string | null;
 /** Several times the longest timer of the drill's configuration. */
 export const PATIENCE_MS = 30_000;
 const POLL_MS = 100;
-/** The load average counts threads, of which a world has hundreds that wake briefly. */
-const SLOWDOWN_MAX = 3;
+/** So that a broken promise is reported at all on a machine that is never idle. */
+const SLOWDOWN_MAX = 20;
 
 /** By how much other programs slow this machine down. */
 export function slowdown(): number {

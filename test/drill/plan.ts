@@ -19,6 +19,7 @@ import type { Row } from "./row.ts";
 import { machineTroubles } from "./troubles-machine.ts";
 import { otherTroubles } from "./troubles-others.ts";
 import { processTroubles } from "./troubles-process.ts";
+import { storeTroubles } from "./troubles-store.ts";
 
 export const ACTIONS: readonly Row[] = [
   ...configActions,
@@ -30,7 +31,12 @@ export const ACTIONS: readonly Row[] = [
   ...catalogActions,
   ...steeringActions,
 ];
-export const TROUBLES: readonly Row[] = [...processTroubles, ...machineTroubles, ...otherTroubles];
+export const TROUBLES: readonly Row[] = [
+  ...processTroubles,
+  ...machineTroubles,
+  ...otherTroubles,
+  ...storeTroubles,
+];
 
 export interface Shape {
   /** A cluster has three members, a relay and a follower. */
@@ -40,6 +46,8 @@ export interface Shape {
   readonly hasAnycast: boolean;
   readonly hasStrategies: boolean;
   readonly hasManyZones: boolean;
+  /** Writers work on all servers during all steps. */
+  readonly hasWriters?: boolean;
   /** The zone with updates has the same file as another one. */
   readonly sharesFile: boolean;
   /** Of www.example.org at first. */
@@ -104,6 +112,7 @@ function drawShape(dice: Dice): Shape {
     ttl: dice.pick(TTLS),
     soaTimers: dice.chance(0.1) ? [60, 30, 5] : [2, 2, 8],
     load: dice.chance(0.3) ? load : null,
+    hasWriters: dice.chance(0.6),
   };
 }
 

@@ -10,9 +10,11 @@ import { latest } from "./model.ts";
 import { Broken, eventually } from "./patience.ts";
 import { ACTIONS, type Step, TROUBLES } from "./plan.ts";
 import { afterTroubles, duringTroubles } from "./promises.ts";
+import type { Row } from "./row.ts";
 import { spawnVerb, start } from "./server.ts";
 import { watch } from "./watch.ts";
 import { createWorld, type World } from "./world.ts";
+import { startWriters } from "./writers.ts";
 
 const TROUBLE_MS = 1500;
 
@@ -64,14 +66,33 @@ async function backUp({ servers, etcd }: World): Promise<void> {
   await etcd?.backUp();
 }
 
+/** Without troubles every change has to succeed. A busy machine may need several tries. */
+async function act(world: World, row: Row, seed: number): Promise<boolean> {
+  let isPossible = false;
+  await eventually("D2", "without troubles a change succeeds", async () => {
+    world.failures.length = 0;
+    isPossible = await row.run(world, createDice(seed));
+    const isExcused = world.failures.length === 0 || world.broken.size > 0;
+    return isExcused ? null : `${row.name} has failed: ${world.failures.join(", ")}`;
+  });
+  return isPossible;
+}
+
 async function playScene(world: World, steps: readonly Step[]): Promise<void> {
   const met = { actions: new Set<string>(), troubles: new Set<string>() };
+  const writers = world.shape.hasWriters ? startWriters(world, report) : null;
+  if (writers !== null) {
+    met.actions.add("steady writers");
+    // The first ending runs last, so they also write while the troubles end.
+    world.endings.push(writers.stop);
+  }
   let until = 0;
   for (const { row: name, seed } of steps) {
     const row = [...ACTIONS, ...TROUBLES].find((one) => one.name === name)!;
     note(`== ${name}`);
-    if (!(await row.run(world, createDice(seed)))) continue;
     const isTrouble = TROUBLES.includes(row);
+    if (isTrouble) await writers?.hurry();
+    if (!(await (isTrouble ? row.run(world, createDice(seed)) : act(world, row, seed)))) continue;
     met[isTrouble ? "troubles" : "actions"].add(name);
     if (isTrouble) until = Math.max(until, performance.now() + (row.lastsMs ?? TROUBLE_MS));
   }

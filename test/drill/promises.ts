@@ -3,6 +3,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { catalogListsTheZones } from "./actions-catalog.ts";
+import { MADE_ZONES } from "./actions-made-zones.ts";
+import { POWERDNS_ZONE, patchesAreWhole } from "./actions-powerdns.ts";
 import { steeringIsServed } from "./actions-steering.ts";
 import { apply, edit, nextConfig, reload } from "./change.ts";
 import { deadInAnswers } from "./decisions.ts";
@@ -23,6 +25,7 @@ import { Broken, eventually, forAll, type Objection, PATIENCE_MS } from "./patie
 import { publishSteady } from "./primaries.ts";
 import { api, command, processesOf, type Server } from "./server.ts";
 import { deciders, running, type World } from "./world.ts";
+import { writesAreKept } from "./writers.ts";
 
 /** For what the product does slowly on purpose: smoothing of load, waiting for a silent peer. */
 const LONG_PATIENCE_MS = 4 * PATIENCE_MS;
@@ -68,7 +71,10 @@ export async function afterTroubles(world: World): Promise<void> {
   await changesWork(world);
   await catalogListsTheZones(world);
   await steeringIsServed(world);
+  await patchesAreWhole(world);
+  await writesAreKept(world);
   await zonesAreEqual(world);
+  await noSerialHasFallen(world);
   await loadIsShared(world);
   await routesLeadSomewhere(world, true);
   await noThreadHasEnded(world);
@@ -244,21 +250,39 @@ async function changesWork(world: World): Promise<void> {
   });
 }
 
+/** Null if the server does not transfer a zone that it serves. */
+async function recordsOf({ host }: Server): Promise<string[] | null> {
+  const lines = [];
+  for (const zone of ["dynamic.example", ...MADE_ZONES, "example.org", POWERDNS_ZONE]) {
+    const serial = show(await ask(host.v4, zone, "SOA"));
+    const isOpen = serial !== "REFUSED" && ["dynamic.example", ...MADE_ZONES].includes(zone);
+    const records = isOpen ? await transfer(host.v4, zone) : [`${zone} ${serial}`];
+    if (records === null) return null;
+    lines.push(...records);
+  }
+  return lines;
+}
+
 /** Also their serials. */
 function zonesAreEqual({ servers }: World): Promise<void> {
   return eventually("D1", "all servers have the same records", async () => {
-    const zones = await Promise.all(
-      servers.map(async ({ host }) => {
-        const lines = await transfer(host.v4, "dynamic.example");
-        return lines && [...lines, `example.org ${show(await ask(host.v4, "example.org", "SOA"))}`];
-      }),
-    );
+    const zones = await Promise.all(servers.map(recordsOf));
     return forAll([...servers.entries()], ([i, { name }]) => {
-      if (zones[i] === null) return `${name} does not transfer dynamic.example`;
+      if (zones[i] === null) return `${name} does not transfer a zone`;
       const odd = new Set(zones[i]).symmetricDifference(new Set(zones[0]));
       return odd.size === 0 ? null : `${name} and ns1 differ in ${[...odd].join("; ")}`;
     });
   });
+}
+
+/** A secondary that has transferred the highest serial would ignore a lower one. */
+function noSerialHasFallen({ model, servers }: World): Promise<void> {
+  return eventually("D1", "no serial ends below one that was served", () =>
+    forAll([...model.serials], async ([zone, highest]) => {
+      const serial = show(await ask(servers[0]!.host.v4, zone, "SOA"));
+      return Number(serial) >= highest ? null : `${zone} has ${serial} after ${highest}`;
+    }),
+  );
 }
 
 async function noThreadHasEnded(world: World): Promise<void> {

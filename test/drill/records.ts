@@ -3,7 +3,7 @@
 import { askText } from "./dns.ts";
 import { TSIG_SECRET } from "./files.ts";
 import { Broken, forAll, slowdown } from "./patience.ts";
-import { api, command, type Server } from "./server.ts";
+import { api, command, type Reply, type Server } from "./server.ts";
 import { run } from "./system.ts";
 import { running, type World } from "./world.ts";
 
@@ -19,6 +19,14 @@ export interface Write {
   readonly absent?: readonly string[];
 }
 
+/** What the reply to a request of the API says about its change. */
+export function outcomeOf({ status, text }: Reply): Pick<Write, "result" | "absent"> {
+  if (status < 200 || status >= 500) return { result: "failed" };
+  if (status >= 300) return { result: "refused" };
+  return { result: "done", absent: JSON.parse(text || "{}").absent ?? [] };
+}
+
+/** The text "NXDOMAIN" removes the record. */
 export async function put(
   world: World,
   server: Server,
@@ -26,12 +34,11 @@ export async function put(
   text: string,
 ): Promise<Write> {
   const path = `/api/v1/zones/dynamic.example/records/${name}/TXT`;
-  const { status, text: reply } = await api(server, "PUT", path, { ttl: 60, data: [text] });
-  world.note(`${server.name}: PUT ${name} "${text}" → ${status}: ${reply}`);
-  const isRefused = status >= 400 && status < 500;
-  if (status === 200)
-    return { server, text, result: "done", absent: JSON.parse(reply).absent ?? [] };
-  return { server, text, result: isRefused ? "refused" : "failed" };
+  const reply = await (text === "NXDOMAIN"
+    ? api(server, "DELETE", path)
+    : api(server, "PUT", path, { ttl: 60, data: [text] }));
+  world.note(`${server.name}: PUT ${name} "${text}" → ${reply.status}: ${reply.text}`);
+  return { server, text, ...outcomeOf(reply) };
 }
 
 export async function update(
@@ -55,37 +62,65 @@ export async function acme(world: World, server: Server, args: readonly string[]
   return code === 0 ? "done" : "failed";
 }
 
-/** Tells the model of writes that were made at the same time. Any of them may be the last. */
-export async function record(world: World, name: string, writes: readonly Write[]): Promise<void> {
-  const { records, doubtful } = world.model;
+/** The values that `key` may have after writes that were made at the same time. Any may be the last. */
+export function valuesAfter(
+  world: World,
+  key: string,
+  before: Iterable<string>,
+  writes: readonly Write[],
+): Set<string> {
+  const { doubtful } = world.model;
   const textsOf = (result: Result) =>
     writes.filter((one) => one.result === result).map(({ text }) => text);
-  const late = [...(doubtful.get(name) ?? []), ...textsOf("failed")];
-  doubtful.set(name, late);
+  const late = [...(doubtful.get(key) ?? []), ...textsOf("failed")];
+  doubtful.set(key, late);
+  for (const { server, result } of writes) {
+    if (result !== "done" && !isFollower(server)) world.failures.push(`${key} on ${server.name}`);
+  }
   const done = textsOf("done");
-  const texts = done.length > 0 ? done : (records.get(name) ?? ["NXDOMAIN"]);
-  records.set(name, new Set([...texts, ...late]));
+  return new Set([...(done.length > 0 ? done : before), ...late]);
+}
+
+/** Tells the model of writes of one name. `none`: its answer before the first one. */
+export async function record(
+  world: World,
+  name: string,
+  writes: readonly Write[],
+  none = "NXDOMAIN",
+): Promise<void> {
+  const { records } = world.model;
+  records.set(name, valuesAfter(world, name, records.get(name) ?? [none], writes));
   await expectWritten(world, name, writes, [...records.get(name)!]);
 }
 
-/** What is acknowledged must be served at once, by every server that could be reached. */
+const isFollower = ({ kind }: Server): boolean => kind === "relay" || kind === "follower";
+
+/** What is acknowledged must be served at once by these: all that could be reached. */
+export function serversBoundBy(world: World, writes: readonly Write[]): Server[] {
+  const writers = writes.filter(({ result }) => result === "done").map(({ server }) => server);
+  if (writers.length === 0) return [];
+  const follower = writers.find(isFollower);
+  if (follower) throw new Broken("D2", "a follower refuses changes", `${follower.name} took one`);
+  // On a busy machine a slow server counts as not reached, and its followers are not known.
+  const isAwaited = (one: Server) =>
+    writes.every(({ absent }) => {
+      if (absent === undefined) return slowdown() === 1;
+      return isFollower(one) ? absent.length === 0 : !absent.includes(one.name);
+    });
+  return [...new Set([...writers, ...reachable(world).filter(isAwaited)])];
+}
+
 export async function expectWritten(
   world: World,
   name: string,
   writes: readonly Write[],
   texts: readonly string[],
 ): Promise<void> {
-  const writers = writes.filter(({ result }) => result === "done").map(({ server }) => server);
-  if (writers.length === 0) return;
-  const follower = writers.find(({ kind }) => kind === "relay" || kind === "follower");
-  if (follower) throw new Broken("D2", "a follower refuses changes", `${follower.name} took one`);
-  // On a busy machine a slow server counts as not reached.
-  const isAwaited = ({ name }: Server) =>
-    writes.every(({ absent }) => (absent ? !absent.includes(name) : slowdown() === 1));
-  const others = reachable(world).filter(isAwaited);
-  const objection = await forAll([...new Set([...writers, ...others])], async (one) => {
+  const objection = await forAll(serversBoundBy(world, writes), async (one) => {
+    const { life } = one;
     const served = await askText(one.host.v4, name);
-    const isRight = served === "TIMEOUT" || texts.includes(served);
+    // A trouble may have replaced the process meanwhile.
+    const isRight = served === "TIMEOUT" || texts.includes(served) || one.life !== life;
     return isRight ? null : `${one.name}: ${name} is "${served}", not "${texts}"`;
   });
   if (objection !== null) {
@@ -100,5 +135,5 @@ function reachable(world: World): Server[] {
   const isTroubled = ({ name }: Server) => things.some((thing) => thing.startsWith(`${name} `));
   // A follower may have been connected to any of them.
   const hasTroubled = world.servers.some(isTroubled);
-  return running(world).filter((one) => (one.kind === "member" ? !isTroubled(one) : !hasTroubled));
+  return running(world).filter((one) => (isFollower(one) ? !hasTroubled : !isTroubled(one)));
 }

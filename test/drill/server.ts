@@ -146,14 +146,21 @@ export async function command(
 
 const agent = new Agent({ keepAlive: true, rejectUnauthorized: false });
 
-/** A request to the API. The status is 0 without a reply. */
-export function api(server: Server, method: string, path: string, body?: object) {
+export interface Reply {
+  /** 0 without a reply. */
+  readonly status: number;
+  readonly text: string;
+}
+
+export function api(server: Server, method: string, path: string, body?: object): Promise<Reply> {
   const headers = {
     authorization: `Bearer ${API_TOKEN}`,
     ...(body && { "content-type": "application/json" }),
   };
-  const options = { method, headers, agent, signal: AbortSignal.timeout(10_000) };
-  return new Promise<{ status: number; text: string }>((resolve) => {
+  // A change may wait long for other servers, and a read is repeated by its caller.
+  const timeoutMs = Math.round((method === "GET" ? 10_000 : 2 * PATIENCE_MS) * slowdown());
+  const options = { method, headers, agent, signal: AbortSignal.timeout(timeoutMs) };
+  return new Promise((resolve) => {
     const fail = (error: Error) => resolve({ status: 0, text: error.message });
     request(`https://${server.host.v4}:8443${path}`, options, (reply) => {
       const done = (parts: Buffer[]) =>

@@ -6,9 +6,34 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { skipEtcd } from "../support/etcd.ts";
+import { createDice } from "./dice.ts";
 import { buildPrograms, drillReason, playIsolated } from "./isolate.ts";
-import type { Plan } from "./plan.ts";
+import type { Plan, Shape } from "./plan.ts";
 import type { Program } from "./world.ts";
+
+const PLAIN: Omit<Shape, "kind"> = {
+  log: "pipe",
+  listensEverywhere: false,
+  hasAnycast: false,
+  hasStrategies: false,
+  hasManyZones: false,
+  sharesFile: false,
+  ttl: 1,
+  soaTimers: [2, 2, 8],
+  load: null,
+};
+
+/** A plan with the rows of these names. */
+export function planOf(
+  shape: Pick<Shape, "kind"> & Partial<Shape>,
+  scenes: readonly (readonly string[])[],
+): Plan {
+  const dice = createDice(1);
+  return {
+    shape: { ...PLAIN, ...shape },
+    scenes: scenes.map((rows) => rows.map((row) => ({ row, seed: dice.seed() }))),
+  };
+}
 
 export function testPlans(plans: readonly (readonly [name: string, plan: Plan])[]): void {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-drill-program-"));

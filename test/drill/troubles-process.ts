@@ -30,7 +30,7 @@ export function aimed(run: (world: World, server: Server, dice: Dice) => ReturnT
 }
 
 /** Starts it again at once, or when the troubles end. */
-async function startAgain(world: World, server: Server, dice: Dice): Promise<boolean> {
+export async function startAgain(world: World, server: Server, dice: Dice): Promise<boolean> {
   world.broken.add(`${server.name} process`);
   if (dice.chance(0.5)) await start(world, server);
   else world.endings.push(() => start(world, server));
@@ -38,7 +38,7 @@ async function startAgain(world: World, server: Server, dice: Dice): Promise<boo
 }
 
 /** Stops the server and does `damage` to its state. A cluster survives that on one server. */
-function damaged(damage: (server: Server, dice: Dice) => void): Row["run"] {
+export function damaged(damage: (server: Server, dice: Dice) => void): Row["run"] {
   return aimed(async (world, server, dice) => {
     if (!breaks(world, "stored state", `${server.name} disk`, `${server.name} state`)) return false;
     // Without its state a server has no last good configuration to go around a typo.

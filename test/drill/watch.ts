@@ -2,7 +2,7 @@
 /** The promises that must hold at every moment. They are tested all the time, beside the steps. */
 import { setTimeout as pause } from "node:timers/promises";
 import { lhrShare } from "./decisions.ts";
-import { ask, askText, show } from "./dns.ts";
+import { ask, askText, show, transfer } from "./dns.ts";
 import { CALM } from "./endpoints.ts";
 import { CLIENTS, mayHaveNoPop } from "./model.ts";
 import { Broken } from "./patience.ts";
@@ -46,7 +46,8 @@ async function watchServer(world: World, server: Server, report: Report): Promis
     try {
       await neverGoesBack(world, server, seen);
       if (round % 2 === 0) await keepsAnswering(world, server, seen);
-      else await noSerialFalls(server, seen);
+      else await noSerialFalls(world, server, seen);
+      if (round % SELDOM === 1) await serialNamesContent(world, server);
       if (round % SELDOM === 0) await reportsAndLoad(world, server);
     } catch (error) {
       if (!(error instanceof Broken)) throw error;
@@ -72,15 +73,31 @@ async function neverGoesBack({ model }: World, { name, host }: Server, seen: See
 }
 
 /** One zone changes by writers, the other one by revisions and their rollbacks. */
-async function noSerialFalls({ name, host }: Server, { serials }: Seen): Promise<void> {
+async function noSerialFalls({ model }: World, { name, host }: Server, seen: Seen): Promise<void> {
+  const { serials } = seen;
   for (const zone of ["dynamic.example", "example.org"]) {
     const [before = 0, serial] = [serials[zone], Number(show(await ask(host.v4, zone, "SOA")))];
     if (Number.isNaN(serial)) continue;
     serials[zone] = serial;
+    model.serials.set(zone, Math.max(serial, model.serials.get(zone) ?? 0));
     if (serial < before) {
       throw new Broken("D1", "no serial falls", `${name}: ${zone} has ${serial} after ${before}`);
     }
   }
+}
+
+async function serialNamesContent({ model, shape, broken }: World, server: Server): Promise<void> {
+  const { name, host } = server;
+  if (!shape.hasWriters || broken.has(`${name} descriptors`)) return;
+  const lines = await transfer(host.v4, "dynamic.example");
+  if (lines === null) return;
+  const serial = /"serial":(\d+)/.exec(lines.find((line) => line.includes(" SOA "))!)![1]!;
+  const first = model.contents.get(serial) ?? { server: name, lines };
+  model.contents.set(serial, first);
+  const odd = [...new Set(lines).symmetricDifference(new Set(first.lines))];
+  if (odd.length === 0) return;
+  const seen = `with serial ${serial}, ${name} and ${first.server} differ in ${odd.join("; ")}`;
+  throw new Broken("D1", "one serial stands for one content", seen);
 }
 
 async function keepsAnswering(world: World, { name, host }: Server, seen: Seen): Promise<void> {

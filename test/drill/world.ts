@@ -35,6 +35,8 @@ export interface World {
   readonly endings: (() => Promise<void> | void)[];
   /** What an operator does after the troubles, to finish commands that have failed. */
   readonly repairs: (() => Promise<void>)[];
+  /** Changes of the present step that were not acknowledged. */
+  readonly failures: string[];
   /** Files of a single server that have a typo at present. */
   readonly typos: Set<string>;
   /** What the drill last wrote, by path. The product may have changed the file since. */
@@ -60,6 +62,7 @@ export async function createWorld(
     broken: new Set(),
     endings: [],
     repairs: [],
+    failures: [],
     typos: new Set(),
     written: new Map(),
   };

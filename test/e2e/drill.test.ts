@@ -1,17 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-/** A short drill with fixed seeds. `npm run drill` plays many more worlds. */
-import { drawPlan, type Plan, type Shape } from "../drill/plan.ts";
-import { testPlans } from "../drill/test-plans.ts";
+/**
+ * A short drill. Its steps are written down, because a seed draws others with each new row.
+ * `npm run drill` plays many more worlds.
+ */
+import { planOf, testPlans } from "../drill/test-plans.ts";
 
-/** Scenes of the first world of that kind without load sharing, which takes minutes to settle. */
-function first(kind: Shape["kind"], scenes: readonly number[]): [string, Plan] {
-  for (let seed = 1; ; seed++) {
-    const plan = drawPlan(seed);
-    if (plan.shape.kind !== kind || plan.shape.load !== null) continue;
-    const name = `the promises hold in the world of seed ${seed} (${kind})`;
-    return [name, { ...plan, scenes: scenes.map((i) => plan.scenes[i]!) }];
-  }
-}
+const single = planOf({ kind: "single", listensEverywhere: true, hasManyZones: true }, [
+  ["resolver fails", "answer an ACME challenge", "edit several times", "create a zone"],
+  ["log not read", "edit a zone on the primaries", "put a record by API", "set an address by API"],
+]);
+const cluster = planOf({ kind: "raft", log: "file", hasStrategies: true, ttl: 604_800 }, [
+  [
+    "stage a change that loses IPv6",
+    "secondary fails",
+    "drain and undrain",
+    "primary is behind",
+    "put a record by API",
+  ],
+]);
 
-// A scene that kills all servers first has no actions, and fails the test.
-testPlans([first("single", [0, 1]), first("raft", [3])]);
+testPlans([
+  ["the promises hold on a single server", single],
+  ["the promises hold in a cluster", cluster],
+]);
