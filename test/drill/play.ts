@@ -24,7 +24,10 @@ const result: Result = { pairs: [], failures: [] };
 let scenes = 0;
 
 function note(line: string): void {
-  appendFileSync(join(folder, "steps.log"), `${new Date().toISOString()} ${line}\n`);
+  appendFileSync(
+    join(folder, "steps.log"),
+    `${new Date().toISOString()} ${line.replace(/\s+/g, " ")}\n`,
+  );
 }
 
 function report({ promise, claim, message: seen }: Broken): void {
