@@ -12,7 +12,7 @@
 import type { Rebase, ZoneBasis } from "../dataplane/transfer-link.ts";
 import { Type } from "../dns/iana.ts";
 import { STORE_FILE } from "../store/database.ts";
-import { openStoreReader, type StoreReader } from "../store/reader.ts";
+import { openServedStore, type StoreReader } from "../store/reader.ts";
 import { nextCount } from "../store/transaction.ts";
 import {
   type RRsetRow,
@@ -67,7 +67,7 @@ const readers = new Map<string, StoreReader>();
 export function readerOf(stateFolder: string): StoreReader {
   const known = readers.get(stateFolder);
   if (known !== undefined) return known;
-  const reader = openStoreReader(stateFolder);
+  const reader = openServedStore(stateFolder);
   readers.set(stateFolder, reader);
   queueMicrotask(() => {
     readers.delete(stateFolder);

@@ -11,7 +11,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../base/reason.ts";
 import { EMPTY_HEAD, type LocalHead } from "../store/database.ts";
 import type { Lag, Progress, Unserved } from "../store/progress.ts";
-import { openStoreReader, type StoreReader } from "../store/reader.ts";
+import { openServedStore, type StoreReader } from "../store/reader.ts";
 import { horizonOf, type Row, type Transaction } from "../store/transaction.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { ControlTransfer } from "./transfer.ts";
@@ -78,7 +78,7 @@ const CONFLICTS_MS_MAX = 10_000;
 
 export function createControlStore(options: ControlStoreOptions): ControlStore {
   const { services, log } = options;
-  const reader = openStoreReader(options.stateFolder);
+  const reader = openServedStore(options.stateFolder);
   let trouble = "";
   const attempt = <T>(read: () => T): T | null => {
     try {

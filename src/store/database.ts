@@ -13,6 +13,8 @@ import type { Head } from "./transaction.ts";
 
 /** Below the state folder. */
 export const STORE_FILE = "store.db";
+/** Exists while the store of a cluster has had changes on this server, so an empty one is a lost one. */
+export const STORE_USED_FILE = "cluster/store.used";
 /** `user_version` of the file. */
 const FORMAT = 1;
 /** During an upgrade two processes have the file open. Milliseconds. */

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the store, from any thread. A store that was never written is empty, and has no file. */
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { SQLInputValue } from "node:sqlite";
 import {
@@ -9,6 +9,7 @@ import {
   type LocalHead,
   openForReading,
   STORE_FILE,
+  STORE_USED_FILE,
 } from "./database.ts";
 import type { Key, Row } from "./transaction.ts";
 
@@ -73,12 +74,41 @@ function watchReplacement(stateFolder: string, name = STORE_FILE): () => Connect
 
 /** `name`: of another file than the store in use. */
 export function openStoreReader(stateFolder: string, name?: string): StoreReader {
+  return createReader(stateFolder, name, () => openForReading(stateFolder, name));
+}
+
+/**
+ * For all that is served. A lost store cannot be read until the cluster has sent it again: as an empty
+ * one it would take back acknowledged changes, and serials.
+ */
+export function openServedStore(stateFolder: string): StoreReader {
+  return createReader(stateFolder, STORE_FILE, () => {
+    // In this order, because the mark is made after the first change.
+    const wasUsed = existsSync(join(stateFolder, STORE_USED_FILE));
+    const connection = openForReading(stateFolder);
+    let isLost = true;
+    try {
+      isLost = wasUsed && !connection?.head().version;
+    } finally {
+      if (isLost) connection?.close();
+    }
+    if (isLost)
+      throw new Error(`${STORE_FILE} was lost, and the cluster has not sent it again yet`);
+    return connection;
+  });
+}
+
+function createReader(
+  stateFolder: string,
+  name: string | undefined,
+  open: () => Connection | null,
+): StoreReader {
   let kept: Connection | null = null;
   let isReading = false;
   let replacement = (): Connection | null => null;
   let files = 0;
   const connect = (): void => {
-    const next = kept === null ? openForReading(stateFolder, name) : replacement();
+    const next = kept === null ? open() : replacement();
     if (next === null) return;
     if (kept !== null) files += 1;
     close();

@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { NodeConfig } from "../../config/node.ts";
 import { CLUSTER_FAILURE_NAME, JOINED_FILE } from "../../revision/revision.ts";
+import { STORE_USED_FILE } from "../../store/database.ts";
 import type { Entries } from "../../threads/entries.ts";
 import type {
   ClusterReport,
@@ -85,7 +86,8 @@ export function createRaftThread(
 /** A server that joins a cluster later serves its own file until then. */
 function forgetCluster(stateFolder: string): void {
   try {
-    rmSync(join(stateFolder, JOINED_FILE), { force: true });
+    for (const name of [JOINED_FILE, STORE_USED_FILE])
+      rmSync(join(stateFolder, name), { force: true });
   } catch {
     // A read-only folder must not stop the start.
   }

@@ -44,7 +44,7 @@ export interface StoreFollower {
 }
 
 export interface StoreFollowerOptions {
-  readonly file: Pick<StoreFile, "head" | "check" | "copy" | "close">;
+  readonly file: Pick<StoreFile, "head" | "check" | "copy" | "markComplete" | "close">;
   readonly saved: Pick<SavedState, "marks" | "mark">;
   /** Gives why a page does not count; "" if it does. */
   readonly verify: (signed: Signed) => string;
@@ -154,6 +154,7 @@ function createUpdater({ file, saved, onTrouble }: StoreFollowerOptions) {
         const { version, digest } = file.head();
         if (version !== atLeast || digest !== sent.head.digest) await file.copy(source);
         if (saved.marks().store !== atLeast) saved.mark({ store: atLeast });
+        file.markComplete();
         setTrouble(null);
       } catch (error) {
         if (!(error instanceof NoPage)) setTrouble(error);

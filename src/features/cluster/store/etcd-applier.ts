@@ -61,6 +61,7 @@ export function createEtcdApplier(options: EtcdApplierOptions): EtcdApplier {
     }
     tip = { history: at.history, position: at.position, total: at.total };
     if (!file.isShared()) file.setShared(true);
+    file.markComplete();
   };
   const take = async (entries: readonly LogEntry[]): Promise<boolean> => {
     const { position, version } = file.head();

@@ -6,7 +6,7 @@
  *   F1  A file that was damaged, removed or replaced stops being shared at once. Nothing is applied to
  *       it or copied from it until it is known to be that of the cluster again.
  */
-import { existsSync, renameSync, rmSync, statSync } from "node:fs";
+import { existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { reasonOf } from "../../../base/reason.ts";
@@ -18,7 +18,12 @@ import {
   type PageSource,
   readPage,
 } from "../../../store/copy.ts";
-import { EMPTY_HEAD, type LocalHead, STORE_FILE } from "../../../store/database.ts";
+import {
+  EMPTY_HEAD,
+  type LocalHead,
+  STORE_FILE,
+  STORE_USED_FILE,
+} from "../../../store/database.ts";
 import { type Cursor, openStoreReader, type StoreReader } from "../../../store/reader.ts";
 import type { Result } from "../../../store/transaction.ts";
 import type { Log } from "../../../telemetry/log.ts";
@@ -44,6 +49,8 @@ export interface StoreFile {
   /** It is known to be the store of the cluster, as of some place in its log. */
   isShared(): boolean;
   setShared(isShared: boolean): void;
+  /** It has all that the cluster has. So if it is empty, it is served as it is. */
+  markComplete(): void;
   /** Called after each write, and when `isShared` changes. */
   onChange(listener: () => void): void;
   apply(batches: readonly Batch[], position: number): Promise<Result[][]>;
@@ -141,9 +148,11 @@ function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrite
     isShared = next;
     for (const listener of listeners) listener();
   };
+  const used = createUsedMark(stateFolder, post);
   const read = (): void => {
     inode ||= inodeNow();
     head = reader.head();
+    if (head.version > 0) used.set();
     isRead = true;
   };
   const reopen = async (reason: string, isDamaged: boolean): Promise<void> => {
@@ -191,11 +200,30 @@ function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrite
     head: () => head,
     isShared: () => isShared,
     setShared,
+    markComplete: () => (head.version === 0 ? used.remove() : undefined),
     onChange,
     check,
     write,
     guarded,
   };
+}
+
+/** A disk that refuses is tried again with the next call. */
+function createUsedMark(stateFolder: string, post: StoreFileOptions["post"]) {
+  const path = join(stateFolder, STORE_USED_FILE);
+  let exists = existsSync(path);
+  const change = (wanted: boolean): void => {
+    if (exists === wanted) return;
+    try {
+      if (wanted) writeFileSync(path, "");
+      else rmSync(path, { force: true });
+    } catch {
+      return;
+    }
+    exists = wanted;
+    if (!wanted) post({ kind: "store-changed" });
+  };
+  return { set: () => change(true), remove: () => change(false) };
 }
 
 async function syncPath(path: string): Promise<void> {

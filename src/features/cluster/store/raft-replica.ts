@@ -115,6 +115,7 @@ function createLoop(
     await file.check();
     await applier.advance(committed);
     if (!file.isShared() && (await seeker.seek(() => isClosed))) await applier.advance(committed);
+    if (file.isShared() && committed > 0) file.markComplete();
     failure = "";
   };
   const onFailure = (error: unknown): void => {

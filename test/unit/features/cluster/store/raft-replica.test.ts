@@ -2,9 +2,10 @@
 /** The store beside a log that is compacted or begun anew; `../store-backend.test.ts` has what it promises. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { openServedStore } from "../../../../../src/store/reader.ts";
 import { openStoreWriter } from "../../../../../src/store/writer.ts";
 import { skipTls } from "../../../../support/certificates.ts";
 import { compactedUpTo, useClusterStore } from "../../../../support/cluster-store.ts";
@@ -74,9 +75,13 @@ test("A1, O1: behind a compacted log the store is copied, or waited for", {
     await assert.rejects(store.backend("ns3").confirm(), /may lack changes that only ns1 can have/);
     return true;
   });
+  const served = openServedStore(folder("ns2"));
+  t.after(served.close);
+  assert.throws(served.head, /was lost/);
   threads.start("ns1");
   await store.put("ns3", "c");
   await store.allHave(names, ["a", "b", "c"]);
+  assert.equal(served.list("s").length, 3);
 });
 
 test("the only store is not replaced by an empty one when it is damaged", {
@@ -85,6 +90,14 @@ test("the only store is not replaced by an empty one when it is damaged", {
   const threads = await createRaftThreads(t, 1);
   const store = useClusterStore(t, threads.folder);
   const path = (file: string): string => join(threads.folder("ns1"), file);
+  // A store that the cluster has as an empty one is not lost.
+  mkdirSync(path("cluster"), { recursive: true });
+  writeFileSync(path("cluster/store.used"), "");
+  threads.start("ns1");
+  await until("it is served", () => openServedStore(threads.folder("ns1")).head().version === 0);
+  await threads.stop("ns1");
+  rmSync(path("cluster"), { recursive: true });
+
   writeAlone(threads.folder("ns1"), ["a"]);
   threads.start("ns1");
   await store.put("ns1", "b");
