@@ -23,8 +23,9 @@ import { counterBlock, type SharedMemory } from "./memory.ts";
 export interface TallyRun {
   readonly key: string;
   readonly first: number;
-  readonly policies: readonly TalliedPolicy[];
-  /** Runs of neighbouring regions that each policy is divided into. */
+  readonly size: number;
+  readonly policies: ReadonlyMap<string, PolicyWords>;
+  /** A policy with more regions is divided into so many runs of neighbours. */
   readonly parts: number;
   readonly pops: readonly string[];
 }
@@ -33,6 +34,12 @@ export interface TalliedPolicy {
   readonly id: string;
   /** Number of its regions. */
   readonly regions: number;
+}
+
+interface PolicyWords extends TalliedPolicy {
+  /** From the first word of the run. */
+  readonly at: number;
+  readonly size: number;
 }
 
 /** Words that telling regions apart may take: they are summed up every few seconds. */
@@ -66,12 +73,14 @@ export function tallyRunFor(
 ): TallyRun | null {
   const key = JSON.stringify([policies, pops]);
   if (tallies.present?.key === key) return tallies.present;
-  const most = Math.floor(PARTS_WORDS_MAX / Math.max(1, policies.length * pops.length));
-  const parts = Math.max(
-    1,
-    policies.reduce((least, { regions }) => Math.min(least, regions), most),
-  );
-  const size = policies.length * parts * pops.length;
+  const parts = partsFor(policies, Math.floor(PARTS_WORDS_MAX / Math.max(1, pops.length)));
+  const places = new Map<string, PolicyWords>();
+  let size = 0;
+  for (const { id, regions } of policies) {
+    const own = Math.max(1, Math.min(regions, parts)) * pops.length;
+    places.set(id, { id, regions, at: size, size: own });
+    size += own;
+  }
   const first = size === 0 ? -1 : takeRun(tallies.space, size);
   if (first < 0) return null;
   for (let reader = 0; reader < WORKERS_MAX; reader += 1) {
@@ -79,13 +88,25 @@ export function tallyRunFor(
     // Pages that were never written stay so.
     for (let i = first; i < first + size; i += 1) if (words[i] !== 0) words[i] = 0;
   }
-  return { key, first, policies, parts, pops };
+  return { key, first, size, policies: places, parts, pops };
+}
+
+/** The runs of one policy if all together may have `runs`. Small policies leave their rest to the others. */
+function partsFor(policies: readonly TalliedPolicy[], runs: number): number {
+  const counts = policies.map(({ regions }) => regions).sort((a, b) => a - b);
+  let left = runs;
+  for (const [i, regions] of counts.entries()) {
+    const share = Math.floor(left / (counts.length - i));
+    if (share < regions) return Math.max(1, share);
+    left -= regions;
+  }
+  return counts.at(-1) || 1;
 }
 
 /** Where the answers of a policy are counted, from its first region; 0 if they are not. */
 export function tallyOf(run: TallyRun | null, policy: string): number {
-  const at = run?.policies.findIndex(({ id }) => id === policy) ?? -1;
-  return run === null || at < 0 ? 0 : run.first + at * run.parts * run.pops.length;
+  const place = run?.policies.get(policy);
+  return place === undefined ? 0 : run!.first + place.at;
 }
 
 /** The same for one of `regions`; `tally` is that of the policy. */
@@ -96,13 +117,13 @@ export function regionTally(
   regions: number,
 ): number {
   if (run === null || tally === 0) return tally;
-  return tally + runOf(region, regions, run.parts) * run.pops.length;
+  return tally + runOf(region, regions, Math.min(regions, run.parts)) * run.pops.length;
 }
 
 /** Gives back words that no plan has named: after a refused change. */
 export function releaseTallies(tallies: Tallies, run: TallyRun | null): void {
   if (run !== null && run !== tallies.present) {
-    giveRun(tallies.space, run.first, sizeOf(run));
+    giveRun(tallies.space, run.first, run.size);
   }
 }
 
@@ -123,7 +144,7 @@ export function reclaimTallies(tallies: Tallies, observed: Epoch): void {
       const key = JSON.stringify([policy, pop]);
       past.set(key, (past.get(key) ?? 0) + answers);
     }
-    giveRun(tallies.space, run.first, sizeOf(run));
+    giveRun(tallies.space, run.first, run.size);
     return false;
   });
 }
@@ -170,36 +191,30 @@ const lastCells = new WeakMap<TallyRun, Map<string, Float64Array>>();
  */
 export function answersByCell({ shared, present }: Tallies, readers: number): AnswerCells {
   if (present === null) return { pops: [], cells: new Map() };
-  const { first, policies, parts, pops } = present;
-  const size = parts * pops.length;
+  const { first, policies, pops } = present;
   const cells =
-    lastCells.get(present) ?? new Map(policies.map(({ id }) => [id, new Float64Array(size)]));
+    lastCells.get(present) ??
+    new Map(Array.from(policies, ([id, { size }]) => [id, new Float64Array(size)]));
   lastCells.set(present, cells);
   for (const counts of cells.values()) counts.fill(0);
   for (let reader = 0; reader < readers; reader += 1) {
     const words = counterBlock(shared, reader);
     let at = first;
     for (const counts of cells.values()) {
-      for (let i = 0; i < size; i += 1, at += 1) counts[i]! += words[at]!;
+      for (let i = 0; i < counts.length; i += 1, at += 1) counts[i]! += words[at]!;
     }
   }
   return { pops, cells };
 }
 
-function sizeOf({ policies, parts, pops }: TallyRun): number {
-  return policies.length * parts * pops.length;
-}
-
 function readRun({ shared }: Tallies, run: TallyRun, readers: number): PopAnswers[] {
-  const { first, policies, parts, pops } = run;
+  const { first, policies, pops } = run;
   const blocks = Array.from({ length: readers }, (_, reader) => counterBlock(shared, reader));
-  return policies.flatMap(({ id }, i) =>
+  return [...policies].flatMap(([id, { at, size }]) =>
     pops.flatMap((pop, j) => {
       let answers = 0;
       for (const words of blocks) {
-        for (let part = 0; part < parts; part += 1) {
-          answers += words[first + (i * parts + part) * pops.length + j]!;
-        }
+        for (let i = j; i < size; i += pops.length) answers += words[first + at + i]!;
       }
       return answers === 0 ? [] : [{ policy: id, pop, answers }];
     }),

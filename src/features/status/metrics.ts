@@ -172,7 +172,7 @@ function regionFamily(host: Host): Family {
   const counts = answersByPart(tallies, readersEnd(host.data));
   const samples = [...counts].flatMap(([policy, parts]) => {
     const regions = core.policies.get(policy)?.structure.regions ?? [];
-    const counted = tallies.present?.policies.find(({ id }) => id === policy)?.regions;
+    const counted = tallies.present?.policies.get(policy)?.regions;
     // Another configuration is about to come into force.
     if (regions.length !== counted) return [];
     const series = Math.min(parts.length, REGION_SERIES_MAX);

@@ -132,3 +132,15 @@ test("regions are told apart as long as there is room, and neighbours are counte
   assert.equal(many.parts, 65);
   assert.deepEqual([...answersByPart(tallies, 2).get("p")!].indexOf(1), 64);
 });
+
+test("policies with one region do not merge the regions of another one", () => {
+  const tallies = createTallies(createMemory(1).shared);
+  const small = Array.from({ length: 5000 }, (_, i) => ({ id: `s${i}`, regions: 1 }));
+  const run = tallyRunFor(tallies, [...small, { id: "p", regions: 4 }], ["fra", "iad"])!;
+  replaceTallies(tallies, run, 1 as Epoch);
+  const words = counterBlock(tallies.shared, 1);
+  words[regionTally(run, tallyOf(run, "p"), 2, 4) + 1]! += 3;
+  words[regionTally(run, tallyOf(run, "s4999"), 0, 1)]! += 1;
+  assert.deepEqual([...answersByPart(tallies, 2).get("p")!], [0, 0, 3, 0]);
+  assert.deepEqual(textOf(tallies), ["p iad 3", "s4999 fra 1"]);
+});
