@@ -1,13 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The plans with which the drill has found faults. */
+/** The plans with which the drill has found faults, and writers under the worst troubles. */
 import { globSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { testPlans } from "../drill/test-plans.ts";
+import { planOf, testPlans } from "../drill/test-plans.ts";
 
 const files = globSync(join(import.meta.dirname, "../drill/cases/*.json")).sort();
-testPlans(
-  files.map((file) => [
-    basename(file, ".json").replaceAll("-", " "),
-    JSON.parse(readFileSync(file, "utf8")),
-  ]),
-);
+const cases = files.map((file) => {
+  const name = basename(file, ".json").replaceAll("-", " ");
+  return [name, JSON.parse(readFileSync(file, "utf8"))] as const;
+});
+
+const FOR_BOTH = [
+  ["create a zone", "set weights by command", "SIGKILL", "partition", "sync by the PowerDNS API"],
+  ["store lost", "edit the file of a zone with updates", "SIGKILL"],
+  ["backup restored in a cluster", "partition", "delete a zone and create it again"],
+];
+const raft = planOf({ kind: "raft", hasWriters: true }, [
+  ...FOR_BOTH,
+  ["majority killed"],
+  ["majority lost and recovered", "put a record by API"],
+]);
+const etcd = planOf({ kind: "etcd", hasWriters: true }, [
+  ...FOR_BOTH,
+  ["etcd killed", "SIGKILL"],
+  ["etcd restored", "put a record by API"],
+]);
+
+testPlans([
+  ...cases,
+  ["writers on all servers lose nothing, with the own log", raft],
+  ["writers on all servers lose nothing, with etcd", etcd],
+]);
