@@ -139,10 +139,12 @@ export interface IndexEntry {
 
 /** Builds an IndexShard of these zones; null if their hashes collide beyond PROBE_MAX. */
 export function buildIndexShard(zones: readonly IndexEntry[], digest: Digest): BuiltSegment | null {
-  const sorted = [...zones].sort(compareEntries);
-  const mixed = Uint32Array.from(sorted, (zone) => mixHash(zone.hash));
-  const { order, mixed: inOrder } = sortByHash(mixed, sorted.length);
-  const placement = placeEntries(inOrder, 0, sorted.length);
+  const mixed = new Uint32Array(zones.map((zone) => mixHash(zone.hash)));
+  const { order, mixed: inOrder } = sortByHash(mixed, zones.length);
+  if (inOrder.some((hash, i) => hash === inOrder[i + 1])) {
+    order.sort((a, b) => mixed[a]! - mixed[b]! || compareEntries(zones[a]!, zones[b]!));
+  }
+  const placement = placeEntries(inOrder, 0, zones.length);
   if (placement === null) return null;
   const { slotCount, probeMax, entries } = placement;
   const w = createWriter(64 + slotCount * layout.SLOT_SIZE);
@@ -154,7 +156,7 @@ export function buildIndexShard(zones: readonly IndexEntry[], digest: Digest): B
   const children: Uint8Array[] = [];
   for (let slot = 0; slot < slotCount; slot += 1) {
     if (entries[slot]! < 0) continue;
-    const zone = sorted[order[entries[slot]!]!]!;
+    const zone = zones[order[entries[slot]!]!]!;
     const at = slots + slot * layout.SLOT_SIZE;
     put32(w, at + layout.SLOT_HASH, zone.hash);
     put32(w, at + layout.SLOT_TARGET, zone.header.ref);
@@ -165,7 +167,7 @@ export function buildIndexShard(zones: readonly IndexEntry[], digest: Digest): B
   return sealInner(w, masked, joinDigests(children), digest);
 }
 
-/** The order before hashing: entries with an equal hash are ordered by their octets. */
+/** Entries with an equal hash are ordered by their octets. */
 function compareEntries(a: IndexEntry, b: IndexEntry): number {
   const size = Math.min(a.apex.length, b.apex.length);
   for (let i = 0; i < size; i += 1) {

@@ -63,10 +63,10 @@ export function innerDigest(
   const input = new Uint8Array(octets.length + children.length);
   input.set(octets);
   input.fill(0, at.SEGMENT_DIGEST, at.SEGMENT_DIGEST + DIGEST_SIZE);
-  for (const run of masked) {
-    for (let i = 0; i < run.count; i += 1) {
-      const word = run.at + i * run.step;
-      input.fill(0, word, word + (run.width ?? 4));
+  for (const { at: first, count, step, width = 4 } of masked) {
+    // A call of `fill` for each word would cost more than the digest.
+    for (let word = first; word < first + count * step; word += step) {
+      for (let i = 0; i < width; i += 1) input[word + i] = 0;
     }
   }
   input.set(children, octets.length);

@@ -4,8 +4,9 @@
  * shards are rebuilt.
  *
  * The edit is applied to the table itself. A shard contains all records of its owners, so a
- * compiler needs no copy of a million records to change one of them. An affected shard is read back
- * into records, changed, and written by the same code as before.
+ * compiler needs no copy of a million records to change one of them. An affected owner is read back
+ * into records, changed, and written by the same code as before. The other owners of its shard are
+ * copied (splice-shard.ts).
  *
  * Null is not an error. It means that the whole zone has to be built: the edit creates or removes
  * an empty non-terminal, affects cuts, aliases or steered owners, or changes the number of shards.
@@ -44,9 +45,11 @@ import type { TableViews } from "./reader.ts";
 import { RR_FIXED_SIZE } from "./rrset.ts";
 import { readShard, type ShardNode } from "./shard-nodes.ts";
 import { shardOf } from "./slots.ts";
+import { spliceShard } from "./splice-shard.ts";
 import { apexKey, type ZoneHeader } from "./table-image.ts";
 import { type BuiltSegment, bitsFor } from "./writer.ts";
 import type { SteeredType, ZoneNodes } from "./zone-nodes.ts";
+import { wholeNode } from "./zone-records.ts";
 
 export interface ZoneEditInput {
   readonly views: TableViews;
@@ -64,10 +67,16 @@ export interface ZoneEditInput {
   readonly digest: Digest;
 }
 
-/** A zone while it is edited: shards that were read so far. */
+/** What an edit has made of a name; null if its node goes. */
+interface NodeEdit {
+  readonly name: Uint8Array;
+  readonly node: ShardNode | null;
+}
+
+/** A zone while it is edited. */
 interface Draft extends ZoneEditInput {
-  readonly shards: Map<number, Map<string, ShardNode>>;
-  readonly dirty: Set<number>;
+  /** By shard and apexKey. */
+  readonly edits: Map<number, Map<string, NodeEdit>>;
   /** By how much the number of children of a node has changed. */
   readonly moved: Map<string, number>;
   ownerCount: number;
@@ -94,8 +103,7 @@ export function editZone(input: ZoneEditInput): BuiltZone | null {
   if (header.hinted) return null;
   const draft: Draft = {
     ...input,
-    shards: new Map(),
-    dirty: new Set(),
+    edits: new Map(),
     moved: new Map(),
     ownerCount: header.ownerCount,
     soa: null,
@@ -103,8 +111,8 @@ export function editZone(input: ZoneEditInput): BuiltZone | null {
   for (const edit of byOwner(input)) if (!editOwner(draft, edit)) return null;
   if (bitsFor(draft.ownerCount, SHARD_OWNERS_MAX) !== header.shardBits) return null;
   const written = new Map<number, BuiltSegment>();
-  for (const shard of draft.dirty) {
-    const built = writeShard(draft, [...draft.shards.get(shard)!.values()]);
+  for (const [shard, edits] of draft.edits) {
+    const built = editShard(draft, header.shardRefs[shard]!, edits);
     if (built === null) return null;
     written.set(shard, built);
   }
@@ -144,14 +152,17 @@ function byOwner({ removed, added, children }: ZoneEditInput): OwnerEdit[] {
   return [...losing.reverse(), ...sorted.filter((edit) => edit.added.length > 0)];
 }
 
-/** The nodes of a shard, read at the first request. */
-function nodesOf(draft: Draft, shard: number): Map<string, ShardNode> {
-  const known = draft.shards.get(shard);
-  if (known !== undefined) return known;
-  const { views, header } = draft;
-  const nodes = readShard(views, header.shardRefs[shard]!, header.apex);
-  draft.shards.set(shard, nodes);
-  return nodes;
+function nodeOf(draft: Draft, owner: Uint8Array): ShardNode | undefined {
+  const edit = draft.edits.get(shardFor(draft, owner))?.get(apexKey(owner));
+  return (
+    (edit === undefined ? wholeNode(draft.views, draft.header, owner) : edit.node) ?? undefined
+  );
+}
+
+function setNode(draft: Draft, name: Uint8Array, node: ShardNode | null): void {
+  const shard = shardFor(draft, name);
+  const edits = draft.edits.get(shard) ?? new Map<string, NodeEdit>();
+  draft.edits.set(shard, edits.set(apexKey(name), { name, node }));
 }
 
 function shardFor(draft: Draft, owner: Uint8Array): number {
@@ -161,12 +172,9 @@ function shardFor(draft: Draft, owner: Uint8Array): number {
 /** Carries out the edit of one owner; false if it is not a plain one. */
 function editOwner(draft: Draft, edit: OwnerEdit): boolean {
   const { owner } = edit;
-  const key = apexKey(owner);
-  if (draft.fixed.has(key)) return false;
-  const shard = shardFor(draft, owner);
-  const nodes = nodesOf(draft, shard);
+  if (draft.fixed.has(apexKey(owner))) return false;
   const isFree = draft.children !== undefined;
-  const node = nodes.get(key) ?? (isFree ? null : newNode(draft, owner));
+  const node = nodeOf(draft, owner) ?? (isFree ? null : newNode(draft, owner));
   if (!isFree && (node === null || (node.flags & (HIDING | NODE_FLAG_ALIAS)) !== 0)) return false;
   const rrsets = new Map(node?.rrsets);
   for (const gone of edit.removed) {
@@ -189,8 +197,7 @@ function editOwner(draft: Draft, edit: OwnerEdit): boolean {
   if (isFree) return putOwner(treeOf(draft), owner, rrsets);
   // Without records it would end, or become an empty non-terminal: its children are not known here.
   if (rrsets.size === 0) return false;
-  nodes.set(key, { ...node!, rrsets });
-  draft.dirty.add(shard);
+  setNode(draft, owner, { ...node!, rrsets });
   return true;
 }
 
@@ -204,16 +211,11 @@ function treeOf(draft: Draft): NodeTree {
   };
   return {
     apex: draft.header.apex,
-    get: (owner) => nodesOf(draft, shardFor(draft, owner)).get(apexKey(owner)),
+    get: (owner) => nodeOf(draft, owner),
     children: (owner) => countOf(apexKey(owner)),
     set(owner, node) {
-      const shard = shardFor(draft, owner);
-      const nodes = nodesOf(draft, shard);
-      const key = apexKey(owner);
-      const delta = (node === null ? 0 : 1) - (nodes.has(key) ? 1 : 0);
-      if (node === null) nodes.delete(key);
-      else nodes.set(key, node);
-      draft.dirty.add(shard);
+      const delta = (node === null ? 0 : 1) - (nodeOf(draft, owner) === undefined ? 0 : 1);
+      setNode(draft, owner, node);
       if (delta === 0) return;
       draft.ownerCount += delta;
       const parent = apexKey(owner.subarray(1 + owner[0]!));
@@ -227,7 +229,7 @@ function newNode(draft: Draft, owner: Uint8Array): ShardNode | null {
   // A source of synthesis marks its parent.
   if (owner[0] === 1 && owner[1] === 0x2a) return null;
   const parent = owner.subarray(1 + owner[0]!);
-  const above = nodesOf(draft, shardFor(draft, parent)).get(apexKey(parent));
+  const above = nodeOf(draft, parent);
   if (above === undefined || (above.flags & HIDING) !== 0) return null;
   draft.ownerCount += 1;
   return { name: owner, flags: 0, rrsets: new Map(), signatures: [], steered: [] };
@@ -263,7 +265,24 @@ function sizeOf({ rdatas }: RRset): number {
   return rdatas.reduce((sum, rdata) => sum + RR_FIXED_SIZE + rdata.length, 0);
 }
 
-/** Writes a shard anew. */
+/** The shard at `ref` with its edits. */
+function editShard(
+  draft: Draft,
+  ref: number,
+  edits: ReadonlyMap<string, NodeEdit>,
+): BuiltSegment | null {
+  const { views, digest } = draft;
+  const { apex } = draft.header;
+  const nodes = [...edits.values()].flatMap(({ node }) => node ?? []);
+  const added = writeShard(draft, nodes);
+  const dropped = [...edits.values()].map(({ name }) => name);
+  const spliced = added && spliceShard({ views, ref, apex, dropped, added: added.octets, digest });
+  if (spliced !== null) return spliced;
+  const others = [...readShard(views, ref, apex)].filter(([key]) => !edits.has(key));
+  return writeShard(draft, [...others.map(([, node]) => node), ...nodes]);
+}
+
+/** Writes a shard of these nodes. */
 function writeShard(draft: Draft, list: readonly ShardNode[]): BuiltSegment | null {
   const { header, digest, policies } = draft;
   const rrsets = list.flatMap((node) => [...node.rrsets.values(), ...node.signatures]);

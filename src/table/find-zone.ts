@@ -58,8 +58,12 @@ function headersIn({ u32 }: TableViews, shard: number): number[] {
   const head = shard + layout.SEGMENT_SIZE;
   const first = head + layout.INDEX_SHARD_SIZE + layout.SLOT_TARGET;
   const length = u32[(head + layout.INDEX_SHARD_SLOT_COUNT) >> 2]!;
-  const targets = Array.from({ length }, (_, i) => u32[(first + i * layout.SLOT_SIZE) >> 2]!);
-  return targets.filter((zone) => zone !== 0);
+  const headers: number[] = [];
+  for (let i = 0; i < length; i += 1) {
+    const zone = u32[(first + i * layout.SLOT_SIZE) >> 2]!;
+    if (zone !== 0) headers.push(zone);
+  }
+  return headers;
 }
 
 function apexAt({ u8, u32 }: TableViews, zone: number): Uint8Array {

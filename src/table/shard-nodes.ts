@@ -85,6 +85,17 @@ export function readShardNode(
   apex: Uint8Array,
   owner: Uint8Array,
 ): ShardNode | null {
+  const at = findNode(views, ref, apex, owner);
+  return at === 0 ? null : readNode(views, ref, at, apex);
+}
+
+/** Where that node lies in the table; 0 if it is not there. */
+export function findNode(
+  views: TableViews,
+  ref: number,
+  apex: Uint8Array,
+  owner: Uint8Array,
+): number {
   const { u8, u32, i32 } = views;
   const head = ref + layout.SEGMENT_SIZE;
   const mask = u32[(head + layout.ZONE_SHARD_SLOT_COUNT) >> 2]! - 1;
@@ -93,16 +104,15 @@ export function readShardNode(
   for (let i = 0; i < probeMax; i += 1) {
     const slot = head + layout.ZONE_SHARD_SIZE + ((mixHash(hash) + i) & mask) * layout.SLOT_SIZE;
     const target = u32[(slot + layout.SLOT_TARGET) >> 2]!;
-    if (target === 0) return null;
+    if (target === 0) return 0;
     if (i32[(slot + layout.SLOT_HASH) >> 2] !== hash) continue;
     const at = ref + target;
     const size = u8[at + layout.NODE_OWNER_SIZE]!;
     const labels = labelsAt(views, at);
     if (size + apex.length !== owner.length) continue;
-    if (compareOctets(u8, labels, size, owner, 0, size) === 0)
-      return readNode(views, ref, at, apex);
+    if (compareOctets(u8, labels, size, owner, 0, size) === 0) return at;
   }
-  return null;
+  return 0;
 }
 
 /** Where the labels of a node's owner begin. */
