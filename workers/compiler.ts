@@ -12,6 +12,7 @@ import { fault } from "../src/base/faults.ts";
 import { compileMap, type MapJob, type MapResult } from "../src/compile/map.ts";
 import type { Overrides, OverridesJob } from "../src/compile/overrides.ts";
 import type { CompilerData } from "../src/compile/pool.ts";
+import { editRowsVerified, type RowEdit, type RowsJob } from "../src/compile/row-edit.ts";
 import { assist, dismiss, type WorkLink } from "../src/compile/shared-work.ts";
 import {
   compileZone,
@@ -86,6 +87,18 @@ export function zones({ jobs, port, link }: ZoneBatch): void {
     giveWayToReaders();
   }
   if (size >= COLLECT_SIZE_MIN) collectGarbage();
+}
+
+/** Many changed rows of one zone. */
+export function rows(job: RowsJob): RowEdit | null {
+  const edit = isOther ? null : editRowsVerified(job);
+  if (!edit?.built) return edit;
+  const { parts, at } = edit.built.shards;
+  if (at.at(-1)! >= COLLECT_SIZE_MIN) collectGarbage();
+  return moved(
+    edit,
+    parts.map(({ buffer }) => buffer),
+  );
 }
 
 /** For the preview of a revision. */

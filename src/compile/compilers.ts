@@ -36,6 +36,7 @@ import { type Batch, batches, isMuch, textOf, type Wanted } from "./batches.ts";
 import { createCheckedZones } from "./checked.ts";
 import type { MapJob, MapResult } from "./map.ts";
 import { growLater, growPool, lazyPool, restPool, THREADS, wakePool } from "./pool.ts";
+import type { RowEdit, RowsJob } from "./row-edit.ts";
 import { createWorkLinks, type WorkLink } from "./shared-work.ts";
 import {
   compileQuick,
@@ -54,6 +55,8 @@ export interface Compilers {
   /** Compiles a zone from a received text that is not its file yet. */
   check(zone: Zone, text: ReceivedText): Promise<ZoneResult>;
   map(job: MapJob): void;
+  /** Reads the table, so the caller holds it meanwhile. Rejects if a row is damaged, or the thread is lost. */
+  editRows(job: RowsJob): Promise<RowEdit | null>;
   /** A job for a zone runs. After a change during a job, its result is followed by another one (J1). */
   isRunning(apex?: string): boolean;
   /** The zone in force is no longer that of its text. */
@@ -127,6 +130,7 @@ export function createCompilers(
   const sources = createSources();
   const checked = createCheckedZones();
   let closed = false;
+  let rowJobs = 0;
   let updatesOf: UpdatesFinder = () => null;
 
   const jobOf = (zone: Wanted): ZoneJob => jobFor(zone, updatesOf(zone), reports);
@@ -136,7 +140,7 @@ export function createCompilers(
     patience.delete(result.apex);
     sources.keep(result.apex, result.source);
     reports.onZone(result);
-    if ((result.built?.shards.at.at(-1) ?? 0) >= COLLECT_SIZE_MIN) collectLater(COLLECT_AFTER_MS);
+    collectAfter(result.built);
     startNext(result.apex);
   };
 
@@ -259,7 +263,7 @@ export function createCompilers(
   };
 
   const restIfDone = (): void => {
-    if (!closed && running.size + mapJobs.size === 0) restPool(pool.made);
+    if (!closed && running.size + mapJobs.size + rowJobs === 0) restPool(pool.made);
   };
 
   /** J3. Async only so that its result comes back as an event of its own. */
@@ -324,7 +328,19 @@ export function createCompilers(
         if (!closed) reports.onMap(result);
         restIfDone();
       }),
-    isRunning: (apex) => (apex === undefined ? running.size > 0 : running.has(apex)),
+    async editRows(job) {
+      wakePool(pool.get());
+      rowJobs += 1;
+      const edited: Promise<RowEdit | null> = pool.get().run(job, { name: "rows" });
+      growLater(pool.get());
+      const edit = await edited.finally(() => {
+        rowJobs -= 1;
+        restIfDone();
+      });
+      collectAfter(edit?.built ?? null);
+      return edit;
+    },
+    isRunning: (apex) => (apex === undefined ? running.size + rowJobs > 0 : running.has(apex)),
     forgetText: (apex) => sources.keep(apex, null),
     retain: sources.retain,
     close: () => {
@@ -334,6 +350,10 @@ export function createCompilers(
       return pool.made?.destroy() ?? Promise.resolve();
     },
   };
+}
+
+function collectAfter(built: ZoneResult["built"]): void {
+  if ((built?.shards.at.at(-1) ?? 0) >= COLLECT_SIZE_MIN) collectLater(COLLECT_AFTER_MS);
 }
 
 function jobFor(

@@ -17,9 +17,11 @@ import {
 } from "../store/zone-rows.ts";
 import { isSteeredAway } from "../store/zone-rule.ts";
 import { sha256 } from "../system/digest.ts";
-import type { BuiltZone } from "../table/build-zone.ts";
+import { type BuiltZone, shardOctets } from "../table/build-zone.ts";
 import type { Children } from "../table/edit-tree.ts";
 import { editZone } from "../table/edit-zone.ts";
+import { checkShard } from "../table/open-zone.ts";
+import { viewsOf } from "../table/reader.ts";
 import { wholeNode, zoneSoa } from "../table/zone-records.ts";
 import { diffOfPairs } from "../zone/diff.ts";
 import type { RRset } from "../zone/records.ts";
@@ -30,25 +32,56 @@ export interface RowEdit {
   /** Null if the table has it all. */
   readonly built: BuiltZone | null;
   readonly basis: ZoneBasis;
+  readonly children: Children;
 }
 
-/** More would keep the control thread from failover for too long: a shard takes about a millisecond. */
-const SHARDS_MAX = 256;
-const ROWS_MAX = 5000;
+export interface RowsJob {
+  readonly inForce: ZoneInForce;
+  /** Of `inForce`. */
+  readonly basis: ZoneBasis;
+  /** By key, all that were written after `basis`. */
+  readonly rows: ReadonlyMap<string, Row>;
+  readonly children: Children;
+}
+
+/** More would keep the control thread from failover for too long. Each row may touch another shard. */
+const QUICK_ROWS_MAX = 256;
+/** The names of so many shards are counted within some milliseconds. */
+const QUICK_SHARDS_MAX = 256;
 const NOTHING_FIXED: ReadonlySet<string> = new Set();
 
-/**
- * `rows`: by key, all that were written after `basis`, which is that of `inForce`. Null if the zone has to
- * be compiled as a whole. Throws if a row is damaged.
- */
-export function editRows(
-  inForce: ZoneInForce,
-  basis: ZoneBasis,
-  rows: ReadonlyMap<string, Row>,
-  children: Children,
-): RowEdit | null {
+/** Whether the control thread may do the job itself. */
+export function isQuickEdit({ inForce, rows, children }: RowsJob): boolean {
+  if (rows.size > QUICK_ROWS_MAX) return false;
+  if (children.counts !== null || inForce.header.shardRefs.length <= QUICK_SHARDS_MAX) return true;
+  return ![...rows.values()].some(mayCountChildren);
+}
+
+/** A name may go, or hide those below it (src/table/edit-tree.ts). */
+function mayCountChildren({ key, value }: Row): boolean {
+  if (!key.startsWith(RRSET_KEYS)) return false;
+  if (value === null) return true;
+  const { type, rdatas } = decodeRRset({ key, value });
+  return rdatas.length === 0 || type === Type.NS || type === Type.DNAME;
+}
+
+/** For a thread of the pool, which also verifies the shards, as it does for a compiled zone. */
+export function editRowsVerified(job: RowsJob): RowEdit | null {
+  const edit = editRows(job);
+  if (!edit?.built) return edit;
+  const { shards } = edit.built;
+  const isSound = (_: number, shard: number): boolean => {
+    const octets = shardOctets(shards, shard);
+    if (octets.length === 0) return true;
+    return checkShard({ views: viewsOf(octets), ref: 0, length: octets.length }, null) === null;
+  };
+  const verified = shards.at.subarray(1).every(isSound);
+  return { ...edit, built: { ...edit.built, shards: { ...shards, verified } } };
+}
+
+/** Null if the zone has to be compiled as a whole. Throws if a row is damaged. */
+export function editRows({ inForce, basis, rows, children }: RowsJob): RowEdit | null {
   const { views, header } = inForce;
-  if (rows.size > (header.shardRefs.length > SHARDS_MAX ? SHARDS_MAX : ROWS_MAX)) return null;
   const sets = changedSets(basis, rows);
   const counter = rows.get(SERIAL_KEY)?.value;
   const serial = counter ? decodeCounter(counter) : basis.serial;
@@ -64,9 +97,9 @@ export function editRows(
   const diff = diffOfPairs(pairs);
   const version = Math.max(...[FILE_KEY, SERIAL_KEY].map((key) => rows.get(key)?.version ?? 0));
   const next = { file: basis.file, resets: basis.resets, version, counter: serial, serial };
-  if (diff.added.length + diff.removed.length === 0) return { built: null, basis: next };
+  if (diff.added.length + diff.removed.length === 0) return { built: null, basis: next, children };
   const built = editZone({ ...inForce, ...diff, children, fixed: NOTHING_FIXED, digest: sha256 });
-  return built === null ? null : { built, basis: next };
+  return built === null ? null : { built, basis: next, children };
 }
 
 /** The RRsets as they are to be; null if the file has to be read for that. */

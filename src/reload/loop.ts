@@ -21,7 +21,14 @@ import { createCore, step } from "../control/core.ts";
 import type { ControlEffect, TransitionNote } from "../control/effect.ts";
 import type { ControlEvent, PublicationDone } from "../control/event.ts";
 import { type ControlCore, isAwaited } from "../control/state.ts";
-import { type Publisher, publish, reclaimAll, writePlans } from "../dataplane/publisher.ts";
+import {
+  type Publisher,
+  publish,
+  reclaimAll,
+  releaseHold,
+  takeHold,
+  writePlans,
+} from "../dataplane/publisher.ts";
 import type { ReceivedText, ZoneBasis } from "../dataplane/transfer-link.ts";
 import { nameFromText, nameToText } from "../dns/names.ts";
 import type { ProbeTarget } from "../health/types.ts";
@@ -211,6 +218,12 @@ function openRows(options: LoopOptions, core: ControlCore, state: () => LoopStat
     isAsRead: (apex) => isAsRead(state(), apex),
     compile: (apex) =>
       feed(state(), { kind: "files-changed", now: now(), zones: [apex], maps: [] }),
+    editInPool(job) {
+      const hold = takeHold(publisher);
+      return state()
+        .compilers.editRows(job)
+        .finally(() => releaseHold(publisher, hold));
+    },
     put(apex, built) {
       state().compilers.forgetText(apex);
       state().last.compilations += 1;

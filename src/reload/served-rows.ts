@@ -12,7 +12,7 @@
  *   V5  In a cluster, rows that belong to the file of a later revision wait for that file.
  */
 import { type Fault, mainFault, severityOf } from "../base/faults.ts";
-import { editRows, type RowEdit } from "../compile/row-edit.ts";
+import { editRows, isQuickEdit, type RowEdit, type RowsJob } from "../compile/row-edit.ts";
 import type { ZoneJob, ZoneResult } from "../compile/zone.ts";
 import type { ZoneInForce } from "../compile/zone-source.ts";
 import type { ControlCore, ZoneRecord } from "../control/state.ts";
@@ -74,6 +74,7 @@ export interface ServedRowsOptions {
   /** Its files are those that its last job has read. */
   readonly isAsRead: (apex: string) => boolean;
   readonly compile: (apex: string) => void;
+  readonly editInPool: (job: RowsJob) => Promise<RowEdit | null>;
   /** Has the zone in force replaced. */
   readonly put: (apex: string, built: BuiltZone) => void;
 }
@@ -97,6 +98,8 @@ interface Behind {
   /** V3: `wanted` when it was last compiled for that. */
   tried: number;
   reason: string | null;
+  /** The pool puts its rows into the zone. */
+  isInPool?: boolean;
 }
 
 interface State extends ServedRowsOptions {
@@ -353,9 +356,15 @@ function advance(s: State, apex: string): void {
     return;
   }
   // V2
+  if (behind.isInPool) return;
   if (isBusy(s, record) || (record.waiting !== null && !isRefused(s, record))) return;
   if (isCurrent(s, coming, behind.wanted) && record.waiting !== null) return;
   if (versions !== undefined && tryEdit(s, record, versions, behind)) return;
+  compileOnce(s, apex, served, behind);
+}
+
+/** V3 */
+function compileOnce(s: State, apex: string, served: ZoneBasis | null, behind: Behind): void {
   if (behind.tried === behind.wanted || awaitsFile(s, apex, served, behind)) return;
   behind.tried = behind.wanted;
   behind.reason = null;
@@ -372,20 +381,46 @@ function tryEdit(s: State, record: ZoneRecord, versions: Versions, behind: Behin
   for (const [key, { version }] of behind.rows)
     if (version <= served.version) behind.rows.delete(key);
   versions.children ??= { counts: null };
+  const job = { inForce, basis: served, rows: behind.rows, children: versions.children };
   let edit: RowEdit | null = null;
   try {
-    edit = editRows(inForce, served, behind.rows, versions.children);
+    if (!isQuickEdit(job)) {
+      void editInPool(s, apex, behind, { ...job, rows: new Map(behind.rows) });
+      return true;
+    }
+    edit = editRows(job);
   } catch {
     // The compilation reports the damaged row.
   }
-  if (edit === null) return false;
+  if (edit !== null) takeEdit(s, record, behind, edit);
+  return edit !== null;
+}
+
+/** The result is dropped if anything else was done to the zone meanwhile. */
+async function editInPool(s: State, apex: string, behind: Behind, job: RowsJob): Promise<void> {
+  behind.isInPool = true;
+  behind.reason = null;
+  const edit = await s.editInPool(job).catch(() => null);
+  behind.isInPool = false;
+  touch(s, [apex]);
+  const record = s.core.zones.get(apex);
+  const { served, coming } = s.versions.get(apex) ?? {};
+  if (s.behind.get(apex) !== behind || served !== job.basis || coming !== null) return;
+  if (record === undefined || !isPrimary(record.zone) || isBusy(s, record)) return;
+  if (edit === null) compileOnce(s, apex, served, behind);
+  else takeEdit(s, record, behind, edit);
+}
+
+function takeEdit(s: State, record: ZoneRecord, behind: Behind, edit: RowEdit): void {
+  const { apex } = record.zone;
+  const versions = s.versions.get(apex)!;
   versions.coming = { ...edit.basis, resets: s.store.head().resets };
+  versions.children = edit.children;
   behind.reason = null;
   if (edit.built === null) advance(s, apex);
   else s.put(apex, edit.built);
   // The change may have removed what the file or the steering was refused for.
   if (edit.built !== null && record.faults.some(mayBeOfRows)) s.compile(apex);
-  return true;
 }
 
 function mayBeOfRows(fault: Fault): boolean {

@@ -209,3 +209,23 @@ test("under random changes and edits, servers serve what a whole compilation giv
     }
   }
 });
+
+const manyLines = (address: string): string[] =>
+  Array.from({ length: 300 }, (_, i) => `n${i} 300 A ${address}`);
+
+test("many rows are put into the zone by the pool, and a change of the file meanwhile is kept", async (t) => {
+  // Two shards, before and after.
+  const server = await startServer(t, createSharedStore(t), { lines: manyLines("192.0.2.1") });
+  await server.put("n0 A 192.0.2.9");
+  const read = server.loop.filesRead.zones.get(APEX);
+  assert.equal((await server.put(...manyLines("192.0.2.2"))).outcome, "done");
+  assert.deepEqual(server.served(), manyLines("192.0.2.2").sort());
+  assert.equal(server.loop.filesRead.zones.get(APEX), read, "the file was not compiled again");
+
+  const changed = server.put(...manyLines("192.0.2.3"));
+  while (!server.loop.isCompiling()) await new Promise(setImmediate);
+  await server.edit(9, ...manyLines("192.0.2.1"), "other A 192.0.2.4");
+  assert.equal((await changed).outcome, "done");
+  assert.deepEqual(server.served(), [...manyLines("192.0.2.3"), "other 300 A 192.0.2.4"].sort());
+  assert.equal(server.loop.publisher.holds.size, 0);
+});
