@@ -3,11 +3,18 @@
  * Lists that are sorted by a key, and the changes between two versions of one.
  *
  * After a small edit the new list has the same objects as the old one, but for a few. These are found
- * by comparing references, which takes a fraction of a millisecond for ten thousand rows. A list that
- * `withChanges` has made needs no comparison with the one that it was made from.
+ * by comparing references, which takes a fraction of a millisecond for ten thousand rows.
+ *
+ * A long list that changes often is kept in pages. Its versions share all pages that a change has not
+ * touched, so neither the change nor the comparison looks at the other rows.
  */
 
 export type KeyOf<T> = (row: T) => string;
+
+/** An array, or a list in pages. To send it to another thread or to save it, make an array of it. */
+export interface SortedList<T> extends Iterable<T> {
+  readonly length: number;
+}
 
 export interface ListChanges<T> {
   /** Keys that the new list lacks, in the order of the old one. */
@@ -16,29 +23,42 @@ export interface ListChanges<T> {
   readonly put: readonly T[];
 }
 
-/** The last change of a list. It does not refer to the list before, which may then be collected. */
-interface Step {
-  readonly from: symbol;
-  readonly changes: ListChanges<unknown>;
+type Page<T> = readonly T[];
+
+/** A longer page is cut into pieces of about half of this. */
+const PAGE_ROWS_MAX = 512;
+
+class PagedList<T> implements SortedList<T> {
+  /** None is empty. */
+  readonly pages: readonly Page<T>[];
+  readonly length: number;
+
+  constructor(pages: readonly Page<T>[]) {
+    this.pages = pages;
+    this.length = pages.reduce((sum, { length }) => sum + length, 0);
+  }
+
+  *[Symbol.iterator](): Iterator<T> {
+    for (const page of this.pages) yield* page;
+  }
 }
 
-const marks = new WeakMap<readonly unknown[], symbol>();
-const steps = new WeakMap<readonly unknown[], Step>();
+function pagesOf<T>(list: SortedList<T>): readonly Page<T>[] {
+  return list instanceof PagedList ? list.pages : [list as Page<T>];
+}
 
 /** For lists that are not sorted, `put` may also have rows that have only moved. */
 export function changesOf<T>(
-  before: readonly T[],
-  after: readonly T[],
+  before: SortedList<T>,
+  after: SortedList<T>,
   keyOf: KeyOf<T>,
 ): ListChanges<T> {
-  const step = steps.get(after);
-  if (step !== undefined && step.from === marks.get(before)) return step.changes as ListChanges<T>;
   const left: string[] = [];
   const put: T[] = [];
-  let j = before === after ? after.length : 0;
-  for (let i = j; i < before.length || j < after.length; ) {
-    const old = before[i];
-    const row = after[j];
+  const [olds, rows] = before === after ? [[], []] : unshared(pagesOf(before), pagesOf(after));
+  for (let i = 0, j = 0; i < olds.length || j < rows.length; ) {
+    const old = olds[i];
+    const row = rows[j];
     if (old === row) {
       i += 1;
       j += 1;
@@ -55,74 +75,93 @@ export function changesOf<T>(
   return { removed: left.filter((key) => !moved.has(key)), put };
 }
 
-/** The list after the changes; the same list if there are none. */
+/** For each of two lists, the rows of the pages that the other one lacks. */
+function unshared<T>(a: readonly Page<T>[], b: readonly Page<T>[]): [Page<T>, Page<T>] {
+  // Most changes touch one page, which is found without a set.
+  const count = Math.min(a.length, b.length);
+  let first = 0;
+  while (first < count && a[first] === b[first]) first += 1;
+  let last = 0;
+  while (first + last < count && a[a.length - 1 - last] === b[b.length - 1 - last]) last += 1;
+  const [ofA, ofB] = [a.slice(first, a.length - last), b.slice(first, b.length - last)];
+  return [rowsOnlyIn(ofA, new Set(ofB)), rowsOnlyIn(ofB, new Set(ofA))];
+}
+
+function rowsOnlyIn<T>(pages: readonly Page<T>[], others: ReadonlySet<Page<T>>): Page<T> {
+  const own = pages.filter((page) => !others.has(page));
+  // Many times quicker than flat().
+  return own.length === 1 ? own[0]! : ([] as T[]).concat(...own);
+}
+
+/** The list after the changes, in pages if it is long; the same list if there are none. */
 export function withChanges<T>(
+  list: SortedList<T>,
+  changes: ListChanges<T>,
+  keyOf: KeyOf<T>,
+): SortedList<T> {
+  const pages = pagesOf(list);
+  const next = [...pages];
+  let isSame = true;
+  const byPage = Map.groupBy(editsOf(changes, keyOf), ([key]) => pageOf(pages, key, keyOf));
+  // From the end, so that the pages before keep their places.
+  for (const [at, edits] of [...byPage].reverse()) {
+    const page = edited(pages[at]!, edits, keyOf);
+    if (page === pages[at]) continue;
+    next.splice(at, 1, ...cut(page));
+    isSame = false;
+  }
+  if (isSame) return list;
+  return next.length > 1 ? new PagedList(next) : (next[0] ?? []);
+}
+
+/** The same for a list that has to stay an array. It is copied as a whole. */
+export function arrayWithChanges<T>(
   list: readonly T[],
-  { removed, put }: ListChanges<T>,
+  changes: ListChanges<T>,
   keyOf: KeyOf<T>,
 ): readonly T[] {
-  const edits = editsOf(list, { removed, put }, keyOf);
-  if (edits.length === 0) return list;
-  const next = edited(list, edits);
-  const from = marks.get(list) ?? Symbol();
-  marks.set(list, from);
-  const changes = {
-    removed: edits.flatMap(({ key, rows }) => (rows.length === 0 ? key : [])),
-    put: edits.flatMap(({ rows }) => rows),
-  };
-  steps.set(next, { from, changes });
-  return next;
+  return edited(list, editsOf(changes, keyOf), keyOf);
 }
 
-/** At the index `at`, `count` rows are replaced by `rows`. Both are one row or none. */
-interface Edit<T> {
-  readonly key: string;
-  readonly at: number;
-  readonly count: number;
-  readonly rows: readonly T[];
-}
+/** Without a row the key is removed. */
+type Edit<T> = readonly [key: string, row: T | undefined];
 
-/** In the order of the list, without those that change nothing. */
-function editsOf<T>(
-  list: readonly T[],
-  { removed, put }: ListChanges<T>,
-  keyOf: KeyOf<T>,
-): Edit<T>[] {
+/** In the order of their keys. */
+function editsOf<T>({ removed, put }: ListChanges<T>, keyOf: KeyOf<T>): Edit<T>[] {
   const wanted = new Map<string, T | undefined>(removed.map((key) => [key, undefined]));
   for (const row of put) wanted.set(keyOf(row), row);
-  return [...wanted.keys()].sort().flatMap((key) => {
-    const at = placeOf(list, key, keyOf);
-    const old = at < list.length && keyOf(list[at]!) === key ? list[at] : undefined;
-    const row = wanted.get(key);
-    if (old === row) return [];
-    return { key, at, count: old === undefined ? 0 : 1, rows: row === undefined ? [] : [row] };
-  });
+  return [...wanted].sort((a, b) => (a[0] < b[0] ? -1 : 1));
 }
 
-function edited<T>(list: readonly T[], edits: readonly Edit<T>[]): T[] {
-  const [first] = edits;
-  // One copy of memory, which is several times faster than the loop.
-  if (edits.length === 1) return list.toSpliced(first!.at, first!.count, ...first!.rows);
-  const size = edits.reduce((sum, { count, rows }) => sum - count + rows.length, list.length);
-  const next = new Array<T>(size);
+/** The same page if the edits change nothing. */
+function edited<T>(page: Page<T>, edits: readonly Edit<T>[], keyOf: KeyOf<T>): Page<T> {
+  const next: T[] = [];
   let from = 0;
-  let to = 0;
-  for (const { at, count, rows } of edits) {
-    while (from < at) next[to++] = list[from++]!;
-    for (const row of rows) next[to++] = row;
-    from += count;
+  for (const [key, row] of edits) {
+    const at = placeOf(page, key, keyOf);
+    const old = at < page.length && keyOf(page[at]!) === key ? page[at] : undefined;
+    if (old === row) continue;
+    while (from < at) next.push(page[from++]!);
+    if (row !== undefined) next.push(row);
+    if (old !== undefined) from += 1;
   }
-  while (to < size) next[to++] = list[from++]!;
-  return next;
+  return from + next.length === 0 ? page : next.concat(page.slice(from));
+}
+
+function cut<T>(page: Page<T>): Page<T>[] {
+  if (page.length <= PAGE_ROWS_MAX) return page.length === 0 ? [] : [page];
+  const count = Math.floor(page.length / (PAGE_ROWS_MAX / 2));
+  const startOf = (i: number): number => Math.floor((i * page.length) / count);
+  return Array.from({ length: count }, (_, i) => page.slice(startOf(i), startOf(i + 1)));
 }
 
 /** Gives the rows that pass `test`, of one version of a list after the other. Only new rows are tested. */
 export function createFilter<T>(
   keyOf: KeyOf<T>,
   test: (row: T) => boolean,
-): (list: readonly T[]) => ReadonlyMap<string, T> {
+): (list: SortedList<T>) => ReadonlyMap<string, T> {
   const passed = new Map<string, T>();
-  let before: readonly T[] = [];
+  let before: SortedList<T> = [];
   return (list) => {
     const { removed, put } = changesOf(before, list, keyOf);
     before = list;
@@ -135,16 +174,28 @@ export function createFilter<T>(
   };
 }
 
-export function findRow<T>(list: readonly T[], key: string, keyOf: KeyOf<T>): T | undefined {
-  const row = list[placeOf(list, key, keyOf)];
+export function findRow<T>(list: SortedList<T>, key: string, keyOf: KeyOf<T>): T | undefined {
+  const pages = pagesOf(list);
+  const page = pages[pageOf(pages, key, keyOf)]!;
+  const row = page[placeOf(page, key, keyOf)];
   return row !== undefined && keyOf(row) === key ? row : undefined;
 }
 
 /** The rows whose keys are greater than `key`. */
-export function* rowsAfter<T>(list: readonly T[], key: string, keyOf: KeyOf<T>): Generator<T> {
-  for (let at = placeOf(list, key, keyOf); at < list.length; at += 1) {
-    if (keyOf(list[at]!) !== key) yield list[at]!;
+export function* rowsAfter<T>(list: SortedList<T>, key: string, keyOf: KeyOf<T>): Generator<T> {
+  const pages = pagesOf(list);
+  for (const page of pages.slice(pageOf(pages, key, keyOf))) {
+    for (let at = placeOf(page, key, keyOf); at < page.length; at += 1) {
+      if (keyOf(page[at]!) !== key) yield page[at]!;
+    }
   }
+}
+
+/** Index of the page that a key belongs into. */
+function pageOf<T>(pages: readonly Page<T>[], key: string, keyOf: KeyOf<T>): number {
+  if (pages.length === 1) return 0;
+  const lastKeyOf = (page: Page<T>): string => keyOf(page[page.length - 1]!);
+  return Math.min(pages.length - 1, placeOf(pages, key, lastKeyOf));
 }
 
 /** Index of the first row whose key is not less than `key`. */

@@ -16,7 +16,7 @@ import { changesOf } from "../base/sorted-list.ts";
 import { changeState, resourceOf } from "../resource/changes.ts";
 import { type EditOptions, editPolicies, editZones, type Rows } from "../resource/edit.ts";
 import { type PlaceOf, placeNowhere, placesWhenAsked } from "../resource/place.ts";
-import type { DesiredState } from "../resource/types.ts";
+import type { PlainState } from "../resource/types.ts";
 import { writtenRows } from "../resource/written.ts";
 import {
   countLines,
@@ -152,7 +152,7 @@ function editedState(
   const zoneFiles = listFolders(file, loaded, reading, options, members);
   const rows = edited === undefined ? ([{}, {}] as const) : reading.rows(edited);
   if (zoneFiles === null || rows === null) return null;
-  let state: DesiredState = loaded.state;
+  let state: PlainState = loaded.state;
   const isPolicies = edited?.section === "policies";
   if (isPolicies) {
     const policies = editPolicies(state, ...rows, options);

@@ -11,7 +11,7 @@ import { basename, dirname, join, matchesGlob, sep } from "node:path";
 import { append } from "../base/append.ts";
 import { type Fault, fault, type Place } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
-import { withChanges } from "../base/sorted-list.ts";
+import { arrayWithChanges } from "../base/sorted-list.ts";
 import type { FoundZone } from "../resource/decode-zones.ts";
 import { check } from "../resource/issues.ts";
 import { type PlaceOf, placeNowhere } from "../resource/place.ts";
@@ -127,7 +127,7 @@ export function updateFiles(
   }
   if (put.some((file) => UNLIKELY.test(zoneOfFile(file)))) return null;
   const removed = paths.filter((path) => !put.includes(path));
-  const next = withChanges(files, { removed, put }, (file) => file);
+  const next = arrayWithChanges(files, { removed, put }, (file) => file);
   return matchers.every((matches) => next.some(matches)) ? next : null;
 }
 

@@ -5,7 +5,7 @@
  *
  *   octets ─► yaml.ts: plain data, places ─► node.ts      ─► NodeConfig
  *                                         ├► folders.ts   ─► zone files
- *                                         └► src/resource ─► DesiredState
+ *                                         └► src/resource ─► PlainState
  *
  * If one part fails, the others continue, so one run of `azimuth check` shows everything. But a
  * value is returned only if no part found an error: a partial configuration is never used, and the
@@ -29,7 +29,7 @@ import { decodeState } from "../resource/decode.ts";
 import { describe, keysOf } from "../resource/issues.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { suggestionText } from "../resource/suggest.ts";
-import type { DesiredState } from "../resource/types.ts";
+import type { PlainState } from "../resource/types.ts";
 import { writtenRows } from "../resource/written.ts";
 import { expandFolders } from "./folders.ts";
 import { NO_ACCESS } from "./node/api.ts";
@@ -43,7 +43,7 @@ import { FAULTS_MAX, parseYaml } from "./yaml.ts";
 
 export interface Loaded {
   readonly node: NodeConfig;
-  readonly state: DesiredState;
+  readonly state: PlainState;
   /** To be watched: this file, folders, databases, certificates, secrets; not the files of zones. Absolute, sorted, each once. */
   readonly files: readonly string[];
   /** Those of `files` that are folders: a zone file may come or go in them. */
@@ -175,7 +175,7 @@ function withoutFalseUnused(found: readonly Fault[], others: readonly Fault[]): 
 }
 
 /** Browsers can only ask for names below the agent domain. */
-function learnFaults({ maps }: DesiredState, placeOf: PlaceOf): Fault[] {
+function learnFaults({ maps }: PlainState, placeOf: PlaceOf): Fault[] {
   return maps.flatMap(({ id, learnsResolvers }) => {
     if (!learnsResolvers) return [];
     const detail = `map ${id}: resolvers: learned needs node.reportAgent`;
@@ -219,7 +219,7 @@ export function credentialFiles({
     NodeConfig,
     "tls" | "edns" | "apiAccess" | "webhooks" | "otlp" | "databases" | "cluster"
   >;
-  readonly state: Pick<DesiredState, "keys" | "probes" | "loads" | "remotes">;
+  readonly state: Pick<PlainState, "keys" | "probes" | "loads" | "remotes">;
 }): readonly string[] {
   const { certificate = "", key = "" } = node.tls.files ?? {};
   const files = new Set([certificate, key, node.edns.cookies.secretFile]);
@@ -240,7 +240,7 @@ export function credentialFiles({
 
 /** Those of them that sections other than `node` name. */
 export function sharedCredentialFiles(
-  state: Pick<DesiredState, "keys" | "probes" | "loads" | "remotes">,
+  state: Pick<PlainState, "keys" | "probes" | "loads" | "remotes">,
 ): readonly string[] {
   const files = new Set<string>();
   for (const { secretFile } of state.keys) files.add(secretFile);
@@ -263,7 +263,7 @@ function clusterFiles(cluster: NodeConfig["cluster"]): readonly string[] {
 function filesOf(
   file: string,
   node: NodeConfig,
-  state: DesiredState,
+  state: PlainState,
   folders: readonly string[],
 ): string[] {
   const all = new Set([file, ...folders, ...credentialFiles({ node, state })]);

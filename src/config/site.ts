@@ -11,7 +11,7 @@ import type { Decoded } from "../resource/decode.ts";
 import { locationRefusal } from "../resource/location.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { suggestionText } from "../resource/suggest.ts";
-import type { DesiredState, Pop, ServerPlace } from "../resource/types.ts";
+import type { PlainState, Pop, ServerPlace } from "../resource/types.ts";
 import type { NodeConfig } from "./node.ts";
 
 /** A server without a location is refused by policies that need one. */
@@ -20,7 +20,7 @@ export function placeSite(
   { location = null, cluster = null }: Pick<NodeConfig, "location" | "cluster">,
   placeOf: PlaceOf,
   faults: Fault[],
-): DesiredState {
+): PlainState {
   const asking = state.policies.filter(({ client }) => client === "site");
   if (location === null) {
     for (const { id } of asking) {
@@ -40,7 +40,7 @@ export function placeSite(
 }
 
 /** The same configuration on a server at that place. */
-export function atSite(state: DesiredState, site: ServerPlace): DesiredState {
+export function atSite(state: PlainState, site: ServerPlace): PlainState {
   const policies = state.policies.map((one) => (one.client === "site" ? { ...one, site } : one));
   return { ...state, policies };
 }

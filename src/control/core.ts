@@ -37,7 +37,7 @@ import { inheritTracks } from "../health/inherit.ts";
 import { planTargets } from "../health/targets.ts";
 import { keepTracks, observeOutcome, type Track } from "../health/track.ts";
 import { zoneChanges } from "../resource/changes.ts";
-import type { DesiredState } from "../resource/types.ts";
+import type { DesiredState, PlainState } from "../resource/types.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import { countAnswers } from "./answers.ts";
 import { inheritStates } from "./delays.ts";
@@ -81,7 +81,7 @@ import {
 } from "./wanted-zones.ts";
 import { createZoneTable, putZone } from "./zone-table.ts";
 
-export const NOTHING_DESIRED: DesiredState = {
+export const NOTHING_DESIRED: PlainState = {
   pops: [],
   pools: [],
   probes: [],

@@ -188,7 +188,7 @@ type SteeredTypes = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
 function steeredTypes({ zones }: DesiredState): SteeredTypes {
   const owners = new Map<string, Map<string, string>>();
-  for (const { owner, types, policy } of zones.flatMap(({ steered }) => steered)) {
+  for (const { owner, types, policy } of [...zones].flatMap(({ steered }) => steered)) {
     if (!owners.has(owner)) owners.set(owner, new Map());
     for (const type of types) owners.get(owner)!.set(type, policy);
   }

@@ -40,7 +40,7 @@ export function refuseRemoval(before: Zones, after: Zones, file: string): Fault 
 
 /** The zones that were not made by API. */
 export function countGuarded({ zones }: Zones): number {
-  return zones.reduce((count, { isFromApi }) => (isFromApi ? count : count + 1), 0);
+  return [...zones].reduce((count, { isFromApi }) => (isFromApi ? count : count + 1), 0);
 }
 
 /** The same rule for any zones that would go of `total`: the reason in words, or null. */

@@ -12,7 +12,7 @@
  * answer.
  */
 import type { Fault } from "../base/faults.ts";
-import type { ListChanges } from "../base/sorted-list.ts";
+import type { ListChanges, SortedList } from "../base/sorted-list.ts";
 import type { ChangeResult } from "../control/documents.ts";
 import type { UpstreamStatus } from "../control/upstreams.ts";
 import type { ResourceRecord } from "../dns/message.ts";
@@ -218,7 +218,7 @@ export interface TransferWanted {
   readonly keys: readonly WantedKey[];
   readonly remotes: readonly Remote[];
   /** All zones, by apex. */
-  readonly zones: readonly WantedZone[];
+  readonly zones: SortedList<WantedZone>;
 }
 
 /** A key with its secret. */

@@ -24,7 +24,7 @@
  */
 import { sameOctets } from "../base/octets.ts";
 import { reasonOf } from "../base/reason.ts";
-import { createFilter, withChanges } from "../base/sorted-list.ts";
+import { createFilter, type SortedList, withChanges } from "../base/sorted-list.ts";
 import { countGuarded, massRemoval } from "../control/removals.ts";
 import { nameFromText } from "../dns/names.ts";
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
@@ -118,7 +118,7 @@ interface CatalogState {
   /** Of the catalogs among its zones. */
   apexes: readonly string[];
   /** The zones of `given` and the members. */
-  zones: readonly Zone[] | null;
+  zones: SortedList<Zone> | null;
   /** What extend() gave last: others recognise a state by its identity. */
   extended: { readonly from: DesiredState; readonly state: DesiredState } | null;
   /** By catalog, as long as `zones` holds. */
@@ -293,7 +293,7 @@ function droppedMembers(
 function settle(s: CatalogState): boolean {
   const { log, leaving, forgotten } = s;
   const members = new Map([...s.lists].map(([apex, list]) => [apex, list.members]));
-  const configured = new Set(s.given?.zones.map(({ apex }) => apex));
+  const configured = new Set(Array.from(s.given?.zones ?? [], apexOf));
   const settled = settleCatalogs(members, configured, s.memberships);
   const { memberships, clashes, reset, removed } = settled;
   const changed = !isSame(memberships, s.memberships);
@@ -346,11 +346,11 @@ function templateOf(s: CatalogState, apex: string, given = s.given): MemberTempl
   return template === undefined || template.transfer.primaries.length === 0 ? null : template;
 }
 
-function withMembers(s: CatalogState, given: DesiredState): readonly Zone[] {
+function withMembers(s: CatalogState, given: DesiredState): SortedList<Zone> {
   const members = s.memberships.flatMap(({ zone }) =>
     zoneAt(given, zone) ? [] : (zoneOf(s, zone, given) ?? []),
   );
-  return [...given.zones, ...members].sort((a, b) => (a.apex < b.apex ? -1 : 1));
+  return withChanges(given.zones, { removed: [], put: members }, apexOf);
 }
 
 /** A member as a zone; null while it begins anew, or without template. */
@@ -377,7 +377,7 @@ function warnOfSettings(s: CatalogState): void {
 /** G3. */
 function forget({ given, zones, forgotten, folders }: CatalogState): string[] {
   if (forgotten.size === 0) return [];
-  const inUse = new Set((zones ?? given?.zones)?.map(({ file }) => file));
+  const inUse = new Set(Array.from(zones ?? given?.zones ?? [], ({ file }) => file));
   const files = [...forgotten].map((zone) => savedFile(folders.zones, zone));
   const idle = files.filter((file) => !inUse.has(file));
   for (const file of idle) removeSavedZone(file);

@@ -13,7 +13,7 @@
 
 import { createHash, randomBytes } from "node:crypto";
 import { reasonOf } from "../base/reason.ts";
-import { createFilter } from "../base/sorted-list.ts";
+import { createFilter, type SortedList } from "../base/sorted-list.ts";
 import type { EdnsConfig, NodeConfig } from "../config/node.ts";
 import {
   type LimitValues,
@@ -45,7 +45,7 @@ export interface ZoneKinds {
 }
 
 /** For one configuration after the other. */
-export function createZoneKinds(): (zones: readonly Zone[]) => ZoneKinds {
+export function createZoneKinds(): (zones: SortedList<Zone>) => ZoneKinds {
   const secondary = createFilter<Zone>(apexOf, ({ transfer }) => transfer.primaries.length > 0);
   const forwarded = createFilter<Zone>(apexOf, ({ forward }) => forward !== undefined);
   return (zones) => ({

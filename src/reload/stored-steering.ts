@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The zones and steering resources of the store on top of a configuration, for offline commands. */
+
 import { dirname, resolve } from "node:path";
 import { type Fault, fault } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import type { NodeConfig } from "../config/node.ts";
 import { placeSite } from "../config/site.ts";
+import { plainState } from "../resource/changes.ts";
 import { type CombineContext, withCombined } from "../resource/overlay/combine.ts";
 import { conflictLines, type Merged, merge } from "../resource/overlay/merge.ts";
 import { viewOfFiles } from "../resource/overlay/view.ts";
-import type { DesiredState } from "../resource/types.ts";
+import type { PlainState } from "../resource/types.ts";
 import type { ZoneSettings } from "../resource/zone-settings.ts";
 import { openStoreReader, type StoreReader } from "../store/reader.ts";
 import { readOverrides } from "../store/steering-rows.ts";
@@ -34,7 +36,7 @@ export function combineContext(configFile: string, node: () => NodeConfig): Comb
 
 export interface Stored {
   /** What a server with these files and this store would serve. */
-  readonly state: DesiredState;
+  readonly state: PlainState;
   /** Null if no steering resource was changed by API. */
   readonly merged: Merged | null;
   /** Of a zone of the API. */
@@ -54,13 +56,13 @@ export function readStored(configFile: string, loaded: LastGood, reader: StoreRe
     log: { error },
     served: () => [],
   });
-  const state = zones.extend(loaded.state);
+  const state = plainState(zones.extend(loaded.state));
   const settingsOf = (apex: string) => zones.rowOf(apex)?.settings ?? null;
   const overrides = readOverrides(reader);
   if (overrides.rows.size === 0) return { state, merged: null, settingsOf };
   const context = combineContext(configFile, () => node);
   const merged = merge(viewOfFiles(state), overrides, revision, context);
-  return { state: withCombined(state, merged), merged, settingsOf };
+  return { state: plainState(withCombined(state, merged)), merged, settingsOf };
 }
 
 /** The same from a state folder, with a warning for each change by API that these files override. */
@@ -68,7 +70,7 @@ export function withStored(
   configFile: string,
   loaded: LastGood,
   stateFolder: string,
-): { readonly state: DesiredState; readonly faults: readonly Fault[] } {
+): { readonly state: PlainState; readonly faults: readonly Fault[] } {
   const warn = (detail: string): Fault =>
     fault("CONFIG_OVERRIDE", { file: resolve(configFile), line: 0, column: 0 }, detail);
   const reader = openStoreReader(stateFolder);

@@ -6,8 +6,7 @@
  * Invariants
  *   A1  While the files name a zone, its row adds nothing. The API cannot create a zone that they
  *       name, so the files are always the later change.
- *   A2  The work for a changed row does not depend on the number of zones, but for one copy of their
- *       list.
+ *   A2  The work for a changed row does not depend on the number of zones.
  *   A3  A store that cannot be read removes no zone. At a start the zones of the saved table stay,
  *       closed to transfers and updates.
  *   A4  A secondary that is deleted and made again has another file, so no server takes the old copy.

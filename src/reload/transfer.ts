@@ -157,12 +157,15 @@ const CHANGED_ZONES_MAX = 256;
 
 /** What brings a thread that has `sent` up to date. */
 function orderFor(sent: TransferWanted | null, wanted: TransferWanted): TransferOrder {
-  if (sent?.keys !== wanted.keys || sent.remotes !== wanted.remotes)
-    return { kind: "wanted", wanted };
+  const whole = (): TransferOrder => ({
+    kind: "wanted",
+    wanted: { ...wanted, zones: [...wanted.zones] },
+  });
+  if (sent?.keys !== wanted.keys || sent.remotes !== wanted.remotes) return whole();
   const changes = changesOf(sent.zones, wanted.zones, apexOf);
   const count = changes.removed.length + changes.put.length;
   const isFew = count <= Math.max(CHANGED_ZONES_MAX, wanted.zones.length / 2);
-  return isFew ? { kind: "wanted-zones", changes } : { kind: "wanted", wanted };
+  return isFew ? { kind: "wanted-zones", changes } : whole();
 }
 
 /** Changes that were asked for and not answered yet. */

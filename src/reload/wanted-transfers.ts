@@ -19,7 +19,7 @@ export function wantedOf(state: DesiredState, keys: readonly WantedKey[]): Trans
   return { keys, remotes: state.remotes, zones: wantedZones(state, state.zones) };
 }
 
-function wantedZones(state: DesiredState, zones: readonly Zone[]): readonly WantedZone[] {
+function wantedZones(state: DesiredState, zones: Iterable<Zone>): readonly WantedZone[] {
   let policies: ReadonlyMap<string, Policy> | null = null;
   const made = new Map<string, Choice>();
   const choiceOf = (id: string): Choice => {
@@ -28,7 +28,7 @@ function wantedZones(state: DesiredState, zones: readonly Zone[]): readonly Want
     made.set(id, known);
     return known;
   };
-  return zones.map((zone) => ({
+  return Array.from(zones, (zone) => ({
     apex: zone.apex,
     file: zone.file,
     transfer: zone.transfer,

@@ -46,7 +46,7 @@ export function innerPolicies({
   zones,
 }: Pick<DesiredState, "policies" | "zones">): ReadonlySet<string> {
   const inner = new Set(policies.flatMap(namedBy));
-  for (const { policy } of zones.flatMap(({ steered }) => steered)) inner.delete(policy);
+  for (const { policy } of [...zones].flatMap(({ steered }) => steered)) inner.delete(policy);
   return inner;
 }
 

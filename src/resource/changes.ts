@@ -5,8 +5,14 @@
  * After an edit of a few rows all others are the same objects as before (src/config/edit.ts). So
  * whatever follows the configuration can skip them.
  */
-import { changesOf, findRow, type ListChanges, withChanges } from "../base/sorted-list.ts";
-import type { DesiredState, Policy, WrittenRow, Zone } from "./types.ts";
+import {
+  arrayWithChanges,
+  changesOf,
+  findRow,
+  type ListChanges,
+  withChanges,
+} from "../base/sorted-list.ts";
+import type { DesiredState, PlainState, Policy, WrittenRow, Zone } from "./types.ts";
 
 export interface StateChanges {
   readonly zones: ListChanges<Zone>;
@@ -41,14 +47,24 @@ export function stateChanges(before: DesiredState, after: DesiredState): StateCh
 }
 
 /** The same state if there are no changes. */
-export function changeState(state: DesiredState, changes: Partial<StateChanges>): DesiredState {
+export function changeState(state: PlainState, changes: Partial<StateChanges>): PlainState {
   const none = { removed: [], put: [] };
-  const zones = withChanges(state.zones, changes.zones ?? none, apexOf);
-  const policies = withChanges(state.policies, changes.policies ?? none, idOf);
-  const written = state.written && withChanges(state.written, changes.written ?? none, idOf);
+  const zones = arrayWithChanges(state.zones, changes.zones ?? none, apexOf);
+  const policies = arrayWithChanges(state.policies, changes.policies ?? none, idOf);
+  const written = state.written && arrayWithChanges(state.written, changes.written ?? none, idOf);
   const isSame = zones === state.zones && policies === state.policies && written === state.written;
   return isSame ? state : { ...state, zones, policies, ...(written && { written }) };
 }
+
+export function withZones(state: DesiredState, put: readonly Zone[]): DesiredState {
+  const zones = withChanges(state.zones, { removed: [], put }, apexOf);
+  return zones === state.zones ? state : { ...state, zones };
+}
+
+export const plainState = (state: DesiredState): PlainState => ({
+  ...state,
+  zones: [...state.zones],
+});
 
 export function zoneAt({ zones }: Zones, apex: string): Zone | undefined {
   return findRow(zones, apex, apexOf);

@@ -56,7 +56,7 @@ import {
   zoneDefaultsFields,
 } from "./schema-transfer.ts";
 import { shownKey, shownValue } from "./secrets.ts";
-import type { DesiredState } from "./types.ts";
+import type { PlainState } from "./types.ts";
 
 export interface DecodeOptions {
   readonly placeOf: PlaceOf;
@@ -76,7 +76,7 @@ export interface DecodeOptions {
 
 /** The state, and what the checks of `check.ts` need besides. */
 export interface Decoded {
-  readonly state: DesiredState;
+  readonly state: PlainState;
   /** Ids of resources with a broken shape, by section. Of them the state has a part or nothing. */
   readonly broken: Readonly<Record<SectionName, ReadonlySet<string>>>;
   /** Steered names as written, with the paths of their keys. */
@@ -122,7 +122,7 @@ export function decodeState(
       return [id, decodeRecords(records, ["pops", id, "records"], placeOf, faults)] as const;
     }),
   );
-  const state: DesiredState = {
+  const state: PlainState = {
     pops: rowsOf(pops.rows, (id, fields) => {
       const { active, records: _records, ...plain } = fields;
       const country = replacementOf(fields.country, fields) ?? fields.country;
@@ -170,7 +170,7 @@ function readTemplate(
   { zoneTemplate: written = null }: Readonly<Record<string, unknown>>,
   placeOf: PlaceOf,
   faults: Fault[],
-): Pick<DesiredState, "zoneTemplate"> {
+): Pick<PlainState, "zoneTemplate"> {
   if (written === null) return {};
   const result = check(zoneTemplateFields, written, ["zoneTemplate"], placeOf);
   append(faults, result.faults);

@@ -15,7 +15,7 @@ import { type Decoded, type DecodeOptions, decodeState } from "./decode.ts";
 import { canonicalName } from "./decode-rows.ts";
 import type { FoundZone } from "./decode-zones.ts";
 import { placeNowhere, valueAt } from "./place.ts";
-import type { DesiredState, Policy, Zone } from "./types.ts";
+import type { PlainState, Policy, Zone } from "./types.ts";
 
 /** Rows as they are written, by their keys. */
 export type Rows = Readonly<Record<string, unknown>>;
@@ -40,7 +40,7 @@ const NOWHERE = placeNowhere("");
 
 /** Policies with other options. None may come or go. */
 export function editPolicies(
-  state: DesiredState,
+  state: PlainState,
   before: Rows,
   after: Rows,
   options: EditOptions,
@@ -63,7 +63,7 @@ export function editPolicies(
 
 /** Zones whose rows or files have come, gone or changed. `shared`: keys, remotes and zoneDefaults. */
 export function editZones(
-  state: DesiredState,
+  state: PlainState,
   { before, after, files }: ZonesEdit,
   shared: Rows,
   options: EditOptions,
@@ -94,7 +94,7 @@ export function editZones(
 }
 
 function decodeRows(
-  { maps }: DesiredState,
+  { maps }: PlainState,
   raw: Rows,
   foundZones: readonly FoundZone[],
   options: EditOptions,
@@ -112,7 +112,7 @@ function decodeRows(
 }
 
 /** Checks the rows beside those resources of `state` that they name. Chains of policies are left out. */
-function areSound(state: DesiredState, decoded: Decoded, raw: Rows): boolean {
+function areSound(state: PlainState, decoded: Decoded, raw: Rows): boolean {
   const { policies: own } = decoded.state;
   const policies = [...own, ...pick(state.policies, policiesOf(decoded.state.zones))];
   if (policies.some((policy) => namedBy(policy).length > 0)) return false;
@@ -123,7 +123,7 @@ function areSound(state: DesiredState, decoded: Decoded, raw: Rows): boolean {
 
 /** No policy gets its first name or loses its last one: there are warnings about unused ones. */
 function areSamePoliciesUsed(
-  { zones }: DesiredState,
+  { zones }: PlainState,
   before: readonly Zone[],
   after: readonly Zone[],
 ): boolean {

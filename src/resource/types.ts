@@ -5,6 +5,7 @@
  * Ids are the keys of the configuration. Values are plain data, so they can be sent between threads
  * and compared by their JSON. References are ids; `check.ts` checks that they exist.
  */
+import type { SortedList } from "../base/sorted-list.ts";
 import type { ServerAddress } from "./server-address.ts";
 
 /** UNIX times in milliseconds; null: open. */
@@ -458,7 +459,7 @@ export interface DesiredState {
   readonly policies: readonly Policy[];
   readonly keys: readonly TsigKey[];
   readonly remotes: readonly Remote[];
-  readonly zones: readonly Zone[];
+  readonly zones: SortedList<Zone>;
   /** What the files say. Not given: unknown, as in a state that was kept by an older release. */
   readonly written?: readonly WrittenRow[];
   /** Not given: none. */
@@ -467,4 +468,9 @@ export interface DesiredState {
   readonly zoneDefaults?: Readonly<Record<string, unknown>>;
   /** Not given: the defaults of the section. */
   readonly zoneTemplate?: ZoneTemplate;
+}
+
+/** With its zones in an array, as the files give it. It can be saved, and sent to other threads. */
+export interface PlainState extends DesiredState {
+  readonly zones: readonly Zone[];
 }

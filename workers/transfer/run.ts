@@ -65,7 +65,7 @@ export async function runTransfer(
         // During an upgrade, forwarding goes on until the readers are drained.
         const { finishMs } = command;
         const forwards =
-          finishMs !== undefined && context.wanted().zones.some((one) => one.forward);
+          finishMs !== undefined && [...context.wanted().zones].some((one) => one.forward);
         void leave(thread, finishMs ?? 0).then(forwards ? () => post({ kind: "left" }) : resolve);
       }
     });

@@ -67,7 +67,7 @@ export function createProducer(unixNow = Date.now): Producer {
   let state: Zones = { zones: [] };
   let works = new Map<string, Work>();
   const whole = (catalog: ProducedCatalog): Work => {
-    return { catalog, unchecked: new Set(state.zones.map(apexOf)), cursor: "" };
+    return { catalog, unchecked: new Set(Array.from(state.zones, apexOf)), cursor: "" };
   };
   return {
     want(next) {

@@ -88,7 +88,7 @@ async function versionOf(
   owners: readonly string[],
   assumed: boolean,
 ): Promise<Version> {
-  const zones = new Map(state.zones.map((zone) => [zone.apex, zone]));
+  const zones = new Map(Array.from(state.zones, (zone) => [zone.apex, zone]));
   const zoneOf = (name: string): Zone | undefined =>
     zones.get(name) ?? (name === "." ? undefined : zoneOf(parentOf(name)));
   const answered = new Set<string>();

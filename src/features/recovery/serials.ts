@@ -3,11 +3,13 @@
  * Decides which serials a restored or recovered server has to raise. Older data has older serials, and a
  * secondary that has seen a later one would keep its data for good.
  */
+
 import { existsSync } from "node:fs";
 import { readZone } from "../../compile/zone.ts";
 import type { Loaded } from "../../config/load.ts";
 import { Type } from "../../dns/iana.ts";
 import { createStoredZones } from "../../reload/stored-zones.ts";
+import { plainState } from "../../resource/changes.ts";
 import { hasOwnFile } from "../../resource/roles.ts";
 import { printServer, type ServerAddress } from "../../resource/server-address.ts";
 import type { Zone } from "../../resource/types.ts";
@@ -49,7 +51,7 @@ export async function planSerials(loaded: Loaded, options: SerialOptions): Promi
     const warnings: string[] = [];
     const { stateFolder } = loaded.node;
     const parts = { reader: () => reader, stateFolder, log: { error() {} }, served: () => [] };
-    const state = createStoredZones(parts).extend(loaded.state);
+    const state = plainState(createStoredZones(parts).extend(loaded.state));
     const known = await findSerials({ ...loaded, state }, zones, options.servers, warnings);
     const raises: RaisedSerial[] = [];
     for (const [apex, zone] of zones) {

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The upstream resolvers of all forwarded zones, and the choice among those of one. */
 
-import type { TransferWanted } from "../../dataplane/transfer-link.ts";
+import { createFilter } from "../../base/sorted-list.ts";
+import type { TransferWanted, WantedZone } from "../../dataplane/transfer-link.ts";
 import { Rcode } from "../../dns/iana.ts";
 import type { Message } from "../../dns/message.ts";
 import { choose } from "../../forward/breaker.ts";
+import { apexOf } from "../../resource/changes.ts";
 import { printServer } from "../../resource/server-address.ts";
 import type { Forwarding } from "../../resource/types.ts";
 import { monotonicMs } from "../../system/clock.ts";
@@ -28,11 +30,12 @@ export function createUpstreams(
   let known = "";
   let byAddress = new Map<string, Upstream>();
   let isReporting = false;
+  const forwardedIn = createFilter<WantedZone>(apexOf, ({ forward }) => forward !== undefined);
   const follow = (): void => {
     seen = wanted();
-    const forwards = seen.zones.flatMap(({ apex, forward }) => {
-      return forward === undefined ? [] : [{ apex, servers: forward.upstreams }];
-    });
+    const forwards = [...forwardedIn(seen.zones).values()]
+      .map(({ apex, forward }) => ({ apex, servers: forward!.upstreams }))
+      .sort((a, b) => (a.apex < b.apex ? -1 : 1));
     const text = JSON.stringify(forwards);
     if (text === known) return;
     known = text;

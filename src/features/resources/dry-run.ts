@@ -35,7 +35,7 @@ export function trialJob(
   const reaches = states.map(createReach);
   const byOwner = states.map(({ zones }) =>
     Map.groupBy(
-      zones.flatMap(({ steered }) => steered),
+      [...zones].flatMap(({ steered }) => steered),
       ({ owner }) => owner,
     ),
   );

@@ -5,7 +5,7 @@ import { lostAddresses, type PresentHealth } from "../../control/lost-addresses.
 import { believedTracks } from "../../control/plan.ts";
 import type { ControlCore } from "../../control/state.ts";
 import type { Memory } from "../../dataplane/memory.ts";
-import { changeState, zoneAt } from "../../resource/changes.ts";
+import { withZones, zoneAt } from "../../resource/changes.ts";
 import { type CombineContext, combine, withCombined } from "../../resource/overlay/combine.ts";
 import { keyOf, type Overrides, pathOfKey } from "../../resource/overlay/keys.ts";
 import { type Merged, merge, wantedCopies } from "../../resource/overlay/merge.ts";
@@ -49,7 +49,7 @@ export function prepareChange(
   options: ChangeOptions,
 ): Checked | Refused {
   const { merged, overrides, core } = present;
-  const files = withZones(merged.files, options.newZones ?? []);
+  const files = withNewZones(merged.files, options.newZones ?? []);
   const edit = editResources({ ...present, ...merged, files }, changes);
   if ("refusal" in edit) return edit;
   const next = refuseFiles([files, merged.view], edit.rows) ?? mergeEdit(present, files, edit);
@@ -91,11 +91,11 @@ export function prepareChange(
 }
 
 /** Steering needs no more of a zone than its name. */
-function withZones(files: View, apexes: readonly string[]): View {
+function withNewZones(files: View, apexes: readonly string[]): View {
   const put = apexes
     .filter((apex) => zoneAt(files.state, apex) === undefined)
     .map((apex) => ({ apex, steered: [] }) as unknown as Zone);
-  return { ...files, state: changeState(files.state, { zones: { removed: [], put } }) };
+  return { ...files, state: withZones(files.state, put) };
 }
 
 /** What will be served. Unlike after an edit of the files, nothing is held or suspended for it. */

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a revision would do to the steering resources that were changed by API. */
 import type { NextRevision, RevisionEffects } from "../../reload/service.ts";
-import { changeState, zoneAt } from "../../resource/changes.ts";
+import { withZones, zoneAt } from "../../resource/changes.ts";
 import { conflictLines, merge } from "../../resource/overlay/merge.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";
 import type { DesiredState } from "../../resource/types.ts";
@@ -18,7 +18,7 @@ export function previewRevision(
     .filter((apex) => [loaded, next.state].every((state) => zoneAt(state, apex) === undefined))
     .flatMap((apex) => zoneAt(merged.files.state, apex) ?? []);
   const files = { ...next.state, written: writtenRows(next.raw) };
-  const state = changeState(files, { zones: { removed: [], put } });
+  const state = withZones(files, put);
   const after = merge(viewOfFiles(state), overrides, revision + 1, {
     ...context,
     cache: new Map(),

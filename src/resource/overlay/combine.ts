@@ -12,7 +12,7 @@ import { byCode } from "../decode-rows.ts";
 import type { WrittenSteer } from "../decode-zones.ts";
 import { type Path, type PlaceOf, pathText, valueAt } from "../place.ts";
 import { sections as allSections } from "../schema.ts";
-import type { DesiredState, SteeredName, Zone } from "../types.ts";
+import type { DesiredState, PlainState, SteeredName, Zone } from "../types.ts";
 import { isMapping, type Written, type WrittenSection, writtenSections } from "../written.ts";
 import { keyOf, pathOfKey, type ResourceKey } from "./keys.ts";
 import { referencesOf, type View } from "./view.ts";
@@ -20,7 +20,7 @@ import { referencesOf, type View } from "./view.ts";
 export interface CombineContext
   extends Pick<DecodeOptions, "resolvePath" | "defaultCountryFile" | "learnedFolder"> {
   /** Gives policies the place of this server (src/config/site.ts). */
-  readonly place: (decoded: Decoded, placeOf: PlaceOf, faults: Fault[]) => DesiredState;
+  readonly place: (decoded: Decoded, placeOf: PlaceOf, faults: Fault[]) => PlainState;
   /** What was decoded before, by resource. Only this file uses it. */
   readonly cache: Map<string, DecodedRow>;
 }
@@ -73,7 +73,7 @@ export function combine(files: View, view: View, context: CombineContext): Combi
   const found: Fault[] = [];
   const { steers, names } = namesOf(view, decode, found);
   if (context.cache.size > used + SPARE_MAX) context.cache.clear();
-  let state: DesiredState = { ...files.state, ...parts, zones: [] };
+  let state: PlainState = { ...files.state, ...parts, zones: [] };
   if (!hasError(shapes)) {
     const decoded = { state, broken: NOTHING_BROKEN, steers };
     const raw = writtenSections.map((name) => [name, Object.fromEntries(view.sections[name])]);

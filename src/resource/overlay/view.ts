@@ -32,7 +32,7 @@ const parsedLists = new WeakMap<readonly WrittenRow[], Sections>();
 /** What the files say. A caller that knows `steeredZones` saves a pass over all zones. */
 export function viewOfFiles(
   state: DesiredState,
-  steeredZones: readonly Zone[] = state.zones.filter(({ steered }) => steered.length > 0),
+  steeredZones: readonly Zone[] = [...state.zones].filter(({ steered }) => steered.length > 0),
 ): View {
   const { written = [] } = state;
   const sections = parsedLists.get(written) ?? parse(written);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The keys, remotes and zones that the control thread has sent to the transfer thread. */
-import { changesOf } from "../../base/sorted-list.ts";
+import { changesOf, withChanges } from "../../base/sorted-list.ts";
 import type { TransferOrder, TransferWanted, WantedZone } from "../../dataplane/transfer-link.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
 import type { TsigKey } from "../../dns/tsig.ts";
@@ -40,7 +40,10 @@ export function createWantedState(): WantedState {
     },
     apply(order) {
       const changes = zoneChangesOf(order, wanted);
-      wanted = order.kind === "wanted" ? order.wanted : withZones(wanted, zones);
+      wanted =
+        order.kind === "wanted"
+          ? order.wanted
+          : { ...wanted, zones: withChanges(wanted.zones, changes, apexOf) };
       keys = keysOf(wanted);
       for (const apex of changes.removed) zones.delete(apex);
       for (const zone of changes.put) zones.set(zone.apex, zone);
@@ -62,21 +65,9 @@ function keysOf({ keys }: TransferWanted): Map<string, TsigKey> {
 function zoneChangesOf(order: WantedOrder, before: TransferWanted): WantedChanges {
   if (order.kind === "wanted-zones") return { ...order.changes, isWhole: false };
   const { zones } = order.wanted;
-  return { removed: changesOf(before.zones, zones, apexOf).removed, put: zones, isWhole: true };
-}
-
-/** The list is made when it is read, which a change of one zone among many does not need. */
-function withZones(
-  { keys, remotes }: TransferWanted,
-  byApex: ReadonlyMap<string, WantedZone>,
-): TransferWanted {
-  let list: readonly WantedZone[] | undefined;
   return {
-    keys,
-    remotes,
-    get zones() {
-      list ??= [...byApex.values()].sort((a, b) => (a.apex < b.apex ? -1 : 1));
-      return list;
-    },
+    removed: changesOf(before.zones, zones, apexOf).removed,
+    put: [...zones],
+    isWhole: true,
   };
 }

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import {
+  arrayWithChanges,
   changesOf,
   createFilter,
   findRow,
@@ -62,14 +63,44 @@ test("a filter follows any versions of a list, and tests no row of the last one 
   fc.assert(fc.property(fc.array(list, { maxLength: 5 }), run));
 });
 
-test("a list that was made by changes knows them, and no row is looked at to find them", () => {
-  const run = (before, removed, put): void => {
-    const after = withChanges(before, { removed, put }, keyOf);
-    const known = changesOf(before, after, (): string => assert.fail("a row was compared"));
-    assert.deepEqual(known, changesOf(before, [...after], keyOf));
-    assert.deepEqual(changesOf([], after, keyOf).put, after);
+const numbered = (i: number) => ({ key: String(i).padStart(6, "0") });
+
+test("a long list is what an array would be after any changes, and earlier versions stay", () => {
+  const run = fc.record({ from: fc.nat(3000), count: fc.nat(900), step: fc.constantFrom(1, 7) });
+  const rowsOf = ({ from, count, step }) =>
+    Array.from({ length: count }, (_, i) => numbered(from + i * step));
+  const check = (steps): void => {
+    const versions = [{ paged: [], plain: [] }];
+    for (const [gone, come] of steps) {
+      const changes = { removed: rowsOf(gone).map(keyOf), put: rowsOf(come) };
+      const last = versions.at(-1);
+      const paged = withChanges(last.paged, changes, keyOf);
+      const plain = arrayWithChanges(last.plain, changes, keyOf);
+      versions.push({ paged, plain });
+      for (const old of versions) {
+        assert.deepEqual([[...old.paged], old.paged.length], [old.plain, old.plain.length]);
+        assert.deepEqual(changesOf(old.paged, paged, keyOf), changesOf(old.plain, plain, keyOf));
+      }
+      assert.ok(plain.every((row) => findRow(paged, row.key, keyOf) === row));
+      const { key } = numbered(gone.from);
+      assert.deepEqual(
+        [...rowsAfter(paged, key, keyOf)],
+        plain.filter((row) => row.key > key),
+      );
+    }
   };
-  fc.assert(fc.property(list, fc.subarray(KEYS), list, run));
+  const steps = fc.array(fc.tuple(run, run), { minLength: 4, maxLength: 4 });
+  fc.assert(fc.property(steps, check), { numRuns: 8 });
+});
+
+test("a change of a long list copies one page, and shares the others", () => {
+  const put = Array.from({ length: 20_000 }, (_, i) => numbered(2 * i));
+  const before = withChanges([], { removed: [], put }, keyOf);
+  const changes = { removed: [], put: [numbered(10_001)] };
+  const after = withChanges(before, changes, keyOf);
+  const copied = after.pages.filter((page) => !before.pages.includes(page));
+  assert.deepEqual([copied.length, copied[0].length <= 512], [1, true]);
+  assert.deepEqual(changesOf(before, after, keyOf), changes);
 });
 
 test("the rows after a key, whether the list has it or not", () => {

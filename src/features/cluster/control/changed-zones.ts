@@ -29,7 +29,7 @@ export function changedZones(
 ): readonly ChangedZone[] {
   const folder = join(host.stateFolder, SHARED_FOLDER);
   const before = presentPaths(host);
-  const after = next === null ? before : pathsOf(next.state.zones, next.pathOf);
+  const after = next === null ? before : pathsOf([...next.state.zones], next.pathOf);
   const includesChanged = (apex: string): boolean =>
     (host.loop.filesRead.zones.get(apex) ?? []).some(
       ({ file }, i) => i > 0 && changes.has(relative(folder, file)),
