@@ -4,8 +4,8 @@
  *
  *   single    changes a second from 32 writers, and the time until one is served, beside PowerDNS on SQLite
  *   cluster   the same for three servers on this machine
- *   large     the cost of a change in a zone of a thousand and of a million records
- *   zones     the cost of a change, and of a restart, with a thousand and with 100,000 zones
+ *   large     the cost of changes and starts with a zone of a thousand and of a million records
+ *   zones     the same with a thousand and with 100,000 zones
  *
  *   node bench/changes.ts [part …] [--smoke] [--store] [--zones N]
  */
@@ -16,7 +16,8 @@ import { until } from "../test/support/daemon.ts";
 import { freePort } from "../test/support/ports.ts";
 import { skipPowerDns, startPowerDns } from "../test/support/powerdns.ts";
 import { KEY, replace, SERVER } from "../test/support/powerdns-client.ts";
-import { measureLarge, measureZones, startWithFile } from "./changes-cost.ts";
+import { startWithFile } from "./changes-cost.ts";
+import { measureLarge, measureZones } from "./changes-sizes.ts";
 import {
   inFolder,
   interleave,
@@ -70,8 +71,10 @@ async function measureSides(sides: Readonly<Record<string, Side>>): Promise<read
 async function powerDnsSide(
   folder: string,
   atEnd: (end: () => Promise<unknown>) => void,
+  synchronous: "FULL" | "OFF",
 ): Promise<Side> {
-  const { url, port } = await startPowerDns({ path: (name) => join(folder, name), atEnd });
+  const site = { path: (name: string) => join(folder, `${name}-${synchronous}`), atEnd };
+  const { url, port } = await startPowerDns(site, { "gsqlite3-pragma-synchronous": synchronous });
   const send = clientOf({
     host: "127.0.0.1",
     port: new URL(url).port,
@@ -101,20 +104,20 @@ async function measureSingle(folder: string, program: string): Promise<Table> {
     const writes = [writerOf(clientOf({ host: "127.0.0.1", port }))];
     const sides: Record<string, Side> = { Azimuth: { writes, ports: [server.port] } };
     if (skipPowerDns()) logLine(`no comparison: it ${skipPowerDns()}`);
-    else sides["PowerDNS"] = await powerDnsSide(folder, (end) => void ends.push(end));
-    const [ours, theirs] = await measureSides(sides);
-    const row = (label: string, key: keyof Round) => {
-      const ratio =
-        theirs === undefined || key === "failed" ? "–" : (ours![key] / theirs[key]).toFixed(2);
-      return [label, ours![key], theirs?.[key] ?? "–", ratio];
-    };
+    else {
+      const atEnd = (end: () => Promise<unknown>): void => void ends.push(end);
+      sides["PowerDNS"] = await powerDnsSide(folder, atEnd, "FULL");
+      sides["PowerDNS without fsync"] = await powerDnsSide(folder, atEnd, "OFF");
+    }
+    const rounds = await measureSides(sides);
+    const row = (label: string, key: keyof Round) => [label, ...rounds.map((one) => one[key])];
     const rows = [
       row(RATE, "perSec"),
       row("changes that failed", "failed"),
       row(ALONE, "alonePerSec"),
       row(SERVED, "servedMs"),
     ];
-    return { title: "One server", head: ["", "Azimuth", "PowerDNS", "Azimuth ÷ PowerDNS"], rows };
+    return { title: "One server", head: ["", ...Object.keys(sides)], rows };
   } finally {
     for (const end of ends) await end();
   }

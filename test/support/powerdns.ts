@@ -27,7 +27,10 @@ export interface PowerDns {
 }
 
 /** It sends nothing by itself: no NOTIFY, no transfer request, no poll for security notices. */
-export async function startPowerDns(site: Pick<Site, "path" | "atEnd">): Promise<PowerDns> {
+export async function startPowerDns(
+  site: Pick<Site, "path" | "atEnd">,
+  more: Readonly<Record<string, string>> = {},
+): Promise<PowerDns> {
   const folder = site.path("pdns");
   mkdirSync(folder);
   const database = new DatabaseSync(join(folder, "zones.db"));
@@ -50,6 +53,7 @@ export async function startPowerDns(site: Pick<Site, "path" | "atEnd">): Promise
     "api-key": KEY,
     "webserver-address": "127.0.0.1",
     "webserver-port": apiPort,
+    ...more,
   };
   const lines = Object.entries(settings).map(([name, value]) => `${name}=${value}\n`);
   writeFileSync(join(folder, "pdns.conf"), lines.join(""));
