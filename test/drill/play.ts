@@ -7,11 +7,11 @@ import { apply } from "./change.ts";
 import { createDice } from "./dice.ts";
 import type { Job, Result } from "./isolate.ts";
 import { latest } from "./model.ts";
-import { Broken, eventually } from "./patience.ts";
+import { Broken, eventually, type Objection } from "./patience.ts";
 import { ACTIONS, type Step, TROUBLES } from "./plan.ts";
 import { afterTroubles, duringTroubles } from "./promises.ts";
 import type { Row } from "./row.ts";
-import { spawnVerb, start } from "./server.ts";
+import { type Server, spawnVerb, start } from "./server.ts";
 import { watch } from "./watch.ts";
 import { createWorld, type World } from "./world.ts";
 import { startWriters } from "./writers.ts";
@@ -52,19 +52,21 @@ async function setUp(world: World): Promise<void> {
   await backUp(world);
 }
 
+/** Null if it is copied. A file may be renamed meanwhile. */
+function copyState({ state, folder: own }: Server, name: string): Objection {
+  const filter = (path: string) => !/(\.(sock|pid|tmp)|ballast)$/.test(path);
+  try {
+    cpSync(state, join(own, name), { recursive: true, filter });
+    return null;
+  } catch (error) {
+    return String(error);
+  }
+}
+
 /** The backups that troubles restore. */
 async function backUp({ servers, etcd }: World): Promise<void> {
-  for (const { state, folder: own } of servers) {
-    const filter = (path: string) => !/\.(sock|pid|tmp)$/.test(path);
-    // A file may be renamed while the folder is copied.
-    await eventually("D1", "a state folder can be copied", () => {
-      try {
-        cpSync(state, join(own, "backup"), { recursive: true, filter });
-        return null;
-      } catch (error) {
-        return String(error);
-      }
-    });
+  for (const server of servers) {
+    await eventually("D1", "a state folder can be copied", () => copyState(server, "backup"));
   }
   await etcd?.backUp();
 }
@@ -133,9 +135,10 @@ try {
   if (!(error instanceof Broken)) throw error;
   report(error);
 } finally {
-  // The file system of such a log ends with the namespace.
-  for (const { log, logReader, folder: own } of world.servers) {
-    if (logReader === null) cpSync(log, join(own, "log"));
+  // These file systems end with the namespace.
+  for (const server of world.servers) {
+    if (server.logReader === null) cpSync(server.log, join(server.folder, "log"));
+    if (result.failures.length > 0) copyState(server, "last-state");
   }
 }
 writeFileSync(join(folder, "result.json"), JSON.stringify(result));
