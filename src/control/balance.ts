@@ -29,6 +29,8 @@ export function balanceOf(
   records: readonly PolicyRecord[],
   now: number,
 ): Balance | null {
+  // Before the first plans, a balance without rows would take the place of the earlier one.
+  if (records.length === 0) return null;
   const { planned } = core;
   const before = planned.balance;
   if (before !== null && isCurrent(core, before, next, records, now)) return before;

@@ -134,6 +134,12 @@ test("R4: shares hold before the first report, and the capacity of a silent agen
   const plans = plansOf(server.core);
   server.restart(2000);
   assert.deepEqual(plansOf(server.core), plans);
+  // After a long gap there are no plans until the first probes.
+  server.restart(60_000);
+  server.tick(250);
+  server.tick(250);
+  server.probe();
+  assert.ok(isShared());
   rounds(10, null, 30);
   assert.deepEqual([server.core.loads.has("web/fra1"), isShared()], [false, true]);
   server.restart(2000);
