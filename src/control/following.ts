@@ -149,6 +149,8 @@ function takeOver(core: ControlCore, now: number): boolean {
   if (ownKeys !== null) {
     write(core, readStatuses(ownKeys, own!.statuses), now);
     taken = own;
+    // Only once, also if the table cannot be read: own probes may know better later.
+    core.following = { ...following, taken };
   }
   const keys = keysOf(core, beliefs.digest);
   if (keys === null) return false;

@@ -226,6 +226,15 @@ test("W5: so it is without any table, with tables about other targets, and after
   assert.equal(statusOf(started), "duuuuuuuuu");
 });
 
+test("W5: what was believed before a start does not override later probes", (t) => {
+  const core = follower(t);
+  const own = { revision: 1, digest: targetList(core.probed).digest, statuses: "duuuuuuuuu" };
+  tell(core, 1, "", 2, { own, beliefs: { digest: "10-0", statuses: own.statuses, loads: null } });
+  tick(core, HEALTH_OLD_MS + 2);
+  probeHere(core, 20_000, "uduuuuuuuu");
+  assert.equal(statusOf(core), "uduuuuuuuu");
+});
+
 test("W6: a server that reaches no endpoint keeps the health of the cluster", (t) => {
   const core = follower(t);
   tell(core, 1, "duuuuuuuuu");
