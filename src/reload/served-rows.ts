@@ -449,9 +449,9 @@ function lagOf(s: State, apex: string, behind: Behind): Lag {
   // A failure before the last change is no verdict on it.
   const isFinal = record === undefined || (!isBusy(s, record) && !s.touched.has(apex));
   const reason = isFinal ? (behind.reason ?? refusal) : null;
-  return reason === null
-    ? { scope: zoneScope(apex), since }
-    : { scope: zoneScope(apex), since, reason };
+  if (reason === null) return { scope: zoneScope(apex), since };
+  const isOfDisk = record?.faults.some(({ key }) => key === "ZONE_STORE_UNREADABLE");
+  return { scope: zoneScope(apex), since, reason, ...(isOfDisk && { isOfDisk }) };
 }
 
 function askBasis(s: State, apex: string): Promise<ZoneBasis | string> {

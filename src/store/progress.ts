@@ -17,6 +17,8 @@ export interface Lag {
   readonly since: number;
   /** Why they cannot be served; not given while they are only late. */
   readonly reason?: string;
+  /** The reason is the disk of that server, not the change. */
+  readonly isOfDisk?: boolean;
 }
 
 /** A change that was made. */
@@ -29,10 +31,19 @@ export interface Made {
 export const NO_PROGRESS: Progress = { version: 0, lagging: [] };
 
 /** True if the change is served, false if it is not yet, or the reason why it will not be. */
-export function servingOf(progress: Progress, { version, scopes }: Made): boolean | string {
-  if (progress.version < version) return false;
-  const lags = progress.lagging.filter((one) => one.since <= version && scopes.includes(one.scope));
+export function servingOf(progress: Progress, change: Made): boolean | string {
+  if (progress.version < change.version) return false;
+  const lags = lagsOf(progress, change);
   return lags.find(({ reason }) => reason !== undefined)?.reason ?? lags.length === 0;
+}
+
+/** A change that is not served fails only because of the disk, so that server counts as absent. */
+export function failsOfDisk(progress: Progress, change: Made): boolean {
+  return lagsOf(progress, change).every(({ reason, isOfDisk }) => reason === undefined || isOfDisk);
+}
+
+function lagsOf({ lagging }: Progress, { version, scopes }: Made): readonly Lag[] {
+  return lagging.filter((one) => one.since <= version && scopes.includes(one.scope));
 }
 
 /** Where a change is not served, after all servers and followers that can be reached were awaited. */
@@ -40,6 +51,6 @@ export interface Unserved {
   /** Of the server or follower. */
   readonly name: string;
   readonly reason: string;
-  /** It cannot be reached, or runs a version without the store. That is no failure of the change. */
+  /** It cannot be reached, cannot use its disk, or runs a version without the store. That is no failure of the change. */
   readonly isAbsent: boolean;
 }

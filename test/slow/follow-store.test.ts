@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Changes of records reach followers and relays, whatever is wrong with some of them. */
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { until } from "../support/daemon.ts";
 import { earlierProgram, lacksCommit } from "../support/earlier-version.ts";
 import { makeSubscriber, stateFolder, untilFollowing } from "../support/follow.ts";
@@ -18,19 +19,20 @@ type World = Awaited<ReturnType<typeof createRecordCluster>>;
 /** Makes changes on `server` until the reply names exactly these. All others serve each when it returns. */
 function createChanger(world: World, server: string, followers: readonly string[]) {
   let count = 0;
-  return (named: readonly string[], status = 200) => {
+  return (named: readonly string[]) => {
     let broken: unknown = null;
     const once = async () => {
       count += 1;
       const address = `10.0.${count >> 8}.${count & 0xff}`;
       const reply = await world.put(server, "a", address);
       const found = followers.filter((name) => new RegExp(`\\b${name}\\b`).test(reply.text));
-      if (reply.status !== status || found.join() !== named.join()) return false;
+      if (/not served yet/.test(reply.text)) broken = reply.text;
+      if (reply.status !== 200 || found.join() !== named.join()) return false;
       for (const name of followers.filter((one) => !named.includes(one))) {
         const served = await world.addressAt(name, "a");
         if (served !== address && !/followers/.test(reply.text)) broken = `${name} has ${served}`;
       }
-      return { address, text: reply.text };
+      return { address };
     };
     return until(`a change names ${named}`, once).finally(() => assert.equal(broken, null));
   };
@@ -43,10 +45,7 @@ test("a change returns when the followers of all servers serve it, or names them
   makeSubscriber(cluster, "relay", { follow: ["ns1"], isRelay: true });
   makeSubscriber(cluster, "edge", { follow: ["ns1"], relays: ["relay"] });
   makeSubscriber(cluster, "far", { follow: ["ns2"] });
-  const disk = stateFolder(cluster, "far");
-  mkdirSync(disk);
-  const hasDisk = spawnSync("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", disk]).status === 0;
-  if (hasDisk) world.site.atEnd(async () => spawnSync("umount", ["--lazy", disk]));
+  const hasDisks = ["far", "relay"].every((name) => mountSmallDisk(world, name));
   for (const name of ["ns1", "ns2", "relay", "far"]) cluster.start(name);
   await cluster.until("ns1", ({ trouble }) => trouble === "");
   await world.apply("ns1", 1);
@@ -77,17 +76,66 @@ test("a change returns when the followers of all servers serve it, or names them
   await serve(["far"], { a: away.address });
   await change([]);
 
-  await t.test("a full disk", { skip: !hasDisk && "needs the right to mount" }, async () => {
-    const ballast = join(disk, "ballast");
-    assert.throws(() => writeFileSync(ballast, Buffer.alloc(9 << 20)), /ENOSPC/);
-    const { address, text } = await change(["far"], 503);
-    assert.match(text, /cannot save changes/);
-    assert.equal(await world.addressAt("far", "first"), "192.0.2.9");
-    rmSync(ballast);
+  await withBadDisks(t, world, change, hasDisks);
+});
+
+function mountSmallDisk({ cluster, site }: World, name: string): boolean {
+  const disk = stateFolder(cluster, name);
+  mkdirSync(disk);
+  if (spawnSync("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", disk]).status !== 0) return false;
+  site.atEnd(async () => spawnSync("umount", ["--lazy", disk]));
+  return true;
+}
+
+async function withBadDisks(
+  t: TestContext,
+  world: World,
+  change: ReturnType<typeof createChanger>,
+  hasDisks: boolean,
+): Promise<void> {
+  const { cluster, serve } = world;
+  const skip = !hasDisks && "needs the right to mount";
+  const disk = stateFolder(cluster, "far");
+  const untilReason = (name: string, reason: RegExp) =>
+    cluster.until("ns1", ({ subscribers = [] }) =>
+      subscribers.some((one) => one.name === name && reason.test(one.reasons.join())),
+    );
+  for (const name of ["far", "relay"]) {
+    await t.test(`a full disk of ${name}`, { skip }, async () => {
+      const ballast = join(stateFolder(cluster, name), "ballast");
+      assert.throws(() => writeFileSync(ballast, Buffer.alloc(9 << 20)), /ENOSPC/);
+      await change([name]);
+      await untilReason(name, /cannot save changes/);
+      const { address } = await change([name]);
+      assert.equal(await world.addressAt(name, "first"), "192.0.2.9");
+      rmSync(ballast);
+      await serve([name], { a: address });
+      await change([]);
+    });
+  }
+
+  await t.test("a read-only folder", { skip }, async () => {
+    await cluster.end("far", "SIGTERM");
+    execFileSync("mount", ["-o", "remount,ro", disk]);
+    cluster.start("far");
+    await change(["far"]);
+    await untilReason("far", /cannot save changes/);
+    const { address } = await change(["far"]);
+    await serve(["far"], { first: "192.0.2.9" });
+    execFileSync("mount", ["-o", "remount,rw", disk]);
     await serve(["far"], { a: address });
     await change([]);
   });
-});
+
+  await t.test("a damaged store", async () => {
+    await cluster.end("far");
+    rmSync(join(disk, "store.db-wal"), { force: true });
+    writeFileSync(join(disk, "store.db"), randomBytes(8192));
+    cluster.start("far");
+    await change([]);
+    await serve(["far"], { first: "192.0.2.9" });
+  });
+}
 
 test("released followers and relays work beside new ones", {
   skip: lacksCommit(RELEASED),

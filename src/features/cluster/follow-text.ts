@@ -18,6 +18,7 @@ export function followersText(
   const isWell = (one: FollowerDocument): boolean =>
     one.revision === revision && one.reasons.length === 0 && (one.differs ?? []).length === 0;
   const sorted = followers.toSorted((a, b) => Number(isWell(a)) - Number(isWell(b)));
+  const hasStore = followers.some(({ store }) => (store?.version ?? 0) > 0);
   const rows = sorted
     .slice(0, SHOWN_MAX)
     .map((one): Cell[] => [
@@ -26,6 +27,7 @@ export function followersText(
       cell(one.revision, one.revision === revision ? "plain" : "warn"),
       cell(timeText(one.since)),
       cell(one.generation),
+      ...(hasStore ? [cell(one.store?.version ?? ""), cell(one.store?.digest ?? "")] : []),
       cell(one.reasons.join("; "), "bad"),
     ]);
   const columns = [
@@ -34,6 +36,7 @@ export function followersText(
     { heading: "REVISION", right: true } as const,
     { heading: "SINCE" },
     { heading: "GENERATION" },
+    ...(hasStore ? [{ heading: "STORE", right: true } as const, { heading: "DIGEST" }] : []),
     { heading: "" },
   ];
   const rest = followers.length - rows.length;

@@ -9,6 +9,7 @@
  *       the changes of one moment.
  */
 import {
+  failsOfDisk,
   type Lag,
   type Made,
   NO_PROGRESS,
@@ -54,7 +55,7 @@ export function unservedFollowers(
     if (serving === true) return [];
     return serving === false
       ? { name, reason, isAbsent }
-      : { name, reason: serving, isAbsent: false };
+      : { name, reason: serving, isAbsent: failsOfDisk(progress, change) };
   });
 }
 
@@ -102,7 +103,7 @@ function fewOf(exceptions: readonly Exception[]): readonly Exception[] {
 function leastOf(list: readonly Progress[]): Progress {
   const lags = new Map<string, Lag>();
   for (const lag of list.flatMap(({ lagging }) => lagging)) {
-    const key = `${lag.reason === undefined} ${lag.scope}`;
+    const key = `${lag.reason === undefined} ${lag.isOfDisk} ${lag.scope}`;
     if (lag.since < (lags.get(key)?.since ?? Number.POSITIVE_INFINITY)) lags.set(key, lag);
   }
   const version = list.reduce((least, one) => Math.min(least, one.version), list[0]!.version);
@@ -150,9 +151,10 @@ function readException(sent: unknown): Exception {
 function readProgress(sent: unknown): Progress {
   const { version, lagging } = fieldsOf(sent);
   const lags = firstOf(lagging, LAGS_MAX).map((one): Lag => {
-    const { scope, since, reason } = fieldsOf(one);
+    const { scope, since, reason, isOfDisk } = fieldsOf(one);
     const lag = { scope: text(scope), since: number(since) };
-    return typeof reason === "string" ? { ...lag, reason: text(reason) } : lag;
+    if (typeof reason !== "string") return lag;
+    return { ...lag, reason: text(reason), ...(isOfDisk === true && { isOfDisk }) };
   });
   return { version: number(version), lagging: lags };
 }

@@ -61,7 +61,11 @@ export function createProgressBoard(lateMs: number, onLate: () => void): Progres
         }
         const progress = trusted(report?.progress);
         if (!report?.trouble) reporters.push({ name, progress });
-        else exceptions.push({ name, reason: report.trouble, isAbsent: false, progress });
+        else {
+          const lagging = progress.lagging.map((lag) => ({ ...lag, isOfDisk: true }));
+          const { trouble: reason } = report;
+          exceptions.push({ name, reason, isAbsent: true, progress: { ...progress, lagging } });
+        }
         if (report === null) continue;
         const { awaited, exceptions: named } = report.behind;
         if (awaited) reporters.push({ name: `followers of ${name}`, progress: trusted(awaited) });

@@ -8,6 +8,7 @@
  *       until it has that change.
  */
 import {
+  failsOfDisk,
   type Made,
   NO_PROGRESS,
   type Progress,
@@ -74,7 +75,7 @@ function createJudge(reports: ReadonlyMap<string, Report>) {
     const { progress = NO_PROGRESS, followers } = reports.get(name) ?? {};
     const serving = servingOf(progress, change);
     if (serving === true) return behind(name, followers, change, ms);
-    if (serving !== false) return [{ name, reason: serving, isAbsent: false }];
+    if (serving !== false) return [{ name, reason: serving, isAbsent: failsOfDisk(progress, change) }];
     if (progress.version >= change.version) {
       return ms < RESULT_MS
         ? null

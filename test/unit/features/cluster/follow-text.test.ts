@@ -27,6 +27,13 @@ test("servers that lack something come first, and many are counted", () => {
   assert.ok(lines.includes("60 of 61 servers that follow the cluster have revision 12."));
 });
 
+test("followers are listed with their stores, if one has changes", () => {
+  const store = { version: 77, digest: "0123456789ab", isShared: true };
+  const subscribers = [{ ...subscriber("new", 12), store }, subscriber("old", 12)];
+  const text = clusterText({ ...FLEET, subscribers }, false);
+  assert.match(text, /GENERATION +STORE +DIGEST *\nnew .*456 +77 +0123456789ab *\nold .*456 *\n/);
+});
+
 test("a follower shows its source, and how old its health is", () => {
   const following = { server: "ns2", generation: "12.3.456", ageSecs: 1, doubted: 2 };
   const text = clusterText(

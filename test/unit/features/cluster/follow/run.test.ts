@@ -115,8 +115,7 @@ for (const [kind, skip] of Object.entries(kinds)) {
       return (await threads.ask(EDGE, { kind: "fleet" })).following!.server === RELAY;
     });
 
-    // test/slow/follow-store.test.ts has the same with their own log.
-    if (etcd !== null) await changeStore(t, threads);
+    await changeStore(t, threads);
 
     // Another server publishes when the leader is gone, or any other one with an etcd.
     const gone = (await threads.ask("ns2", { kind: "fleet" })).leader || "ns1";

@@ -32,9 +32,19 @@ test("who is awaited, who is late, and who is named at once", (t) => {
   const statuses = [{ name: "old" }, { name: "behind" }];
   const old = { name: "old", hasStore: false, statuses, report: null };
   assert.deepEqual(named(old, follower("full", 4, { trouble: "no room" }), follower("good", 5)), [
-    "full fails",
+    "full absent",
     "old absent",
     "behind absent",
+  ]);
+  const failing = (name: string, lag: object, more = {}) => {
+    const lagging = [{ scope: "a", since: 5, reason: "no zone", ...lag }];
+    return follower(name, 5, { progress: { version: 5, lagging }, ...more });
+  };
+  const full = failing("full", {}, { trouble: "no room" });
+  assert.deepEqual(named(failing("refusing", {}), failing("damaged", { isOfDisk: true }), full), [
+    "full absent",
+    "refusing fails",
+    "damaged absent",
   ]);
   t.mock.timers.tick(2000);
   assert.equal(onLate.mock.callCount(), 1);
