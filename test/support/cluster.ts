@@ -19,6 +19,8 @@ export interface ClusterOptions {
   readonly folder: string;
   readonly names: readonly string[];
   readonly profile?: "lan" | "wan";
+  /** The URL of an etcd by which they agree. */
+  readonly etcd?: string;
   /** Launcher of the program; the sources without it. */
   readonly program?: string;
   /** Address of a server for the others; loopback without it. */
@@ -95,7 +97,9 @@ export async function createCluster(
         `state: ${stateOf(name)}`,
         "cluster:",
       ],
-      ...[`  servers: { ${servers.join(", ")} }`, `  profile: ${profile}`],
+      ...(options.etcd !== undefined && names.includes(name)
+        ? [`  etcd: { endpoints: ["${options.etcd}"] }`, `  listen: "${address(name)}"`]
+        : [`  servers: { ${servers.join(", ")} }`, `  profile: ${profile}`]),
       ...["  certificate: cert.pem", "  key: key.pem", "  ca: ../servers.pem"],
       ...(options.more?.(name) ?? []),
     ];

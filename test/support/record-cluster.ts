@@ -22,10 +22,11 @@ const SHARED = {
 
 export async function createRecordCluster(
   t: TestContext,
-  options: Pick<ClusterOptions, "names" | "more">,
+  options: Pick<ClusterOptions, "names" | "more" | "etcd">,
   others: readonly string[],
+  settings: object = {},
 ) {
-  const site = createSite(t, SHARED);
+  const site = createSite(t, { ...SHARED, ...settings });
   const folder = site.path("servers");
   const cluster = await createCluster(
     { ...options, folder, profile: "wan", program: LAUNCHER },

@@ -33,8 +33,10 @@ export interface EtcdApplierOptions extends SnapshotOptions {
   readonly stateFolder: string;
   readonly log: Log;
   readonly onResults: (id: string, results: readonly Result[]) => void;
-  /** The file has passed entries without their results. `forked`: its version, if etcd lacks its changes. */
-  readonly onReplaced: (forked: number | null) => void;
+  /** The file passes entries without their results. */
+  readonly onReplaced: () => void;
+  /** U2: see etcd-fork.ts. */
+  readonly leaveFork: () => Promise<void>;
 }
 
 /** Its asynchronous methods are to be called one after the other. */
@@ -174,10 +176,9 @@ async function replaceFile(options: EtcdApplierOptions, history: string, stored:
       ? position > 0 && position >= snapshot.removed && next?.previous !== position
       : history !== "" && position > 0 && version > snapshot.version;
   file.setShared(false);
-  if (isForked) {
-    log.error({ version }, "etcd lacks changes of this server's store, and has got others since");
-    await file.setAside();
-  }
-  options.onReplaced(isForked ? version : null);
-  await installSnapshot(options, snapshot);
+  options.onReplaced();
+  if (!isForked) return installSnapshot(options, snapshot);
+  log.error({ version }, "etcd lacks changes of this server's store, and has got others since");
+  await file.setAside();
+  await options.leaveFork();
 }

@@ -19,7 +19,7 @@ import { createEtcdApplier, type EtcdApplier } from "./etcd-applier.ts";
 import { type LogEntry, type StoreKeys, storeKeys, type Tip } from "./etcd-keys.ts";
 import { createEtcdRequests } from "./etcd-requests.ts";
 import { snapshotIfDue } from "./etcd-snapshot.ts";
-import { raisedVersion, type StoreFile } from "./file.ts";
+import { type StoreFile } from "./file.ts";
 import { absenceOf, type Replica } from "./replica.ts";
 import { createServing, type Report, type Serving } from "./serving.ts";
 import { CHECK_MS, coalesce, REFUSAL_MS, RESULT_MS, stopwatch, unless } from "./waiting.ts";
@@ -51,25 +51,25 @@ export interface EtcdReplica extends Replica {
 export function createEtcdReplica(options: EtcdReplicaOptions): EtcdReplica {
   const { file, log } = options;
   const stopped = new AbortController();
-  const parts = { ...options, keys: storeKeys(options.prefix), signal: stopped.signal };
-  /** The version that this server had on the losing side of a fork, until the store is above it. */
-  let forked: number | null = null;
+  const parts = {
+    ...options,
+    keys: storeKeys(options.prefix),
+    stateKey: stateKey(options.prefix),
+    signal: stopped.signal,
+    isInDoubt: () => !options.isConnected(),
+  };
   let snapshot: Promise<void> | null = null;
   const applier = createEtcdApplier({
     ...parts,
     onResults: (id, results) => requests.onResults(id, results),
-    onReplaced(version) {
-      forked = version ?? forked;
-      requests.onReplaced();
-    },
+    onReplaced: () => requests.onReplaced(),
+    leaveFork: async () => (await import("./etcd-fork.ts")).leaveFork(parts),
   });
   const turns = createFileTurns(options, applier);
   const requests = createEtcdRequests({
     ...parts,
     applier,
-    stateKey: stateKey(options.prefix),
     inTurn: turns.inTurn,
-    isInDoubt: () => !options.isConnected(),
     onGrown(tip) {
       snapshot ??= snapshotIfDue(parts, tip)
         .catch((error) =>
@@ -86,7 +86,6 @@ export function createEtcdReplica(options: EtcdReplicaOptions): EtcdReplica {
   const refresh = async (): Promise<void> => {
     publish();
     await turns.inTurn(applier.catchUp);
-    if (forked !== null && (await requests.raise(raisedVersion(forked)))) forked = null;
   };
   serving.onChange(publish);
   const watching = keepWatching(parts, { serving, refresh, take: turns.take }, stopped.signal);

@@ -66,6 +66,8 @@ export interface StoreFile {
   replace(source: PageSource): Promise<LocalHead>;
   /** Keeps a copy of the file, whose changes the cluster may lack. */
   setAside(): Promise<void>;
+  /** A store in another folder, which is not served. */
+  openOther(folder: string): StoreFile;
   /** Forces what was written to disk. */
   sync(): Promise<void>;
   /** F1. To be called now and then, and before writes that rely on the head. */
@@ -114,6 +116,7 @@ export function openStoreFile(options: StoreFileOptions): StoreFile {
     ...state,
     setAside,
     replace,
+    openOther: (folder) => openStoreFile({ ...options, stateFolder: folder, post() {} }),
     apply: (batches, position) => write(() => call("apply", batches, position)),
     page: (after) => guarded(async () => readPage(state.reader, after)),
     hasDamaged: () => existsSync(join(stateFolder, DAMAGED_FILE)),
