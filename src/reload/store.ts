@@ -75,6 +75,7 @@ export interface ControlStoreOptions {
 const ROWS_MAX = 100_000;
 /** A change that has a conflict is prepared again for so long. Milliseconds. */
 const CONFLICTS_MS_MAX = 10_000;
+const PASSING_MS = 5;
 
 export function createControlStore(options: ControlStoreOptions): ControlStore {
   const { services, log } = options;
@@ -123,6 +124,25 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
     poll,
     report,
     close: reader.close,
+  };
+}
+
+/**
+ * Holds a report with lags back for a moment. Most end with the next publication, and each report
+ * goes to all servers.
+ */
+export function withoutPassingLags(send: (progress: Progress) => void): typeof send {
+  let latest: Progress;
+  let timer: NodeJS.Timeout | undefined;
+  const flush = (): void => {
+    clearTimeout(timer);
+    timer = undefined;
+    send(latest);
+  };
+  return (progress) => {
+    latest = progress;
+    if (progress.lagging.every(({ reason }) => reason !== undefined)) flush();
+    else timer ??= setTimeout(() => setImmediate(() => timer && flush()), PASSING_MS).unref();
   };
 }
 

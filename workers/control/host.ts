@@ -35,7 +35,7 @@ import {
   type Services,
 } from "../../src/reload/service.ts";
 import { reloadAll } from "../../src/reload/settled.ts";
-import { type ControlStore, createControlStore } from "../../src/reload/store.ts";
+import { type ControlStore, createControlStore, withoutPassingLags } from "../../src/reload/store.ts";
 import { createStoredZones, type StoredZones } from "../../src/reload/stored-zones.ts";
 import { createControlTransfer } from "../../src/reload/transfer.ts";
 import { createTransferHandlers } from "../../src/reload/transfer-reports.ts";
@@ -149,6 +149,7 @@ function openStore(
   >,
 ): ControlStore {
   const { data, transfer, post, configuration, services, storedZones } = host;
+  const toCluster = withoutPassingLags((progress) => post({ kind: "store-progress", progress }));
   return createControlStore({
     ...host,
     services: {
@@ -163,7 +164,7 @@ function openStore(
     isServing: () => configuration.state.isConfigured,
     onProgress(progress) {
       transfer.progressed(progress);
-      if (data.node.cluster) post({ kind: "store-progress", progress });
+      if (data.node.cluster) toCluster(progress);
     },
   });
 }

@@ -15,6 +15,8 @@ export type Frame =
   | { readonly kind: "hello"; readonly protocol: number; readonly name: string }
   | { readonly kind: "raft"; readonly message: Message }
   | { readonly kind: "ask"; readonly id: number; readonly question: unknown }
+  /** A question that needs no answer. Earlier versions ignore it. */
+  | { readonly kind: "tell"; readonly question: unknown }
   | {
       readonly kind: "answer";
       readonly id: number;
@@ -41,6 +43,8 @@ const UNTRUSTED = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/;
 export interface Link {
   readonly server: ClusterServer;
   ask(question: unknown): Promise<unknown>;
+  /** False if it was dropped. Otherwise it arrives, or the connection ends. */
+  tell(question: unknown): boolean;
   send(message: Message): void;
   /** Does not wait for the next try: that server has called, so it can be reached. */
   callNow(): void;
@@ -166,9 +170,8 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
   return {
     server,
     ask,
-    send(message: Message): void {
-      if (socket?.writable && socket.writableLength < WAITING_MAX) socket.write(frameOf(message));
-    },
+    tell: (question) => sendIfFree(socket, encodeFrame({ kind: "tell", question } satisfies Frame)),
+    send: (message) => void sendIfFree(socket, frameOf(message)),
     callNow(): void {
       if (timer === null || isClosed) return;
       clearTimeout(timer);
@@ -180,6 +183,12 @@ export function createLink(server: ClusterServer, options: LinkOptions): Link {
       calling?.destroy();
     },
   };
+}
+
+function sendIfFree(socket: TLSSocket | null, frame: Buffer): boolean {
+  if (!socket?.writable || socket.writableLength >= WAITING_MAX) return false;
+  socket.write(frame);
+  return true;
 }
 
 /** Those that wait for an answer, by id. */

@@ -43,6 +43,8 @@ export interface Peers {
   send(name: string, message: Message): void;
   /** Rejects if it cannot be reached, or refuses. */
   ask(name: string, question: unknown): Promise<unknown>;
+  /** See `Link`. */
+  tell(name: string, question: unknown): boolean;
   /** Asks all that can be reached; the answers are ignored. */
   askAll(question: unknown): void;
   /** Connects to these servers from now on, and to no others. */
@@ -135,6 +137,7 @@ export async function openPeers(options: PeersOptions): Promise<Peers> {
     send: (to, message) => links.get(to)?.send(message),
     ask: (to, question) =>
       links.get(to)?.ask(question) ?? Promise.reject(new Error(`${to} is unknown`)),
+    tell: (to, question) => links.get(to)?.tell(question) ?? false,
     askAll(question) {
       for (const link of links.values()) link.ask(question).catch(() => {});
     },
@@ -271,6 +274,7 @@ function receiveCalls(
     else if (frame.kind === "hello" || frame.kind === "follow") greet(frame);
     else if (caller === "") socket.destroy();
     else if (frame.kind === "raft") onMessage(frame.message);
+    else if (frame.kind === "tell") onQuestion(caller, frame.question).catch(() => {});
     else if (frame.kind === "ask") void answer(socket, frame, onQuestion(caller, frame.question));
   });
 }

@@ -199,7 +199,8 @@ async function assemble(data: Data, context: ThreadContext) {
   const vantages = openVantages(view, askAll, post);
   const leadership = leadershipOf(name, driver, ask, view);
   const submitter = createSubmitter(leadership);
-  const replica: RaftReplica = openReplica(data, context, disk, { driver, leadership, view, ask });
+  const replicaParts = { driver, leadership, view, ask, peers: () => peers };
+  const replica: RaftReplica = openReplica(data, context, disk, replicaParts);
   const decides = (): boolean => leads(raft);
   const services = createServices(data, context, submitter, {
     clock,
@@ -231,7 +232,7 @@ function openReplica(
   { stateFolder }: Data,
   { storeFile: file, log }: ThreadContext,
   { persist }: Disk,
-  parts: Pick<RaftReplicaOptions, "driver" | "leadership" | "view" | "ask">,
+  parts: Pick<RaftReplicaOptions, "driver" | "leadership" | "view" | "ask" | "peers">,
 ): RaftReplica {
   return createRaftReplica({ ...parts, stateFolder, file, log, persist });
 }

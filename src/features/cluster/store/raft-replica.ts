@@ -8,6 +8,7 @@ import { reasonOf } from "../../../base/reason.ts";
 import { currentNumber } from "../../../revision/changes.ts";
 import type { Cursor } from "../../../store/reader.ts";
 import type { Driver } from "../raft/driver.ts";
+import type { Peers } from "../raft/peers.ts";
 import { createTurns } from "../thread/notifier.ts";
 import type { ClusterView } from "../thread/status.ts";
 import { type Applier, type ApplierOptions, createApplier } from "./raft-applier.ts";
@@ -28,6 +29,7 @@ const SEARCH_MS = 100;
 
 export interface RaftReplicaOptions extends SeekerOptions, Pick<ApplierOptions, "stateFolder"> {
   readonly driver: Pick<Driver, "raft" | "applied">;
+  readonly peers: () => Pick<Peers, "tell" | "statuses" | "since"> | null;
 }
 
 export interface RaftReplica extends Replica {
@@ -158,26 +160,19 @@ function createLoop(
   };
 }
 
-/** Returns the function that sends the own report to the servers that lack it, one at a time to each. */
-function createPusher({ view, ask }: RaftReplicaOptions, serving: Serving): () => void {
+/** Returns the function that sends the own report to the servers that lack it. */
+function createPusher({ peers }: RaftReplicaOptions, serving: Serving): () => void {
   const first = serving.own();
-  const sent = new Map<string, Report>();
-  const busy = new Set<string>();
-  const pushTo = async (name: string): Promise<void> => {
-    busy.add(name);
-    try {
-      while (serving.own() !== (sent.get(name) ?? first)) {
-        const report = serving.own();
-        await ask(name, { kind: "store-report", report });
-        sent.set(name, report);
-      }
-    } catch {
-      // It is sent again with the next poll.
-    }
-    busy.delete(name);
-  };
+  /** `since` tells connections apart: a report may be lost with one, and a restart forgets all. */
+  const sent = new Map<string, { readonly report: Report; readonly since: number | undefined }>();
   return () => {
-    if (serving.own() === first) return;
-    for (const name of view().statuses.keys()) if (!busy.has(name)) void pushTo(name);
+    const [report, now] = [serving.own(), peers()];
+    if (report === first || now === null) return;
+    for (const name of now.statuses.keys()) {
+      const [last, since] = [sent.get(name), now.since.get(name)];
+      if (last?.report === report && last.since === since) continue;
+      const question: StoreQuestion = { kind: "store-report", report };
+      if (now.tell(name, question)) sent.set(name, { report, since });
+    }
   };
 }
