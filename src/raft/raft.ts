@@ -182,9 +182,9 @@ export function wakeAt(raft: Raft): number {
 }
 
 /** The entry that holds the data if it is committed in this term; null if this is not the leader. */
-export function propose(raft: Raft, data: Uint8Array, now: number): Entry | null {
+export function propose(raft: Raft, data: Uint8Array, now: number, isLast = true): Entry | null {
   if (raft.role !== "leader" || raft.transferTo !== "") return null;
-  return appendOwn(raft, { kind: "data", data }, now);
+  return appendOwn(raft, { kind: "data", data }, now, isLast);
 }
 
 /** Changes the members; returns the reason if that is not possible now. */

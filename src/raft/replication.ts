@@ -51,12 +51,12 @@ export function becomeLeader(raft: Raft, now: number): void {
   sendHeartbeats(raft, now);
 }
 
-/** Appends an entry of the leader itself, and sends it. */
-export function appendOwn(raft: Raft, payload: Payload, now: number): Entry {
+/** Appends an entry of the leader itself. It is sent with the one that `isLast`. */
+export function appendOwn(raft: Raft, payload: Payload, now: number, isLast = true): Entry {
   const entry: Entry = { index: lastIndex(raft.log) + 1, term: raft.term, ...payload };
   appendEntries(raft.log, [entry]);
   if (entry.kind === "members" || entry.kind === "empty") syncPeers(raft, now);
-  for (const id of raft.peers.keys()) sendAppend(raft, id, now);
+  if (isLast) for (const id of raft.peers.keys()) sendAppend(raft, id, now);
   return entry;
 }
 

@@ -82,7 +82,8 @@ test("a change returns when the followers of all servers serve it, or names them
 function mountSmallDisk({ cluster, site }: World, name: string): boolean {
   const disk = stateFolder(cluster, name);
   mkdirSync(disk);
-  if (spawnSync("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", disk]).status !== 0) return false;
+  if (spawnSync("mount", ["-t", "tmpfs", "-o", "size=8m", "tmpfs", disk]).status !== 0)
+    return false;
   site.atEnd(async () => spawnSync("umount", ["--lazy", disk]));
   return true;
 }

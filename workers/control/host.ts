@@ -35,7 +35,11 @@ import {
   type Services,
 } from "../../src/reload/service.ts";
 import { reloadAll } from "../../src/reload/settled.ts";
-import { type ControlStore, createControlStore, withoutPassingLags } from "../../src/reload/store.ts";
+import {
+  type ControlStore,
+  createControlStore,
+  withoutPassingLags,
+} from "../../src/reload/store.ts";
 import { createStoredZones, type StoredZones } from "../../src/reload/stored-zones.ts";
 import { createControlTransfer } from "../../src/reload/transfer.ts";
 import { createTransferHandlers } from "../../src/reload/transfer-reports.ts";

@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { StoreCall } from "../../../src/dataplane/transfer-link.ts";
-import { createControlStore } from "../../../src/reload/store.ts";
+import { createControlStore, withoutPassingLags } from "../../../src/reload/store.ts";
 import { createLog } from "../../../src/telemetry/log.ts";
+import { until } from "../../support/daemon.ts";
 import { createStore, put } from "../store/support.ts";
 
 function open(t: TestContext) {
@@ -49,4 +50,19 @@ test("a change that another one has overtaken is prepared again", async (t) => {
   });
   assert.deepEqual(done, { kind: "done", version: 2, counters: [], unserved: [] });
   assert.deepEqual(file.texts(), ["a=try 2"]);
+});
+
+test("a lag is reported to the cluster only if it lasts", async () => {
+  const sent: string[] = [];
+  const send = withoutPassingLags(({ version, lagging }) => {
+    sent.push(`${version} ${lagging.length}`);
+  });
+  const lagging = [{ scope: "s", since: 1 }];
+  send({ version: 1, lagging });
+  send({ version: 1, lagging: [] });
+  send({ version: 2, lagging });
+  send({ version: 3, lagging });
+  assert.deepEqual(sent, ["1 0"]);
+  await until("it is sent", () => sent.length > 1);
+  assert.deepEqual(sent, ["1 0", "3 1"]);
 });

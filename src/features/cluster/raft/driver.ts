@@ -86,6 +86,7 @@ const LOG_ENTRIES_MAX = 4096;
 const KEPT_ENTRIES = 256;
 /** Well below the first limit, or each entry would make the log begin anew. */
 const KEPT_SIZE_MAX = LOG_SIZE_MAX / 4;
+const SHARED_SIZE_MAX = 64 * 1024;
 /** A new leader is there by then, or is chosen as usual. Milliseconds. */
 const HAND_OVER_MS = 100;
 
@@ -190,7 +191,7 @@ export function createDriver(options: DriverOptions): Driver {
       drain();
     },
     propose(data) {
-      const isTaken = data.every((one) => propose(raft, one, now()) !== null);
+      const isTaken = !isStopped && proposeAll(raft, data, now());
       drain();
       return isTaken;
     },
@@ -218,6 +219,12 @@ export function createDriver(options: DriverOptions): Driver {
       await log.close();
     },
   };
+}
+
+/** Short entries share a message; long ones fill the window at once. */
+function proposeAll(raft: Raft, data: readonly Uint8Array[], now: number): boolean {
+  const isSent = (i: number): boolean => i === data.length - 1 || data[i]!.length > SHARED_SIZE_MAX;
+  return data.every((one, i) => propose(raft, one, now, isSent(i)) !== null);
 }
 
 /** The last entry before those that stay. */

@@ -12,6 +12,7 @@ import { type ClusterView, type DatedVantage, isOutsider, troubleOf } from "../t
 import type { Store } from "../thread/store.ts";
 import type { VantageBoard } from "../thread/vantages.ts";
 import type { Driver } from "./driver.ts";
+import type { Gather } from "./gather.ts";
 import { PIECE_SIZE } from "./install.ts";
 import type { Leadership } from "./submit.ts";
 
@@ -26,6 +27,8 @@ export type PeerQuestion =
       readonly kind: "propose";
       readonly data: readonly Uint8Array[];
       readonly base?: number | null;
+      /** It may wait for others (gather.ts). */
+      readonly isBatch?: boolean;
     }
   | { readonly kind: "time" }
   | { readonly kind: "read" }
@@ -44,6 +47,7 @@ export type AskPeer = (to: string, question: PeerQuestion) => Promise<unknown>;
 /** The parts that answer questions of other servers. */
 export interface Answering {
   readonly driver: Driver;
+  readonly gather: Gather;
   readonly store: Store;
   readonly vantages: VantageBoard;
   readonly view: () => ClusterView;
@@ -59,7 +63,7 @@ export interface Answering {
 /** How changes reach the leader, which may be this server. */
 export function leadershipOf(
   name: string,
-  driver: Driver,
+  { driver, gather }: Pick<Answering, "driver" | "gather">,
   ask: AskPeer,
   view: () => ClusterView,
 ): Leadership {
@@ -70,16 +74,21 @@ export function leadershipOf(
   };
   return {
     read,
-    leader: () =>
-      driver.raft.leader === "" || isOutsider(view()) || view().diskTrouble
-        ? ""
-        : serverOf(driver.raft.leader),
+    leader() {
+      const now = view();
+      const isOut = driver.raft.leader === "" || isOutsider(now) || now.diskTrouble;
+      return isOut ? "" : serverOf(driver.raft.leader);
+    },
     trouble: () => troubleOf(view()),
     state: () => view().state,
     propose: async (leader, data, base) =>
       leader === name
         ? propose(driver, view().state.index, data, base)
         : (await ask(leader, { kind: "propose", data, base: base ?? null })) === true,
+    proposeBatch: async (leader, data) =>
+      leader === name
+        ? gather(data)
+        : (await ask(leader, { kind: "propose", data, base: null, isBatch: true })) === true,
     async catchUp(leader) {
       const index = await read(leader);
       if (index === null) return false;
@@ -110,7 +119,7 @@ function propose(
 export async function answerPeer(
   from: string,
   question: PeerQuestion,
-  { driver, store, vantages, view, own, publishing, replica }: Answering,
+  { driver, gather, store, vantages, view, own, publishing, replica }: Answering,
 ): Promise<unknown> {
   switch (question.kind) {
     case "table":
@@ -130,6 +139,7 @@ export async function answerPeer(
     case "status":
       return own();
     case "propose":
+      if (question.isBatch) return gather(question.data);
       return propose(driver, store.state.index, question.data, question.base);
     case "time":
       return Date.now();

@@ -52,6 +52,7 @@ import {
 import type { Store } from "../thread/store.ts";
 import { createVantageBoard } from "../thread/vantages.ts";
 import { createDriver, type Driver } from "./driver.ts";
+import { createGatherer } from "./gather.ts";
 import { resumePoint } from "./history.ts";
 import { installFrom } from "./install.ts";
 import { openLogFile } from "./log-file.ts";
@@ -197,7 +198,8 @@ async function assemble(data: Data, context: ThreadContext) {
   const ask: AskPeer = async (to, question) => (await later.promise).ask(to, question);
   const askAll = (question: PeerQuestion): void => peers?.askAll(question);
   const vantages = openVantages(view, askAll, post);
-  const leadership = leadershipOf(name, driver, ask, view);
+  const gather = createGatherer(driver);
+  const leadership = leadershipOf(name, { driver, gather }, ask, view);
   const submitter = createSubmitter(leadership);
   const replicaParts = { driver, leadership, view, ask, peers: () => peers };
   const replica: RaftReplica = openReplica(data, context, disk, replicaParts);
@@ -216,7 +218,7 @@ async function assemble(data: Data, context: ThreadContext) {
   };
   // A cluster of one elects itself without a message.
   resumeIfLost(driver, view(), state.index, log);
-  const answering = { driver, store, vantages, view, own, publishing, replica };
+  const answering = { driver, gather, store, vantages, view, own, publishing, replica };
   const connecting = { knowledge, publishing, install, log, catchUp, disk, notifier };
   peers = await connect(data, answering, connecting);
   peers.follow(knowledge.connected());

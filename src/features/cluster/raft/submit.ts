@@ -25,6 +25,8 @@ export interface Leadership {
   leader(): string;
   /** False if that server does not lead any more, or has more than the state with the index `base`. */
   propose(leader: string, data: readonly Uint8Array[], base?: number): Promise<boolean>;
+  /** The same for a batch of the store. */
+  proposeBatch(leader: string, data: readonly Uint8Array[]): Promise<boolean>;
   /** The state that this server has applied. */
   state(): Pick<ClusterState, "index" | "revisions">;
   /** The last entry that was committed before; null if that server cannot confirm it. */
@@ -40,7 +42,7 @@ export interface Submitter extends Agreement {
   settle(outcome: Outcome): void;
 }
 
-export function createSubmitter(leadership: Omit<Leadership, "read">): Submitter {
+export function createSubmitter(leadership: Omit<Leadership, "read" | "proposeBatch">): Submitter {
   const waiting = new Map<string, (outcome: Outcome) => void>();
 
   /** The leader, after a majority has confirmed it and this server has all that was committed before. */

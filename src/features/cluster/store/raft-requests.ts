@@ -8,7 +8,7 @@ import { type BatchOrigin, batchEntries } from "./raft-entries.ts";
 import { CHECK_MS, MAY_BE_MADE, REFUSAL_MS, RESULT_MS, stopwatch, unless } from "./waiting.ts";
 
 export interface RequestsOptions {
-  readonly leadership: Pick<Leadership, "leader" | "propose" | "read" | "trouble">;
+  readonly leadership: Pick<Leadership, "leader" | "proposeBatch" | "read" | "trouble">;
   readonly origin: () => Omit<BatchOrigin, "id">;
   /** Resolves when the file is shared, and has the entries up to `index`. Rejects if that takes too long. */
   readonly reach: (index: number) => Promise<void>;
@@ -38,7 +38,7 @@ export function createRequests({ leadership, origin, reach }: RequestsOptions) {
     const elapsed = stopwatch();
     let isInDoubt = false;
     sent.set(about.id, { term: about.term, resolve });
-    leadership.propose(leader, batchEntries(about, batch)).then(
+    leadership.proposeBatch(leader, batchEntries(about, batch)).then(
       (isTaken) => isTaken || resolve("again"),
       () => {
         isInDoubt = true;

@@ -75,7 +75,8 @@ function createJudge(reports: ReadonlyMap<string, Report>) {
     const { progress = NO_PROGRESS, followers } = reports.get(name) ?? {};
     const serving = servingOf(progress, change);
     if (serving === true) return behind(name, followers, change, ms);
-    if (serving !== false) return [{ name, reason: serving, isAbsent: failsOfDisk(progress, change) }];
+    if (serving !== false)
+      return [{ name, reason: serving, isAbsent: failsOfDisk(progress, change) }];
     if (progress.version >= change.version) {
       return ms < RESULT_MS
         ? null

@@ -76,10 +76,19 @@ async function waitForOthers({ threads, store }: World): Promise<void> {
   );
   threads.tell("ns2", { kind: "store-progress", progress: { version, lagging: [] } });
   threads.tell("ns3", { kind: "store-progress", progress: { version, lagging } });
-  await until("ns3 alone is named", async () => {
-    assert.deepEqual(await served(), [{ name: "ns3", reason: "it is refused", isAbsent: false }]);
-    return true;
-  });
+  const untilNamed = (isAbsent: boolean) =>
+    until("ns3 alone is named", async () => {
+      assert.deepEqual(await served(), [{ name: "ns3", reason: "it is refused", isAbsent }]);
+      return true;
+    });
+  await untilNamed(false);
+  const ofDisk = lagging.map((lag) => ({ ...lag, isOfDisk: true }));
+  threads.tell("ns3", { kind: "store-progress", progress: { version, lagging: ofDisk } });
+  await untilNamed(true);
+  await threads.stop("ns1");
+  threads.start("ns1");
+  await threads.agree(NAMES);
+  await untilNamed(true);
 }
 
 async function fetchLostFiles({ threads, store }: World): Promise<void> {

@@ -6,7 +6,10 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { createEtcdClient } from "../../../../../src/features/cluster/etcd/client.ts";
+import { openStoreReader } from "../../../../../src/store/reader.ts";
 import { openStoreWriter } from "../../../../../src/store/writer.ts";
+import { putFile, putSerial, readZoneHead, zoneScope } from "../../../../../src/store/zone-rows.ts";
+import { serialOf } from "../../../../../src/store/zone-rule.ts";
 import { skipTls } from "../../../../support/certificates.ts";
 import { useClusterStore } from "../../../../support/cluster-store.ts";
 import { until } from "../../../../support/daemon.ts";
@@ -64,14 +67,26 @@ test("the store in etcd", { skip: skipTls || skipEtcd }, async (t) => {
   });
 
   await t.test("U2: if it has got other changes since, the lost ones are set aside", async () => {
+    const [both, own] = [zoneScope("both."), zoneScope("own.")];
+    const zone = (scope: string, serial: number) => [
+      putFile(scope, { digest: "file", serial: 1 }),
+      putSerial(scope, serial),
+    ];
+    await store.commit("ns1", { writes: [...zone(both, 7), ...zone(own, 5)] });
     const version = await store.put("ns1", "only on ns1");
     await Promise.all(names.map(threads.stop));
     await restore();
     threads.start("ns3");
+    await store.commit("ns3", { writes: zone(both, 3) });
     await store.put("ns3", "e");
     threads.start("ns1");
     await until("the version is a new one", () => store.head("ns3").version > version);
     await store.allHave(["ns1", "ns3"], ["a", "b", "e"]);
     assert.ok(readFileSync(aside("ns1")).includes("only on ns1"));
+    const reader = openStoreReader(folder("ns1"));
+    t.after(reader.close);
+    const next = (scope: string) =>
+      serialOf(readZoneHead(reader, scope), { digest: "file", serial: 1 });
+    assert.deepEqual([both, own].map(next), [8, 6]);
   });
 });
