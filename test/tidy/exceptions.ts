@@ -127,6 +127,8 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "workers/store.ts": "a thread entry; test/unit/features/cluster/store/writes.test.ts runs it",
   "src/features/cluster/store/etcd-applier.ts":
     "test/unit/features/cluster/store/etcd-replica.test.ts runs whole clusters",
+  "src/features/cluster/store/etcd-fork.ts":
+    "test/unit/features/cluster/store/etcd-replica.test.ts runs whole clusters",
   "src/features/cluster/store/etcd-keys.ts":
     "test/unit/features/cluster/store/etcd-replica.test.ts runs whole clusters",
   "src/features/cluster/store/etcd-requests.ts":

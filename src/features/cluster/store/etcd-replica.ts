@@ -192,11 +192,13 @@ async function keepWatching(parts: Parts, watcher: Watcher, stopped: AbortSignal
   const { client, keys, log } = parts;
   let logged = "";
   let watched = 0;
+  const takeReport = ({ key, value }: Pick<EtcdEvent, "key" | "value">): void =>
+    watcher.serving.take(key.slice(keys.served.length), decode(value) as Report);
   const onEvents = (events: readonly EtcdEvent[]): void => {
     for (const { key, value } of events.filter(({ isRemoved }) => !isRemoved)) {
       if (key === keys.tip) watched = (decode(value) as Tip).position;
       else if (key.startsWith(keys.log)) watcher.take(decode(value) as LogEntry);
-      else watcher.serving.take(key.slice(keys.served.length), decode(value) as Report);
+      else takeReport({ key, value });
     }
   };
   const onFailure = (error: unknown): void => {
@@ -218,6 +220,8 @@ async function keepWatching(parts: Parts, watcher: Watcher, stopped: AbortSignal
     try {
       const { position, revision } = await positionInEtcd(parts);
       watched = position;
+      // A request that changes nothing causes no new reports.
+      for (const one of (await client.list(keys.served)).keys) takeReport(one);
       await Promise.race([client.watch(keys.live, revision + 1, onEvents, signal), beat(signal)]);
     } catch {
       // It begins again.

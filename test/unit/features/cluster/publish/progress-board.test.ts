@@ -32,9 +32,9 @@ test("who is awaited, who is late, and who is named at once", (t) => {
   const statuses = [{ name: "old" }, { name: "behind" }];
   const old = { name: "old", hasStore: false, statuses, report: null };
   assert.deepEqual(named(old, follower("full", 4, { trouble: "no room" }), follower("good", 5)), [
-    "full absent",
     "old absent",
     "behind absent",
+    "full absent",
   ]);
   const failing = (name: string, lag: object, more = {}) => {
     const lagging = [{ scope: "a", since: 5, reason: "no zone", ...lag }];
