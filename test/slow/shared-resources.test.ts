@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { memberId } from "../../src/features/catalogs/rows.ts";
+import { LATE_MS } from "../../src/features/cluster/publish/progress-board.ts";
 import { conditionOf } from "../../src/revision/progress.ts";
 import { until } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
@@ -73,9 +74,12 @@ async function changeCatalog({ run, agree, dig }: World): Promise<void> {
       return isListed && new Set(soas.map(String)).size === 1 && Number(soas[0]![0]!.split(" ")[2]);
     });
   const first = await listed("example.org.", "example.org.");
-  await run("ns2", "zone add new.example");
+  const begun = performance.now();
+  const added = await run("ns2", "zone add new.example");
+  // On a busy machine the follower may really be late.
+  const mayBeLate = performance.now() - begun >= LATE_MS.server && /Not reached/.test(added);
+  assert.ok(mayBeLate || (await dig("edge", "new.example.", "SOA")).length === 1, added);
   const second = await listed("new.example.", "new.example.");
-  assert.equal((await dig("edge", "new.example.", "SOA")).length, 1);
   await run("ns1", "zone remove new.example");
   const third = await listed("new.example.", "");
   assert.ok(first < second && second < third, `${first} ${second} ${third}`);

@@ -3,7 +3,7 @@
 import { decode } from "@msgpack/msgpack";
 import type { StoreStanding } from "../../../revision/served.ts";
 import { NO_PROGRESS, type Progress } from "../../../store/progress.ts";
-import { shortened } from "../publish/follower-progress.ts";
+import { narrowed, shortened } from "../publish/follower-progress.ts";
 import type { BoardOptions, FollowerBoard } from "../publish/followers.ts";
 import { paced } from "../publish/paced.ts";
 import { createPageCache } from "../publish/page-cache.ts";
@@ -69,7 +69,7 @@ export function createRows({ link, board, ...options }: RowsOptions): Rows {
       report();
     },
     progressed(next) {
-      progress = shortened(next);
+      progress = shortened(narrowed(next, progress));
       report();
     },
   };

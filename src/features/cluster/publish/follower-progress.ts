@@ -110,6 +110,20 @@ function leastOf(list: readonly Progress[]): Progress {
   return shortened({ version, lagging: [...lags.values()] });
 }
 
+/**
+ * A lag may name any version since the scope was last served, and would then look late from the start.
+ * It cannot have begun before what the report `before` has served.
+ */
+export function narrowed(progress: Progress, before: Progress): Progress {
+  if (progress.version < before.version) return progress;
+  const earlier = new Map(before.lagging.map(({ scope, since }) => [scope, since]));
+  const first = Math.min(before.version + 1, progress.version);
+  const lagging = progress.lagging.map((lag) => {
+    return { ...lag, since: Math.max(lag.since, earlier.get(lag.scope) ?? first) };
+  });
+  return { ...progress, lagging };
+}
+
 /** With too many lags it claims only the version before the first one that is left out. */
 export function shortened(progress: Progress): Progress {
   if (progress.lagging.length <= LAGS_MAX) return progress;

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import {
   NO_FOLLOWERS,
+  narrowed,
   readReport,
   summarise,
   unservedFollowers,
@@ -72,5 +73,20 @@ test("any report can be read", () => {
     fc.property(fc.jsonValue(), fields, (progress, behind) => {
       unservedFollowers(readReport({ progress, behind }).behind, change(1));
     }),
+  );
+});
+
+test("a new lag is not late because its zone was last changed long ago", () => {
+  const lagging = [{ scope: "a", since: 1 }];
+  const first = narrowed({ version: 8, lagging }, { version: 7, lagging: [] });
+  const named = (progress: typeof first, overdue: number) =>
+    unservedFollowers(summarise([{ name: "edge", progress }], [], overdue), {
+      version: 8,
+      scopes: ["a"],
+    })?.length;
+  const second = narrowed({ version: 9, lagging }, first);
+  assert.deepEqual(
+    [named(first, 7), named(second, 7), named(second, 8)],
+    [undefined, undefined, 1],
   );
 });
