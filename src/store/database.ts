@@ -5,7 +5,7 @@
  *
  * No other code of the process may open this file: closing any descriptor of it drops SQLite's locks.
  */
-import { readdirSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { pathToFileURL } from "node:url";
@@ -36,7 +36,10 @@ export interface Connection {
   /** Runs `work` in one SQL transaction, or in the one that is open. */
   atomically<T>(mode: "DEFERRED" | "IMMEDIATE", work: () => T): T;
   head(): LocalHead;
-  /** It was opened without locks and does not see later changes, so it must not be kept. */
+  /**
+   * It must not be kept. Either it has no locks and does not see later changes, or the disk is read-only:
+   * while it is open, SQLite lets no connection of this process write, also after a repair.
+   */
   readonly isFrozen: boolean;
   close(): void;
 }
@@ -54,8 +57,9 @@ export function replacedStores(stateFolder: string): string[] {
 export function openForReading(stateFolder: string, name = STORE_FILE): Connection | null {
   const path = join(stateFolder, name);
   if (sizeOf(path) === 0) return null;
-  const open = (isFrozen: boolean): Connection | null => {
-    const location = isFrozen ? `${pathToFileURL(path)}?immutable=1` : path;
+  const open = (isImmutable: boolean): Connection | null => {
+    const location = isImmutable ? `${pathToFileURL(path)}?immutable=1` : path;
+    const isFrozen = isImmutable || !isWritable(path);
     const [connection, format] = connect(location, { readOnly: true, isFrozen });
     if (format === FORMAT) return connection;
     connection.close();
@@ -77,7 +81,10 @@ export function openForWriting(stateFolder: string, isDurable: boolean): Connect
   try {
     connection.exec(`PRAGMA journal_mode = WAL; PRAGMA journal_size_limit = 16777216;
       PRAGMA synchronous = ${isDurable ? "FULL" : "NORMAL"}`);
-    if (format === 0) connection.atomically("IMMEDIATE", () => createTables(connection));
+    if (format > 0) return connection;
+    // Readers of a lost file must take this one for a reset.
+    const resets = existsSync(join(stateFolder, STORE_USED_FILE)) ? Date.now() : 0;
+    connection.atomically("IMMEDIATE", () => createTables(connection, resets));
     return connection;
   } catch (error) {
     connection.close();
@@ -85,12 +92,12 @@ export function openForWriting(stateFolder: string, isDurable: boolean): Connect
   }
 }
 
-function createTables({ sql, exec }: Connection): void {
+function createTables({ sql, exec }: Connection, resets: number): void {
   // Another process may have been faster.
   if (sql("PRAGMA user_version").get()!["user_version"] === FORMAT) return;
   exec(`${rowsTable("rows", 0)};
     CREATE TABLE head (version INTEGER, digest INTEGER, resets INTEGER, position INTEGER);
-    INSERT INTO head VALUES (0, 0, 0, 0);
+    INSERT INTO head VALUES (0, 0, ${resets}, 0);
     PRAGMA user_version = ${FORMAT}`);
 }
 
@@ -144,6 +151,15 @@ function connectionOf(database: DatabaseSync, isFrozen: boolean): Connection {
     head: () => ({ ...(sql("SELECT * FROM head").get() as unknown as LocalHead) }),
     close: () => database.close(),
   };
+}
+
+function isWritable(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function sizeOf(path: string): number {

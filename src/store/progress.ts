@@ -37,6 +37,11 @@ export function servingOf(progress: Progress, change: Made): boolean | string {
   return lags.find(({ reason }) => reason !== undefined)?.reason ?? lags.length === 0;
 }
 
+/** The last version that is served whole. */
+export function servedUpTo({ version, lagging }: Progress): number {
+  return lagging.reduce((least, { since }) => Math.min(least, since - 1), version);
+}
+
 /** A change that is not served fails only because of the disk, so that server counts as absent. */
 export function failsOfDisk(progress: Progress, change: Made): boolean {
   return lagsOf(progress, change).every(({ reason, isOfDisk }) => reason === undefined || isOfDisk);

@@ -50,7 +50,7 @@ const COLUMNS = "SELECT scope, key, value, version FROM rows";
 
 /** How often the file is compared with the one that is open. Milliseconds. */
 const REPLACED_CHECK_MS = 100;
-/** Added to `resets` for each new file, which counts its own from zero. */
+/** Added to `resets` for each new file that does not show a reset by itself. */
 const RESETS_OF_FILE = 2 ** 20;
 
 /**
@@ -107,10 +107,11 @@ function createReader(
   let isReading = false;
   let replacement = (): Connection | null => null;
   let files = 0;
+  let resets = 0;
   const connect = (): void => {
     const next = kept === null ? open() : replacement();
     if (next === null) return;
-    if (kept !== null) files += 1;
+    if (kept !== null && next.head().resets <= resets) files += 1;
     close();
     [kept, replacement] = [next, watchReplacement(stateFolder, name)];
   };
@@ -136,6 +137,7 @@ function createReader(
   return {
     head() {
       const head = use((connection) => connection?.head() ?? EMPTY_HEAD);
+      ({ resets } = head);
       return files === 0 ? head : { ...head, resets: head.resets + files * RESETS_OF_FILE };
     },
     get: ({ scope, key }) =>

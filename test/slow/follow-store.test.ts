@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { until } from "../support/daemon.ts";
+import { httpRequest, until } from "../support/daemon.ts";
 import { earlierProgram, lacksCommit } from "../support/earlier-version.ts";
 import { makeSubscriber, stateFolder, untilFollowing } from "../support/follow.ts";
 import { freeze } from "../support/freeze.ts";
@@ -135,6 +135,19 @@ async function withBadDisks(
     cluster.start("far");
     await change([]);
     await serve(["far"], { first: "192.0.2.9" });
+  });
+
+  await t.test("a store that is removed while it is in use", async () => {
+    rmSync(join(disk, "store.db"));
+    await until("it is fetched again", () => existsSync(join(disk, "store.db")));
+    await world.apply("ns1", 1000, "file A 192.0.2.8");
+    await serve(["far"], { file: "192.0.2.8", first: "192.0.2.9" });
+    await change([]);
+    const socket = join(disk, "control.sock");
+    await until("its metrics show the store", async () => {
+      const { text } = await httpRequest("http://localhost/metrics", "GET", socket);
+      return /_store_shared 1$/m.test(text) && /_store_version [1-9]/.test(text);
+    });
   });
 }
 

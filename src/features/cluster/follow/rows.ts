@@ -2,13 +2,14 @@
 /** The store in the thread of a follower: connects it with the server above and the followers below. */
 import { decode } from "@msgpack/msgpack";
 import type { StoreStanding } from "../../../revision/served.ts";
-import { NO_PROGRESS, type Progress } from "../../../store/progress.ts";
+import { NO_PROGRESS, type Progress, servedUpTo } from "../../../store/progress.ts";
 import { narrowed, shortened } from "../publish/follower-progress.ts";
 import type { BoardOptions, FollowerBoard } from "../publish/followers.ts";
 import { paced } from "../publish/paced.ts";
 import { createPageCache } from "../publish/page-cache.ts";
 import { LATE_MS } from "../publish/progress-board.ts";
 import { storeStanding } from "../store/replica.ts";
+import type { Figures } from "../thread/figures.ts";
 import type { PageQuestion, PlacedPage, Signed } from "./frames.ts";
 import type { FollowLink } from "./link.ts";
 import {
@@ -21,6 +22,7 @@ export interface Rows extends StoreFollower {
   /** What the board of a relay needs to pass pages and progress on. */
   readonly relaying: BoardOptions;
   standing(): StoreStanding;
+  figures(): Partial<Figures>;
   /** What this server serves now. */
   progressed(progress: Progress): void;
   /** Reports the progress, if it has changed or the connection is a new one. */
@@ -63,6 +65,11 @@ export function createRows({ link, board, ...options }: RowsOptions): Rows {
     ...follower,
     report,
     standing: () => storeStanding({ head: options.file.head, isShared: () => true }),
+    figures() {
+      const { version } = options.file.head();
+      const storeLag = Math.max(version, follower.latest()) - servedUpTo(progress);
+      return { storeVersion: version, storeShared: 1, storeLag: Math.max(0, storeLag) };
+    },
     relaying: { page, onProgress: report, lateMs: LATE_MS.relay },
     take(signed) {
       follower.take(signed);

@@ -416,10 +416,11 @@ function clusterOf(
 function figuresOf(
   store: Store,
   saved: SavedState,
-  { receiver, sources, board, trouble, served }: Parts,
+  { receiver, sources, board, rows, trouble, served }: Parts,
 ): Partial<Figures> {
   const { generation, index } = saved.marks();
   return {
+    ...rows.figures(),
     hasLeader: trouble() === "" && sources.link() !== null ? 1 : 0,
     term: generation.term,
     applied: index,

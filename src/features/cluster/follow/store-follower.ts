@@ -38,6 +38,8 @@ export interface StoreFollower {
   isWithheld(version: number): boolean;
   /** Fetches the store again if its file was lost. To be called now and then. */
   poll(): void;
+  /** The last version that the cluster has sent. */
+  latest(): number;
   /** Why the file cannot be written; "" if it can. */
   trouble(): string;
   close(): Promise<void>;
@@ -115,6 +117,7 @@ export function createStoreFollower(options: StoreFollowerOptions): StoreFollowe
       void run();
     },
     trouble,
+    latest: () => latest?.head.version ?? 0,
     async close() {
       isClosed = true;
       await current;

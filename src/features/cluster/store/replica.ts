@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The store of a cluster as the transfer thread asks it, over Raft (raft-replica.ts) or etcd (etcd-replica.ts). */
 import type { StoreStanding } from "../../../revision/served.ts";
-import type { Made } from "../../../store/progress.ts";
+import { type Made, servedUpTo } from "../../../store/progress.ts";
 import type { Result } from "../../../store/transaction.ts";
 import type { Figures } from "../thread/figures.ts";
 import type { Served } from "../thread/status.ts";
@@ -47,8 +47,7 @@ export function absenceOf(status: Served | undefined): string {
 
 export function storeFigures(file: StoreFile, serving: Serving): Partial<Figures> {
   const { version } = file.head();
-  const { version: taken, lagging } = serving.own().progress;
-  const served = lagging.reduce((least, { since }) => Math.min(least, since - 1), taken);
+  const served = servedUpTo(serving.own().progress);
   return {
     storeVersion: version,
     storeShared: file.isShared() ? 1 : 0,
