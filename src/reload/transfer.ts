@@ -62,8 +62,8 @@ export interface TransferHandlers {
   onNeeded(): void;
 }
 
-/** Longer than the transfer thread waits for a change to be served. Milliseconds. */
-const CHANGE_MS_MAX = 40_000;
+/** Longer than the transfer thread waits for a change to be written and served. Milliseconds. */
+const CHANGE_MS_MAX = 100_000;
 
 /** `wanted` gives null before the first configuration. */
 export function createControlTransfer(

@@ -70,6 +70,16 @@ export interface Standing {
   readonly store?: StoreStanding | undefined;
 }
 
+export const FEW_COPIES =
+  "changes made at run time are not safe on a majority yet, because servers of an earlier version drop them from their logs in time. Upgrade the next server";
+
+/** Of all servers of a cluster with its own log; undefined for one that cannot be reached. */
+export function hasFewCopies(servers: readonly (Pick<Standing, "store"> | undefined)[]): boolean {
+  const earlier = servers.filter((one) => one !== undefined && one.store === undefined);
+  const hasChanges = servers.some((one) => (one?.store?.version ?? 0) > 0);
+  return hasChanges && 2 * earlier.length >= servers.length;
+}
+
 /** Returns a function that lists the parts in which a server differs. */
 export function compareServers(
   members: readonly Standing[],

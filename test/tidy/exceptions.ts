@@ -120,8 +120,6 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "test/unit/features/cluster/store-backend.test.ts runs whole clusters",
   "src/features/cluster/store/raft-applier.ts":
     "test/unit/features/cluster/store-backend.test.ts runs whole clusters",
-  "src/features/cluster/store/raft-requests.ts":
-    "test/unit/features/cluster/store-backend.test.ts runs whole clusters",
   "src/features/cluster/store/raft-seeker.ts":
     "test/unit/features/cluster/store-backend.test.ts runs whole clusters",
   "workers/store.ts": "a thread entry; test/unit/features/cluster/store/writes.test.ts runs it",

@@ -2,7 +2,7 @@
 /** What the servers of a cluster serve, as text for people. */
 import type { ClusterDocument } from "../../revision/documents.ts";
 import { progressOf } from "../../revision/progress.ts";
-import type { ComparedPart } from "../../revision/served.ts";
+import { type ComparedPart, FEW_COPIES, hasFewCopies } from "../../revision/served.ts";
 
 /** Servers that are named in one line, and lines of one kind; JSON has all. */
 const NAMED_MAX = 10;
@@ -65,7 +65,10 @@ export function warningLines(cluster: ClusterDocument): readonly string[] {
   const copying = servers
     .filter(({ store }) => store?.isShared === false)
     .map((one) => `${one.name}: waits for a copy of the store, and takes no changes until then`);
+  const reached = members.map((one) => (one.role === "unreachable" ? undefined : one));
+  const hasEtcd = members.some(({ role }) => role === "member");
   return [
+    ...(!hasEtcd && hasFewCopies(reached) ? [FEW_COPIES] : []),
     ...firstOf([...warnings, ...copying]),
     ...(isMixed ? [mixed] : []),
     ...absenceLines(cluster),

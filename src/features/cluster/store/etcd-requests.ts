@@ -17,7 +17,15 @@ import { PIECE_SIZE } from "./batch.ts";
 import type { EtcdApplier } from "./etcd-applier.ts";
 import { type Content, type LogEntry, positionAfter, putPieces, type Tip } from "./etcd-keys.ts";
 import { encodeTip, readSnapshot, SNAPSHOT_STEP, type SnapshotOptions } from "./etcd-snapshot.ts";
-import { CHECK_MS, MAY_BE_MADE, REFUSAL_MS, RESULT_MS, stopwatch, unless } from "./waiting.ts";
+import {
+  CHECK_MS,
+  MAY_BE_MADE,
+  REFUSAL_MS,
+  RESULT_MS,
+  stopwatch,
+  unless,
+  WRITE_MS,
+} from "./waiting.ts";
 
 /** What an entry takes in etcd beside its batch, generously. Bytes. */
 const ENTRY_SIZE = 1024;
@@ -42,6 +50,7 @@ interface Sending {
   pieces: { readonly position: number; readonly unchanged: EtcdComparison } | null;
   /** An attempt had no answer. */
   mayBeMade: boolean;
+  isAgreed: boolean;
   isOver: boolean;
   results: readonly Result[] | null;
 }
@@ -69,13 +78,15 @@ export function createEtcdRequests(options: EtcdRequestsOptions) {
         batch,
         pieces: null,
         mayBeMade: false,
+        isAgreed: false,
         isOver: false,
         results: null,
       };
       const elapsed = stopwatch();
       let failure: unknown = new Error("etcd is too slow, or too busy: try again");
       sendings.set(id, sending);
-      await unless(send(sending), () => elapsed() > RESULT_MS).catch((error) => {
+      const isLate = (): boolean => elapsed() > (sending.isAgreed ? WRITE_MS : RESULT_MS);
+      await unless(send(sending), isLate).catch((error) => {
         failure = error;
       });
       sending.isOver = true;
@@ -157,6 +168,7 @@ function createAppender(options: EtcdRequestsOptions) {
       });
       // It may have been made all the same, at another endpoint (E2 of ../etcd/client.ts).
       if (entry === null) return;
+      sending.isAgreed = true;
       if (!(await applier.take([entry]))) await applier.catchUp();
       const steps = (total: number): number => Math.floor(total / SNAPSHOT_STEP);
       if (steps(entry.total) > steps(entry.total - batch.length - ENTRY_SIZE))

@@ -22,6 +22,8 @@ export interface ApplierOptions {
   /** The id of this server, which is another one with each new log. */
   readonly history: string;
   readonly persist: Persist;
+  /** The batch counts, and is being written. */
+  readonly onAgreed: (id: string) => void;
   readonly onResults: (id: string, results: readonly Result[]) => void;
   /** All batches of earlier terms that count were applied. */
   readonly onTerm: (term: number) => void;
@@ -91,6 +93,7 @@ export function createApplier(options: ApplierOptions): Applier {
     const isMissing = (index: number): boolean => index > file.head().position;
     const batches = wasShared ? reading.batches.filter(({ index }) => isMissing(index)) : [];
     if (batches.length > 0) {
+      for (const { id } of batches) options.onAgreed(id);
       const results = await persist(() => file.apply(batches, batches.at(-1)!.index));
       for (const [i, { id }] of batches.entries()) options.onResults(id, results[i]!);
     }

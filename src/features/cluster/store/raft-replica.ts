@@ -6,6 +6,7 @@
  */
 import { reasonOf } from "../../../base/reason.ts";
 import { currentNumber } from "../../../revision/changes.ts";
+import { FEW_COPIES, hasFewCopies } from "../../../revision/served.ts";
 import type { Cursor } from "../../../store/reader.ts";
 import type { Driver } from "../raft/driver.ts";
 import type { Peers } from "../raft/peers.ts";
@@ -52,6 +53,7 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
   const inTurn = createTurns();
   const requests = createRequests({
     leadership,
+    hasDiskTrouble: () => Boolean(view().diskTrouble),
     reach: (index) => loop.reach(index),
     origin() {
       const state = leadership.state();
@@ -63,6 +65,7 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
   const loop = createLoop(options, applier, inTurn);
   const serving = createServing({ file, others: () => othersOf(view()) });
   const push = createPusher(options, serving);
+  const warnOfFewCopies = createCopiesWarning(options);
   serving.onChange(push);
   file.onChange(() => file.isShared() || requests.onLost());
   const page = async (after: Cursor): Promise<PlacedPage> => {
@@ -89,6 +92,7 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
     poll() {
       loop.poll();
       push();
+      warnOfFewCopies();
     },
     close: loop.close,
   };
@@ -97,6 +101,17 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
 function othersOf({ name, servers, statuses }: ClusterView): ReadonlyMap<string, string> {
   const others = servers.filter((one) => one.name !== name);
   return new Map(others.map((one) => [one.name, absenceOf(statuses.get(one.name))]));
+}
+
+function createCopiesWarning({ view, log }: RaftReplicaOptions): () => void {
+  let isLogged = false;
+  return () => {
+    if (isLogged) return;
+    const { name, own, servers, statuses } = view();
+    const all = servers.map((one) => (one.name === name ? own : statuses.get(one.name)));
+    isLogged = hasFewCopies(all);
+    if (isLogged) log.warn(FEW_COPIES);
+  };
 }
 
 /** Keeps the file up to date, and lets requests wait for that. */

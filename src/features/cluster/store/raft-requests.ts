@@ -5,11 +5,20 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Result } from "../../../store/transaction.ts";
 import type { Leadership } from "../raft/submit.ts";
 import { type BatchOrigin, batchEntries } from "./raft-entries.ts";
-import { CHECK_MS, MAY_BE_MADE, REFUSAL_MS, RESULT_MS, stopwatch, unless } from "./waiting.ts";
+import {
+  CHECK_MS,
+  MAY_BE_MADE,
+  REFUSAL_MS,
+  RESULT_MS,
+  stopwatch,
+  unless,
+  WRITE_MS,
+} from "./waiting.ts";
 
 export interface RequestsOptions {
   readonly leadership: Pick<Leadership, "leader" | "proposeBatch" | "read" | "trouble">;
   readonly origin: () => Omit<BatchOrigin, "id">;
+  readonly hasDiskTrouble: () => boolean;
   /** Resolves when the file is shared, and has the entries up to `index`. Rejects if that takes too long. */
   readonly reach: (index: number) => Promise<void>;
 }
@@ -17,8 +26,14 @@ export interface RequestsOptions {
 /** `again`: it was not made. `unknown`: this server has missed entries. */
 type Outcome = readonly Result[] | "again" | "unknown";
 
-export function createRequests({ leadership, origin, reach }: RequestsOptions) {
-  const sent = new Map<string, { readonly term: number; resolve(outcome: Outcome): void }>();
+interface Sent {
+  readonly term: number;
+  isAgreed: boolean;
+  resolve(outcome: Outcome): void;
+}
+
+export function createRequests({ leadership, origin, reach, hasDiskTrouble }: RequestsOptions) {
+  const sent = new Map<string, Sent>();
 
   /** Repeats `attempt` with the present leader until it gives a value. */
   const withLeader = async <T>(attempt: (leader: string) => Promise<T | null>): Promise<T> => {
@@ -37,14 +52,18 @@ export function createRequests({ leadership, origin, reach }: RequestsOptions) {
     const { promise, resolve } = Promise.withResolvers<Outcome>();
     const elapsed = stopwatch();
     let isInDoubt = false;
-    sent.set(about.id, { term: about.term, resolve });
+    const own: Sent = { term: about.term, isAgreed: false, resolve };
+    sent.set(about.id, own);
     leadership.proposeBatch(leader, batchEntries(about, batch)).then(
       (isTaken) => isTaken || resolve("again"),
       () => {
         isInDoubt = true;
       },
     );
-    const limit = (): number => (isInDoubt || leadership.leader() === "" ? REFUSAL_MS : RESULT_MS);
+    const limit = (): number => {
+      if (own.isAgreed && !hasDiskTrouble()) return WRITE_MS;
+      return isInDoubt || leadership.leader() === "" ? REFUSAL_MS : RESULT_MS;
+    };
     const outcome = await unless(promise, () => elapsed() > limit());
     sent.delete(about.id);
     if (outcome === null || outcome === "unknown") throw new Error(MAY_BE_MADE);
@@ -62,6 +81,9 @@ export function createRequests({ leadership, origin, reach }: RequestsOptions) {
     },
     apply: (batch: Uint8Array): Promise<readonly Result[]> =>
       withLeader((leader) => reach(0).then(() => send(leader, batch))),
+    onAgreed(id: string): void {
+      if (sent.has(id)) sent.get(id)!.isAgreed = true;
+    },
     onResults: (id: string, results: readonly Result[]): void => sent.get(id)?.resolve(results),
     /** N3 of raft-entries.ts. */
     onTerm(term: number): void {

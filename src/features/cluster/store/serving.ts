@@ -21,10 +21,12 @@ import {
   unservedFollowers,
 } from "../publish/follower-progress.ts";
 import type { StoreFile } from "./file.ts";
-import { RESULT_MS, stopwatch, unless } from "./waiting.ts";
+import { stopwatch, unless } from "./waiting.ts";
 
 /** Until another server has begun to bring a change into force. Milliseconds. */
 const TAKEN_MS = 2000;
+/** Until it serves the change: as long as this server waits for itself. */
+const COMPILED_MS = 30_000;
 /** A server names its late followers before that, unless it has stalled itself. */
 const FOLLOWED_MS = 5000;
 
@@ -78,7 +80,7 @@ function createJudge(reports: ReadonlyMap<string, Report>) {
     if (serving !== false)
       return [{ name, reason: serving, isAbsent: failsOfDisk(progress, change) }];
     if (progress.version >= change.version) {
-      return ms < RESULT_MS
+      return ms < COMPILED_MS
         ? null
         : [{ name, reason: "it is still being compiled", isAbsent: false }];
     }

@@ -5,6 +5,8 @@
 export const REFUSAL_MS = 1500;
 /** For a cluster that works, and is slow. */
 export const RESULT_MS = 15_000;
+/** For the own file to get a batch that is agreed on. A large one takes long on a busy machine. */
+export const WRITE_MS = 60_000;
 export const CHECK_MS = 50;
 
 export const MAY_BE_MADE =

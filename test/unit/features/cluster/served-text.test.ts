@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { differenceLines, warningLines } from "../../../../src/features/cluster/served-text.ts";
 import type { ClusterDocument, ClusterMember } from "../../../../src/revision/documents.ts";
-import { NO_REPORT } from "../../../../src/revision/served.ts";
+import { FEW_COPIES, NO_REPORT } from "../../../../src/revision/served.ts";
 
 const digest = { revision: 3, version: "0.3.0", zones: "", steering: "", maps: "", drains: "" };
 const report = { ...NO_REPORT, digest };
@@ -28,4 +28,16 @@ test("warnings have the name of their server, and other versions are named as no
     "ns2: a certificate expires",
     "Not compared with ns1, because of another version: ns3, ns4",
   ]);
+});
+
+test("changes that only a minority stores are a warning, unless etcd has them", () => {
+  const store = { version: 3, digest: "", isShared: true };
+  const warns = (...members: object[]): boolean =>
+    warningLines({ name: "ns1", members } as unknown as ClusterDocument).includes(FEW_COPIES);
+  const [upgraded, old, away] = [{ store }, {}, { role: "unreachable" }];
+  assert.ok(warns(upgraded, old, old));
+  assert.ok(!warns(upgraded, upgraded, old));
+  assert.ok(!warns(upgraded, away, away));
+  assert.ok(!warns({ store: { ...store, version: 0 } }, old, old));
+  assert.ok(!warns({ store, role: "member" }, old, old));
 });

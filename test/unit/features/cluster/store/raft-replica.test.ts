@@ -2,7 +2,7 @@
 /** The store beside a log that is compacted or begun anew; `../store-backend.test.ts` has what it promises. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { openServedStore } from "../../../../../src/store/reader.ts";
@@ -48,6 +48,24 @@ test("single servers bring their stores along, and a new log keeps the cluster's
   for (const name of names) threads.start(name);
   assert.ok((await store.put("ns2", "d")) > 4, "followers may know other changes with version 4");
   await store.allHave(names, ["a", "b", "c", "d"]);
+});
+
+test("servers without a store make it from their log, also without the one that had it", {
+  skip: skipTls,
+}, async (t) => {
+  const threads = await createRaftThreads(t, 3);
+  const { names, folder } = threads;
+  const store = useClusterStore(t, folder);
+  for (const name of names) threads.start(name);
+  await store.put("ns1", "a");
+  await store.allHave(names, ["a"]);
+  await Promise.all(names.map(threads.stop));
+  for (const name of ["ns2", "ns3"]) {
+    for (const file of globSync("{,cluster/}store*", { cwd: folder(name) }))
+      rmSync(join(folder(name), file));
+    threads.start(name);
+  }
+  await store.allHave(["ns2", "ns3"], ["a"]);
 });
 
 test("A1, O1: behind a compacted log the store is copied, or waited for", {
