@@ -614,6 +614,10 @@ export const faults = {
     text: "a zone with `strict: true` may have no warnings; a running server accepts those about likely typing errors",
     see: "RFC 2181 §5.2",
   },
+  ZONE_AWAITS_REVISION: {
+    severity: "error",
+    text: "a server of a cluster must have the zone file that the changed records belong to",
+  },
   ZONE_STORE_UNREADABLE: {
     severity: "error",
     text: "the store, which has the records that were changed at run time, must be readable",

@@ -7,8 +7,11 @@
  *       servers. Only `floor` is an exception.
  *   O2  Beside the file that they belong to, all rows count. Beside another one src/store/zone-rule.ts
  *       decides, and the result says what is to be written to the store (the rebase).
+ *   O3  A file of an earlier revision than theirs is no later change, and gives no result. It would take
+ *       the next serial, which the cluster uses for other records.
  */
 
+import { type Fault, fault } from "../base/faults.ts";
 import type { Rebase, ZoneBasis } from "../dataplane/transfer-link.ts";
 import { Type } from "../dns/iana.ts";
 import { STORE_FILE } from "../store/database.ts";
@@ -49,11 +52,13 @@ import {
 /** Where the rows of a zone are. */
 export interface StoreJob {
   readonly stateFolder: string;
-  /** It is that of a cluster. */
-  readonly isShared?: boolean;
-  /** A version whose serial is served and not in the store yet: that serial is not used twice. */
-  readonly floor?: Pick<ZoneBasis, "file" | "counter" | "serial"> | undefined;
+  /** In a cluster: the revision that this server has loaded. */
+  readonly revision?: number | undefined;
+  readonly floor?: SerialFloor | undefined;
 }
+
+/** A version whose serial is served and not in the store yet: that serial is not used twice. */
+export type SerialFloor = Pick<ZoneBasis, "file" | "counter" | "serial">;
 
 export interface Overlaid extends ScannedFile {
   readonly basis: ZoneBasis;
@@ -93,7 +98,7 @@ export interface OverlayInput extends ScannedFile {
 }
 
 /** Throws if the store cannot be read. `onMany` is called before a great many rows are read. */
-export function overlayRows(job: StoreJob, file: OverlayInput, onMany: () => void): Overlaid {
+export function overlayRows(job: StoreJob, file: OverlayInput, onMany: () => void): Overlaid | Fault {
   const reader = readerOf(job.stateFolder);
   return reader.consistently(() => {
     const head = peekRows(job, file.apex);
@@ -102,6 +107,11 @@ export function overlayRows(job: StoreJob, file: OverlayInput, onMany: () => voi
     const fileSerial = soa === undefined ? 0 : soaSerial(soa.rdatas[0]!);
     const serial = isSignedFile(file) ? fileSerial : serialFor(head, file.digest, fileSerial, job);
     const isChanged = head.file !== null && head.file.digest !== file.digest;
+    const revision = head.file?.revision ?? 0;
+    if (isChanged && revision > (job.revision ?? revision)) {
+      const detail = `the records of ${file.apex} belong to the file of revision ${revision}, which is not loaded here yet`;
+      return fault("ZONE_AWAITS_REVISION", { file: STORE_FILE, line: 0, column: 0 }, detail);
+    }
     const judged = { dropped: [] as string[], overridden: [] as string[], kept: 0 };
     const counted = isChanged ? counting(file, rows, judged) : rows;
     const { value, index } = withRows(file, counted, serial);

@@ -88,17 +88,18 @@ function bare(
 }
 
 /** The zone as it will be when the store has the journal, but for the serial. */
-function withJournal(store: StoreJob, read: ReadJournal, file: OverlayInput): Overlaid {
+function withJournal(store: StoreJob, read: ReadJournal, file: OverlayInput): Overlaid | Fault {
   const reader = readerOf(store.stateFolder);
   return reader.consistently(() => {
     const head = peekRows(store, file.apex);
     const journal = restOfJournal(reader, read, file);
     const stored = head.file === null ? bare(file, head) : overlayRows(store, file, () => {});
+    if ("key" in stored) return stored;
     const { rest } = journal;
     if (rest === null) return { ...stored, basis: { ...stored.basis, journal } };
     const { rebase: _, ...basis } = stored.basis;
     const serial = rest.file.isSigned ? basis.serial : laterSerial(rest.serial, basis.serial);
-    const merged = [...mergeJournal(reader, rest, store.isShared !== true)];
+    const merged = [...mergeJournal(reader, rest, store.revision === undefined)];
     const rows = merged.flatMap((one) => one.rows);
     const zone = withRows({ ...file, ...stored }, rows, serial);
     return { ...stored, ...zone, basis: { ...basis, file: null, serial, journal } };

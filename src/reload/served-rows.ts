@@ -34,6 +34,7 @@ import {
 } from "../store/zone-rows.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
 import type { Children } from "../table/edit-tree.ts";
+import { openSerialFloors, type SerialFloors } from "./serial-floors.ts";
 import type { ControlStore, StoreChanges } from "./store.ts";
 
 export interface ServedRows {
@@ -48,6 +49,8 @@ export interface ServedRows {
   served(apex: string): ZoneBasis | null;
   /** Zones that are served from another file than their rows belong to. */
   readonly unsettled: ReadonlySet<string>;
+  /** V5: zones that were not compiled, because their rows belong to a later revision. */
+  readonly early: ReadonlySet<string>;
   /** What a compilation of the zone needs for its rows. */
   jobOf(zone: Zone): Pick<ZoneJob, "store" | "updatable">;
   /** False only if the zone is certain to have no rows, and no deleted ones. */
@@ -58,7 +61,7 @@ export interface ServedRows {
   compiled(result: ZoneResult): void;
   /** For the loop: the saved table has the zone as the store has it now. */
   known(apex: string, basis: ZoneBasis): void;
-  /** For the loop: these zones were published or removed, or that has failed. */
+  /** For the loop: these zones are about to be published or removed, which may fail. */
   published(apexes: Iterable<string>): void;
 }
 
@@ -106,6 +109,8 @@ interface State extends ServedRowsOptions {
   readonly versions: Map<string, Versions>;
   readonly behind: Map<string, Behind>;
   readonly unsettled: Set<string>;
+  readonly early: Set<string>;
+  readonly floors: SerialFloors;
   /** Zones that could not be compiled for want of the store. */
   readonly unreadable: Set<string>;
   /** Each returns true when it has its answer. */
@@ -118,8 +123,8 @@ interface State extends ServedRowsOptions {
 const LATEST_ROWS = 1000;
 /** A zone that has to be compiled as a whole may take seconds. Milliseconds. */
 const BASIS_MS_MAX = 25_000;
-/** A journal is taken over within some ticks, or waits for a disk or a majority. Milliseconds. */
-const JOURNAL_MS_MAX = 3000;
+/** A journal is taken over, or a revision loaded, within some ticks. Else it may take long. Milliseconds. */
+const AWAITED_MS_MAX = 3000;
 
 export function createServedRows(options: ServedRowsOptions): ServedRows {
   const s: State = {
@@ -127,6 +132,8 @@ export function createServedRows(options: ServedRowsOptions): ServedRows {
     versions: new Map(),
     behind: new Map(),
     unsettled: new Set(),
+    early: new Set(),
+    floors: openSerialFloors(options.stateFolder),
     unreadable: new Set(),
     questions: new Map(),
     touched: new Set(),
@@ -135,10 +142,14 @@ export function createServedRows(options: ServedRowsOptions): ServedRows {
   return {
     changed: (changes) => (changes === null ? compareAll(s) : takeRows(s, changes)),
     lags: () => [...s.behind].map(([apex, behind]) => lagOf(s, apex, behind)),
-    tick: () => touch(s, [...s.behind.keys(), ...s.questions.keys()]),
+    tick() {
+      s.floors.save();
+      touch(s, [...s.behind.keys(), ...s.questions.keys(), ...s.early]);
+    },
     basisOf: (apex) => askBasis(s, apex),
     served: (apex) => s.versions.get(apex)?.served ?? null,
     unsettled: s.unsettled,
+    early: s.early,
     jobOf: (zone) => jobOf(s, zone),
     mayHaveRows: (apex) => !isEmpty(s) && headOf(s, apex)?.version !== 0,
     compiling(zones) {
@@ -151,11 +162,11 @@ export function createServedRows(options: ServedRowsOptions): ServedRows {
       s.versions.set(apex, { served: basis, coming: null, children: null });
       if (s.behind.has(apex)) touch(s, [apex]);
     },
-    published: (apexes) =>
-      touch(
-        s,
-        [...apexes].filter((apex) => isTracked(s, apex)),
-      ),
+    published(apexes) {
+      s.floors.save();
+      const tracked = [...apexes].filter((apex) => isTracked(s, apex));
+      touch(s, tracked);
+    },
   };
 }
 
@@ -184,15 +195,10 @@ function jobOf(s: State, zone: Zone): ReturnType<ServedRows["jobOf"]> {
   if (!isPrimary(zone)) return {};
   const updatable = zone.transfer.allowUpdate.length > 0 || isTracked(s, zone.apex);
   if (isEmpty(s) && zone.isFromStore !== true) return { updatable };
-  const { coming, served } = s.versions.get(zone.apex) ?? {};
-  const last = coming ?? served;
-  const isShared = s.revision() !== undefined;
+  const revision = s.revision();
   // In a cluster the serial must not depend on what one server has seen.
-  const isFloor = last?.rebase !== undefined && !isShared;
-  const floor = isFloor
-    ? { file: last.file, counter: last.counter, serial: last.serial }
-    : undefined;
-  return { updatable, store: { stateFolder: s.stateFolder, floor, isShared } };
+  const floor = revision === undefined ? s.floors.get(zone.apex) : undefined;
+  return { updatable, store: { stateFolder: s.stateFolder, floor, revision } };
 }
 
 function want(s: State, apex: string, version: number, missed = 0): Behind {
@@ -272,14 +278,18 @@ function takeResult(s: State, { apex, built, basis, faults }: ZoneResult): void 
   const record = s.core.zones.get(apex);
   if (record === undefined) return;
   promote(s, record);
+  if (faults.some(({ key }) => key === "ZONE_AWAITS_REVISION")) s.early.add(apex);
+  else s.early.delete(apex);
   if (built === null) takeFailure(s, record, faults);
   else if (basis === undefined) forget(s, apex);
   else {
     const served = s.versions.get(apex)?.served ?? null;
     s.versions.set(apex, { served, coming: basis, children: null });
+    if (basis.rebase !== undefined && s.revision() === undefined) s.floors.note(apex, basis);
   }
   const behind = s.behind.get(apex);
-  if (behind !== undefined) behind.reason = built === null ? reasonOf(faults) : null;
+  const hasFailed = built === null && !s.early.has(apex);
+  if (behind !== undefined) behind.reason = hasFailed ? reasonOf(faults) : null;
   if (behind !== undefined || s.questions.has(apex)) touch(s, [apex]);
 }
 
@@ -301,6 +311,7 @@ const reasonOf = (faults: readonly Fault[]): string =>
 function forget(s: State, apex: string): void {
   s.versions.delete(apex);
   s.unsettled.delete(apex);
+  s.early.delete(apex);
 }
 
 function promote(s: State, { zone: { apex }, waiting }: ZoneRecord): void {
@@ -308,8 +319,11 @@ function promote(s: State, { zone: { apex }, waiting }: ZoneRecord): void {
   if (versions === undefined || versions.coming === null || waiting !== null) return;
   versions.served = versions.coming;
   versions.coming = null;
-  if (versions.served.rebase === undefined) s.unsettled.delete(apex);
-  else s.unsettled.add(apex);
+  if (versions.served.rebase !== undefined) s.unsettled.add(apex);
+  else {
+    s.unsettled.delete(apex);
+    s.floors.drop(apex);
+  }
 }
 
 /** Not at once: the core may be in the middle of an event, and other services may add or remove zones. */
@@ -347,6 +361,7 @@ function advance(s: State, apex: string): void {
     return;
   }
   promote(s, record);
+  if (s.early.has(apex) && !isBusy(s, record) && !isAhead(s, apex)) s.compile(apex);
   const behind = s.behind.get(apex);
   if (behind === undefined) return;
   const versions = s.versions.get(apex);
@@ -429,6 +444,9 @@ function mayBeOfRows(fault: Fault): boolean {
   return severityOf(fault) === "error" && (isRelated || key.startsWith("ZONE_STEERED"));
 }
 
+const isAhead = (s: State, apex: string): boolean =>
+  (headOf(s, apex)?.file?.revision ?? 0) > (s.revision() ?? 0);
+
 /** V5. Servers whose files differ within one revision would else replace each other's rows for ever. */
 function awaitsFile(s: State, apex: string, served: ZoneBasis | null, behind: Behind): boolean {
   const revision = s.revision();
@@ -478,7 +496,7 @@ function askBasis(s: State, apex: string): Promise<ZoneBasis | string> {
 function findBasis(s: State, apex: string, waitedMs: number): ZoneBasis | string | null {
   const record = s.core.zones.get(apex);
   if (record === undefined || !isPrimary(record.zone)) return "the zone is not served from here";
-  if (isBusy(s, record)) return null;
+  if (isBusy(s, record) || (s.early.has(apex) && waitedMs <= AWAITED_MS_MAX)) return null;
   promote(s, record);
   const { served = null, coming = null } = s.versions.get(apex) ?? {};
   const isGood = record.phase === "loaded";
@@ -493,7 +511,7 @@ function findBasis(s: State, apex: string, waitedMs: number): ZoneBasis | string
   // The other servers may have loaded the file that fails here.
   if (served === null || (!isGood && s.revision() !== undefined)) return reasonOf(record.faults);
   if (served.file === null) {
-    const isLate = waitedMs > JOURNAL_MS_MAX;
+    const isLate = waitedMs > AWAITED_MS_MAX;
     return isLate ? "the journal of an earlier version is not in the store yet" : null;
   }
   const trouble = s.behind.get(apex)?.reason ?? undefined;

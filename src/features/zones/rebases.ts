@@ -5,6 +5,7 @@
  * first one succeeds. The next change of the zone would do it too (P3 of prepare.ts), but may never come.
  */
 import type { Host } from "../../reload/service.ts";
+import { putFile, readZoneHead, zoneScope } from "../../store/zone-rows.ts";
 
 /** Zones at a time: a revision may change all files. */
 const RUNNING_MAX = 256;
@@ -12,13 +13,15 @@ const RUNNING_MAX = 256;
 const RETRY_MS = 3000;
 
 /** Returns what is to be called at each tick. */
-export function createRebases({ data, loop, transfer, log, now }: Host): () => void {
+export function createRebases(host: Host): () => void {
+  const { data, loop, transfer, log, now } = host;
   const { cluster } = data.node;
   // A follower serves the same, and gets the rows from its cluster.
   if (cluster && "follow" in cluster) return () => {};
   /** By apex: when it may be tried again. */
   const notBefore = new Map<string, number>();
   let running = 0;
+  let renumberAt = 0;
   const rebase = async (apex: string): Promise<void> => {
     const isFirst = !notBefore.has(apex);
     notBefore.set(apex, Number.POSITIVE_INFINITY);
@@ -36,7 +39,12 @@ export function createRebases({ data, loop, transfer, log, now }: Host): () => v
     }
   };
   return () => {
-    const { unsettled } = loop.rows;
+    const { unsettled, early } = loop.rows;
+    if (early.size > 0 && now() >= renumberAt) {
+      renumberAt = Number.POSITIVE_INFINITY;
+      const again = (): void => void (renumberAt = now() + RETRY_MS);
+      renumber(host).then(again, again);
+    }
     for (const [apex, at] of notBefore)
       if (at <= now() && !unsettled.has(apex)) notBefore.delete(apex);
     for (const apex of unsettled) {
@@ -44,4 +52,19 @@ export function createRebases({ data, loop, transfer, log, now }: Host): () => v
       if ((notBefore.get(apex) ?? 0) <= now()) void rebase(apex);
     }
   };
+}
+
+/**
+ * Rows that name a later revision than the one in force are from a cluster that has lost its revisions, and
+ * counts anew. On a server that is merely behind, this transaction has a conflict.
+ */
+async function renumber({ store, loop, transfer, configuration }: Host): Promise<void> {
+  const { revision = 0 } = configuration.state.loaded;
+  const base = store.reader.head().version;
+  const writes = [...loop.rows.early].flatMap((apex) => {
+    const { revision: theirs = 0, ...file } = readZoneHead(store.reader, zoneScope(apex)).file!;
+    return theirs > revision ? putFile(zoneScope(apex), file) : [];
+  });
+  const transaction = { base, revision, reads: [], writes };
+  if (writes.length > 0) await transfer.store({ method: "submit", transaction });
 }

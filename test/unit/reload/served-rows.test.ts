@@ -229,3 +229,27 @@ test("many rows are put into the zone by the pool, and a change of the file mean
   assert.deepEqual(server.served(), [...manyLines("192.0.2.3"), "other 300 A 192.0.2.4"].sort());
   assert.equal(server.loop.publisher.holds.size, 0);
 });
+
+test("a serial that was served and is not in the store yet is not used again after a start", async (t) => {
+  const shared = createSharedStore(t);
+  const first = await startServer(t, shared, { lines: [www(1)] });
+  await first.put("app TXT a");
+  await first.edit(1, www(2));
+  await first.edit(1, www(3));
+  const serials = [first.serial()];
+  for (const last of [3, 4, 1])
+    serials.push((await startServer(t, shared, { lines: [www(last)] })).serial());
+  assert.deepEqual(serials, [4, 4, 5, 6]);
+});
+
+test("V5: a start with an earlier revision than the store has gives the old file no serial", async (t) => {
+  const shared = createSharedStore(t);
+  shared.revision = 2;
+  await (await startServer(t, shared, { lines: [www(2)], revision: 2 })).put("app TXT a");
+  const late = await startServer(t, shared, { lines: [www(1)], revision: 1 });
+  assert.deepEqual([late.serial(), [...late.loop.rows.early]], [null, [APEX]]);
+  // Revision 3 is a rollback, so no file changes here.
+  late.state.revision = 3;
+  await until("it is compiled again", () => late.serial() === 3);
+  assert.deepEqual(late.served(), ['app 300 TXT "a"', www(1)]);
+});

@@ -81,7 +81,7 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const isAhead = wanted > 0 && revision > wanted && !state.isRefused;
     if (loading > 0 || isBusy(core) || loop.isCompiling() || isAhead) return;
     const startedAt = performance.now();
-    if (wanted > 0) post({ kind: "loaded", ...loadedOf(wanted, state, core) });
+    if (wanted > 0 && !(revision === wanted && awaitsRevision(core))) post({ kind: "loaded", ...loadedOf(wanted, state, core) });
     const isCompared = revision > 0 && state.isConfigured;
     const digests = isCompared && storeVersion !== null ? digester(loaded.state, strategies) : null;
     const localForced = localForcedOf(core.forced);
@@ -122,6 +122,11 @@ function inputsOf(
 ): readonly unknown[] {
   const counts = [last.publications, last.compilations];
   return [...counts, loaded, faults, credentialFaults, core.desired, core.refusal, core.forced];
+}
+
+/** That is no fault of the revision: the next one comes, or the zone is compiled again. */
+function awaitsRevision({ zones }: ControlCore): boolean {
+  return zones.unsettled.values().some(({ faults }) => faults[0]?.key === "ZONE_AWAITS_REVISION");
 }
 
 function clockLines(offsetMs: number): readonly string[] {

@@ -83,10 +83,12 @@ async function pin(host: Host, apex: string, head: Uint8Array | undefined): Prom
   await waitWhile(() => (compiling.has(apex) || waiting.has(apex)) && !isStored());
   const serial = head === undefined ? null : serialIn(apex, head);
   const served = loop.core.zones.get(apex)?.serial ?? 0;
-  if (serial !== null && serialNewer(serial, served) && !isStored()) return "";
+  const isRaised = serial !== null && serialNewer(serial, served);
+  if (isRaised && !isStored()) return "";
   const change = { serial: null, sets: [], records: [], by: "a revision", pin: true } as const;
   const { outcome, reason } = await transfer.change(apex, change);
-  if (outcome === "done" || isStored()) return "";
+  const isSettled = isStored() && !loop.rows.unsettled.has(apex);
+  if (outcome === "done" || isSettled || isRaised) return "";
   // A zone with an error cannot be changed, and this revision may be its repair.
   if (outcome !== "refused" && loop.core.zones.get(apex)?.phase === "loaded") {
     return `the serial of ${apex} would not rise, and cannot be raised now: ${reason}. Try again, or raise it in the file`;

@@ -91,7 +91,8 @@ async function assemble(data: Data, context: ThreadContext) {
   const publishingParts = { name, log, store, storeFile, clock, others, onFollowersProgress };
   const publishing = publish && (await publishByEtcd(publishingParts, publish, isConnected));
   const followers = publishing && createFollowersForEtcd(publishing);
-  const notifier = createNotifier(store, publishing?.announce(post) ?? post, post);
+  const awaitRows = async () => (storeFile.isShared() ? replica.confirm() : undefined);
+  const notifier = createNotifier(store, publishing?.announce(post) ?? post, post, awaitRows);
   const inTurn = createTurns();
   const statuses = () => session.statuses;
   const onFull = (error: Error): void => session.fail(error);

@@ -178,7 +178,7 @@ async function assemble(data: Data, context: ThreadContext) {
   const peerTime = createPeerTime(name, view, () => peers);
   const clock = createClusterClock(peerTime, post, log);
   const publishing = publishAsLed({ ...context, name, files, raft, clock, peers: () => peers });
-  const notifier = createNotifier(store, publishing.announce(post), post);
+  const notifier = createNotifier(store, publishing.announce(post), post, () => replica.settled());
   const inTurn = createTurns();
   await notifier.begin(true);
   const later = Promise.withResolvers<Peers>();
@@ -333,8 +333,8 @@ async function applyEntry(entry: Entry, applying: Applying): Promise<void> {
   const outcome =
     command === null ? null : await store.apply(entry.index, command, snapshot, disk.persist);
   const isLast = catchUp.isLast(entry);
-  await disk.persist(() => notifier.after(outcome, isLast));
   if (isLast) replica.committed(entry.index);
+  await disk.persist(() => notifier.after(outcome, isLast));
   if (outcome !== null) submitter.settle(outcome);
 }
 

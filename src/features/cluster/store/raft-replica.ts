@@ -36,6 +36,8 @@ export interface RaftReplicaOptions extends SeekerOptions, Pick<ApplierOptions, 
 export interface RaftReplica extends Replica {
   /** The entries up to here are committed, and no later one is known to be. */
   committed(index: number): void;
+  /** Resolves when a shared file has those entries. */
+  settled(): Promise<void>;
   /** Up to where the log may be compacted, after `save`. */
   finished(): number;
   save(): Promise<void>;
@@ -80,6 +82,7 @@ export function createRaftReplica(options: RaftReplicaOptions): RaftReplica {
     apply: requests.apply,
     serving,
     committed: loop.committed,
+    settled: async () => (file.isShared() ? loop.reach() : undefined),
     finished: () => (file.isShared() ? applier.place().position : Number.POSITIVE_INFINITY),
     // A copy may take long, and needs nothing of the log.
     save: async () => (file.isShared() ? inTurn(applier.save) : undefined),
@@ -153,7 +156,7 @@ function createLoop(
       void run();
     },
     poll: (): void => void run(),
-    async reach(index: number): Promise<void> {
+    async reach(index = committed): Promise<void> {
       const isThere = (): boolean => file.isShared() && applier.place().position >= index;
       if (isThere()) return;
       const { promise, resolve } = Promise.withResolvers<void>();

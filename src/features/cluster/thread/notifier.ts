@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Announces to the main thread what servers have agreed on. */
+import { setTimeout as pause } from "node:timers/promises";
 import { currentNumber, type Outcome, type SavedCluster } from "../../../revision/changes.ts";
 import type { RaftReport, RevisionLoaded, StagedRevision } from "../../../threads/messages.ts";
 import { isDiskError } from "./disk.ts";
@@ -28,8 +29,24 @@ export interface Notifier {
 
 type Post = (report: RaftReport) => void;
 
-/** `postHere`: for reports that followers must not get. */
-export function createNotifier(store: Store, post: Post, postHere: Post = post): Notifier {
+/** A store that is slower than this must not hold up the revision, nor the drains behind it. Milliseconds. */
+const ROWS_MS_MAX = 2000;
+
+/** The serial of a changed zone file follows from the rows that were written before its revision. */
+async function showAfter(store: Store, awaitRows?: () => Promise<void>): Promise<boolean> {
+  if (awaitRows !== undefined && currentNumber(store.state) > store.shown()) {
+    await Promise.race([awaitRows().catch(() => {}), pause(ROWS_MS_MAX, null, { ref: false })]);
+  }
+  return store.show();
+}
+
+/** `postHere`: for reports that followers must not get. `awaitRows`: resolves when the store is up to date. */
+export function createNotifier(
+  store: Store,
+  post: Post,
+  postHere: Post = post,
+  awaitRows?: () => Promise<void>,
+): Notifier {
   let announced = 0;
   const revision = (): void => {
     announced = currentNumber(store.state);
@@ -37,7 +54,7 @@ export function createNotifier(store: Store, post: Post, postHere: Post = post):
   };
   const show = async (): Promise<void> => {
     // After the list of revisions was lost, the files of the same revision may be in place already.
-    if ((await store.show()) || announced !== currentNumber(store.state)) revision();
+    if ((await showAfter(store, awaitRows)) || announced !== currentNumber(store.state)) revision();
   };
   const forced: Notifier["forced"] = ({ index, forced: list } = store.state) =>
     post({ kind: "forced", index, list });
@@ -45,7 +62,7 @@ export function createNotifier(store: Store, post: Post, postHere: Post = post):
   const pending = new Set<"revision" | "forced" | "all">();
   const stages = createStageNotifier(store, post);
   const all = async (): Promise<void> => {
-    if ((await store.show()) || currentNumber(store.state) > 0) revision();
+    if ((await showAfter(store, awaitRows)) || currentNumber(store.state) > 0) revision();
     // Also to a control thread that knows of a rollout from an earlier thread than this.
     stages.notify(await store.showStaged());
     if (store.state.index > 0) forced();
