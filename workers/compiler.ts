@@ -13,6 +13,7 @@ import { compileMap, type MapJob, type MapResult } from "../src/compile/map.ts";
 import type { Overrides, OverridesJob } from "../src/compile/overrides.ts";
 import type { CompilerData } from "../src/compile/pool.ts";
 import { editRowsVerified, type RowEdit, type RowsJob } from "../src/compile/row-edit.ts";
+import type { ReplacedRows, ReplacedRowsJob } from "../src/compile/replaced-rows.ts";
 import { assist, dismiss, type WorkLink } from "../src/compile/shared-work.ts";
 import {
   compileZone,
@@ -105,6 +106,12 @@ export function rows(job: RowsJob): RowEdit | null {
 export async function overrides(job: OverridesJob): Promise<Overrides> {
   if (isOther) throw new Error(OTHER);
   return (await import("../src/compile/overrides.ts")).findOverrides(job);
+}
+
+/** For a server that joins a cluster. */
+export async function replacedRows(job: ReplacedRowsJob): Promise<ReplacedRows> {
+  if (isOther) throw new Error(OTHER);
+  return (await import("../src/compile/replaced-rows.ts")).findReplacedRows(job);
 }
 
 /** See src/compile/pool.ts. */

@@ -258,7 +258,7 @@ function scanChanged(
 /** A zone with its changes, checked; nothing is built of it. Null: not to be used. */
 export function readChangedZone(
   job: Omit<ZoneJob, "known" | "strict">,
-): Omit<ReturnType<typeof readZone>, "digest"> {
+): Omit<ReturnType<typeof readZone>, "digest"> & { readonly basis?: ZoneBasis | undefined } {
   const changes = findChanges(job, () => {});
   if ("key" in changes) return { zone: null, faults: [changes] };
   const reading = openReading({ ...job, known: null }, [], null, true);
@@ -266,7 +266,8 @@ export function readChangedZone(
   if ("key" in scanned) return { zone: null, faults: [scanned] };
   const { zone, index, faults: cut } = fitZone(scanned.zone, scanned.index, scanned.steered);
   const faults = [...scanned.faults, ...cut, ...checkFittedZone(zone, index, scanned.steered)];
-  return { zone: hasError(faults) ? null : { value: zone, index }, faults };
+  const basis = scanned.standing?.basis;
+  return { zone: hasError(faults) ? null : { value: zone, index }, faults, basis };
 }
 
 /** What was scanned, with the changes that were made at run time. */

@@ -23,6 +23,7 @@ import type { Catalogs } from "./catalogs.ts";
 import { fileFaults } from "./certificates.ts";
 import { AS_SERVED, createConfigReader } from "./config-reader.ts";
 import type { Members } from "./folder-events.ts";
+import type { Joining } from "./joining.ts";
 import { createLastGoodWriter, createPacker, openLastGood } from "./last-good.ts";
 import { faultLine } from "./unserved-text.ts";
 
@@ -37,6 +38,8 @@ export interface ConfigurationState {
   readonly credentialFaults: readonly Fault[];
   /** The last configuration that was read is not in force. */
   readonly isRefused: boolean;
+  /** The last configuration that was read waits until this server has joined its cluster. */
+  readonly isHeld: boolean;
   /** Keys of section `node` that wait for the next start. */
   readonly unapplied: readonly string[];
   /** When the last reading began. Milliseconds of UNIX time. */
@@ -67,6 +70,7 @@ export interface ConfigurationOptions {
   readonly transitions: Pick<TransitionRing, "record">;
   /** A saved table is served: a start without any good configuration is possible. */
   readonly servesSaved: boolean;
+  readonly joining?: Pick<Joining, "holds">;
   /** Brings `loaded` into force. `keep` saves it, and gives it for the next thread; null if that has it. */
   readonly onApply: (loaded: LastGood, keep: () => Packed | null) => void;
 }
@@ -89,12 +93,14 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   const firstRefused = first.value === null || unasked !== null;
   const loaded = good ?? nothingLoaded(data.node, data.configFile);
   const firstFaults = unasked ? [...first.faults, unasked] : first.faults;
+  const isHeld = good !== null && mustWait(options, good);
   const state: { -readonly [K in keyof ConfigurationState]: ConfigurationState[K] } = {
     loaded,
-    isConfigured: good !== null && !(options.servesSaved && good.awaitsRevision),
+    isConfigured: good !== null && !isHeld && !(options.servesSaved && good.awaitsRevision),
     faults: firstFaults,
     credentialFaults: fileFaults(loaded),
     isRefused: firstRefused,
+    isHeld,
     unapplied: [],
     readAt,
   };
@@ -127,6 +133,8 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       state.readAt = Date.now();
       // The folders of a refused configuration are not watched.
       const next = read(state.isRefused ? null : members);
+      state.isHeld = next.value !== null && mustWait(options, next.value);
+      if (state.isHeld) return true;
       // A catalog's row that goes takes its members along, and what was kept of them.
       const removal =
         next.value === null || asked
@@ -150,6 +158,9 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
     },
   };
 }
+
+const mustWait = ({ joining }: ConfigurationOptions, { revision }: LastGood): boolean =>
+  joining?.holds(revision !== undefined) ?? false;
 
 /** What is in force at the start: what the file says, or what was in force before. */
 function chooseFirst(

@@ -21,6 +21,7 @@ import type { ControlCommand, ControlData, ControlReport, LastGood } from "../th
 import type { Catalogs } from "./catalogs.ts";
 import type { Configuration } from "./configuration.ts";
 import type { Explainer } from "./explainer.ts";
+import type { Joining } from "./joining.ts";
 import type { Loop } from "./loop.ts";
 import type { ControlStore, StoreUser } from "./store.ts";
 import type { StoredZones } from "./stored-zones.ts";
@@ -99,6 +100,7 @@ export interface Host {
   readonly storedZones: StoredZones;
   readonly transfer: ControlTransfer;
   readonly store: ControlStore;
+  readonly joining: Joining;
   readonly transitions: TransitionRing;
   /** Query rates and answer times of the last run; saved in one file with its transitions. */
   readonly earlierPoints: HistoryPoints | null;

@@ -7,7 +7,7 @@ import { isBusy, isCompiling } from "../control/publication.ts";
 import type { ControlCore } from "../control/state.ts";
 import type { ChangedFiles } from "./changed-files.ts";
 import { type Configuration, NEEDS_RESTART } from "./configuration.ts";
-import { faultLine, ONLY_SAVED, STILL_COMPILING } from "./unserved-text.ts";
+import { faultLine, JOINING, ONLY_SAVED, STILL_COMPILING } from "./unserved-text.ts";
 
 /** How long an order may take before the reply says that it is still running. Milliseconds. */
 export const ORDER_WAIT_MS = 30_000;
@@ -36,6 +36,7 @@ export async function reloadAll({ configuration, files, loop }: Reloading): Prom
   const wasCompiling = isCompiling(core);
   files.check();
   if (!isGood) return { ok: false, inForce: false, reasons: state.faults.map(faultLine) };
+  if (state.isHeld) return { ok: false, inForce: false, reasons: [JOINING] };
   if (!state.isConfigured) return { ok: false, inForce: false, reasons: [ONLY_SAVED] };
   // Another reload may replace these meanwhile.
   const { faults, credentialFaults, unapplied } = state;

@@ -14,7 +14,9 @@ import type { Lag, Progress, Unserved } from "../store/progress.ts";
 import { openServedStore, type StoreReader } from "../store/reader.ts";
 import { horizonOf, type Row, type Transaction } from "../store/transaction.ts";
 import type { Log } from "../telemetry/log.ts";
+import type { Joining } from "./joining.ts";
 import type { ControlTransfer } from "./transfer.ts";
+import { JOINING } from "./unserved-text.ts";
 
 /** Rows that were written, in order; null if any row may have changed, as after a copy. */
 export type StoreChanges = readonly Row[] | null;
@@ -49,6 +51,8 @@ export interface ControlStore {
   readonly reader: StoreReader;
   /** The head that the services have got. */
   head(): LocalHead;
+  /** Why the store cannot be read; "" if it can. */
+  trouble(): string;
   /**
    * Makes the change that `prepare` gives, and waits until it is served. `prepare` sees all changes that
    * were acknowledged before, and is called again after a conflict.
@@ -66,6 +70,7 @@ export interface ControlStoreOptions {
   readonly log: Log;
   readonly services: Required<StoreUser>;
   readonly transfer: () => Pick<ControlTransfer, "store">;
+  readonly joining?: Pick<Joining, "holds" | "isHolding">;
   /** Nothing is reported before the configuration is in force. */
   readonly isServing: () => boolean;
   readonly onProgress: (progress: Progress) => void;
@@ -78,7 +83,7 @@ const CONFLICTS_MS_MAX = 10_000;
 const PASSING_MS = 5;
 
 export function createControlStore(options: ControlStoreOptions): ControlStore {
-  const { services, log } = options;
+  const { services, log, joining } = options;
   const reader = openServedStore(options.stateFolder);
   let trouble = "";
   const attempt = <T>(read: () => T): T | null => {
@@ -96,15 +101,15 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
   let reported = "";
   const report: ControlStore["report"] = (again = false) => {
     if (!options.isServing()) return;
-    const progress = { version: seen.version, lagging: services.storeLags() };
+    const progress = { version: joining?.isHolding() ? 0 : seen.version, lagging: services.storeLags() };
     const text = JSON.stringify(progress);
     if (again || text !== reported) options.onProgress(progress);
     reported = text;
   };
   const poll = (): void => {
     const wasUnreadable = trouble !== "";
-    const found = attempt(() => changesSince(reader, seen));
-    if (found !== null) {
+    const found = joining?.isHolding() ? null : attempt(() => changesSince(reader, seen));
+    if (found !== null && !(found.changes === null && joining?.holds(false))) {
       seen = found.head;
       // What the services have read by themselves meanwhile may have failed too.
       if (wasUnreadable) services.onStore(null);
@@ -115,10 +120,12 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
   return {
     reader,
     head: () => seen,
+    trouble: () => trouble,
     commit: (prepare) =>
       commit(options.transfer(), prepare, () => {
         poll();
         if (trouble !== "") throw new Error(`the store cannot be read: ${trouble}`);
+        if (joining?.isHolding()) throw new Error(JOINING);
         return seen.version;
       }).catch((error) => ({ kind: "unavailable", reason: reasonOf(error) })),
     poll,

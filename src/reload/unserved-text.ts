@@ -4,6 +4,8 @@ import { faults as catalogue, type Fault } from "../base/faults.ts";
 
 export const NO_REVISION = "the cluster has sent no revision yet";
 export const ONLY_SAVED = `${NO_REVISION}: only the saved table is served`;
+export const JOINING =
+  "the changes of this server are merged into its cluster, and it serves what it had until then";
 export const STILL_COMPILING =
   "the compilation is still running, and the previous version is served: see azimuth status";
 

@@ -205,7 +205,11 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/takeover/journals.ts": "test/e2e/takeover.test.ts and test/slow/takeover.test.ts",
   "src/features/takeover/unmerged.ts": "test/e2e/takeover.test.ts reads and removes its files",
   "src/features/takeover/replaced-store.ts":
-    "test/slow/cluster-revisions.test.ts has a server join",
+    "test/slow/cluster-join.test.ts has servers join",
+  "src/features/takeover/replaced-zones.ts": "test/slow/cluster-join.test.ts has servers join",
+  "src/features/takeover/merge.ts": "test/slow/cluster-join.test.ts has servers join",
+  "src/reload/serial-floors.ts": "test/unit/reload/served-rows.test.ts starts again after edits",
+  "src/features/resources/last-rows.ts": "test/slow/unreadable-store.test.ts damages the store",
   "src/store/journal-rows.ts": "test/e2e/takeover.test.ts brings journals back",
   "src/compile/journal.ts": "test/e2e/takeover.test.ts has journals beside edited files",
   "src/compile/overrides.ts": "test/slow/cluster-revisions.test.ts shows previews",
@@ -384,7 +388,7 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   // A new database is refused if it moves too many clients.
   "features/databases": ["features/what-if"],
   // The zones and challenges of a server that joins a cluster are made again there.
-  "features/takeover": ["features/acme", "features/catalogs", "features/zones"],
+  "features/takeover": ["features/acme", "features/catalogs", "features/resources", "features/zones"],
   // A dry run prints what moves.
   "features/resources": ["features/what-if"],
 };

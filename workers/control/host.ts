@@ -21,6 +21,7 @@ import {
 } from "../../src/reload/configuration.ts";
 import { createExplainer, type Explainer } from "../../src/reload/explainer.ts";
 import { removeFormerCopies } from "../../src/reload/former-copies.ts";
+import { createJoining } from "../../src/reload/joining.ts";
 import { createKeyring } from "../../src/reload/keyring.ts";
 import { createKnownZones } from "../../src/reload/known-zones.ts";
 import { createLoop, type Loop } from "../../src/reload/loop.ts";
@@ -68,6 +69,9 @@ export interface ControlHost extends Host {
 
 const now = (): number => Number(process.hrtime.bigint()) / 1e6;
 
+const canHold = ({ node }: ControlData, { control }: Host["memory"]): boolean =>
+  Boolean(node.cluster) && currentRoot(control) !== 0;
+
 /** Also creates the services; nothing is compiled or watched yet. */
 export function openHost(
   { data, entries, post }: Pick<Host, "data" | "entries" | "post">,
@@ -95,6 +99,7 @@ export function openHost(
     transitions,
     catalogs,
     storedZones,
+    joining: createJoining({ stateFolder, now, canHold: () => canHold(data, memory) }),
     servesSaved,
     now,
   };
@@ -150,6 +155,7 @@ function openStore(
     | "configuration"
     | "transfer"
     | "storedZones"
+    | "joining"
   >,
 ): ControlStore {
   const { data, transfer, post, configuration, services, storedZones } = host;
@@ -208,7 +214,7 @@ function openTransitions(data: ControlData, log: Log, services: Services) {
 function openTraced(
   host: Pick<
     ControlHost,
-    "data" | "log" | "transitions" | "servesSaved" | "catalogs" | "storedZones" | "services"
+    "data" | "log" | "transitions" | "servesSaved" | "catalogs" | "storedZones" | "services" | "joining"
   >,
   onApply: ConfigurationOptions["onApply"],
 ): Configuration {

@@ -12,6 +12,7 @@ import type { MessagePort } from "node:worker_threads";
 import { service as apiService, viewOf } from "../../src/api/service.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
 import { defineService, type Host, type ThreadEntries } from "../../src/reload/service.ts";
+import { reloadAll } from "../../src/reload/settled.ts";
 import type { ControlCommand, ControlData } from "../../src/threads/messages.ts";
 import { type ControlHost, openHost } from "./host.ts";
 import { createLifeSign } from "./life-sign.ts";
@@ -100,7 +101,13 @@ function listenToProber({ loop, reportProbes }: Host, port: MessagePort): Messag
   return port.on("message", reportProbes);
 }
 
-function tick({ configuration, loop, services, store, checkCatalogs, now }: ControlHost): void {
+function tick(host: ControlHost): void {
+  const { configuration, loop, services, store, checkCatalogs, now } = host;
+  if (host.joining.release()) {
+    // In one turn, so that no table has the one without the other.
+    void reloadAll(host);
+    store.poll();
+  }
   configuration.checkPeriods();
   loop.feed({ kind: "tick", now: now() });
   services.tick();

@@ -130,7 +130,7 @@ function mergeEdit(present: Present, files: View, { rows: edited, held }: Edit):
 }
 
 /** A server may have a hundred thousand other zones. */
-function steeredPart(merged: Merged): DesiredState {
+export function steeredPart(merged: Merged): DesiredState {
   const { state, steeredZones } = merged.files;
   const apexes = new Set([...steeredZones.map(({ apex }) => apex), ...merged.names.keys()]);
   const zones = [...apexes].sort().flatMap((apex) => zoneAt(state, apex) ?? []);
@@ -138,7 +138,7 @@ function steeredPart(merged: Merged): DesiredState {
 }
 
 /** As for `apply`. A name or type that the request itself removes is no accident. */
-function lossesOf(core: ControlCore, states: Checked["states"]): readonly string[] {
+export function lossesOf(core: ControlCore, states: Checked["states"]): readonly string[] {
   const tracks = believedTracks(core);
   const forced = [...forcedTable(core.desired, core.forced, core.drains).values()];
   const health: PresentHealth = {

@@ -5,6 +5,7 @@ import type { StoreChanges } from "../../reload/store.ts";
 import type { ResourceKey, ResourceKind } from "../../resource/overlay/keys.ts";
 import type { Staged } from "../../resource/staged.ts";
 import type { Changes } from "./changes.ts";
+import { createLastRows } from "./last-rows.ts";
 import { previewRevision } from "./preview.ts";
 import { keysIn, type Readable, resourceIn } from "./read.ts";
 import { createStored } from "./stored.ts";
@@ -25,6 +26,7 @@ export const service = defineService("resources", (host): Resources => {
   const { configuration, loop } = host;
   const stored = createStored(host);
   const upkeep = createUpkeep(host, stored);
+  const lastRows = createLastRows(host.stateFolder, stored.rows);
   const stop = new AbortController();
   let arrival = Promise.withResolvers<void>();
   let changes: Promise<Changes> | undefined;
@@ -52,8 +54,9 @@ export const service = defineService("resources", (host): Resources => {
     tick() {
       if (stored.trouble() !== null) onStore(null);
       upkeep.tick();
+      lastRows.tick();
     },
-    warnings: () => [stored.trouble() ?? [], upkeep.warnings()].flat(),
+    warnings: () => [(host.store.trouble() ? null : stored.trouble()) ?? [], upkeep.warnings()].flat(),
     onStore,
     storeLags: stored.lags,
     previewRevision(next) {
@@ -62,6 +65,7 @@ export const service = defineService("resources", (host): Resources => {
       return previewRevision(present, configuration.state.loaded.state, next);
     },
     stopping: () => stop.abort(),
+    close: lastRows.close,
     served,
     async list(kind, parent) {
       const merged = served();

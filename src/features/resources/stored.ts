@@ -4,13 +4,13 @@
  *
  * Invariant
  *   V1  The rows are read before the first configuration is applied, so the values of the files alone
- *       are not served after a start, unless the store cannot be read.
+ *       are not served after a start. If the store cannot be read, the last rows count (last-rows.ts).
  */
 import { reasonOf } from "../../base/reason.ts";
 import type { Host } from "../../reload/service.ts";
 import type { StoreChanges } from "../../reload/store.ts";
 import { combineContext } from "../../reload/stored-steering.ts";
-import { NO_OVERRIDES, type Override } from "../../resource/overlay/keys.ts";
+import { NO_OVERRIDES, type Override, type Overrides } from "../../resource/overlay/keys.ts";
 import type { Merged } from "../../resource/overlay/merge.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";
 import type { Staged } from "../../resource/staged.ts";
@@ -18,6 +18,7 @@ import type { DesiredState } from "../../resource/types.ts";
 import type { Lag } from "../../store/progress.ts";
 import { STEERING_SCOPE, withRows } from "../../store/steering-rows.ts";
 import { createLags } from "./lags.ts";
+import { readLastRows } from "./last-rows.ts";
 import { createOverlay } from "./overlay.ts";
 import type { Present } from "./prepare.ts";
 
@@ -27,6 +28,8 @@ export interface Stored {
   /** Why the rows could not be read; null if they could. */
   trouble(): string | null;
   hasRows(): boolean;
+  /** Null while they cannot be read. */
+  rows(): Overrides | null;
   lags(): readonly Lag[];
   extend(state: DesiredState): DesiredState;
   stage(staged: Staged | null): Staged | null;
@@ -63,6 +66,7 @@ export function createStored({ configuration, data, store, loop, memory }: Host)
       }
     },
     trouble: () => trouble,
+    rows: () => (trouble === null ? overrides : null),
     hasRows: () => overrides.rows.size + overrides.copies.size > 0,
     lags() {
       if (trouble !== null) return [{ scope: STEERING_SCOPE, since: 1, reason: trouble }];
@@ -96,5 +100,6 @@ export function createStored({ configuration, data, store, loop, memory }: Host)
     },
   };
   stored.take(null);
+  if (trouble !== null) overrides = readLastRows(data.node.stateFolder);
   return stored;
 }

@@ -10,7 +10,7 @@ import { READER_STATE_SERVING } from "../../layout/gen/enums.ts";
 import { EPOCH_MAX } from "../../layout/limits.ts";
 import { refusedFiles, refusedFileWarnings } from "../../reload/refused-files.ts";
 import type { Host } from "../../reload/service.ts";
-import { ONLY_SAVED, refusedText } from "../../reload/unserved-text.ts";
+import { JOINING, ONLY_SAVED, refusedText } from "../../reload/unserved-text.ts";
 import { zoneCounts } from "../../reload/zone-counts.ts";
 import { currentEpoch, observedBy } from "../../table/publish.ts";
 
@@ -63,15 +63,20 @@ export function readiness(
   return { ...condition(reasons), warnings: lesser };
 }
 
+const UNREADABLE = "changes are refused and the last state is served, since the store cannot be read";
+
 /** Less or older data is served than was wanted, or it would be lost in a restart. */
 export function dataWarnings(
-  host: Pick<Host, "loop" | "configuration" | "unsaved">,
+  host: Pick<Host, "loop" | "configuration" | "unsaved" | "store" | "joining">,
 ): readonly string[] {
   const { core } = host.loop;
   const { state } = host.configuration;
   const unsaved = host.unsaved();
+  const unreadable = host.store.trouble();
   const { failed, stale, saved } = zoneCounts(host.loop);
   return [
+    ...(unreadable === "" ? [] : [`${UNREADABLE}: ${unreadable}`]),
+    ...(host.joining.isHolding() ? [JOINING] : []),
     ...(state.isRefused ? [refusedText(state.isConfigured)] : []),
     ...(failed > 0 ? [`zones without data, which get SERVFAIL: ${failed}`] : []),
     ...(stale > 0 ? [`zones that are served in an older version: ${stale}`] : []),
@@ -79,7 +84,7 @@ export function dataWarnings(
     ...(core.refusal.length > 0 ? ["the last table could not be published"] : []),
     ...(unsaved === null ? [] : [`the table could not be saved: ${unsaved}`]),
     ...refusedFileWarnings(refusedFiles(state, core)),
-    ...(state.isConfigured || state.isRefused ? [] : [ONLY_SAVED]),
+    ...(state.isConfigured || state.isRefused || state.isHeld ? [] : [ONLY_SAVED]),
     ...placeWarnings(core),
   ];
 }

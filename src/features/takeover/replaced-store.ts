@@ -3,215 +3,137 @@
  * Merges a store that was replaced by that of a cluster: the one of a single server that has joined, or of a
  * server on the losing side after etcd was restored.
  *
- * Zones, records and challenges go through the same checks as any change. What the cluster has otherwise
- * stays. Steering is only listed: the weights of one server must not move the clients of all. A step that is
- * repeated after a crash changes nothing.
+ * Where the two contradict each other, the cluster keeps what it has. Nothing here reads the table, which still
+ * has what this server served before. A step that is repeated after a crash changes nothing.
  */
 import { rmSync } from "node:fs";
 import { basename, join } from "node:path";
-import { setImmediate as turn } from "node:timers/promises";
-import { Type } from "../../dns/iana.ts";
-import { nameFromText } from "../../dns/names.ts";
-import { equalRdata } from "../../dns/rdata.ts";
-import type { Host } from "../../reload/service.ts";
-import { decodeStoredZone, ZONES_SCOPE } from "../../reload/stored-zones.ts";
-import { isPrimary } from "../../resource/roles.ts";
-import { isSingleType } from "../../store/journal-merge.ts";
+import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
+import { loadConfig } from "../../config/load.ts";
+import { AS_SERVED } from "../../reload/config-reader.ts";
+import { combineContext, readStored } from "../../reload/stored-steering.ts";
+import { ZONES_SCOPE } from "../../reload/stored-zones.ts";
+import { merge } from "../../resource/overlay/merge.ts";
+import { viewOfFiles } from "../../resource/overlay/view.ts";
+import type { DesiredState } from "../../resource/types.ts";
 import { MARK_SCOPE } from "../../store/journal-rows.ts";
-import { type LiveRow, openStoreReader, type StoreReader } from "../../store/reader.ts";
-import type { Transaction } from "../../store/transaction.ts";
-import {
-  apexOfScope,
-  baseOf,
-  decodeRRset,
-  ownerKeys,
-  type RRsetRow,
-  readRRsetRows,
-  readZoneHead,
-  rowKey,
-  ZONE_SCOPES,
-  zoneScope,
-} from "../../store/zone-rows.ts";
-import { currentRoot } from "../../table/publish.ts";
-import { servedZone, zoneNode } from "../../table/zone-records.ts";
-import type { RRset } from "../../zone/records.ts";
-import { serialNewer, soaWithSerial } from "../../zone/serial.ts";
+import { openStoreReader } from "../../store/reader.ts";
+import { readOverrides, STEERING_SCOPE } from "../../store/steering-rows.ts";
+import { ZONE_SCOPES } from "../../store/zone-rows.ts";
 import { CHALLENGE_SCOPE } from "../acme/challenge.ts";
-import { CATALOGS_SCOPE, readStates, writesOfLaterSerial } from "../catalogs/rows.ts";
+import { createProducer } from "../catalogs/producer.ts";
+import { CATALOGS_SCOPE, writesOfLaterSerial } from "../catalogs/rows.ts";
+import { joinRows } from "../resources/join.ts";
 import { LAST_SERIALS_SCOPE } from "../zones/resource-changes.ts";
-import { service as zoneService } from "../zones/service.ts";
 import type { Takeover } from "./journals.ts";
-import { rrsetLines } from "./unmerged.ts";
+import { type Merge, noteLost, write } from "./merge.ts";
+import { takeZones } from "./replaced-zones.ts";
 
-const BY = "the store of a server that has joined";
-/** In one change. */
-const SETS_MAX = 500;
 const COMMENT = [
   "This server had these changes before its store was replaced by that of the cluster.",
   "They are not served. Make those again that you need, and remove this file.",
 ];
-
-interface Merge extends Takeover {
-  readonly old: StoreReader;
-  /** Lines for the operator. */
-  readonly lost: string[];
-}
+/** A follower waits so long for the cluster to pass its serials. Milliseconds. */
+const SERIALS_MS_MAX = 15_000;
+const NO_STEP = { reads: [], writes: [] };
 
 /** True when the file is gone, false if it waits. Rejects with the reason of a failure. */
 export async function takeStore(t: Takeover, name: string): Promise<boolean> {
-  const { host, isFollower } = t;
-  const m: Merge = { ...t, old: openStoreReader(host.stateFolder, name), lost: [] };
+  const { host } = t;
+  const old = openStoreReader(host.stateFolder, name);
+  const lost: string[] = [];
   try {
-    const [before, now] = [m.old.head(), host.store.head()];
+    const [before, now] = [old.head(), host.store.reader.head()];
     if (before.resets === now.resets && before.digest === now.digest) return false;
-    if (host.loop.isCompiling() && isFollower) return false;
-    // It succeeds only if this server has the configuration of the cluster.
-    if (!isFollower) await commit(host, () => []);
-    for (const row of m.old.list(ZONES_SCOPE)) await takeSettings(m, row);
-    for (const scope of m.old.scopes("")) {
-      if (scope.startsWith(ZONE_SCOPES)) await takeZone(m, apexOfScope(scope) ?? "");
+    const loaded = loadConfig(host.data.configFile, AS_SERVED).value;
+    if (loaded === null) throw new Error("the configuration has errors");
+    if (loaded.awaitsRevision || (t.isFollower && loaded.revision === undefined)) {
+      throw new Error("the cluster has sent no revision yet");
     }
-    for (const scope of m.old.scopes("")) {
-      if (!scope.startsWith(ZONE_SCOPES) && scope !== ZONES_SCOPE) await takeRows(m, scope);
-    }
-    t.unmerged.write(`${basename(name, ".db")}.${before.digest.toString(16)}`, COMMENT, m.lost);
+    await takeAll({ ...t, name, old, loaded, lost });
+    t.unmerged.write(`${basename(name, ".db")}.${before.digest.toString(16)}`, COMMENT, lost);
   } finally {
-    m.old.close();
+    old.close();
   }
   for (const end of ["", "-wal", "-shm"])
     rmSync(join(host.stateFolder, name + end), { force: true });
-  host.log.info({ unmerged: m.lost.length }, "the earlier store of this server was taken over");
+  host.log.info({ unmerged: lost.length }, "the earlier store of this server was taken over");
   return true;
 }
 
-async function commit(host: Host, writes: () => Transaction["writes"]): Promise<void> {
-  const result = await host.store.commit(() => {
-    const { revision = 0 } = host.configuration.state.loaded;
-    return { transaction: { reads: [], writes: writes(), revision } };
-  });
-  if (result.kind === "unavailable") throw new Error(result.reason);
+async function takeAll(m: Merge): Promise<void> {
+  const { host, old, loaded, isFollower } = m;
+  const read = () => readStored(host.data.configFile, loaded, host.store.reader);
+  // It succeeds only if this is the configuration of the cluster.
+  if (!isFollower) await write(m, () => NO_STEP);
+  await takeZones(m, read().state);
+  const { state, merged } = read();
+  await takeSteering(m, merged?.files.state ?? state);
+  if (!isFollower) await takeCatalogs(m, state);
+  // The last serials are of deleted zones: nobody has written them, and nothing is served by them.
+  const done = [ZONES_SCOPE, STEERING_SCOPE, CATALOGS_SCOPE, LAST_SERIALS_SCOPE];
+  for (const scope of old.scopes("")) {
+    if (!scope.startsWith(ZONE_SCOPES) && !done.includes(scope)) await takeRows(m, scope);
+  }
+  const until = performance.now() + SERIALS_MS_MAX;
+  while (m.serials.size > 0 && performance.now() < until) await pause(100);
 }
 
-/** Creates a zone that was made by API, with the records that it needs to exist. */
-async function takeSettings(m: Merge, row: LiveRow): Promise<void> {
-  const { host, old } = m;
-  const { settings, attributes } = decodeStoredZone(row.value);
-  const isNew = host.store.reader.get(row) === null && !host.loop.core.zones.has(row.key);
-  if (settings === null || !isNew || m.isFollower) return noteOther(m, row);
-  const apex = nameFromText(row.key)!;
-  const isNeeded = ({ type }: RRset): boolean => type === Type.SOA || type === Type.NS;
-  const { serial } = readZoneHead(old, zoneScope(row.key));
-  const sets = old
-    .list(zoneScope(row.key), ownerKeys(apex))
-    .map(decodeRRset)
-    .filter(isNeeded)
-    .map((one) =>
-      one.type === Type.SOA ? { ...one, rdatas: [soaWithSerial(one.rdatas[0]!, serial)] } : one,
-    );
-  const request = { settings, attributes, sets: sets.length > 0 ? sets : undefined };
-  const result = await host.services.get(zoneService).createZone(row.key, request);
-  if (result.outcome === "unavailable") throw new Error(result.reason);
-  if (result.outcome !== "done") noteOther(m, row);
+/** `state`: the files, with the zones of the API. */
+async function takeSteering(m: Merge, state: DesiredState): Promise<void> {
+  const { host, old, loaded } = m;
+  const { reader } = host.store;
+  const { revision } = loaded;
+  const own = readOverrides(old).rows;
+  if (own.size === 0) return;
+  const context = combineContext(host.data.configFile, () => loaded.node);
+  // With a common past, a row that the cluster has deleted may be this one.
+  const isClosed = (key: string): boolean =>
+    m.isFollower || (old.head().position > 0 && reader.get({ scope: STEERING_SCOPE, key }) !== null);
+  let lost: readonly string[] = [];
+  const prepare = () => {
+    const overrides = readOverrides(reader);
+    const merged = merge(viewOfFiles(state), overrides, revision, context);
+    const cluster = { merged, overrides, revision, context, core: host.loop.core };
+    const joined = joinRows(cluster, own, isClosed);
+    lost = joined.lost;
+    return { reads: [{ scope: STEERING_SCOPE, prefix: "" }], writes: joined.writes };
+  };
+  if (m.isFollower) prepare();
+  else await write(m, prepare);
+  for (const key of lost) noteLost(m, STEERING_SCOPE, key);
 }
 
-async function takeZone(m: Merge, apex: string): Promise<void> {
-  const { host, old } = m;
-  const head = readZoneHead(old, zoneScope(apex));
-  const catalog = readStates(old).get(apex);
-  if (head.file === null || (catalog !== undefined && catalog.phase !== "removed")) return;
-  const rows = readRRsetRows(old, zoneScope(apex));
-  const zone = host.loop.core.zones.get(apex)?.zone;
-  if (zone === undefined || !isPrimary(zone)) {
-    for (const row of rows) m.lost.push(rrsetLines(row));
-    return;
-  }
-  const served = host.loop.core.zones.get(apex)?.serial ?? 0;
-  if (m.isFollower && serialNewer(head.serial, served)) m.serials.set(apex, head.serial);
-  if (!m.isFollower) await change(m, apex, [], head.serial);
-  let part: RRsetRow[] = [];
-  for (const row of rows) {
-    if (part.push(row) < SETS_MAX) continue;
-    await takeSets(m, apex, part);
-    part = [];
-  }
-  await takeSets(m, apex, part);
-}
-
-/** A refused change is halved, until the RRsets that cause it are found. */
-async function takeSets(m: Merge, apex: string, rows: readonly RRsetRow[]): Promise<void> {
-  await turn();
-  const basis = await m.host.loop.rows.basisOf(apex);
-  if (typeof basis === "string" && !m.isFollower) throw new Error(`${apex}: ${basis}`);
-  const wishes = rows.map((row) => wishOf(m, apex, row));
-  const sets = wishes.filter((one) => typeof one !== "string");
-  const isDone = sets.length === 0 || (!m.isFollower && (await change(m, apex, sets)));
-  if (!isDone && !m.isFollower && rows.length > 1) {
-    await takeSets(m, apex, rows.slice(0, rows.length >> 1));
-    return takeSets(m, apex, rows.slice(rows.length >> 1));
-  }
-  for (const [i, wish] of wishes.entries()) {
-    if (wish === "lost" || (wish !== "same" && !isDone)) m.lost.push(rrsetLines(rows[i]!));
+/** The secondaries of this server must get no catalog that lacks its zones, and none with a lower serial. */
+async function takeCatalogs(m: Merge, state: DesiredState): Promise<void> {
+  const { reader } = m.host.store;
+  const producer = createProducer();
+  producer.want(state);
+  const produce = async (): Promise<void> => {
+    for (let found = producer.next(reader); found !== "done"; found = producer.next(reader)) {
+      await (found === "more" ? turn() : write(m, nextStep));
+    }
+  };
+  const nextStep = () => {
+    const step = producer.next(reader);
+    return typeof step === "string" ? NO_STEP : step;
+  };
+  await produce();
+  for (const { key } of m.old.list(CATALOGS_SCOPE)) {
+    await write(m, () => ({ reads: [], writes: writesOfLaterSerial(reader, m.old, key) }));
   }
 }
 
-/** What the RRset is to be in the cluster. */
-function wishOf({ host, old }: Merge, apex: string, row: RRsetRow): RRset | "same" | "lost" {
-  const { memory, store } = host;
-  const { owner, type, ttl, rdatas } = row;
-  const zone = servedZone(memory.table, currentRoot(memory.control), nameFromText(apex)!);
-  const served = (zone && zoneNode(memory.table, zone, owner)?.rrsets.get(type)) ?? null;
-  if (baseOf(served) === baseOf(row) || baseOf(row) === row.base) return "same";
-  // With a common past, a row of the cluster may be a later state of this one.
-  const hasCommonPast = old.head().position > 0;
-  if (hasCommonPast && store.reader.get({ scope: zoneScope(apex), key: rowKey(row) }))
-    return "lost";
-  if (baseOf(served) === row.base) return { owner, type, ttl, rdatas };
-  if (served === null || row.base !== "" || isSingleType(type) || served.ttl !== ttl) return "lost";
-  const more = rdatas.filter((one) => !served.rdatas.some((other) => equalRdata(type, one, other)));
-  const present = served.rdatas.map((one) => one.slice());
-  return more.length === 0 ? "same" : { owner, type, ttl, rdatas: [...present, ...more] };
-}
-
-/** False if it was refused. */
-async function change(
-  { host }: Merge,
-  apex: string,
-  sets: readonly RRset[],
-  serialAbove?: number,
-): Promise<boolean> {
-  const reads = sets.map((one) => ({ scope: zoneScope(apex), key: rowKey(one) }));
-  const own =
-    serialAbove === undefined
-      ? { also: { base: host.store.head().version, reads, writes: [] } }
-      : { serialAbove };
-  const request = { serial: null, sets, records: [], by: BY, anySerial: true, ...own };
-  const { outcome, reason } = await host.transfer.change(apex, request);
-  if (outcome === "unavailable" || outcome === "conflict") throw new Error(`${apex}: ${reason}`);
-  return outcome === "done";
-}
-
-/** Challenges must still expire, journals that were taken must not come again, and no catalog may fall. */
+/** Challenges must still expire, and journals that were taken must not come again. */
 async function takeRows(m: Merge, scope: string): Promise<void> {
-  // Of deleted zones: nobody has written them, and nothing is served by them.
-  if (scope === LAST_SERIALS_SCOPE) return;
   const rows = m.old.list(scope);
-  if (scope === CATALOGS_SCOPE) {
-    const raise = () =>
-      rows.flatMap(({ key }) => writesOfLaterSerial(m.host.store.reader, m.old, key));
-    if (!m.isFollower) await commit(m.host, raise);
-  } else if (scope !== CHALLENGE_SCOPE && scope !== MARK_SCOPE) {
-    for (const row of rows) noteOther(m, row);
+  if (scope !== CHALLENGE_SCOPE && scope !== MARK_SCOPE) {
+    for (const { key } of rows) noteLost(m, scope, key);
+    await turn();
   } else if (!m.isFollower) {
-    const fresh = () => rows.filter((row) => m.host.store.reader.get(row) === null);
-    await commit(m.host, () =>
-      fresh().map(({ key, value }) => ({ kind: "put", scope, key, value })),
-    );
+    await write(m, () => {
+      const fresh = rows.filter((row) => m.host.store.reader.get(row) === null);
+      return { reads: [], writes: fresh.map(({ key, value }) => ({ kind: "put", scope, key, value })) };
+    });
   }
-}
-
-/** Such rows are JSON. */
-function noteOther({ host, lost }: Merge, { scope, key, value }: LiveRow): void {
-  const present = host.store.reader.get({ scope, key })?.value ?? null;
-  if (present !== null && Buffer.compare(present, value) === 0) return;
-  lost.push(`; ${scope} ${key}: ${Buffer.from(value)}\n`);
 }

@@ -10,6 +10,7 @@ import { hasOwnFile } from "../../resource/roles.ts";
 import type { ZoneSerial } from "../../revision/served.ts";
 import { findJournals, updatesPath } from "../../state/updates-file.ts";
 import { replacedStores } from "../../store/database.ts";
+import { readZoneHead, zoneScope } from "../../store/zone-rows.ts";
 import { serialNewer } from "../../zone/serial.ts";
 import type { Takeover } from "./journals.ts";
 import { openUnmerged } from "./unmerged.ts";
@@ -38,7 +39,7 @@ export const service = defineService("takeover", (host): Service => {
     ...unmerged.warnings(),
   ];
   const takeAll = async (): Promise<void> => {
-    await takeJournals(t, journals);
+    if (!host.joining.isHolding()) await takeJournals(t, journals);
     for (const name of stores) {
       if (!(await (await import("./replaced-store.ts")).takeStore(t, name))) return;
       stores = stores.filter((one) => one !== name);
@@ -59,8 +60,10 @@ export const service = defineService("takeover", (host): Service => {
     },
     tick() {
       unmerged.poll();
+      const isHolding = host.joining.isHolding();
+      if (isHolding) stores = replacedStores(host.stateFolder);
       if (isOnTrial || journals.size + stores.length === 0 || performance.now() < nextTryAt) return;
-      if (!host.configuration.state.isConfigured) return;
+      if (!host.configuration.state.isConfigured && !isHolding) return;
       nextTryAt = Number.POSITIVE_INFINITY;
       takeAll().then(
         () => ended(""),
@@ -99,10 +102,22 @@ async function takeJournals(t: Takeover, journals: Map<string, string | null>): 
 /** Those that the cluster has not passed yet. */
 function serialsOf({ host, serials }: Takeover): { serials?: ZoneSerial[] } {
   for (const [zone, serial] of serials) {
-    if (serialNewer(host.loop.core.zones.get(zone)?.serial ?? serial, serial)) serials.delete(zone);
+    const passed = host.joining.isHolding()
+      ? storedSerial(host, zone)
+      : host.loop.core.zones.get(zone)?.serial;
+    if (serialNewer(passed ?? serial, serial)) serials.delete(zone);
   }
   const first = [...serials].slice(0, SERIALS_MAX);
   return first.length === 0 ? {} : { serials: first.map(([zone, serial]) => ({ zone, serial })) };
+}
+
+function storedSerial({ store }: Host, zone: string): number | undefined {
+  try {
+    const { file, serial } = readZoneHead(store.reader, zoneScope(zone));
+    return file === null ? undefined : serial;
+  } catch {
+    // The store reports that it cannot be read.
+  }
 }
 
 /** The follower repeats its report until that has worked. */

@@ -81,7 +81,8 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const isAhead = wanted > 0 && revision > wanted && !state.isRefused;
     if (loading > 0 || isBusy(core) || loop.isCompiling() || isAhead) return;
     const startedAt = performance.now();
-    if (wanted > 0 && !(revision === wanted && awaitsRevision(core))) post({ kind: "loaded", ...loadedOf(wanted, state, core) });
+    const isOpen = state.isHeld || (revision === wanted && awaitsRevision(core));
+    if (wanted > 0 && !isOpen) post({ kind: "loaded", ...loadedOf(wanted, state, core) });
     const isCompared = revision > 0 && state.isConfigured;
     const digests = isCompared && storeVersion !== null ? digester(loaded.state, strategies) : null;
     const localForced = localForcedOf(core.forced);

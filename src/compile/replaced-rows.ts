@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The job "replacedRows": which RRsets of a replaced store fit a zone as the cluster has it. An RRset is taken
+ * if the cluster has what it was changed from. Records that both have added are joined. Otherwise the cluster
+ * keeps its own.
+ */
+import { hasError, mainFault } from "../base/faults.ts";
+import { equalRdata } from "../dns/rdata.ts";
+import type { Zone } from "../resource/types.ts";
+import { isSingleType } from "../store/journal-merge.ts";
+import { openStoreReader, type StoreReader } from "../store/reader.ts";
+import {
+  baseOf,
+  decodeRRset,
+  ownerKeys,
+  type RRsetRow,
+  readRRsetRows,
+  rowKey,
+  zoneScope,
+} from "../store/zone-rows.ts";
+import { isSignedFile, rrsetsAt, type ScannedFile } from "../store/zone-rule.ts";
+import { checkFittedZone } from "../zone/check.ts";
+import { refusesStrict } from "../zone/strict.ts";
+import { readerOf, withRows } from "./stored-rows.ts";
+import { readChangedZone, steeredOwner } from "./zone.ts";
+
+export interface ReplacedRowsJob {
+  readonly stateFolder: string;
+  /** Of the replaced store's file. */
+  readonly name: string;
+  readonly zone: Zone;
+  readonly revision: number;
+}
+
+export interface ReplacedRows {
+  /** The version of the store that they were compared with. */
+  readonly base: number;
+  /** As the cluster serves it; null if the zone is signed, and so takes no rows. */
+  readonly served: { readonly digest: string; readonly serial: number } | null;
+  /** The rows to write, by owner. */
+  readonly owners: readonly (readonly RRsetRow[])[];
+  readonly lost: readonly RRsetRow[];
+}
+
+/** Throws if the zone cannot be compared now. */
+export function findReplacedRows(job: ReplacedRowsJob): ReplacedRows {
+  const old = openStoreReader(job.stateFolder, job.name);
+  const reader = readerOf(job.stateFolder);
+  try {
+    return reader.consistently(() => compare(job, old, reader));
+  } finally {
+    old.close();
+  }
+}
+
+function compare(job: ReplacedRowsJob, old: StoreReader, reader: StoreReader): ReplacedRows {
+  const { stateFolder, revision, zone } = job;
+  const read = readChangedZone({ ...zone, updatable: true, store: { stateFolder, revision } });
+  const { zone: present, basis } = read;
+  if (present === null) throw new Error(`${zone.apex}: ${mainFault(read.faults)?.detail}`);
+  const isSigned = isSignedFile(present);
+  if (basis!.rebase !== undefined && !isSigned) {
+    throw new Error(`${zone.apex}: the store has not followed its changed file yet`);
+  }
+  const scope = zoneScope(zone.apex);
+  const hasCommonPast = old.head().position > 0;
+  const lost: RRsetRow[] = [];
+  const wishes: Wish[] = [];
+  for (const own of readRRsetRows(old, scope)) {
+    const stored = reader.get({ scope, key: rowKey(own) });
+    const served = rrsetsAt(present, own.owner).find(({ type }) => type === own.type) ?? null;
+    if (baseOf(served) === baseOf(own) || baseOf(own) === own.base) continue;
+    // With a common past, a row of the cluster may be a later state of this one.
+    const isClosed = isSigned || (hasCommonPast && stored !== null);
+    const rdatas = isClosed ? null : recordsFor(own, served);
+    const base = stored?.value ? decodeRRset({ ...stored, value: stored.value }).base : null;
+    const row = rdatas && { ...own, rdatas, base: base ?? baseOf(served) };
+    if (row === null) lost.push(own);
+    else if (baseOf(row) !== baseOf(served)) wishes.push({ own, row });
+  }
+  const byOwner = [...Map.groupBy(wishes, ({ own }) => ownerKeys(own.owner)).values()];
+  const taken = new Set(fitting(byOwner, [], (rows) => isValid(zone, present, rows)));
+  for (const { own } of byOwner.filter((one) => !taken.has(one)).flat()) lost.push(own);
+  return {
+    base: reader.head().version,
+    served: isSigned ? null : { digest: basis!.file!, serial: basis!.serial },
+    owners: [...taken].map((one) => one.map(({ row }) => row)),
+    lost,
+  };
+}
+
+interface Wish {
+  readonly own: RRsetRow;
+  /** What the cluster is to get for it. */
+  readonly row: RRsetRow;
+}
+
+type Owners = readonly (readonly Wish[])[];
+
+/** Null if the two contradict each other. */
+function recordsFor(own: RRsetRow, served: Omit<RRsetRow, "base"> | null): Uint8Array[] | null {
+  const { type, ttl, rdatas, base } = own;
+  if (baseOf(served) === base) return [...rdatas];
+  if (served === null || base !== "" || isSingleType(type) || served.ttl !== ttl) return null;
+  const more = rdatas.filter((one) => !served.rdatas.some((other) => equalRdata(type, one, other)));
+  return [...served.rdatas.map((one) => one.slice()), ...more];
+}
+
+/** Those of `owners` that are valid beside `taken`. A list that is not is halved. */
+function fitting(owners: Owners, taken: Owners, fits: (rows: RRsetRow[]) => boolean): Owners {
+  if (owners.length === 0 || fits([...taken, ...owners].flat().map(({ row }) => row))) return owners;
+  if (owners.length === 1) return [];
+  const first = fitting(owners.slice(0, owners.length >> 1), taken, fits);
+  return [...first, ...fitting(owners.slice(owners.length >> 1), [...taken, ...first], fits)];
+}
+
+function isValid(zone: Zone, present: ScannedFile, rows: readonly RRsetRow[]): boolean {
+  // Names of the API give way to records.
+  const steered = zone.steered.filter(({ isFromApi }) => !isFromApi).map(steeredOwner);
+  const { value, index } = withRows({ ...present, apex: zone.apex, digest: "", steered }, rows, 1);
+  const faults = checkFittedZone(value, index, steered);
+  return !hasError(faults) && !(zone.strict && faults.some(refusesStrict));
+}
