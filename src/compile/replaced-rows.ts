@@ -108,7 +108,8 @@ function recordsFor(own: RRsetRow, served: Omit<RRsetRow, "base"> | null): Uint8
 
 /** Those of `owners` that are valid beside `taken`. A list that is not is halved. */
 function fitting(owners: Owners, taken: Owners, fits: (rows: RRsetRow[]) => boolean): Owners {
-  if (owners.length === 0 || fits([...taken, ...owners].flat().map(({ row }) => row))) return owners;
+  if (owners.length === 0 || fits([...taken, ...owners].flat().map(({ row }) => row)))
+    return owners;
   if (owners.length === 1) return [];
   const first = fitting(owners.slice(0, owners.length >> 1), taken, fits);
   return [...first, ...fitting(owners.slice(owners.length >> 1), [...taken, ...first], fits)];

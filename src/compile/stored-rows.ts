@@ -98,7 +98,11 @@ export interface OverlayInput extends ScannedFile {
 }
 
 /** Throws if the store cannot be read. `onMany` is called before a great many rows are read. */
-export function overlayRows(job: StoreJob, file: OverlayInput, onMany: () => void): Overlaid | Fault {
+export function overlayRows(
+  job: StoreJob,
+  file: OverlayInput,
+  onMany: () => void,
+): Overlaid | Fault {
   const reader = readerOf(job.stateFolder);
   return reader.consistently(() => {
     const head = peekRows(job, file.apex);

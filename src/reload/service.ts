@@ -13,6 +13,7 @@ import type { ProberReport } from "../health/types.ts";
 import type { ServiceKey } from "../http/view.ts";
 import type { DesiredState } from "../resource/types.ts";
 import type { ServerReport } from "../revision/served.ts";
+import type { Transaction } from "../store/transaction.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Family } from "../telemetry/metrics.ts";
 import type { Tracer } from "../telemetry/tracer.ts";
@@ -42,6 +43,8 @@ export interface RevisionEffects {
   readonly broken: readonly string[];
 }
 
+export type OtherRows = Pick<Transaction, "reads" | "writes">;
+
 /** The hooks of a service; all are optional. Its routes call its other methods. */
 export interface Service extends StoreUser {
   /** A configuration has come into force. `state` has the zones of the store and of catalogs too. */
@@ -68,6 +71,8 @@ export interface Service extends StoreUser {
   extend?(state: DesiredState): DesiredState;
   /** For the preview of `apply` and `rollback`, if they change the configuration. Changes nothing. */
   previewRevision?(next: NextRevision): RevisionEffects | Promise<RevisionEffects>;
+  /** What goes with a zone that is deleted, in the same transaction. */
+  rowsOfDeletion?(apex: string): Promise<OtherRows>;
   /** Saved health for the core, which takes it with the first configuration. */
   restored?(): Pick<Configured, "earlier" | "recalled">;
   /** Gets the spans of reloads, compilations and publications. Only the first one is used. */
@@ -179,6 +184,13 @@ export function createServices(): Services {
       return {
         overridden: effects.flatMap((one) => one?.overridden ?? []),
         broken: effects.flatMap((one) => one?.broken ?? []),
+      };
+    },
+    async rowsOfDeletion(apex) {
+      const parts = await Promise.all(all.map((one) => one.rowsOfDeletion?.(apex)));
+      return {
+        reads: parts.flatMap((one) => one?.reads ?? []),
+        writes: parts.flatMap((one) => one?.writes ?? []),
       };
     },
     restored: () => Object.assign({}, ...all.map((one) => one.restored?.())),

@@ -101,7 +101,10 @@ export function createControlStore(options: ControlStoreOptions): ControlStore {
   let reported = "";
   const report: ControlStore["report"] = (again = false) => {
     if (!options.isServing()) return;
-    const progress = { version: joining?.isHolding() ? 0 : seen.version, lagging: services.storeLags() };
+    const progress = {
+      version: joining?.isHolding() ? 0 : seen.version,
+      lagging: services.storeLags(),
+    };
     const text = JSON.stringify(progress);
     if (again || text !== reported) options.onProgress(progress);
     reported = text;

@@ -62,6 +62,8 @@ export interface ChangeRequest {
   readonly contents: readonly Uint8Array[];
   /** Only a part of the clients gets it at first. */
   readonly staged?: StagesRequest | undefined;
+  /** It may break changes by API. Only given if it does: version 0.2.0 refuses the field. */
+  readonly force?: boolean;
 }
 
 /** Questions over the socket of the cluster. */

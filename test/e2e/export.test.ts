@@ -32,7 +32,7 @@ test("export", async (t) => {
   site.write("azimuth.yaml", read("azimuth.yaml") + SECTIONS);
   site.write("secret", Buffer.alloc(32, 7).toString("base64"));
   site.write("zones/example.org.zone", zoneText(1, "plain A 192.0.2.7"));
-  site.write("zones/example.net.zone", zoneText(1, "; a comment"));
+  site.write("zones/example.net.zone", zoneText(1, "* A 192.0.2.8 ; a comment"));
   const server = await startTestDaemon(site);
   const send = async (path: string, method: string, body: object) => {
     const reply = await server.api(`/api/v1/${path}`, method, body);
@@ -50,6 +50,10 @@ test("export", async (t) => {
       { kind: "names", id: "api.example", value: "web" },
     ],
   });
+  const challenges = ["example.org", "a.example.net"].map((name) => {
+    return { fqdn: `_acme-challenge.${name}`, value: "v".repeat(43) };
+  });
+  for (const one of challenges) await send("acme/present", "POST", one);
   const answers = async () => [
     ...(await ask(server.v4, "example.org", "TXT")),
     ...(await ask(server.v4, "api.example", "NS")),
@@ -72,6 +76,7 @@ test("export", async (t) => {
     }
     assert.match(read("out/azimuth.yaml"), /# The large machines\..*192\.0\.2\.2 } # since May/s);
     assert.equal(read("out/zones/example.net.zone"), read("zones/example.net.zone"));
+    assert.doesNotMatch(read("out/zones/example.org.zone"), /_acme-challenge/);
     assert.ok("error" in exportFiles(site.configFile, site.path("out"), false));
   });
 
@@ -79,6 +84,8 @@ test("export", async (t) => {
     assert.ok("config" in exportFiles(site.configFile, site.folder, true));
     assert.equal((await server.api("/api/v1/reload", "POST")).status, 200);
     assert.deepEqual(await answers(), expected);
+    for (const { fqdn, value } of challenges)
+      assert.deepEqual(await ask(server.v4, fqdn, "TXT"), [`"${value}"`]);
     assert.deepEqual((await server.api("/api/v1/resources?changed=true")).body, []);
     await until("no row is left", () => {
       const report = exportFiles(site.configFile, site.path("again"), true);

@@ -357,5 +357,8 @@ async function dynamicZones(t: TestContext, { server, pdns }: World): Promise<vo
     assert.deepEqual(await ask(server.v4, "x.dyn.test", "CNAME"), ["cdn.example.net."]);
     await sendAll(pdns, [[204, "DELETE /zones/dyn.test."]]);
     assert.equal(await steeringOf(server), before);
+    await sendAll(pdns, [[201, "POST /zones", { ...zone, rrsets }]]);
+    assert.equal((await server.api("/api/v1/zones/dyn.test", "DELETE")).status, 200);
+    assert.equal(await steeringOf(server), before);
   });
 }

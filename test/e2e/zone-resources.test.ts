@@ -248,7 +248,10 @@ test("zones by API", async (t) => {
     site.write("file", zoneText(1));
     await configure({ zones: { "file.example": { file: "file" } } });
     const path = `${ZONES}/file.example`;
-    assert.match((await server.api(path, "DELETE")).body.detail, /comes from the configuration/);
+    assert.match(
+      (await server.api(path, "DELETE")).body.detail,
+      /comes from the configuration: remove it in section zones of \/.*azimuth\.yaml/,
+    );
     assert.equal((await run("zone set file.example --notify 127.0.0.1:1")).code, 1);
     const marked = await server.api(`${path}/settings`, "POST", { attributes: { kind: "Native" } });
     assert.deepEqual([marked.body.origin, marked.body.attributes], ["file", { kind: "Native" }]);

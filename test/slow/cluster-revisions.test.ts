@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Revisions of a cluster beside changes made at run time: challenges, previews, serials, a server that joins. */
+/** Revisions of a cluster beside changes made at run time: challenges, previews, serials. */
 import assert from "node:assert/strict";
-import { existsSync, globSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { stringify } from "yaml";
 import { skipTls } from "../support/certificates.ts";
 import { isWhole } from "../support/cluster.ts";
 import { until, zoneText } from "../support/daemon.ts";
 import { stateFolder } from "../support/follow.ts";
-import { openUpdateCluster, SERVERS, sectionsOf, watching } from "../support/update-cluster.ts";
+import { MEMBERS, openUpdateCluster, SERVERS, watching } from "../support/update-cluster.ts";
 
 const [A, B] = ["a", "b"].map((letter) => letter.repeat(43)) as [string, string];
 
@@ -51,7 +50,12 @@ test("revisions and changes at run time", { skip: skipTls }, async (t) => {
   await step("an apply keeps changed records, or shows that it overrides them", () =>
     overrides(world),
   );
-  await step("a single server brings its records when it joins", () => joins(world));
+  await step("a server that catches up serves only serials that the others had", () =>
+    catchesUp(world),
+  );
+  await step("a cluster that counts its revisions anew takes a changed file", () =>
+    countsAnew(world),
+  );
   await step("a challenge expires once, also without the server that took it", async () => {
     const body = { fqdn: "_acme-challenge.www.a.example", value: A, for: "3s" };
     const before = await serialOf(world);
@@ -122,34 +126,32 @@ async function overrides(world: World): Promise<void> {
   assert.equal(await everywhere(world, "api"), "192.0.2.7");
 }
 
-async function joins(world: World): Promise<void> {
-  const { cluster, zone, verb, api } = world;
-  const joined = readFileSync(cluster.config("ns4"), "utf8");
-  const alone = joined.replace(/ {2}cluster:\n( {4}.*\n)*/, "");
-  writeFileSync(cluster.config("ns4"), alone + stringify(sectionsOf("a")));
-  writeFileSync(join(cluster.folder("ns4"), "a.zone"), zoneText(500, "www A 192.0.2.44"));
-  cluster.start("ns4");
-  const lines = ["own 60 A 192.0.2.4", "www 60 A 192.0.2.45"];
-  await until("it takes updates", async () => (await zone("ns4").update(...lines)) === 0);
-  await verb("ns4", "zone add made.example --nameservers ns1.a.example");
-  const path = "/api/v1/zones/made.example/records/www.made.example/A";
-  assert.equal((await api("ns4", path, "PUT", { ttl: 60, data: ["192.0.2.8"] })).status, 200);
-  await cluster.end("ns4", "SIGTERM");
-  writeFileSync(cluster.config("ns4"), joined + stringify(sectionsOf("a")));
-  cluster.start("ns4");
-  await cluster.until("ns4", () => true);
-  await verb("ns1", `fleet add ns4 ${cluster.address("ns4")}`);
-  const files = (pattern: string) => globSync(join(stateFolder(cluster, "ns4"), pattern));
-  await until(
-    "it is merged",
-    () => files("unmerged/*").length > 0 && files("*.replaced*").length === 0,
+async function catchesUp(world: World): Promise<void> {
+  const { cluster, zone, verb } = world;
+  const before = await serialOf(world);
+  await cluster.end("ns3", "SIGTERM");
+  for (const last of [1, 2, 3]) assert.equal(await zone("ns1").update(`x 60 A 192.0.2.${last}`), 0);
+  await verb("ns1", "rollback 2 --yes");
+  cluster.start("ns3");
+  const seen = new Set<number>();
+  await until("it answers", async () => seen.add(await zone("ns3").serial()));
+  while (!seen.has(before + 4)) seen.add(await zone("ns3").serial());
+  assert.deepEqual(
+    [...seen].filter((one) => one !== before),
+    [before + 4],
   );
-  assert.equal(await everywhere(world, "own"), "192.0.2.4");
-  assert.equal(await everywhere(world, "www"), "192.0.2.1");
-  assert.equal(await everywhere(world, "www", "A", "made"), "192.0.2.8");
-  assert.ok((await serialOf(world)) > 501);
-  assert.match(
-    readFileSync(files("unmerged/*")[0]!, "utf8"),
-    /^www\.a\.example\. 60 IN A 192\.0\.2\.45$/m,
-  );
+}
+
+async function countsAnew(world: World): Promise<void> {
+  const { cluster } = world;
+  const before = await serialOf(world);
+  await Promise.all(SERVERS.map((name) => cluster.end(name, "SIGTERM")));
+  for (const name of SERVERS) {
+    rmSync(join(stateFolder(cluster, name), "cluster"), { recursive: true });
+    cluster.start(name);
+  }
+  await Promise.all(MEMBERS.map((name) => cluster.until(name, isWhole)));
+  await apply(world, 1, 9);
+  for (const name of SERVERS) await world.zone(name).serves("www", ["192.0.2.9"]);
+  assert.equal(await serialOf(world), before + 1);
 }

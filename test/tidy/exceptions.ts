@@ -108,8 +108,6 @@ export const untestedFiles: Readonly<Record<string, string>> = {
     "test/unit/features/cluster/thread/agreement.test.ts runs whole clusters",
   "src/features/cluster/etcd/state.ts":
     "test/unit/features/cluster/thread/agreement.test.ts runs whole clusters",
-  "src/features/cluster/thread/notifier.ts":
-    "test/unit/features/cluster/thread/agreement.test.ts hears it",
   "src/features/cluster/store/batch.ts":
     "test/unit/features/cluster/store-backend.test.ts runs whole clusters",
   "src/features/cluster/store/file.ts":
@@ -204,8 +202,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/takeover/service.ts": "test/e2e/takeover.test.ts starts with journals",
   "src/features/takeover/journals.ts": "test/e2e/takeover.test.ts and test/slow/takeover.test.ts",
   "src/features/takeover/unmerged.ts": "test/e2e/takeover.test.ts reads and removes its files",
-  "src/features/takeover/replaced-store.ts":
-    "test/slow/cluster-join.test.ts has servers join",
+  "src/features/takeover/replaced-store.ts": "test/slow/cluster-join.test.ts has servers join",
   "src/features/takeover/replaced-zones.ts": "test/slow/cluster-join.test.ts has servers join",
   "src/features/takeover/merge.ts": "test/slow/cluster-join.test.ts has servers join",
   "src/reload/serial-floors.ts": "test/unit/reload/served-rows.test.ts starts again after edits",
@@ -377,6 +374,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/cluster": ["features/drain", "features/resources", "features/strategies"],
   // A backup has the revisions of a cluster, and a recovery is ordered over its socket.
   "features/recovery": ["features/cluster"],
+  // The records of challenges are left out.
+  "features/export": ["features/acme"],
   // The prefixes are announced only while the server is ready.
   "features/anycast": ["features/status"],
   // The list of endpoints shows the forced state of each.
@@ -388,7 +387,12 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   // A new database is refused if it moves too many clients.
   "features/databases": ["features/what-if"],
   // The zones and challenges of a server that joins a cluster are made again there.
-  "features/takeover": ["features/acme", "features/catalogs", "features/resources", "features/zones"],
+  "features/takeover": [
+    "features/acme",
+    "features/catalogs",
+    "features/resources",
+    "features/zones",
+  ],
   // A dry run prints what moves.
   "features/resources": ["features/what-if"],
 };

@@ -214,7 +214,14 @@ function openTransitions(data: ControlData, log: Log, services: Services) {
 function openTraced(
   host: Pick<
     ControlHost,
-    "data" | "log" | "transitions" | "servesSaved" | "catalogs" | "storedZones" | "services" | "joining"
+    | "data"
+    | "log"
+    | "transitions"
+    | "servesSaved"
+    | "catalogs"
+    | "storedZones"
+    | "services"
+    | "joining"
   >,
   onApply: ConfigurationOptions["onApply"],
 ): Configuration {

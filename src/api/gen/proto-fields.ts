@@ -15,7 +15,7 @@ export const protoFields: Readonly<Record<string, readonly string[]>> = {
   ChangeResourcesRequestChanges: "kind id value set delete reset ifMatch ifNoneMatch".split(" "),
   CleanupChallengeRequest: "fqdn value".split(" "),
   Condition: "ok reasons warnings".split(" "),
-  CreateRevisionRequest: "author reason files staged".split(" "),
+  CreateRevisionRequest: "author reason files staged force".split(" "),
   CreateRevisionRequestFiles: "path digest".split(" "),
   CreateRevisionRequestStaged: "stages stageSecs force".split(" "),
   CreateZoneRequest: "dryRun zone records text nameservers settings attributes".split(" "),

@@ -4,8 +4,10 @@ import * as z from "zod";
 import { Class, Type } from "../../dns/iana.ts";
 import type { ResourceRecord } from "../../dns/message.ts";
 import { isSubdomain, nameFromText, nameToText, parentName } from "../../dns/names.ts";
+import { equalRdata } from "../../dns/rdata.ts";
+import type { StoreReader } from "../../store/reader.ts";
 import type { Write } from "../../store/transaction.ts";
-import type { RRset } from "../../zone/records.ts";
+import { type RRset, rrsetKey } from "../../zone/records.ts";
 import type { ChallengePlace } from "./place.ts";
 
 export const CHALLENGE_SCOPE = "acme";
@@ -64,6 +66,24 @@ export function recordsOf({ name, value, beside }: Challenge): ResourceRecord[] 
   const rdata = Uint8Array.from([value.length, ...Buffer.from(value, "latin1")]);
   const own = { owner: nameFromText(name)!, type: Type.TXT, class: Class.IN, ttl: TTL_SECS, rdata };
   return [own, ...beside.map(restored)];
+}
+
+/** Gives the function that takes the records of the running challenges out of an RRset. */
+export function withoutChallenges(reader: StoreReader): (zone: string, rrset: RRset) => RRset {
+  const challenges = reader
+    .list(CHALLENGE_SCOPE)
+    .flatMap(({ value }) => decodeChallenge(value) ?? []);
+  const records = challenges.flatMap((one) =>
+    recordsOf(one).map((record) => ({ ...record, zone: one.zone })),
+  );
+  const byKey = Map.groupBy(records, (one) => `${one.zone} ${rrsetKey(one)}`);
+  return (zone, rrset) => {
+    const own = byKey.size === 0 ? undefined : byKey.get(`${zone} ${rrsetKey(rrset)}`);
+    if (own === undefined) return rrset;
+    const isLasting = (rdata: Uint8Array) =>
+      !own.some((one) => equalRdata(one.type, one.rdata, rdata));
+    return { ...rrset, rdatas: rrset.rdatas.filter(isLasting) };
+  };
 }
 
 /** The change that ends a challenge. Copies that one of the `others` needs pass to that one. */

@@ -16,26 +16,28 @@ type Revisions = Pick<LossRequest, "before" | "after" | "read">;
 /** Each round may find files that those of the last one include. */
 const ROUNDS_MAX = 20;
 
-/** False if the change must not be made. */
+/** Null if the change must not be made, or else what its request has to say. */
 export async function guardOverrides(
   context: ClusterContext,
   revisions: Revisions,
   { force }: GuardOptions,
-): Promise<boolean> {
+): Promise<{ readonly force?: true } | null> {
   const { terminal, json } = context;
   const warn = (line: string): void => terminal.err(`azimuth: ${printable(line)}\n`);
   const preview = await askPreview(context, revisions);
   if (typeof preview === "string") warn(`cannot tell what the new files override: ${preview}`);
-  if (preview === null || typeof preview === "string") return true;
+  if (preview === null || typeof preview === "string")
+    return force && preview !== null ? { force } : {};
   const { overridden, broken } = preview;
   if (overridden.length > 0) {
     const lines = overridden.map((line) => `  ${printable(line)}\n`).join("");
     (json ? terminal.err : terminal.out)(`The files override changes made at run time:\n${lines}`);
   }
   for (const line of broken) warn(`warning: ${line}`);
-  if (broken.length === 0 || force) return true;
+  if (broken.length === 0) return {};
+  if (force) return { force };
   warn("nothing was changed. Change these resources first, or use --force");
-  return false;
+  return null;
 }
 
 /** Null from a server that has no store. A text is the reason of a failure. */

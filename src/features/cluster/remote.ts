@@ -157,11 +157,18 @@ async function sendFile(ask: Ask, octets: Uint8Array): Promise<void> {
 
 async function change(
   ask: Ask,
-  { base, author, reason, files, staged }: Extract<ClusterQuestion, { readonly kind: "change" }>,
+  {
+    base,
+    author,
+    reason,
+    files,
+    staged,
+    force,
+  }: Extract<ClusterQuestion, { readonly kind: "change" }>,
   readers: Readers,
 ): Promise<ChangeResult> {
   const rows = files.map(([path, digest]) => ({ path, digest }));
-  const body = { author, reason, files: rows, ...(staged && { staged }) };
+  const body = { author, reason, files: rows, ...(staged && { staged }), ...(force && { force }) };
   const reply = await ask("POST", "/api/v1/revisions", body, { "if-match": `"${base}"` });
   if (reply.kind === "problem" && reply.status === 412) {
     const latest = read(await ask("GET", "/api/v1/revisions/latest"), readers.revision);

@@ -94,6 +94,7 @@ const revisionBody = z.strictObject({
     .array(z.strictObject({ path: z.string().min(1).max(4096), digest }))
     .min(1)
     .describe("All files of the revision, `azimuth.yaml` among them."),
+  force: z.boolean().optional().describe("Go on even if the files break changes by API."),
 });
 
 const previewBody = z.strictObject({
@@ -223,6 +224,7 @@ export const routes: readonly RouteRow[] = [
       noCluster,
       one("Problem", "Another revision is being rolled out, see `detail`.", 409),
       one("Problem", "There is a later revision than that of `If-Match`.", 412),
+      one("Problem", "The files would break changes by API, see `errors`.", 422),
       noMajority,
     ],
     handle: createRevision,
@@ -363,6 +365,8 @@ function partReply({ size, offset, data }: FilePart): Reply {
   return jsonReply({ size, offset, data: Buffer.from(data).toString("base64") });
 }
 
+const BREAKS = "The files would break changes by API. Change these resources first, or use force.";
+
 async function createRevision(
   cluster: ClusterAccess,
   _: object,
@@ -373,8 +377,13 @@ async function createRevision(
   if (ifMatch !== undefined && ifMatch.trim() !== "*" && given === undefined) {
     return fieldReply("If-Match", 'If-Match must be the ETag of a revision, such as "7", or *.');
   }
+  const files = body.files.map((one) => [one.path, one.digest] as const);
+  const broken = body.force || body.staged?.force ? [] : await cluster.brokenBy(new Map(files));
+  if (broken.length > 0) {
+    const errors = broken.map((detail) => ({ field: "force", detail }));
+    return problemReply(422, BREAKS, broken, errors);
+  }
   const make = (base: number): Promise<Reply> => {
-    const files = body.files.map((one) => [one.path, one.digest] as const);
     const who = { author: authorOf(body.author, caller), reason: body.reason };
     const { staged } = body;
     const request = { kind: "change", base, ...who, files, contents: [], staged } as const;

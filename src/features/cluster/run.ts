@@ -244,7 +244,8 @@ async function propose(
     contents.get(digest) ?? (await ask(context, { kind: "content", digests: [digest] }))[0]!;
   const revisions = { before: before.files, after: files, read };
   if (!(await guardAddresses(context, revisions, guards))) return exitCodes.NEGATIVE;
-  if (!(await guardOverrides(context, revisions, guards))) return exitCodes.NEGATIVE;
+  const forced = await guardOverrides(context, revisions, guards);
+  if (forced === null) return exitCodes.NEGATIVE;
   if (dryRun) return exitCodes.GOOD;
   if (!yes && !(await isWanted(context, staged !== undefined))) return exitCodes.NEGATIVE;
   const author = terminal.user();
@@ -259,7 +260,7 @@ async function propose(
     .filter(([digest]) => !onServers.has(digest))
     .map(([, octets]) => octets);
   const request = { kind: "change", base, author, reason, files, contents: fresh, staged } as const;
-  const result = await ask(context, request);
+  const result = await ask(context, { ...request, ...forced });
   if (result.kind === "busy") {
     terminal.err(`azimuth: ${busyText(result.revision, result.percent)}\n`);
     return exitCodes.NEGATIVE;

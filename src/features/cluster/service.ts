@@ -3,7 +3,7 @@
 
 import { defineService, type Service } from "../../reload/service.ts";
 import type { ClusterQuestion, ClusterReply } from "../../revision/documents.ts";
-import type { TreeChanges } from "../../revision/revision.ts";
+import type { Tree, TreeChanges } from "../../revision/revision.ts";
 import { service as drainService } from "../drain/service.ts";
 import { service as resourceService } from "../resources/service.ts";
 import { service as strategyService } from "../strategies/service.ts";
@@ -17,6 +17,8 @@ export interface ClusterAccess extends Service {
   ask(question: ClusterQuestion): Promise<ClusterReply>;
   /** What a revision with these changes would override; the answer is a `PreviewDocument`. */
   preview(changes: TreeChanges): Promise<ClusterReply>;
+  /** One line for each change by API that a revision with these files would break. */
+  brokenBy(files: Tree): Promise<readonly string[]>;
 }
 
 export const service = defineService("cluster", (host): ClusterAccess => {
@@ -67,5 +69,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     warnings: certificates.warnings,
     ask: cluster.ask,
     preview: async (changes) => (await import("./control/preview.ts")).preview(host, changes),
+    brokenBy: async (files) =>
+      data.node.cluster ? (await import("./control/preview.ts")).brokenBy(host, files) : [],
   };
 });

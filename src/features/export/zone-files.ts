@@ -16,13 +16,14 @@ import type { Written } from "../../resource/written.ts";
 import { isInside } from "../../revision/revision.ts";
 import { updatesFinder } from "../../state/updates-file.ts";
 import type { StoreReader } from "../../store/reader.ts";
-import { RRSET_KEYS, zoneScope } from "../../store/zone-rows.ts";
+import { baseOf, readRRsetRows, zoneScope } from "../../store/zone-rows.ts";
 import { rrsetsAt } from "../../store/zone-rule.ts";
 import { readRegular } from "../../system/file.ts";
 import type { Refusal } from "../../terminal/actions.ts";
 import { lookAhead } from "../../zone/ahead.ts";
 import { masterFile } from "../../zone/master.ts";
 import { rrsetsOf } from "../../zone/owner-index.ts";
+import { withoutChallenges } from "../acme/challenge.ts";
 import type { Draft } from "./sections.ts";
 
 /** For zones without a file, and those whose file cannot keep its place. No zone folder may list it. */
@@ -57,8 +58,12 @@ export function zoneFiles(
   const listed = keepFolders(sources, draft);
   const isListed = ({ apex, file }: Zone): boolean =>
     listed.has(file) && canonicalName(zoneOfFile(file)) === apex;
-  const hasRows = ({ apex }: Zone): boolean =>
-    reader.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 }).length > 0;
+  const lasting = withoutChallenges(reader);
+  const hasRows = ({ apex }: Zone): boolean => {
+    for (const row of readRRsetRows(reader, zoneScope(apex)))
+      if (baseOf(lasting(apex, row)) !== row.base) return true;
+    return false;
+  };
   const changed = new Set(zones.filter((zone) => hasRows(zone) || updatesOf(zone) !== null));
   // Other zones may name these files too.
   const rewritten = new Set([...changed].filter(isListed).map(({ file }) => file));
@@ -86,7 +91,9 @@ export function zoneFiles(
     }
     if (copies !== null) continue;
     const soa = rrsetsAt(read, read.value.apex).find(({ type }) => type === Type.SOA)!;
-    const pieces = masterFile(soa, rrsetsOf(read.value, read.index));
+    const all = Array.from(rrsetsOf(read.value, read.index), (one) => lasting(apex, one));
+    const rrsets = all.filter(({ rdatas }) => rdatas.length > 0);
+    const pieces = masterFile(soa, rrsets);
     files.set(own, Buffer.concat(Array.from(pieces, (piece) => Buffer.from(piece))));
   }
   return { files, changed: changed.size, warnings };

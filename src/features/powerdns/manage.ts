@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The operations that create, change and delete a zone. */
-import { nameFromText, nameToText } from "../../dns/names.ts";
+import { nameToText } from "../../dns/names.ts";
 import type { Reply } from "../../http/problem.ts";
 import { refuseManage } from "../../http/rights.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
@@ -13,12 +13,12 @@ import {
 } from "../zones/resource.ts";
 import { type Call, requireRight, zoneOf } from "./call.ts";
 import { type Fields, isMissing, listAt, nameAt, Refusal, textAt, textsAt } from "./fields.ts";
-import { auditedEdits, type OtherRows, planEdits, prepareSteering } from "./plan.ts";
+import { auditedEdits, type OtherRows, planEdits } from "./plan.ts";
 import { NO_CONTENT } from "./protocol.ts";
 import { wantsRRsets, zoneReply } from "./read.ts";
-import { DELETION, LUA, readEdits } from "./rrsets.ts";
+import { readEdits } from "./rrsets.ts";
 import { editedBy } from "./settings.ts";
-import { planSteering, steeredIn } from "./steering.ts";
+import { steeredIn } from "./steering.ts";
 
 export async function createZone(call: Call): Promise<Reply> {
   const { host, zones, request } = call;
@@ -97,19 +97,8 @@ export async function editZone(
   return resourceOf(outcome);
 }
 
-/** Its dynamic records go with it. */
 export async function deleteZone(call: Call): Promise<Reply> {
-  const { host, zones } = call;
-  const { zone } = zoneOf(call, "manage");
-  const also = rowsOf(async () => {
-    const edits = steeredIn(host, zone).map(({ owner }) => {
-      return { ...DELETION, owner: nameFromText(owner)!, type: LUA };
-    });
-    const steering = await planSteering(host, zone, edits);
-    if (steering.changes.length === 0) return { reads: [], writes: [] };
-    return prepareSteering(host, steering, { force: true });
-  });
-  resourceOf(await zones.deleteZone(zone, { also }));
+  resourceOf(await call.zones.deleteZone(zoneOf(call, "manage").zone));
   return NO_CONTENT;
 }
 

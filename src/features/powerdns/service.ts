@@ -6,4 +6,10 @@ export interface DialectService extends Service {
   readonly host: Host;
 }
 
-export const service = defineService("powerdns", (host): DialectService => ({ host }));
+export const service = defineService(
+  "powerdns",
+  (host): DialectService => ({
+    host,
+    rowsOfDeletion: async (apex) => (await import("./steering.ts")).rowsOfDeletion(host, apex),
+  }),
+);

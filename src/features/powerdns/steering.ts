@@ -8,15 +8,15 @@
  *       belong to the operator.
  */
 import { typeNumber } from "../../dns/iana.ts";
-import { nameToText } from "../../dns/names.ts";
-import type { Host } from "../../reload/service.ts";
+import { nameFromText, nameToText } from "../../dns/names.ts";
+import type { Host, OtherRows } from "../../reload/service.ts";
 import { valueAt } from "../../resource/place.ts";
 import type { SteeredName } from "../../resource/types.ts";
 import { type Resources, service as resourceService } from "../resources/service.ts";
 import type { Resource, ResourceChange } from "../resources/types.ts";
 import { dynamicRows, OCTODNS, POP_ROW, policyIdOf, type Surroundings } from "./dynamic-rows.ts";
 import { Refusal } from "./fields.ts";
-import { type Edit, LUA } from "./rrsets.ts";
+import { DELETION, type Edit, LUA } from "./rrsets.ts";
 
 export interface SentDynamic {
   readonly name: string;
@@ -97,6 +97,18 @@ export async function planSteering(
   const all = [...changes.values()];
   const shared = all.length === 0 ? [] : await sharedChanges(resources, all);
   return { changes: [...all, ...shared], steered: [...steered.values()], targets };
+}
+
+/** The pools and policies of a zone's dynamic records go with it, unless something else has come to use them. */
+export async function rowsOfDeletion(host: Host, apex: string): Promise<OtherRows> {
+  const nothing = { reads: [], writes: [] };
+  const edits = steeredIn(host, apex).map(({ owner }) => {
+    return { ...DELETION, owner: nameFromText(owner)!, type: LUA };
+  });
+  const { changes } = await planSteering(host, apex, edits);
+  if (changes.length === 0) return nothing;
+  const prepared = await host.services.get(resourceService).prepare(changes, { force: true });
+  return "refusal" in prepared ? nothing : prepared;
 }
 
 const poolsOf = (policy: Resource | null): readonly string[] =>

@@ -46,7 +46,8 @@ function withRows(cluster: Cluster, rows: Rows): Merged | null {
   const next = merge(merged.files, all, revision, context);
   const counting = rows.filter(([text]) => next.rows.has(text));
   if (counting.length < rows.length) return withRows(cluster, counting);
-  const isWhole = next.suspended.size <= merged.suspended.size && next.held.size <= merged.held.size;
+  const isWhole =
+    next.suspended.size <= merged.suspended.size && next.held.size <= merged.held.size;
   const losses = isWhole && lossesOf(core, [steeredPart(merged), steeredPart(next)]);
   return losses && losses.length === 0 ? next : null;
 }

@@ -56,7 +56,8 @@ export const service = defineService("resources", (host): Resources => {
       upkeep.tick();
       lastRows.tick();
     },
-    warnings: () => [(host.store.trouble() ? null : stored.trouble()) ?? [], upkeep.warnings()].flat(),
+    warnings: () =>
+      [(host.store.trouble() ? null : stored.trouble()) ?? [], upkeep.warnings()].flat(),
     onStore,
     storeLags: stored.lags,
     previewRevision(next) {

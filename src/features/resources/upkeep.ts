@@ -59,7 +59,11 @@ export function createUpkeep(
       seen = merged?.rows;
       conflicts = merged === undefined ? [] : conflictLines(merged);
       const lines = [...(merged?.overridden ?? []), ...conflicts];
-      for (const line of lines) if (!logged.has(line)) log.warn(line);
+      for (const line of lines.filter((one) => !logged.has(one))) {
+        // A zone that is deleted goes a moment before its steered names.
+        if (conflicts.includes(line)) queueMicrotask(() => logged.has(line) && log.warn(line));
+        else log.warn(line);
+      }
       logged = new Set(lines);
       dueAt = 0;
       if (merged === undefined || merged.updates.size === 0) return;

@@ -63,7 +63,8 @@ export function readiness(
   return { ...condition(reasons), warnings: lesser };
 }
 
-const UNREADABLE = "changes are refused and the last state is served, since the store cannot be read";
+const UNREADABLE =
+  "changes are refused and the last state is served, since the store cannot be read";
 
 /** Less or older data is served than was wanted, or it would be lost in a restart. */
 export function dataWarnings(

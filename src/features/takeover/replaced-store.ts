@@ -89,7 +89,8 @@ async function takeSteering(m: Merge, state: DesiredState): Promise<void> {
   const context = combineContext(host.data.configFile, () => loaded.node);
   // With a common past, a row that the cluster has deleted may be this one.
   const isClosed = (key: string): boolean =>
-    m.isFollower || (old.head().position > 0 && reader.get({ scope: STEERING_SCOPE, key }) !== null);
+    m.isFollower ||
+    (old.head().position > 0 && reader.get({ scope: STEERING_SCOPE, key }) !== null);
   let lost: readonly string[] = [];
   const prepare = () => {
     const overrides = readOverrides(reader);
@@ -133,7 +134,10 @@ async function takeRows(m: Merge, scope: string): Promise<void> {
   } else if (!m.isFollower) {
     await write(m, () => {
       const fresh = rows.filter((row) => m.host.store.reader.get(row) === null);
-      return { reads: [], writes: fresh.map(({ key, value }) => ({ kind: "put", scope, key, value })) };
+      return {
+        reads: [],
+        writes: fresh.map(({ key, value }) => ({ kind: "put", scope, key, value })),
+      };
     });
   }
 }

@@ -101,7 +101,8 @@ function* writesOfCopy({ host, old }: Merge, apex: string): Generator<readonly W
     for (let after = "", size = PAGE_ROWS; size === PAGE_ROWS; ) {
       const page = old.list(scope, "", { after, limit: PAGE_ROWS });
       for (const { key, value } of page) {
-        if (scope !== zoneScope(apex) || key !== SERIAL_KEY) yield [{ kind: "put", scope, key, value }];
+        if (scope !== zoneScope(apex) || key !== SERIAL_KEY)
+          yield [{ kind: "put", scope, key, value }];
       }
       [after, size] = [page.at(-1)?.key ?? "", page.length];
     }

@@ -8,6 +8,7 @@
  *       have one home, so nobody has to guess which ones count.
  */
 import { randomBytes } from "node:crypto";
+import { resolve } from "node:path";
 import { sameValue } from "../../base/same-value.ts";
 import { nameFromText } from "../../dns/names.ts";
 import type { Host } from "../../reload/service.ts";
@@ -99,7 +100,7 @@ export function changeZone(
     const before = host.storedZones.rowOf(apex);
     // C2
     if (!zone.isFromApi) {
-      if (!isSame) return refuseForeign(host, now, "its settings are changed there");
+      if (!isSame) return refuseForeign(host, now, "change its settings");
       return planRow(host, { zone, row: { settings: null, ...before, attributes } });
     }
     if (hasPrimaries(settings!) === hasPrimaries(now.settings)) {
@@ -115,13 +116,14 @@ export function changeZone(
 export function deleteZone(
   host: Host,
   apex: string,
-  options: ZoneOptions = {},
+  options: Omit<ZoneOptions, "also"> = {},
 ): Promise<ZoneOutcome> {
-  return carryOut(host, apex, options, (zone) => {
+  const also = () => host.services.rowsOfDeletion(apex);
+  return carryOut(host, apex, { ...options, also }, (zone) => {
     if (zone === undefined) return missing(apex);
     const described = describeZone(host, zone);
     // C2
-    if (!zone.isFromApi) return refuseForeign(host, described, "it is removed there");
+    if (!zone.isFromApi) return refuseForeign(host, described, "remove it");
     const head = readZoneHead(host.store.reader, zoneScope(apex));
     const serial = head.file === null ? described.serial : head.serial;
     if ((options.serial ?? serial) !== serial) {
@@ -142,11 +144,16 @@ const missing = (apex: string): ZoneFailure => ({
 });
 
 function refuseForeign(host: Host, { zone, origin }: ZoneResource, what: string): ZoneFailure {
-  const home =
-    origin === "file"
-      ? "the configuration"
-      : `the catalog ${host.catalogs.memberOf(zone)?.catalog}`;
-  return refused(`The zone ${zone} comes from ${home}, so ${what}`);
+  const { configFile, node } = host.data;
+  const file = node.cluster ? "azimuth.yaml, and run `azimuth apply`" : resolve(configFile);
+  if (origin === "file") {
+    return refused(
+      `The zone ${zone} comes from the configuration: ${what} in section zones of ${file}`,
+    );
+  }
+  const { catalog } = host.catalogs.memberOf(zone)!;
+  const where = `at the primary of that catalog, or change the row ${catalog} in section zones of ${file}`;
+  return refused(`The zone ${zone} comes from the catalog ${catalog}: ${what} ${where}`);
 }
 
 /** A row, and the zone that it stands for. */
@@ -239,7 +246,7 @@ function removeRecords(host: Host, apex: string): readonly Write[] {
 /** Every change of a record writes it, so reading it is reading the zone. */
 const serialRow = (apex: string): Range => ({ scope: zoneScope(apex), key: SERIAL_KEY });
 
-/** C1. They go with their zone; the policies that they name stay. */
+/** C1. They go with their zone; the operator's policies that they name stay. */
 function steeredNames({ store }: Host, apex: string) {
   const range = { scope: STEERING_SCOPE, prefix: keyText({ kind: "names", parent: apex, id: "" }) };
   const rows = store.reader.list(range.scope, range.prefix);

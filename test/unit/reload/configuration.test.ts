@@ -96,10 +96,10 @@ test("section node is compared with what runs", () => {
 });
 
 /** A configuration with the zone folder `old` and without a server; `keeps` save what was applied. */
-function openAlone(t: TestContext) {
+function openAlone(t: TestContext, more = "") {
   const { folder, write } = createFolder(t);
   for (const name of ["a", "b", "c"]) write(`old/${name}.example`, "");
-  const configFile = write("azimuth.yaml", "zoneFolders: [old]\n");
+  const configFile = write("azimuth.yaml", `zoneFolders: [old]\n${more}`);
   const { node } = loadConfig(configFile, { defaultCountryFile: "" }).value!;
   const stateFolder = join(folder, "kept");
   const keeps: (() => unknown)[] = [];
@@ -136,4 +136,26 @@ test("a last good configuration that could not be saved is saved later by itself
   assert.equal(readLastGood(stateFolder, configFile), null);
   t.mock.timers.tick(10_000);
   assert.equal(readLastGood(stateFolder, configFile)!.state.zones.length, 3);
+});
+
+test("a schedule begins once, also if the desired state was read after its time", (t) => {
+  t.mock.timers.enable({ apis: ["Date"], now: Date.parse("2030-01-01T00:00:00Z") });
+  const { configuration, keeps } = openAlone(
+    t,
+    `pops: { fra: { latitude: 50, longitude: 8 } }
+pools:
+  web:
+    endpoints:
+      a: { pop: fra, v4: 192.0.2.1 }
+      b: { pop: fra, v4: 192.0.2.2, active: { from: "2030-01-01T01:00:00Z" } }
+`,
+  );
+  configuration.desired();
+  configuration.checkPeriods();
+  assert.equal(keeps.length, 1);
+  t.mock.timers.tick(2 * 3_600_000);
+  configuration.desired();
+  configuration.checkPeriods();
+  configuration.checkPeriods();
+  assert.equal(keeps.length, 2);
 });

@@ -16,6 +16,7 @@ import type { ClusterReply, PreviewDocument } from "../../../revision/documents.
 import {
   type FileDigest,
   SHARED_CONFIG_NAME,
+  type Tree,
   type TreeChanges,
 } from "../../../revision/revision.ts";
 import { RRSET_KEYS, zoneScope } from "../../../store/zone-rows.ts";
@@ -34,6 +35,18 @@ export async function preview(host: Host, changes: TreeChanges): Promise<Cluster
   } catch (error) {
     return { kind: "refused", detail: reasonOf(error) };
   }
+}
+
+/** The changes by API that would not fit these files. Zone files are not read: they break none. */
+export async function brokenBy(host: Host, tree: Tree): Promise<readonly string[]> {
+  host.store.poll();
+  if (host.store.head().version === 0) return [];
+  const missing = new Set<FileDigest>();
+  const source = { ...nextRevision(host.stateFolder, new Map(), missing), tree };
+  const next = await readRevisionConfig(source).finally(source.scratch.remove);
+  // The cluster refuses a file that was not sent, and each server one with errors.
+  if (next === null || missing.size > 0) return [];
+  return firstOf((await host.services.previewRevision(next)).broken);
 }
 
 async function effectsOf(host: Host, changes: TreeChanges): Promise<PreviewDocument> {

@@ -127,7 +127,9 @@ function inputsOf(
 
 /** That is no fault of the revision: the next one comes, or the zone is compiled again. */
 function awaitsRevision({ zones }: ControlCore): boolean {
-  return zones.unsettled.values().some(({ faults }) => faults[0]?.key === "ZONE_AWAITS_REVISION");
+  return [...zones.unsettled.values()].some(
+    ({ faults }) => faults[0]?.key === "ZONE_AWAITS_REVISION",
+  );
 }
 
 function clockLines(offsetMs: number): readonly string[] {
