@@ -12,8 +12,8 @@ import { fault } from "../src/base/faults.ts";
 import { compileMap, type MapJob, type MapResult } from "../src/compile/map.ts";
 import type { Overrides, OverridesJob } from "../src/compile/overrides.ts";
 import type { CompilerData } from "../src/compile/pool.ts";
-import { editRowsVerified, type RowEdit, type RowsJob } from "../src/compile/row-edit.ts";
 import type { ReplacedRows, ReplacedRowsJob } from "../src/compile/replaced-rows.ts";
+import { editRowsVerified, type RowEdit, type RowsJob } from "../src/compile/row-edit.ts";
 import { assist, dismiss, type WorkLink } from "../src/compile/shared-work.ts";
 import {
   compileZone,

@@ -61,6 +61,8 @@ export interface StoredZones {
   /** What extend() gave is in force. Gives the files of secondaries that are gone. */
   handedOn(): readonly string[];
   warnings(): readonly string[];
+  /** One line for each zone whose settings fit the configuration in force, and not this one. */
+  brokenBy(next: DesiredState): readonly string[];
 }
 
 export interface StoredZonesOptions {
@@ -115,6 +117,7 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
     rowOf: (apex) => s.rows.get(apex),
     shadowed: s.shadowed,
     handedOn: () => s.forgotten.splice(0),
+    brokenBy: (next) => brokenBy(s, next),
     warnings() {
       const [first] = s.broken;
       if (first === undefined) return [];
@@ -122,6 +125,20 @@ export function createStoredZones(options: StoredZonesOptions): StoredZones {
       return [`${what}: ${s.broken.size}, such as ${first[0]} (${first[1]})`];
     },
   };
+}
+
+function brokenBy(s: State, next: DesiredState): readonly string[] {
+  const parts = ["keys", "remotes"] as const;
+  const ids = (state?: DesiredState) => parts.map((part) => state?.[part].map(({ id }) => id));
+  if (sameValue(ids(s.last?.given), ids(next))) return [];
+  const errors = new Map<string, string | undefined>();
+  return [...s.rows].flatMap(([apex, { settings }]) => {
+    if (settings === null || s.broken.has(apex) || zoneAt(next, apex)) return [];
+    const text = JSON.stringify(settings);
+    if (!errors.has(text)) errors.set(text, decodeSettings(settings, next).errors[0]?.detail);
+    const error = errors.get(text);
+    return error === undefined ? [] : `the zone ${apex} of the API would not work: ${error}`;
+  });
 }
 
 function readAll(s: State): boolean {

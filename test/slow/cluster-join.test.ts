@@ -28,6 +28,7 @@ const FILES = {
     spare: { endpoints: { c: endpoint(3) } },
   },
   policies: { all: { pool: "web", answers: 2 } },
+  keys: { xfr: { secret: Buffer.alloc(32, 7).toString("base64") } },
   catalogs: { "catalog.example": {} },
   zones: { "a.example": { file: "a.zone", steer: { cdn: "all" } } },
 };
@@ -185,7 +186,10 @@ async function dynamics({ api, answer, verb }: World): Promise<void> {
 }
 
 async function revision({ api, answer }: World): Promise<void> {
-  const text = Buffer.from(stringify({ ...FILES, pools: { web: FILES.pools.web } }));
+  const settings = { allowTransfer: [{ key: "xfr" }] };
+  const zone = { zone: "keyed.example", nameservers: ["ns1.a.example."], settings };
+  assert.equal((await api("ns2", "POST", "/api/v1/zones", zone)).status, 201);
+  const text = Buffer.from(stringify({ ...FILES, keys: {}, pools: { web: FILES.pools.web } }));
   const digest = hash("sha256", text);
   const part = { size: text.length, offset: 0, data: text.toString("base64") };
   await api("ns2", "PUT", `/api/v1/revisions/files/${digest}`, part);
@@ -196,6 +200,7 @@ async function revision({ api, answer }: World): Promise<void> {
   const refused = await api("ns2", "POST", "/api/v1/revisions", { files });
   assert.equal(refused.status, 422, refused.text);
   assert.match(refused.text, /"force".*pool spare stays as it was/s);
+  assert.match(refused.text, /zone keyed\.example\. of the API would not work: .*xfr/);
   assert.equal((await latest()).number, 1);
   assert.equal((await api("ns2", "POST", "/api/v1/revisions", { files, force: true })).status, 200);
   assert.equal(await answer("ns2", "video.made.example"), "192.0.2.3");

@@ -48,7 +48,7 @@ test("it keeps its last state, goes on steering, says so, and recovers", async (
   assert.equal(ready.status, 200);
   assert.match(ready.body.warnings.join(), /last state is served, since the store cannot be read/);
   assert.match(await verb("status"), /last state is served/);
-  assert.match(await verb("endpoint set web/a weight=2", 1), /store cannot be read/);
+  assert.match(await verb("endpoint set web/a weight=2", 1), /no usable .* store/);
   assert.equal((await server.api("/api/v1/resources")).status, 503);
 
   rmSync(file);

@@ -21,7 +21,7 @@ import { openStoreWriter } from "../../src/store/writer.ts";
 import { readRRsetRows, zoneScope } from "../../src/store/zone-rows.ts";
 import { rrsetText } from "../../src/store/zone-rule.ts";
 import { currentRoot } from "../../src/table/publish.ts";
-import { servedZone, zoneRRsets } from "../../src/table/zone-records.ts";
+import { servedZone, zoneRRsets, zoneSoa } from "../../src/table/zone-records.ts";
 import { createLog } from "../../src/telemetry/log.ts";
 import { createTransitionRing } from "../../src/telemetry/transitions.ts";
 import type { TransferContext } from "../../src/threads/transfer/context.ts";
@@ -150,6 +150,7 @@ function createServer(t: TestContext, shared: SharedStore, options: ServerOption
       return settled();
     },
     serial: () => header()?.serial ?? null,
+    soaTtl: () => zoneSoa(context.memory.table, header()!).ttl,
     digest: () => Buffer.from(header()!.shardDigests).toString("hex"),
     /** What is served but SOA and NS, with relative owners. */
     served: (): string[] =>

@@ -95,6 +95,7 @@ export const service = defineService("zones", (host): ZoneService => {
       for (const apex of report.removed) secondaries.delete(apex);
       for (const one of report.list) secondaries.set(one.apex, one);
     },
+    previewRevision: ({ state }) => ({ overridden: [], broken: host.storedZones.brokenBy(state) }),
     metrics: () => catalogFamilies(host),
     warnings: () => [...catalogs.warnings(), ...host.storedZones.warnings()],
     *zones(after = "") {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { compileZone } from "../../../src/compile/zone.ts";
 import type { Head, Row } from "../../../src/store/transaction.ts";
@@ -252,4 +252,13 @@ test("V5: a start with an earlier revision than the store has gives the old file
   late.state.revision = 3;
   await until("it is compiled again", () => late.serial() === 3);
   assert.deepEqual(late.served(), ['app 300 TXT "a"', www(1)]);
+});
+
+test("a changed TTL gives way to the file too, and $TTL reaches the SOA", async (t) => {
+  const server = await startServer(t, createSharedStore(t), { lines: [www(1)] });
+  await server.update("www 60 A 192.0.2.1");
+  assert.deepEqual(server.served(), ["www 60 A 192.0.2.1"]);
+  writeFileSync(server.file, `${apexText(2).replace("$TTL 300", "$TTL 77")}${www(3)}\n`);
+  await server.commit({ pin: true });
+  assert.deepEqual([server.served(), server.soaTtl()], [[www(3)], 77]);
 });
