@@ -33,8 +33,6 @@ const COMMENT = [
   "This server had these changes before its store was replaced by that of the cluster.",
   "They are not served. Make those again that you need, and remove this file.",
 ];
-/** A follower waits so long for the cluster to pass its serials. Milliseconds. */
-const SERIALS_MS_MAX = 15_000;
 const NO_STEP = { reads: [], writes: [] };
 
 /** True when the file is gone, false if it waits. Rejects with the reason of a failure. */
@@ -75,8 +73,8 @@ async function takeAll(m: Merge): Promise<void> {
   for (const scope of old.scopes("")) {
     if (!scope.startsWith(ZONE_SCOPES) && !done.includes(scope)) await takeRows(m, scope);
   }
-  const until = performance.now() + SERIALS_MS_MAX;
-  while (m.serials.size > 0 && performance.now() < until) await pause(100);
+  // A follower cannot raise serials: its reports ask the cluster to.
+  while (m.serials.size > 0 && host.joining.isHolding()) await pause(100, null, { ref: false });
 }
 
 /** `state`: the files, with the zones of the API. */

@@ -52,6 +52,7 @@ export async function takeZones(m: Merge, state: DesiredState): Promise<void> {
       const { stateFolder } = host;
       const job: ReplacedRowsJob = { stateFolder, name, zone, revision: loaded.revision ?? 0 };
       await takeRecords(m, apex, await pool.run(job, { name: "replacedRows" }));
+      host.joining.progressed();
     }
   } finally {
     await pool.destroy();
