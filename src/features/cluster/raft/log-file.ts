@@ -16,16 +16,17 @@
  *       log when it is opened. After any other error nothing more is written.
  */
 import { randomBytes } from "node:crypto";
-import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 import { decode, encode } from "@msgpack/msgpack";
 import { NO_SNAPSHOT } from "../../../raft/raft.ts";
 import type { Entry, HardState, Ready, SnapshotMeta } from "../../../raft/types.ts";
 import { type AsyncAppendLog, openAsyncAppendLog } from "../../../state/append-log.ts";
-import { writePieces } from "../../../state/write-file.ts";
 import { makeFolder } from "../../../system/folder.ts";
 import { isDiskError, type Persist } from "../thread/disk.ts";
+import { syncPath, writeDurable } from "../thread/files.ts";
 
 /** The persistent state of Raft. */
 export interface LogContent {
@@ -193,8 +194,10 @@ export async function beginLogFile(folder: string, content: LogContent): Promise
 async function begin(folder: string, number: number, content: LogContent): Promise<OpenFile> {
   const { octets, sum } = recordOf({ format: FORMAT, ...content }, 0);
   const path = join(folder, nameOf(number));
-  writePieces(path, [octets]);
-  for (const old of numbersIn(folder)) if (old < number) rmSync(join(folder, nameOf(old)));
+  // It may have megabytes, and heartbeats must go on.
+  await writeDurable(path, octets);
+  await syncPath(folder);
+  for (const old of numbersIn(folder)) if (old < number) await rm(join(folder, nameOf(old)));
   return { number, log: await openAsyncAppendLog(path, octets.length), sum };
 }
 

@@ -7,7 +7,6 @@
  *       it or copied from it until it is known to be that of the cluster again.
  */
 import { existsSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { reasonOf } from "../../../base/reason.ts";
 import {
@@ -28,6 +27,7 @@ import { type Cursor, openStoreReader, type StoreReader } from "../../../store/r
 import type { Result } from "../../../store/transaction.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import type { RaftData, StoreChanged } from "../../../threads/messages.ts";
+import { syncPath } from "../thread/files.ts";
 import type { Batch } from "./batch.ts";
 import { type CallWrites, openWrites } from "./writes.ts";
 
@@ -227,13 +227,6 @@ function createUsedMark(stateFolder: string, post: StoreFileOptions["post"]) {
     if (!wanted) post({ kind: "store-changed" });
   };
   return { set: () => change(true), remove: () => change(false) };
-}
-
-async function syncPath(path: string): Promise<void> {
-  const handle = await open(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== "ENOENT") throw error;
-  });
-  await handle?.sync().finally(() => handle.close());
 }
 
 /** Above every version that a store has had before: one version never stands for two contents. */

@@ -119,6 +119,14 @@ export async function writeDurable(path: string, octets: Uint8Array): Promise<vo
   });
 }
 
+/** Forces a file or folder to disk, if it exists. */
+export async function syncPath(path: string): Promise<void> {
+  const handle = await open(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT") throw error;
+  });
+  await handle?.sync().finally(() => handle.close());
+}
+
 export function digestOf(octets: Uint8Array): FileDigest {
   return hash("sha256", octets);
 }
