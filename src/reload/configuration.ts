@@ -89,21 +89,10 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   const before = lastGoodOf(data);
   const read = createConfigReader(data.configFile, AS_SERVED, before);
   const readAt = Date.now();
-  const { good, first, unasked } = chooseFirst(options, before, read());
-  const firstRefused = first.value === null || unasked !== null;
-  const loaded = good ?? nothingLoaded(data.node, data.configFile);
-  const firstFaults = unasked ? [...first.faults, unasked] : first.faults;
-  const isHeld = good !== null && mustWait(options, good);
-  const state: { -readonly [K in keyof ConfigurationState]: ConfigurationState[K] } = {
-    loaded,
-    isConfigured: good !== null && !isHeld && !(options.servesSaved && good.awaitsRevision),
-    faults: firstFaults,
-    credentialFaults: fileFaults(loaded),
-    isRefused: firstRefused,
-    isHeld,
-    unapplied: [],
-    readAt,
-  };
+  const chosen = chooseFirst(options, before, read());
+  const { good, unasked } = chosen;
+  const state = firstState(options, chosen, readAt);
+  const { isRefused: firstRefused, faults: firstFaults } = state;
   const keep = createKeeper(options, firstRefused ? good : null);
   const wanted = (): DesiredState => catalogs.extend(state.loaded.state);
   const { desired, check } = createPeriods(wanted, () => apply());
@@ -156,6 +145,25 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       if (state.isConfigured || !state.loaded.awaitsRevision) apply();
       return true;
     },
+  };
+}
+
+function firstState(
+  options: ConfigurationOptions,
+  { good, first, unasked }: ReturnType<typeof chooseFirst>,
+  readAt: number,
+): { -readonly [K in keyof ConfigurationState]: ConfigurationState[K] } {
+  const loaded = good ?? nothingLoaded(options.data.node, options.data.configFile);
+  const isHeld = good !== null && mustWait(options, good);
+  return {
+    loaded,
+    isConfigured: good !== null && !isHeld && !(options.servesSaved && good.awaitsRevision),
+    faults: unasked ? [...first.faults, unasked] : first.faults,
+    credentialFaults: fileFaults(loaded),
+    isRefused: first.value === null || unasked !== null,
+    isHeld,
+    unapplied: [],
+    readAt,
   };
 }
 

@@ -50,6 +50,8 @@ test("export", async (t) => {
       { kind: "names", id: "api.example", value: "web" },
     ],
   });
+  // Other types stay open beside a steered address.
+  await send("zones/api.example/records/api.example/MX", "PUT", { data: ["1 mx.example.com."] });
   const challenges = ["example.org", "a.example.net"].map((name) => {
     return { fqdn: `_acme-challenge.${name}`, value: "v".repeat(43) };
   });

@@ -247,7 +247,7 @@ test("V5: a start with an earlier revision than the store has gives the old file
   shared.revision = 2;
   await (await startServer(t, shared, { lines: [www(2)], revision: 2 })).put("app TXT a");
   const late = await startServer(t, shared, { lines: [www(1)], revision: 1 });
-  assert.deepEqual([late.serial(), [...late.loop.rows.early]], [null, [APEX]]);
+  assert.deepEqual([late.serial(), late.logged[0]?.["code"]], [null, "ZONE_AWAITS_REVISION"]);
   // Revision 3 is a rollback, so no file changes here.
   late.state.revision = 3;
   await until("it is compiled again", () => late.serial() === 3);

@@ -203,13 +203,12 @@ async function assemble(data: Data, context: ThreadContext) {
   const submitter = createSubmitter(leadership);
   const replicaParts = { driver, leadership, view, ask, peers: () => peers };
   const replica: RaftReplica = openReplica(data, context, disk, replicaParts);
-  const decides = (): boolean => leads(raft);
   const services = createServices(data, context, submitter, {
     clock,
     notifier,
     view,
     raft,
-    decides,
+    decides: () => leads(raft),
   });
   const install = async (message: Message): Promise<void> => {
     const from = (question: unknown) => ask(serverOf(message.from), question as PeerQuestion);

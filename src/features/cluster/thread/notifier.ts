@@ -28,24 +28,28 @@ export interface Notifier {
 }
 
 type Post = (report: RaftReport) => void;
+/** Resolves when the store of this server has what the cluster has agreed on. */
+type UpToDate = () => Promise<void>;
+/** A change of the state that is not announced yet. */
+type Pending = "revision" | "forced" | "all";
 
 /** A store that is slower than this must not hold up the revision, nor the drains behind it. Milliseconds. */
 const ROWS_MS_MAX = 2000;
 
 /** The serial of a changed zone file follows from the rows that were written before its revision. */
-async function showAfter(store: Store, awaitRows?: () => Promise<void>): Promise<boolean> {
-  if (awaitRows !== undefined && currentNumber(store.state) > store.shown()) {
-    await Promise.race([awaitRows().catch(() => {}), pause(ROWS_MS_MAX, null, { ref: false })]);
+async function showAfter(store: Store, rows?: UpToDate): Promise<boolean> {
+  if (rows !== undefined && currentNumber(store.state) > store.shown()) {
+    await Promise.race([rows().catch(() => {}), pause(ROWS_MS_MAX, null, { ref: false })]);
   }
   return store.show();
 }
 
-/** `postHere`: for reports that followers must not get. `awaitRows`: resolves when the store is up to date. */
+/** `postHere`: for reports that followers must not get. */
 export function createNotifier(
   store: Store,
   post: Post,
-  postHere: Post = post,
-  awaitRows?: () => Promise<void>,
+  postHere = post,
+  rows?: UpToDate,
 ): Notifier {
   let announced = 0;
   const revision = (): void => {
@@ -54,15 +58,14 @@ export function createNotifier(
   };
   const show = async (): Promise<void> => {
     // After the list of revisions was lost, the files of the same revision may be in place already.
-    if ((await showAfter(store, awaitRows)) || announced !== currentNumber(store.state)) revision();
+    if ((await showAfter(store, rows)) || announced !== currentNumber(store.state)) revision();
   };
   const forced: Notifier["forced"] = ({ index, forced: list } = store.state) =>
     post({ kind: "forced", index, list });
-  /** Changes of the state that are not announced yet. */
-  const pending = new Set<"revision" | "forced" | "all">();
+  const pending = new Set<Pending>();
   const stages = createStageNotifier(store, post);
   const all = async (): Promise<void> => {
-    if ((await showAfter(store, awaitRows)) || currentNumber(store.state) > 0) revision();
+    if ((await showAfter(store, rows)) || currentNumber(store.state) > 0) revision();
     // Also to a control thread that knows of a rollout from an earlier thread than this.
     stages.notify(await store.showStaged());
     if (store.state.index > 0) forced();

@@ -136,8 +136,11 @@ test("the same verbs ask a server on another machine over its API", async (t) =>
     tls: () => ({ cert, key }),
     requestsPerSecond: () => 100,
   };
+  let broken = ["www needs the policy near"];
+  const value = () => ({ overridden: [], broken, missing: [] });
+  const preview = async () => ({ kind: "answer", value: value() }) as const;
   const api = await startApi({
-    view: view({ fleet: ask }),
+    view: view({ fleet: ask, preview, brokenBy: async () => broken }),
     socketPath: null,
     log: logOf(),
     access,
@@ -151,7 +154,8 @@ test("the same verbs ask a server on another machine over its API", async (t) =>
   });
   const there = (words: string, token: string | null = "t") =>
     run(`${words} --server ${url}`, actionsWith(token));
-  const applied = await there("apply --yes --reason more");
+  const applied = await there("apply --yes --force --reason more");
+  broken = [];
   assert.match(applied.out, /^azimuth.yaml\n-a\n\+b\nRevision 2 is agreed on\.\nIt is in force on/);
   assert.deepEqual([applied.code, cluster.kept], [0, ["b\n"]]);
   const change = cluster.asked.findLast(({ kind }) => kind === "change");

@@ -22,6 +22,8 @@ test("after a start, zones of the saved table are warnings until their files are
     loop: { core: { ...createCore(), zones } },
     configuration: { state },
     unsaved: () => null,
+    store: { trouble: () => "" },
+    joining: { isHolding: () => false },
   };
   assert.deepEqual(dataWarnings(host as never), [
     "zones of the saved table that are still being compiled: 1",
