@@ -47,6 +47,8 @@ export interface StoreReader {
 export const endOf = (prefix: string): string => `${prefix}\u{10ffff}`;
 
 const COLUMNS = "SELECT scope, key, value, version FROM rows";
+const CHANGES = `${COLUMNS} WHERE (version, scope, key) > (?, ?, ?)
+  ORDER BY version, scope, key LIMIT ?`;
 
 /** How often the file is compared with the one that is open. Milliseconds. */
 const REPLACED_CHECK_MS = 100;
@@ -155,16 +157,12 @@ function createReader(
     changes(after, limit) {
       const { version, scope, key } =
         typeof after === "number" ? { version: after, scope: endOf(""), key: "" } : after;
-      const text = `${COLUMNS} WHERE (version, scope, key) > (?, ?, ?)
-        ORDER BY version, scope, key LIMIT ?`;
-      return select(text, version, scope, key, limit);
+      return select(CHANGES, version, scope, key, limit);
     },
     scopes: (prefix) =>
       select<{ scope: string }>(NEXT_SCOPES, prefix, endOf(prefix)).map(({ scope }) => scope),
     versions(prefix, keys) {
-      const text = `SELECT scope, ifnull((SELECT max(version) FROM rows
-        WHERE rows.scope = listed.scope AND key IN (?3, ?4)), 0) AS version FROM (${NEXT_SCOPES}) AS listed`;
-      const found = select<Pick<Row, "scope" | "version">>(text, prefix, endOf(prefix), ...keys);
+      const found = select<Omit<Row, "key" | "value">>(VERSIONS, prefix, endOf(prefix), ...keys);
       return new Map(found.map(({ scope, version }) => [scope, version]));
     },
     consistently,
@@ -178,3 +176,5 @@ const NEXT_SCOPES = `WITH RECURSIVE found (scope) AS (
     UNION ALL
     SELECT (SELECT min(scope) FROM rows WHERE rows.scope > found.scope) FROM found WHERE scope < ?2)
   SELECT scope FROM found WHERE scope < ?2`;
+const VERSIONS = `SELECT scope, ifnull((SELECT max(version) FROM rows
+  WHERE rows.scope = listed.scope AND key IN (?3, ?4)), 0) AS version FROM (${NEXT_SCOPES}) AS listed`;

@@ -196,8 +196,7 @@ async function assemble(data: Data, context: ThreadContext) {
       inTurn(() => applyEntry(entry, { store, raft, notifier, submitter, disk, catchUp, replica })),
   });
   const ask: AskPeer = async (to, question) => (await later.promise).ask(to, question);
-  const askAll = (question: PeerQuestion): void => peers?.askAll(question);
-  const vantages = openVantages(view, askAll, post);
+  const vantages = openVantages(view, (question) => peers?.askAll(question), post);
   const gather = createGatherer(driver);
   const leadership = leadershipOf(name, { driver, gather }, ask, view);
   const submitter = createSubmitter(leadership);

@@ -179,9 +179,8 @@ function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrite
     } catch (error) {
       const errcode = ((error as { errcode?: number }).errcode ?? 0) & 0xff;
       if (DAMAGE_CODES.has(errcode)) await reopen(`is damaged (${reasonOf(error)})`, true);
-      throw errcode in DISK_CODES
-        ? Object.assign(error as Error, { code: DISK_CODES[errcode] })
-        : error;
+      if (errcode in DISK_CODES) Object.assign(error as Error, { code: DISK_CODES[errcode] });
+      throw error;
     }
   };
   const write = <T>(work: () => Promise<T>): Promise<T> =>
@@ -197,14 +196,13 @@ function watchFile({ stateFolder, post, log }: StoreFileOptions, call: CallWrite
   } catch {
     // The first check meets the same error, and deals with it.
   }
-  const onChange = (listener: () => void): void => void listeners.push(listener);
   return {
     reader,
     head: () => head,
     isShared: () => isShared,
     setShared,
     markComplete: () => (head.version === 0 ? used.remove() : undefined),
-    onChange,
+    onChange: (listener: () => void): void => void listeners.push(listener),
     check,
     write,
     guarded,
