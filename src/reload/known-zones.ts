@@ -3,13 +3,14 @@
  * Finds zones of the saved table that need no compilation at a start, because their files have not
  * changed, nor their rows in the store (src/state/known-zones.ts).
  *
- * Large zones are compiled anyway, because their text must be in memory for quick edits.
+ * Large zone files are compiled anyway, because their text must be in memory for quick edits.
  */
 import { hash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { reasonOf } from "../base/reason.ts";
+import type { SortedList } from "../base/sorted-list.ts";
 import { MANY_ZONES } from "../compile/batches.ts";
 import { sizeOfStamp, stampOf } from "../compile/zone.ts";
 import { SOURCE_SIZE_MIN, steeringKey } from "../compile/zone-source.ts";
@@ -29,7 +30,7 @@ import { updatesFinder } from "../state/updates-file.ts";
 import type { LocalHead } from "../store/database.ts";
 import { openStoreReader, type StoreReader } from "../store/reader.ts";
 import { readZoneHead, zoneScope } from "../store/zone-rows.ts";
-import { findZone, type TableImage } from "../table/table-image.ts";
+import { findZone, readZoneHeader, type TableImage } from "../table/table-image.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Loop, UnchangedZones } from "./loop.ts";
 
@@ -40,6 +41,8 @@ export interface KnownZones extends UnchangedZones {
 
 /** After so many rows the file is written anew; with many zones, after half their number. */
 const APPENDED_MAX = 1000;
+/** To read so many names from the store takes some tens of milliseconds. */
+const MANY_STORED_NAMES = 5000;
 
 export function createKnownZones(
   stateFolder: string,
@@ -56,7 +59,7 @@ export function createKnownZones(
   const programNow = (): string => (program ??= programOf(compilerEntry));
   return {
     take(zones) {
-      const isFirst = !isTaken && zones.length >= MANY_ZONES && image().zoneCount > 0;
+      const isFirst = !isTaken && image().zoneCount > 0 && isWorthwhile(zones, image());
       isTaken = true;
       if (!isFirst) return { known: [], other: zones };
       const rows = readKnownZones(stateFolder, programNow());
@@ -86,7 +89,7 @@ export function createKnownZones(
     },
     async save(loop) {
       const { core, last } = loop;
-      if (core.zones.size < MANY_ZONES || last.publications === savedWith) return;
+      if (last.publications === savedWith || !isWorthwhile(core.desired.zones, image())) return;
       savedWith = last.publications;
       const fresh = takeTouched(core.zones);
       const rows = (records: Iterable<ZoneRecord>) => rowsOf(records, loop, image, stateFolder);
@@ -101,6 +104,16 @@ export function createKnownZones(
       }
     },
   };
+}
+
+/** Otherwise the zones are compiled sooner than it is found out whether they need to be. */
+function isWorthwhile(zones: SortedList<Zone>, image: TableImage): boolean {
+  const isLarge = ({ apex, isFromStore }: Zone): boolean => {
+    const entry = isFromStore ? findZone(image, nameFromText(apex)!) : null;
+    const names = entry === null ? 0 : readZoneHeader(image.views, entry.header.ref).ownerCount;
+    return names >= MANY_STORED_NAMES;
+  };
+  return zones.length >= MANY_ZONES || [...zones].some(isLarge);
 }
 
 /** Of zones that are served as their files say; others may change while these are written. */

@@ -160,3 +160,17 @@ test("zones of the store are compiled at a start only if their rows have changed
   assert.deepEqual(second.compiled, ["z5.example."]);
   assert.equal(second.loop.rows.served("z6.example.")?.serial, 1);
 });
+
+test("one large zone of the store is not compiled again at a start", async (t) => {
+  const { folder } = createFolder(t);
+  const writer = openStoreWriter(folder, false);
+  t.after(writer.close);
+  const apex = "example.org.";
+  const zone = zoneValue(apex, zoneText(1, "$GENERATE 1-5000 h$ A 192.0.2.1"));
+  const writes = writesOfNewZone(apex, [...rrsetsOf(zone, indexZone(zone))]);
+  writer.apply([{ base: 0, reads: [], writes }]);
+  const zones = [{ apex, file: "", isFromStore: true, steered: [], transfer: NO_TRANSFER }];
+  const first = await startOn(t, folder, zones);
+  await first.known.save(first.loop);
+  assert.deepEqual((await startOn(t, folder, zones, first.memory)).compiled, []);
+});
