@@ -130,7 +130,7 @@ export function createCompilers(
   const sources = createSources();
   const checked = createCheckedZones();
   let closed = false;
-  let rowJobs = 0;
+  const rowJobs = new Set<RowsJob>();
   let updatesOf: UpdatesFinder = () => null;
 
   const jobOf = (zone: Wanted): ZoneJob => jobFor(zone, updatesOf(zone), reports);
@@ -263,7 +263,7 @@ export function createCompilers(
   };
 
   const restIfDone = (): void => {
-    if (!closed && running.size + mapJobs.size + rowJobs === 0) restPool(pool.made);
+    if (!closed && running.size + mapJobs.size + rowJobs.size === 0) restPool(pool.made);
   };
 
   /** J3. Async only so that its result comes back as an event of its own. */
@@ -328,19 +328,8 @@ export function createCompilers(
         if (!closed) reports.onMap(result);
         restIfDone();
       }),
-    async editRows(job) {
-      wakePool(pool.get());
-      rowJobs += 1;
-      const edited: Promise<RowEdit | null> = pool.get().run(job, { name: "rows" });
-      growLater(pool.get());
-      const edit = await edited.finally(() => {
-        rowJobs -= 1;
-        restIfDone();
-      });
-      collectAfter(edit?.built ?? null);
-      return edit;
-    },
-    isRunning: (apex) => (apex === undefined ? running.size + rowJobs > 0 : running.has(apex)),
+    editRows: (job) => runRows(pool.get(), rowJobs, job).finally(restIfDone),
+    isRunning: (apex) => (apex === undefined ? running.size + rowJobs.size > 0 : running.has(apex)),
     forgetText: (apex) => sources.keep(apex, null),
     retain: sources.retain,
     close: () => {
@@ -350,6 +339,21 @@ export function createCompilers(
       return pool.made?.destroy() ?? Promise.resolve();
     },
   };
+}
+
+/** `running` has the job meanwhile. */
+async function runRows(
+  pool: Piscina,
+  running: Set<RowsJob>,
+  job: RowsJob,
+): Promise<RowEdit | null> {
+  wakePool(pool);
+  running.add(job);
+  const edited: Promise<RowEdit | null> = pool.run(job, { name: "rows" });
+  growLater(pool);
+  const edit = await edited.finally(() => running.delete(job));
+  collectAfter(edit?.built ?? null);
+  return edit;
 }
 
 function collectAfter(built: ZoneResult["built"]): void {

@@ -146,13 +146,17 @@ export function isNameText(text: string): boolean {
 const PLAIN_NAME = /^(?:[\w-]{1,63}\.)*[\w-]{1,63}\.?$/;
 
 const encoder = new TextEncoder();
+/** Used again for each name: two new buffers would cost more than reading it. */
+const textRoom = new Uint8Array(4 * NAME_SIZE_MAX);
+const nameRoom = new Uint8Array(NAME_SIZE_MAX + 2);
 
 /** A name from text, relative to `origin` (the root unless given); null if it is none. */
 export function nameFromText(text: string, origin: Uint8Array = ROOT_NAME): Uint8Array | null {
-  const octets = encoder.encode(text);
-  const out = new Uint8Array(NAME_SIZE_MAX + 2);
-  const size = writeName(octets, 0, octets.length, origin, out, 0);
-  return size < 0 ? null : out.slice(0, size);
+  const { read, written } = encoder.encodeInto(text, textRoom);
+  // No name has so long a text, even with every octet escaped.
+  if (read < text.length) return null;
+  const size = writeName(textRoom.subarray(0, written), 0, written, origin, nameRoom, 0);
+  return size < 0 ? null : nameRoom.slice(0, size);
 }
 
 /**

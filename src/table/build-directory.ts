@@ -207,7 +207,7 @@ export function buildDirectory(input: DirectoryInput, digest: Digest): BuiltSegm
   put32(w, head + layout.DIRECTORY_INDEX_BITS, input.indexBits);
   const shardList = putWords(
     w,
-    Uint32Array.from(indexShards, (one) => one.ref),
+    indexShards.map((one) => one.ref),
   );
   put32(w, head + layout.DIRECTORY_INDEX_SHARDS, shardList);
   const masked: WordRun[] = [

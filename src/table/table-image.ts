@@ -263,11 +263,24 @@ function ownExtents({ maps, directory, steering }: TableImage): Extent[] {
 
 function shardExtents({ views }: TableImage, shard: IndexEntries): Extent[] {
   const live: Extent[] = [shard.segment];
+  const addList = (header: number, field: number, count: number): void => {
+    const first = (header + views.u32[(header + layout.SEGMENT_SIZE + field) >> 2]!) >> 2;
+    for (let i = 0; i < count; i += 1) {
+      const ref = views.u32[first + i] as Ref;
+      live.push({ ref, size: segmentLength(views, ref) });
+    }
+  };
   for (const zone of shard.zones.values()) {
     live.push(zone.header);
-    for (const ref of segmentRefs(readZoneHeader(views, zone.header.ref))) {
-      live.push({ ref: ref as Ref, size: segmentLength(views, ref) });
-    }
+    // Read in place: to unpack the headers of all zones would hold up the thread at each save.
+    const head = zone.header.ref + layout.SEGMENT_SIZE;
+    const shardBits = views.u16[(head + layout.ZONE_SHARD_BITS) >> 1]!;
+    addList(zone.header.ref, layout.ZONE_SHARDS, 2 ** shardBits);
+    addList(
+      zone.header.ref,
+      layout.ZONE_DENIALS,
+      views.u32[(head + layout.ZONE_DENIAL_COUNT) >> 2]!,
+    );
   }
   return live;
 }

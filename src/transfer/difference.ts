@@ -68,9 +68,14 @@ function stepOf(
 
 /** `a` with those of its segments that `b` does not reach. */
 function without(a: ZonePlace, b: ZonePlace): ZonePlace {
-  const known = new Set([...b.shardRefs, ...b.denialRefs]);
-  const isNew = (ref: number): boolean => !known.has(ref);
-  return { ...a, shardRefs: a.shardRefs.filter(isNew), denialRefs: a.denialRefs.filter(isNew) };
+  // A shard that stays keeps its number, but a segment of denials may move.
+  const shardRefs: number[] = [];
+  for (let i = 0; i < a.shardRefs.length; i += 1) {
+    if (a.shardRefs[i] !== b.shardRefs[i]) shardRefs.push(a.shardRefs[i]!);
+  }
+  const denials = new Set(b.denialRefs);
+  const denialRefs = a.denialRefs.filter((ref) => !denials.has(ref));
+  return { ...a, shardRefs: new Uint32Array(shardRefs), denialRefs };
 }
 
 function segments({ shardRefs, denialRefs }: ZonePlace): number {
