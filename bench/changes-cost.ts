@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A server that takes changes by API, and what they and its starts cost. */
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { SAVED_TABLE_NAME } from "../src/dataplane/saved/saved-name.ts";
 import { spentMs, untilIdle } from "./idle.ts";
 import { round } from "./kit.ts";
 import { type Server, startAzimuth } from "./server.ts";
@@ -90,12 +89,16 @@ export async function costOf(
   return round((spentMs(pid) - before) / count, 2);
 }
 
+/** Of a state folder that has only a store. */
 export function measureColdStart(place: Place): Promise<Figures> {
-  rmSync(join(place.folder, "state", SAVED_TABLE_NAME), { force: true });
-  const begun = performance.now();
-  return withServer(place, async ({ server }) => ({
-    "start without a saved table, ms": round((await untilIdle(server.pid)).at - begun),
-  }));
+  return withServer(place, async ({ server, writableMs }) => {
+    // Until its table is saved.
+    await untilIdle(server.pid);
+    return {
+      "start without a saved table until the first change, ms": round(writableMs),
+      "memory after that start, MiB": round(server.rssMiB()),
+    };
+  });
 }
 
 export async function restartFigures({ server, writableMs, heldMs }: Writable): Promise<Figures> {

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { nameFromText } from "../src/dns/names.ts";
 import { encodeStoredZone, ZONES_SCOPE } from "../src/reload/stored-zones.ts";
+import type { Write } from "../src/store/transaction.ts";
 import { openStoreWriter } from "../src/store/writer.ts";
 import { writesOfNewZone } from "../src/store/zone-rows.ts";
 import { indexZone, rrsetsOf } from "../src/zone/owner-index.ts";
@@ -37,6 +38,10 @@ const ZONES = "/api/v1/zones";
 const CATALOG = "catalog.example";
 /** The most that one POST may have. */
 const BULK_RRSETS = 10_000;
+/** Zones of one transaction of `fillStore`. */
+const FILLED_ZONES = 10_000;
+/** The last zones, which are made by requests. */
+const REQUESTED_ZONES = 990;
 const FILL_MS_MAX = 300_000;
 
 /** Every zone may be transferred, so each change is written to its journal too. */
@@ -57,19 +62,27 @@ async function tableOf(
   return { title, head: ["", ...heads, "ratio"], rows };
 }
 
-/** Writes the rows that the API would for APEX, in a fraction of the time. */
-export function fillStore(folder: string, names: number): void {
+const zoneName = (i: number): string => (i === 0 ? APEX : `z${i}.example.`);
+
+/** Writes the rows that the API would, in a fraction of the time. */
+function fillStore(folder: string, names: number, zones = 1): void {
   const stateFolder = join(folder, "state");
   mkdirSync(stateFolder, { recursive: true });
   const writer = openStoreWriter(stateFolder, false);
-  const zone = scanZone(Buffer.from(zoneText(names)), {
-    apex: nameFromText(APEX)!,
-    file: "",
-  }).value;
-  const writes = writesOfNewZone(APEX, [...rrsetsOf(zone, indexZone(zone))]);
+  const text = Buffer.from(zoneText(names));
   const value = encodeStoredZone({ settings: {}, attributes: {} });
-  writes.push({ kind: "put", scope: ZONES_SCOPE, key: APEX, value });
-  writer.apply([{ base: 0, reads: [], writes }]);
+  const writesOf = (apex: string): Write[] => {
+    const zone = scanZone(text, { apex: nameFromText(apex)!, file: "" }).value;
+    const all = writesOfNewZone(apex, [...rrsetsOf(zone, indexZone(zone))]);
+    const records = all.filter(({ kind }) => kind === "put");
+    return [{ kind: "put", scope: ZONES_SCOPE, key: apex, value }, ...records];
+  };
+  for (let base = 0; base * FILLED_ZONES < zones; base += 1) {
+    const from = base * FILLED_ZONES;
+    const length = Math.min(FILLED_ZONES, zones - from);
+    const writes = Array.from({ length }, (_, i) => zoneName(from + i)).flatMap(writesOf);
+    writer.apply([{ base, reads: [], writes }]);
+  }
   writer.close();
 }
 
@@ -103,7 +116,7 @@ function costOfRecord({ server, send }: Writable, names: number, count: number):
 }
 
 /** The POST adds names, and the PATCH of PowerDNS's API gives them other addresses. */
-export async function measureBulk({ send }: Writable): Promise<Figures> {
+async function measureBulk({ send }: Writable): Promise<Figures> {
   const names = Array.from({ length: BULK_RRSETS }, (_, i) => `n${i}.${APEX}`);
   const changes = names.map((name) => ({ name, type: "A", ttl: 60, data: [nextAddress()] }));
   const rrsets = names.map((name) => replace(name, "A", nextAddress()));
@@ -124,11 +137,11 @@ export async function measureBulk({ send }: Writable): Promise<Figures> {
 export function measureZones({ folder, program, sizes, count }: SizeOptions): Promise<Table> {
   return tableOf(["Number of zones", "zones"], sizes, async (zones) => {
     const place = { folder: join(folder, `zones-${zones}`), program, resources: TRANSFERRED };
-    fillStore(place.folder, 1);
-    const made = await withServer(place, (one) => createZones(one, zones));
+    fillStore(place.folder, 1, zones - REQUESTED_ZONES);
     const cold = await measureColdStart(place);
-    const [restart, costs] = await withServer(place, async (one) => [
+    const [restart, made, costs] = await withServer(place, async (one) => [
       await restartFigures(one),
+      await createZones(one, zones),
       await costsWithZones(one, zones, count),
     ]);
     const resources = `${TRANSFERRED}\ncatalogs: { ${CATALOG}: {} }`;
@@ -149,11 +162,9 @@ export function measureZones({ folder, program, sizes, count }: SizeOptions): Pr
   });
 }
 
-const zoneName = (i: number): string => (i === 0 ? APEX : `z${i}.example.`);
-
-export async function createZones({ send }: Writable, zones: number): Promise<Figures> {
+async function createZones({ send }: Writable, zones: number): Promise<Figures> {
   const begun = performance.now();
-  let next = 1;
+  let next = zones - REQUESTED_ZONES;
   const run = async (): Promise<void> => {
     while (next < zones) {
       const zone = zoneName(next++);
@@ -163,11 +174,11 @@ export async function createZones({ send }: Writable, zones: number): Promise<Fi
     }
   };
   await Promise.all(Array.from({ length: WRITERS }, run));
-  const perSec = round((1000 * zones) / (performance.now() - begun));
+  const perSec = round((1000 * REQUESTED_ZONES) / (performance.now() - begun));
   return { [`zones created per second, ${WRITERS} writers`]: perSec };
 }
 
-export async function costsWithZones(
+async function costsWithZones(
   { server, send }: Writable,
   zones: number,
   count: number,

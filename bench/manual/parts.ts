@@ -45,7 +45,7 @@ export const PARTS = {
     smoke: "1 10 100",
     seconds: 30,
   },
-  store: { command: "changes.ts", full: "--store", smoke: "--smoke --store", seconds: 180 },
+  store: { command: "changes.ts", full: "--store", smoke: "--smoke --store", seconds: 300 },
   "transfer-out": { command: "axfr.ts", full: "1000000 11", smoke: "100 1", seconds: 20 },
   "transfer-in": { command: "axfr-in.ts", full: "1000000 3", smoke: "100 1", seconds: 60 },
   xdp: {

@@ -18,7 +18,7 @@ import { publish, type Results, readPublished, readResult } from "./results.ts";
 const USAGE = `npm run bench:manual -- [part…] [--minutes N] [--smoke]
 
   part         ${PART_NAMES.join(", ")}; all by default
-  --minutes N  time limit of the whole run; 22
+  --minutes N  time limit of the whole run; 27
   --smoke      smallest sizes: prints the page and saves nothing
 `;
 /** From SIGTERM to SIGKILL. */
@@ -86,7 +86,7 @@ async function main(): Promise<number> {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
-      minutes: { type: "string", default: "22" },
+      minutes: { type: "string", default: "27" },
       smoke: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
     },
