@@ -66,10 +66,28 @@ test("the PowerDNS API", async (t) => {
   for (const part of [protocol, access, records, ownRecords, zones, dynamics, dynamicZones]) {
     await part(t, world);
   }
+  await essentials(t, world);
   for (const [name, scene] of Object.entries(clientScenes)) {
     await t.test(`the requests of ${name}`, () => scene(pdns, server.v4));
   }
 });
+
+async function essentials(t: TestContext, { server, patch }: World): Promise<void> {
+  await t.test("the SOA and the NS records of the apex outlast their deletion", async () => {
+    const essential = () =>
+      Promise.all(["SOA", "NS"].map((type) => ask(server.v4, "example.org", type)));
+    await patch(204, replace("cut.example.org.", "NS", "ns.example.net."));
+    const before = await essential();
+    await patch(204, remove("example.org.", "SOA"), replace("example.org.", "NS"));
+    assert.deepEqual(await essential(), before);
+    await patch(204, remove("example.org.", "NS"), remove("cut.example.org.", "NS"));
+    assert.deepEqual((await essential())[1], before[1]);
+    assert.equal(
+      (await server.api("/api/v1/zones/example.org/records/cut.example.org/NS")).status,
+      404,
+    );
+  });
+}
 
 async function protocol(t: TestContext, { server, pdns }: World): Promise<void> {
   await t.test("good and bad requests get the statuses of PowerDNS", async () => {

@@ -184,7 +184,6 @@ export const refusedHere: readonly Request[] = [
   patch(204, replace("list.test.", "ALIAS", "example.net.")),
   patch(204, replace("lua.list.test.", "LUA", "A \"pickrandom({'192.0.2.1'})\"")),
   patch(204, replace("hidden.sub.list.test.", "TXT", '"below a delegation"')),
-  patch(204, remove("list.test.", "NS")),
   post(201, { name: "signed.test.", dnssec: true }),
   post(201, { name: "catalog.test.", kind: "Producer" }),
   post(201, { name: "orphan.test.", kind: "Slave", nameservers: [] }),

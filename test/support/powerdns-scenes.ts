@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import type { BoundAddress } from "../../src/system/address.ts";
 import { ask } from "./daemon-client.ts";
-import { type Ask, rrsetsOf } from "./powerdns-client.ts";
+import { type Ask, remove, replace, rrsetsOf } from "./powerdns-client.ts";
 import { sendAll } from "./powerdns-requests.ts";
 
 type Scene = (pdns: Ask, dns: BoundAddress) => Promise<void>;
@@ -75,6 +75,11 @@ const terraform: Scene = async (pdns, dns) => {
   await sendAll(pdns, [
     [204, `PUT /zones/copy.${name}`, { name: `copy.${name}`, kind: "Slave", account: "" }],
     [204, `PATCH /zones/${name}`, { rrsets: [{ ...www, changetype: "DELETE", ttl: 0 }] }],
+    // Records that are resources of their own go before their zone, and before each replacement.
+    [204, `PATCH /zones/${name}`, { rrsets: [remove(name, "NS")] }],
+    [204, `PATCH /zones/${name}`, { rrsets: [replace(name, "NS", "ns2.example.net.")] }],
+    [204, `PATCH /zones/${name}`, { rrsets: [replace(name, "NS")] }],
+    [204, `PATCH /zones/${name}`, { rrsets: [remove(name, "SOA")] }],
     [204, `DELETE /zones/${name}`],
     [204, `DELETE /zones/copy.${name}`],
   ]);

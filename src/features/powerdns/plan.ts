@@ -51,7 +51,9 @@ export async function planEdits(
   const servedAt = (owner: Uint8Array) => (isNew ? [] : rrsetsAt(host, apex, owner));
   const hasRecords = ({ owner, type }: Edit): boolean =>
     type === LUA ? before.has(nameToText(owner)) : servedAt(owner).some((one) => one.type === type);
-  const sets = await finishInSlices(setsOf(plain, steering, before, temporaryRecords(host, apex)));
+  const possible = plain.filter((edit) => !removesEssential(edit, apex));
+  const temporary = temporaryRecords(host, apex);
+  const sets = await finishInSlices(setsOf(possible, steering, before, temporary));
   await finishInSlices(checkDynamics(edits, sets, servedAt));
   const reader = isNew ? null : host.store.reader;
   const writes = await finishInSlices(extraWrites(reader, apex, edits, hasRecords));
@@ -67,6 +69,15 @@ export async function planEdits(
   }));
   const also = { base, reads: [...rows.reads, ...names], writes: [...writes, ...rows.writes] };
   return { sets, also, steered: steering.steered };
+}
+
+/**
+ * The SOA and the NS records of the apex stay until they are replaced, as with UPDATE (RFC 2136
+ * §3.4.2.3). Terraform deletes them before it deletes the zone, and some clients before each change.
+ */
+function removesEssential({ owner, type, records }: Edit, apex: string): boolean {
+  const isEssential = (type === Type.SOA || type === Type.NS) && nameToText(owner) === apex;
+  return isEssential && records?.contents.length === 0;
 }
 
 export async function prepareSteering(
