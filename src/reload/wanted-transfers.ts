@@ -71,6 +71,16 @@ function editedWants(
   return zones === wanted.zones ? wanted : { ...wanted, zones };
 }
 
+/** The zones whose steered names are other records in a transfer after a change of steering. */
+export function reflattenedZones(before: DesiredState, after: DesiredState): readonly string[] {
+  const [old, now] = [before, after].map((state) => {
+    const zones = wantedZones(state, [...state.zones].filter(isFlattened));
+    return new Map(zones.map(({ apex, flattened }) => [apex, flattened]));
+  });
+  const apexes = new Set([...old!.keys(), ...now!.keys()]);
+  return [...apexes].filter((apex) => !sameValue(old!.get(apex) ?? [], now!.get(apex) ?? []));
+}
+
 function isFlattened({ transfer, steered }: Zone): boolean {
   return transfer.steered === "flatten" && steered.length > 0;
 }

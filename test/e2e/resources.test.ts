@@ -27,7 +27,7 @@ const files = (v4: string, hasSpare = true) => ({
     ...(hasSpare && { spare: { endpoints: { one: { pop: "fra", v4: "192.0.2.50" } } } }),
   },
   policies: { web: { pool: "edge" } },
-  zones: { "example.org": { file: "org", steer: { www: "web" } } },
+  zones: { "example.org": { file: "org", steer: { www: "web" }, transferSteered: "flatten" } },
 });
 
 test("steering resources", async (t) => {
@@ -42,6 +42,24 @@ test("steering resources", async (t) => {
     const run = runAzimuth(site, args);
     return { code: await run.ended, text: run.stdout() + run.stderr() };
   };
+
+  await t.test("the serial rises if secondaries would get other records", async () => {
+    const serial = async () =>
+      Number((await ask(server.v4, "example.org", "SOA"))[0]!.split(" ")[2]);
+    const name = { kind: "names", id: "new.example.org" };
+    const fra1 = { kind: "endpoints", id: "edge/fra1" };
+    for (const [one, step] of [
+      [{ ...name, value: "web" }, 1],
+      [{ ...fra1, set: { weight: 7 } }, 0],
+      [{ ...fra1, set: { v4: "192.0.2.77" } }, 1],
+      [{ ...fra1, reset: true }, 1],
+      [{ ...name, reset: true }, 1],
+    ] as const) {
+      const before = await serial();
+      const { status, body } = await change([one]);
+      assert.deepEqual([status, body.warnings, await serial()], [200, [], before + step]);
+    }
+  });
 
   await t.test("a change is served when the reply comes, under a condition", async () => {
     const read = await server.api(FRA1);

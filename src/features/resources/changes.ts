@@ -2,6 +2,7 @@
 /** Makes or tries changes of steering resources. It is imported at the first one. */
 import { createTurns } from "../../http/turns.ts";
 import type { Host } from "../../reload/service.ts";
+import { reflattenedZones } from "../../reload/wanted-transfers.ts";
 import { runTrial, trialJob } from "./dry-run.ts";
 import { setsInTheWay } from "./fit.ts";
 import { NOT_COMBINED } from "./lags.ts";
@@ -57,11 +58,20 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
     change: (changes, options) =>
       new Promise((resolve) => {
         void inTurn("change", async () => {
-          const again = () => prepare(changes, options);
+          let states: Checked["states"] | undefined;
+          const again = () => {
+            const prepared = prepare(changes, options);
+            if (!("refusal" in prepared)) states = prepared.states;
+            return prepared;
+          };
           const done = options?.replacesRecords
             ? commitReplacing(host, changes, again)
             : commit(host, again);
-          resolve(done);
+          resolve(
+            done.then(async (made) =>
+              "refusal" in made ? made : raiseSerials(host, states!, made),
+            ),
+          );
           await Promise.race([done, nextRows()]).catch(() => {});
         });
       }),
@@ -97,6 +107,27 @@ async function commit({ store }: Host, prepare: Prepare): Promise<Changed | Refu
   if (result.kind === "declined" && result.value !== null) return result.value;
   const { resources, warnings } = last!;
   return { resources, warnings, unserved: result.kind === "done" ? result.unserved : [] };
+}
+
+/**
+ * Secondaries that get steered names flattened transfer a zone only for a newer serial. It rises when
+ * all servers have the new steering, so that none sends the old records with it.
+ */
+async function raiseSerials(
+  { loop, transfer }: Host,
+  states: Checked["states"],
+  made: Changed,
+): Promise<Changed> {
+  const raise = async (apex: string): Promise<readonly string[]> => {
+    const serialAbove = loop.core.zones.get(apex)?.serial ?? null;
+    if (serialAbove === null) return [];
+    const change = { serial: null, sets: [], records: [], by: "API", serialAbove };
+    const { outcome, isSaved, reason } = await transfer.change(apex, change);
+    if (outcome === "done" || isSaved) return [];
+    return [`secondaries of ${apex} get this change only with its next serial: ${reason}`];
+  };
+  const warnings = await Promise.all(reflattenedZones(...states).map(raise));
+  return { ...made, warnings: [...made.warnings, ...warnings.flat()] };
 }
 
 /** Of a change that conflicts with others each time. */
