@@ -111,8 +111,8 @@ interface State extends ServedRowsOptions {
   readonly unsettled: Set<string>;
   readonly early: Set<string>;
   readonly floors: SerialFloors;
-  /** Zones that could not be compiled for want of the store. */
-  readonly unreadable: Set<string>;
+  /** Zones that could not be compiled for want of the store, with its `resets` at their last retry. */
+  readonly unreadable: Map<string, number>;
   /** Each returns true when it has its answer. */
   readonly questions: Map<string, Set<() => boolean>>;
   /** Zones to look at when the present event is over. */
@@ -134,7 +134,7 @@ export function createServedRows(options: ServedRowsOptions): ServedRows {
     unsettled: new Set(),
     early: new Set(),
     floors: openSerialFloors(options.stateFolder),
-    unreadable: new Set(),
+    unreadable: new Map(),
     questions: new Map(),
     touched: new Set(),
   };
@@ -143,6 +143,7 @@ export function createServedRows(options: ServedRowsOptions): ServedRows {
     changed: (changes) => (changes === null ? compareAll(s) : takeRows(s, changes)),
     lags: () => [...s.behind].map(([apex, behind]) => lagOf(s, apex, behind)),
     tick() {
+      retryUnreadable(s, false);
       s.floors.save();
       touch(s, [...s.behind.keys(), ...s.questions.keys(), ...s.early]);
     },
@@ -249,8 +250,19 @@ function compareAll(s: State): void {
     if (coming !== null || !isCurrent(s, served, version))
       want(s, apex, version, Math.max(1, version));
   }
-  for (const apex of [...s.unreadable]) s.compile(apex);
-  s.unreadable.clear();
+  retryUnreadable(s, true);
+}
+
+/** Also at each tick, because a failure may arrive after the store is back. */
+function retryUnreadable(s: State, isAll: boolean): void {
+  const { resets } = s.store.head();
+  for (const [apex, tried] of [...s.unreadable]) {
+    if (!s.core.zones.has(apex)) s.unreadable.delete(apex);
+    else if (isAll || tried !== resets) {
+      s.unreadable.set(apex, resets);
+      s.compile(apex);
+    }
+  }
 }
 
 /** By apex: the version that has last changed each zone that has rows, or has had some. */
@@ -280,7 +292,9 @@ function takeResult(s: State, { apex, built, basis, faults }: ZoneResult): void 
   promote(s, record);
   if (faults.some(({ key }) => key === "ZONE_AWAITS_REVISION")) s.early.add(apex);
   else s.early.delete(apex);
-  if (built === null) takeFailure(s, record, faults);
+  if (!faults.some(({ key }) => key === "ZONE_STORE_UNREADABLE")) s.unreadable.delete(apex);
+  else if (!s.unreadable.has(apex)) s.unreadable.set(apex, -1);
+  if (built === null) takeFailure(s, record);
   else if (basis === undefined) forget(s, apex);
   else {
     const served = s.versions.get(apex)?.served ?? null;
@@ -293,9 +307,8 @@ function takeResult(s: State, { apex, built, basis, faults }: ZoneResult): void 
   if (behind !== undefined || s.questions.has(apex)) touch(s, [apex]);
 }
 
-function takeFailure(s: State, { zone, inForce }: ZoneRecord, faults: readonly Fault[]): void {
+function takeFailure(s: State, { zone, inForce }: ZoneRecord): void {
   const { apex } = zone;
-  if (faults.some(({ key }) => key === "ZONE_STORE_UNREADABLE")) s.unreadable.add(apex);
   if (s.versions.has(apex) || !inForce || !isPrimary(zone) || isEmpty(s)) return;
   // A start beside a file with errors. One serial stands for one content, so the saved table may do.
   const { file = null, serial = 0, version = 0 } = headOf(s, apex) ?? {};

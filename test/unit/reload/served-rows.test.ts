@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { fault } from "../../../src/base/faults.ts";
 import { compileZone } from "../../../src/compile/zone.ts";
 import type { Head, Row } from "../../../src/store/transaction.ts";
 import { writesOfNewZone, writesOfSerialAbove, zoneScope } from "../../../src/store/zone-rows.ts";
@@ -79,6 +80,16 @@ test("an edit that was not noticed yet is earlier than the change that follows i
   await server.put(www(4));
   await server.edit(2, www(33));
   assert.deepEqual([server.served(), server.serial()], [[www(4)], 4]);
+});
+
+test("a zone whose compilation fails just before the store is back is compiled again", async (t) => {
+  const server = await startServer(t, createSharedStore(t), { lines: [www(1)] });
+  const faults = [fault("ZONE_STORE_UNREADABLE", { file: "", line: 0, column: 0 }, "")];
+  server.writeFile(2, www(22));
+  const { rows } = server.loop;
+  rows.compiled({ apex: APEX, built: null, faults, files: [], recordCount: 0, source: null });
+  rows.tick();
+  await until("it is served", () => server.served()[0] === www(22));
 });
 
 test("V5: rows of a later revision wait for its file, and nothing is prepared against the old one", async (t) => {
