@@ -302,3 +302,10 @@ test("zones by API", async (t) => {
     },
   );
 });
+
+test("an empty file makes no zone", async (t) => {
+  const site = createSite(t, { zones: {} });
+  site.write("empty", "\n");
+  const { code, err } = await runVerb(site, "zone", "add", "new.example", "--file", "empty");
+  assert.deepEqual([code, /empty is empty/.test(err)], [1, true]);
+});

@@ -22,6 +22,11 @@ export async function runZoneAdd(call: Call<Options, ZoneActions>): Promise<Outc
     call.terminal.err(`azimuth: ${printable(`${file} cannot be read: ${reasonOf(error)}`)}\n`);
     return exitCodes.NEGATIVE;
   }
+  // A failed export leaves such a file, and the zone would deny all its names.
+  if (text?.trim() === "") {
+    call.terminal.err(`azimuth: ${printable(file!)} is empty; for an empty zone omit --file\n`);
+    return exitCodes.NEGATIVE;
+  }
   const settings = settingsOf(call.options);
   const body = { zone: call.args[0], text, nameservers: wordsOf(nameservers), settings };
   return change(call, { method: "POST", path: "/api/v1/zones", body }, (made, isDry) => {
