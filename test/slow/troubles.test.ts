@@ -197,7 +197,9 @@ test("an upgrade with a full state folder keeps a drain that could not be saved"
   await example.serves("www", NEAR);
   const fill = () => appendFileSync(site.path("state/ballast"), new Uint8Array(5 << 20));
   assert.throws(fill, /ENOSPC/);
-  await runVerb(site, "drain", "fra", "--socket", site.socket);
+  // On a busy machine the other POP may not have passed its first probe yet.
+  const drained = await runVerb(site, "drain", "fra", "--force", "--socket", site.socket);
+  assert.equal((await get(site, "/api/v1/forced")).body.length, 1, drained.err);
   await example.serves("www", FAR);
   // A save that was running at the first fill has freed the space of its former file.
   assert.throws(fill, /ENOSPC/);
