@@ -77,7 +77,7 @@ export function masterText(octets: Uint8Array): Uint8Array | string {
 }
 
 /** Some programs end lines with a carriage return alone. Of other texts only the first line is read. */
-function withNewlines(octets: Uint8Array): Uint8Array {
+export function withNewlines(octets: Uint8Array): Uint8Array {
   if (octets.includes(0x0a) || !octets.includes(0x0d)) return octets;
   return octets.map((octet) => (octet === 0x0d ? 0x0a : octet));
 }

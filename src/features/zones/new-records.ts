@@ -13,6 +13,7 @@ import { zoneTemplateFields } from "../../resource/schema-template.ts";
 import type { ZoneTemplate } from "../../resource/types.ts";
 import { nextCount } from "../../store/transaction.ts";
 import { checkZone } from "../../zone/check.ts";
+import { withNewlines } from "../../zone/encoding.ts";
 import { indexZone, rrsetsOf } from "../../zone/owner-index.ts";
 import { type RRset, zoneOfRRsets } from "../../zone/records.ts";
 import { scanZone } from "../../zone/scan.ts";
@@ -89,7 +90,7 @@ function faultText({ place, detail }: Fault): string {
 /** Checked as it is, because only here its faults have lines. */
 function readText(apex: Uint8Array, text: string) {
   const options = { apex, file: "", recordsMax: NEW_RECORDS_MAX };
-  const { value, faults } = scanZone(new TextEncoder().encode(text), options);
+  const { value, faults } = scanZone(withNewlines(new TextEncoder().encode(text)), options);
   const index = indexZone(value);
   const found = checkZone(value, index).filter(({ key }) => !FROM_TEMPLATE.has(key));
   const sets = [...rrsetsOf(value, index)].filter(({ owner }) => isSubdomain(owner, apex));

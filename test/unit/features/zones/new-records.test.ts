@@ -54,3 +54,9 @@ test("a warning is reported, and refuses only a strict zone", () => {
 test("signatures are refused", () => {
   assert.match(made({ text: "@ 60 NSEC a.example. NS SOA\n" }), /"refused"/);
 });
+
+test("lines may end as in a zone file", () => {
+  const text = `${soa(5)}www 60 A 192.0.2.1\n`;
+  for (const end of ["\r\n", "\r"])
+    assert.equal(made({ text: text.replaceAll("\n", end) }), made({ text }));
+});
