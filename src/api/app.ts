@@ -22,6 +22,7 @@ import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify }
 import { Breach } from "../base/assert.ts";
 import { USER_HEADER } from "../control/documents.ts";
 import { dialectRows, discoveryReply, inDialect } from "../features/powerdns/rows.ts";
+import { withRelativeLink } from "../http/paging.ts";
 import { jsonReply, problemReply, type Reply, rawReply } from "../http/problem.ts";
 import type { OpenKind, RouteRow } from "../http/route.ts";
 import { BUSY, queueWork } from "../http/work-queue.ts";
@@ -332,7 +333,10 @@ function addRoute(
     const failed = (error: unknown): void => void reply.send(error);
     const broken = (err: unknown): void =>
       recorder.log.error({ err, path: request.url }, "API request failed");
-    carryOut(row, recorder, ask, (outcome) => void send(reply, outcome, broken), failed);
+    const hasProxy = Boolean(recorder.access?.rules().publicOrigin);
+    const answer = (outcome: Reply): void =>
+      void send(reply, hasProxy ? withRelativeLink(outcome, row.path) : outcome, broken);
+    carryOut(row, recorder, ask, answer, failed);
   };
   app.route({
     method: row.method,

@@ -104,3 +104,11 @@ function linkTo(
   }
   return { next, headers: { link: `<${path}?${words}>; rel="next"` } };
 }
+
+/** The link to the next part relative to `path`, so that it is also right below the folder of a proxy. */
+export function withRelativeLink(reply: Reply, path: string): Reply {
+  const link = reply.headers?.["link"];
+  if (link === undefined) return reply;
+  const up = "../".repeat(path.split("/").length - 2);
+  return { ...reply, headers: { ...reply.headers, link: link.replace("</", `<${up}`) } };
+}

@@ -96,6 +96,9 @@ test("tokens, commands and the API of PowerDNS work below the path of a proxy", 
   assert.match(await run("zone add a.shops.example --nameservers ns.invalid"), /^0 /);
   assert.match(await run("record add a.shops.example www A 192.0.2.1"), /^0 /);
   assert.match(await run("record add example.org www A 192.0.2.1"), /^1 .*no rights in the zone/s);
+  const first = await send("admin", "api/v1/zones?limit=1");
+  const next = new URL(/<(.*)>/.exec(first.headers.get("link")!)![1]!, first.url);
+  assert.match(await (await send("admin", next.href)).text(), /"example\.org\."/);
   const listed = await (await send("shop", "api/v1/servers/localhost/zones")).text();
   assert.deepEqual(listed.match(/(?<="name":")[^"]+/g), ["a.shops.example."]);
   const zone = "api/v1/servers/localhost/zones/a.shops.example.";
