@@ -6,6 +6,7 @@
 import { isBusy } from "../control/publication.ts";
 import type { ControlCore } from "../control/state.ts";
 import type { Memory } from "../dataplane/memory.ts";
+import { isPrimary } from "../resource/roles.ts";
 import { currentRoot } from "../table/publish.ts";
 import { readZoneHeader, type TableImage, type ZoneEntry } from "../table/table-image.ts";
 import { NO_REVISION } from "./unserved-text.ts";
@@ -15,18 +16,24 @@ interface ZoneReadinessInput {
   readonly loop: { readonly core: ControlCore; readonly publisher: { readonly image: TableImage } };
   readonly isConfigured: () => boolean;
   readonly awaitsRevision: () => boolean;
+  /** The store is lost or damaged, and the cluster will send it. */
+  readonly awaitsStore: () => boolean;
 }
 
 /** The function returns why the server is not ready, or null. */
 export function createZoneReadiness(input: ZoneReadinessInput): () => string | null {
   // A zone that is added to a running server must not take its address out of service.
   let isStarting = true;
+  let hasAwaitedStore = false;
   return () => {
     const { core, publisher } = input.loop;
     if (currentRoot(input.memory.control) === 0) return "no table is in force";
     const isConfigured = input.isConfigured();
     const hasData = isConfigured ? hasZoneInForce(core) : hasZoneWithData(publisher.image);
     if (!hasData && input.awaitsRevision()) return NO_REVISION;
+    hasAwaitedStore ||= input.awaitsStore();
+    const lacking = isStarting && hasAwaitedStore ? countLacking(core, input.awaitsStore()) : 0;
+    if (lacking > 0) return `zones that wait for the store of the cluster: ${lacking}`;
     const unpublished = isStarting ? countUnpublished(core) : 0;
     if (unpublished > 0) return `zones that wait for their first publication: ${unpublished}`;
     const wanted = isConfigured ? core.zones.size : publisher.image.zoneCount;
@@ -40,6 +47,14 @@ export function createZoneReadiness(input: ZoneReadinessInput): () => string | n
 function countUnpublished(core: ControlCore): number {
   if (!isBusy(core)) return 0;
   return [...core.zones.waiting.values()].filter(({ inForce }) => !inForce).length;
+}
+
+/** Zones that the saved table lacks, until they have been compiled with the store. */
+function countLacking({ zones }: ControlCore, isStoreAway: boolean): number {
+  return [...zones.unsettled.values()].filter(
+    ({ zone, inForce, compiling, waiting }) =>
+      isPrimary(zone) && !inForce && (isStoreAway || compiling || waiting !== null),
+  ).length;
 }
 
 function hasZoneInForce({ zones }: ControlCore): boolean {

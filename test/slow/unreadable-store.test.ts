@@ -2,9 +2,12 @@
 /** A server that starts while its store cannot be read. */
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
-import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
+import { createSite, httpRequest, startTestDaemon, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { stateFolder } from "../support/follow.ts";
+import { createRecordCluster } from "../support/record-cluster.ts";
 import { runVerb } from "../support/verbs.ts";
 
 const endpoint = (pop: string, last: number) => ({ pop, v4: `192.0.2.${last}` });
@@ -60,4 +63,42 @@ test("it keeps its last state, goes on steering, says so, and recovers", async (
   );
   await verb("endpoint reset web/b");
   assert.equal(await answer("api.example"), "192.0.2.2,192.0.2.3");
+});
+
+test("a member is not ready while a zone waits for its lost store", async (t) => {
+  const names = ["ns1", "ns2"];
+  const world = await createRecordCluster(t, { names }, []);
+  const { cluster, site } = world;
+  const path = (name: string) => join(stateFolder(cluster, "ns2"), name);
+  const endAll = () => Promise.all(names.map((name) => cluster.end(name, "SIGTERM")));
+  const startAll = () => {
+    for (const name of names) cluster.start(name);
+    return cluster.until("ns2", ({ trouble, members }) => trouble === "" && members.length === 2);
+  };
+  await startAll();
+  await world.apply("ns1", 1);
+  assert.equal((await world.put("ns1", "a", "192.0.2.7")).status, 200);
+  await endAll();
+  const table = readFileSync(path("table.azimuth"));
+  await startAll();
+  site.configure({ zones: { "example.org": { file: "zone" }, "example.net": { file: "zone" } } });
+  const applied = await world.verb("ns1", "apply", "azimuth.yaml", "--yes", "--force");
+  assert.equal(applied.code, 0, applied.out + applied.err);
+  await endAll();
+
+  writeFileSync(path("table.azimuth"), table);
+  for (const end of ["", "-wal", "-shm"]) rmSync(path(`store.db${end}`), { force: true });
+  cluster.start("ns2");
+  const readiness = () =>
+    httpRequest("http://localhost/readyz", "GET", path("control.sock")).catch(() => null);
+  await until("it says why", async () => {
+    const reply = await readiness();
+    assert.notEqual(reply?.status, 200);
+    return /wait for the store of the cluster: 1/.test(reply?.text ?? "");
+  });
+  await world.serve(["ns2"], { a: "192.0.2.7" });
+  cluster.start("ns1");
+  await until("it is ready", async () => (await readiness())?.status === 200);
+  const soa = await ask({ host: "127.0.0.1", port: cluster.port("ns2") }, "example.net.", "SOA");
+  assert.equal(soa.length, 1);
 });

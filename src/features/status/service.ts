@@ -44,6 +44,7 @@ export const service = defineService("status", (host): StatusService => {
     loop,
     isConfigured: () => state.isConfigured,
     awaitsRevision: () => state.loaded.awaitsRevision === true,
+    awaitsStore: () => Boolean(data.node.cluster) && host.store.trouble() !== "",
   });
   return {
     onCommand(command) {
