@@ -131,6 +131,8 @@ test("a secondary whose primary is gone", async (t) => {
           return Number.isNaN(left) ? null : left;
         }),
       );
+      const expiry = 'azimuth_zone_expiry_timestamp_seconds{zone="example.org."}';
+      isLeft((await server.metrics()).get(expiry)! - Math.ceil(Date.now() / 1000));
       isLeft(await soaExpire(server.v4));
       // A refresh by SOA asks again, and the kept file has it for a restart.
       const before = (await server.api("/api/v1/zones/example.org")).body.secondary.confirmedAt;

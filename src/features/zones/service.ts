@@ -11,16 +11,15 @@ import type {
   ZoneStatus,
 } from "../../control/documents.ts";
 import type { SecondaryStatus, ZoneChange } from "../../dataplane/transfer-link.ts";
-import type { CatalogStatus } from "../../reload/catalogs.ts";
 import { defineService, type Host, type Service } from "../../reload/service.ts";
 import { apexOf } from "../../resource/changes.ts";
 import { isSecondary } from "../../resource/roles.ts";
 import { TEMPLATE_TTL_SECS } from "../../resource/zone-settings.ts";
 import type { Lag } from "../../store/progress.ts";
 import { zoneScope } from "../../store/zone-rows.ts";
-import type { Family } from "../../telemetry/metrics.ts";
 import { createZoneActions } from "./actions.ts";
 import { createHandover } from "./handover.ts";
+import { catalogFamilies, zoneFamilies } from "./metrics.ts";
 import { createRebases } from "./rebases.ts";
 import { readRecords, zoneFile } from "./records.ts";
 import {
@@ -96,7 +95,7 @@ export const service = defineService("zones", (host): ZoneService => {
       for (const one of report.list) secondaries.set(one.apex, one);
     },
     previewRevision: ({ state }) => ({ overridden: [], broken: host.storedZones.brokenBy(state) }),
-    metrics: () => catalogFamilies(host),
+    metrics: () => [...catalogFamilies(host), ...zoneFamilies(host, secondaries)],
     warnings: () => [...catalogs.warnings(), ...host.storedZones.warnings()],
     *zones(after = "") {
       const describe = createStatuses(host, secondaries);
@@ -135,22 +134,4 @@ function unpublished({ loop: { core } }: Host): readonly Lag[] {
   const added = [...absent.values()].filter(({ zone }) => zone.isFromApi && isSecondary(zone));
   const apexes = [...added.map(({ zone }) => zone.apex), ...core.removed];
   return apexes.map((apex) => ({ scope: zoneScope(apex), since: 1 }));
-}
-
-/** One gauge of each for a catalog; nothing on servers without. */
-function catalogFamilies({ catalogs }: Host): readonly Family[] {
-  const rows = catalogs.apexes().flatMap((apex) => {
-    const status = catalogs.statusOf(apex);
-    return status === null ? [] : [{ labels: { catalog: apex }, status }];
-  });
-  const family = (name: string, help: string, of: (status: CatalogStatus) => number): Family => {
-    const samples = rows.map(({ labels, status }) => ({ labels, value: of(status) }));
-    return { name: `azimuth_catalog_${name}`, help, type: "gauge", samples };
-  };
-  if (rows.length === 0) return [];
-  return [
-    family("members", "Zones that are served because a catalog lists them.", (s) => s.members),
-    family("clashes", "Listed zones that already exist elsewhere.", (s) => s.clashes.length),
-    family("broken", "1 if the catalog cannot be used.", (s) => (s.broken === null ? 0 : 1)),
-  ];
 }

@@ -42,6 +42,7 @@ test("the documents of a running server", async (t) => {
   });
   const metrics = await server.metrics();
   assert.equal(metrics.get("azimuth_zones"), 1);
+  assert.equal(metrics.get('azimuth_zone_serial{zone="example.org."}'), 4);
   const answers = metrics.get('azimuth_zone_answers_total{zone="example.org."}')!;
   assert.ok(answers > 0);
   assert.ok((await server.api("/api/v1/zones")).body[0].answers >= answers);
