@@ -3,15 +3,7 @@
  * Accepted updates in the store: kills, edits by hand beside it, and the way into the file.
  */
 import assert from "node:assert/strict";
-import {
-  chmodSync,
-  chownSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, chownSync, readFileSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { test } from "node:test";
 import { Rcode } from "../../src/dns/iana.ts";
 import { openStoreReader } from "../../src/store/reader.ts";

@@ -8,7 +8,7 @@ import { type TestContext, test } from "node:test";
 import type { ClusterDocument } from "../../src/revision/documents.ts";
 import { skipTls } from "../support/certificates.ts";
 import { createCluster, isWhole } from "../support/cluster.ts";
-import { createSite, httpRequest, parseMetrics, until, zoneText } from "../support/daemon.ts";
+import { createSite, httpRequest, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { makeSubscriber, stateFolder, untilFollowing } from "../support/follow.ts";
 import { freePort } from "../support/ports.ts";
