@@ -15,8 +15,14 @@ const RESERVED_MAX = 3 * 2 ** 30;
 /** `files` are below `test`. Properties get the same inputs at each run, or those of SEED. */
 export async function runTogether(files: readonly string[]): Promise<void> {
   fc.configureGlobal({ seed: Number(process.env["SEED"] ?? 20_261_219) });
+  const reserved = (): number => process.memoryUsage().arrayBuffers;
+  // What is still in use does not count, or every later test would pay for a collection.
+  let kept = 0;
   afterEach(() => {
-    if (process.memoryUsage().arrayBuffers > RESERVED_MAX) collectGarbage();
+    kept = Math.min(kept, reserved());
+    if (reserved() - kept <= RESERVED_MAX) return;
+    collectGarbage();
+    kept = reserved();
   });
   for (const file of files.toSorted()) {
     await import(pathToFileURL(join(import.meta.dirname, "..", file)).href);
