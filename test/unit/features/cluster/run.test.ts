@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { test } from "node:test";
+import { DEFAULT_RULES } from "../../../../src/api/access.ts";
 import type { Access } from "../../../../src/api/app.ts";
 import { startApi } from "../../../../src/api/server.ts";
 import type { ClusterAccess } from "../../../../src/features/cluster/service.ts";
@@ -135,6 +136,7 @@ test("the same verbs ask a server on another machine over its API", async (t) =>
     ofCertificate: () => null,
     tls: () => ({ cert, key }),
     requestsPerSecond: () => 100,
+    rules: () => DEFAULT_RULES,
   };
   let broken = ["www needs the policy near"];
   const value = () => ({ overridden: [], broken, missing: [] });
