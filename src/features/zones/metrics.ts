@@ -17,17 +17,21 @@ export function zoneFamilies(
       const value = of(zone);
       return value === null ? [] : [{ labels: { zone }, value }];
     });
-    return { name: `azimuth_zone_${name}`, help, type: "gauge", samples };
+    return { name, help, type: "gauge", samples };
   };
   return [
-    family("serial", "Serial of the version that is served.", (zone) => {
+    family("azimuth_zone_serial", "Serial of the version that is served.", (zone) => {
       const record = loop.core.zones.get(zone);
       return record?.inForce && !record.expired ? record.serial : null;
     }),
-    family("expiry_timestamp_seconds", "UNIX time at which a secondary zone expires.", (zone) => {
-      const expiresAt = secondaries.get(zone)?.expiresAt;
-      return expiresAt ? Math.floor(expiresAt / 1000) : null;
-    }),
+    family(
+      "azimuth_zone_expiry_timestamp_seconds",
+      "UNIX time at which a secondary zone expires.",
+      (zone) => {
+        const expiresAt = secondaries.get(zone)?.expiresAt;
+        return expiresAt ? Math.floor(expiresAt / 1000) : null;
+      },
+    ),
   ];
 }
 
