@@ -80,7 +80,6 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/recovery/known-serials.ts": "test/e2e/backup.test.ts has each source of serials",
   "src/features/cluster/saved-revisions.ts": "test/slow/recovery.test.ts restores a server",
   "src/features/cluster/raft/succession.ts": "test/unit/features/cluster/raft/recover.test.ts",
-  "src/features/cluster/follow/rows.ts": "test/slow/follow-store.test.ts has a relay",
   "src/features/cluster/publish/store-publishing.ts": "test/slow/follow-store.test.ts",
   "src/features/cluster/publish/store-feed.ts":
     "test/unit/features/cluster/follow/store-follower.test.ts takes its pages",

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The store in the thread of a follower: connects it with the server above and the followers below. */
+import { setTimeout as pause } from "node:timers/promises";
 import { decode } from "@msgpack/msgpack";
 import type { StoreStanding } from "../../../revision/served.ts";
 import { NO_PROGRESS, type Progress, servedUpTo } from "../../../store/progress.ts";
@@ -80,4 +81,22 @@ export function createRows({ link, board, ...options }: RowsOptions): Rows {
       report();
     },
   };
+}
+
+/** A stuck disk must not hold up a revision for longer, nor the drains behind it. Milliseconds. */
+const ROWS_MS_MAX = 5000;
+
+/**
+ * Resolves when the revision `next` may be installed. The serial of a changed zone file follows from the
+ * rows that came before it. A drain has the number of the revision in force, and needs none.
+ */
+export async function afterRows(
+  rows: Pick<Rows, "settled">,
+  inForce: number,
+  next: number,
+): Promise<void> {
+  // A server that has no revision yet is not ready, and must not become so without the rows.
+  if (inForce === 0) await rows.settled();
+  else if (next !== inForce)
+    await Promise.race([rows.settled(), pause(ROWS_MS_MAX, undefined, { ref: false })]);
 }

@@ -7,7 +7,6 @@
  * With `listen` it is a relay: it passes on what it gets, with the signatures of the cluster.
  */
 import { join } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 import type { FollowCluster } from "../../../config/node/follow.ts";
 import { currentNumber } from "../../../revision/changes.ts";
 import type { ClusterDocument, ClusterQuestion } from "../../../revision/documents.ts";
@@ -55,7 +54,7 @@ import {
   type RevisionMessage,
 } from "./receiver.ts";
 import { createRelayOffer } from "./relay-offer.ts";
-import { createRows, type Rows, type RowsOptions } from "./rows.ts";
+import { afterRows, createRows, type Rows, type RowsOptions } from "./rows.ts";
 import { openSavedState, type SavedState } from "./saved.ts";
 import { openSources, type Sources, type SourcesOptions } from "./sources.ts";
 
@@ -65,8 +64,6 @@ const REPORT_MS = 2000;
 const GATHER_MS = 100;
 /** Health that has not changed is written so rarely: with the loads there is always something new. */
 const SAVE_MS = 60_000;
-/** A later revision, which may be a drain, waits no longer for the rows that came before it. */
-const ROWS_MS = 500;
 
 /** Runs until the command `stop`. */
 export async function runFollow(
@@ -163,7 +160,7 @@ async function assemble(
   const install = (message: RevisionMessage): Promise<void> =>
     inTurn(async () => {
       const { published, signed, files: given } = message;
-      await afterRows(rows, store);
+      await afterRows(rows, currentNumber(store.state), currentNumber(published.saved));
       await installAndAnnounce(sources, store, message, notifier, post);
       offer.revision({ index: published.saved.index, signed, files: given });
     });
@@ -239,12 +236,6 @@ function openRows(
     verify: createVerifier({ authors, ca: cluster.files.ca }, "page"),
     onTrouble: (text) => (text === "" ? log.info("changes are saved again") : log.error(text)),
   });
-}
-
-/** A server that has no revision yet is not ready, and must not become so without the rows. */
-function afterRows(rows: Rows, { state }: Store): Promise<void> {
-  if (state.index === 0) return rows.settled();
-  return Promise.race([rows.settled(), pause(ROWS_MS, undefined, { ref: false })]);
 }
 
 function openReceiver(

@@ -34,7 +34,7 @@ type UpToDate = () => Promise<void>;
 type Pending = "revision" | "forced" | "all";
 
 /** A store that is slower than this must not hold up the revision, nor the drains behind it. Milliseconds. */
-const ROWS_MS_MAX = 2000;
+const ROWS_MS_MAX = 5000;
 
 /** The serial of a changed zone file follows from the rows that were written before its revision. */
 async function showAfter(store: Store, rows?: UpToDate): Promise<boolean> {
