@@ -8,5 +8,5 @@ import { globSync } from "node:fs";
 import { runTogether } from "./support/one-process.ts";
 
 const found = globSync("unit/**/*.test.ts", { cwd: import.meta.dirname });
-// These take as long as all others: all-workers.test.ts has them.
+// These take as long as all others: the other files all-*.test.ts have them.
 await runTogether(found.filter((file) => !/^unit\/(features|reload|workers)\//.test(file)));

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The unit tests of features, reloads and threads in one process, but for those in `all-cluster.test.ts`. */
+/**
+ * The unit tests of reloads and threads in one process. The runner keeps the servers of finished tests,
+ * and together with those of the features they would reserve too much memory.
+ */
 import { globSync } from "node:fs";
 import { runTogether } from "./support/one-process.ts";
 
-const found = globSync("unit/{features,reload,workers}/**/*.test.ts", { cwd: import.meta.dirname });
-await runTogether(found.filter((file) => !file.startsWith("unit/features/cluster/")));
+await runTogether(globSync("unit/{reload,workers}/**/*.test.ts", { cwd: import.meta.dirname }));
