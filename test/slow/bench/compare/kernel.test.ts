@@ -9,7 +9,7 @@ import { compareRounds } from "../../../../bench/compare/ratio.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 
-/** This tree by links, with a kernel that does needless work: the planted slower version. */
+/** This tree by links, with a kernel that does so much needless work that no noise can hide it. */
 function slowTree(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), "azimuth-slow-"));
   t.after(() => rmSync(folder, { recursive: true }));
@@ -25,7 +25,7 @@ function slowTree(t: TestContext): string {
     import { answerBatch as soundAnswerBatch } from ${kernel};
     const elsewhere = new Uint8Array(1 << 20);
     export function answerBatch(k, slab, first, stride, count) {
-      for (let n = 0; n < 4; n += 1) elsewhere.set(slab.u8);
+      for (let n = 0; n < 400; n += 1) elsewhere.set(slab.u8);
       soundAnswerBatch(k, slab, first, stride, count);
     }`,
   );
