@@ -68,7 +68,7 @@ export interface Loop {
   /** Files that were read for each zone and map, for the watcher. */
   readonly filesRead: { readonly zones: FilesRead; readonly maps: FilesRead };
   /** The core counts a zone as compiled after the first result, even if another one follows. */
-  isCompiling(): boolean;
+  isCompiling(apex?: string): boolean;
   /** Figures of the last publication. */
   readonly last: LastPublication;
   /** Ends the compilers; results that are still on their way are dropped at once. */
@@ -176,7 +176,7 @@ export function createLoop(options: LoopOptions): Loop {
     filesRead,
     last,
     feed: (event) => feed(state, event),
-    isCompiling: () => compilers.isRunning(),
+    isCompiling: compilers.isRunning,
     rows,
     check: async (zone, text) => (await compilers.check(zone, text)).faults,
     setUnsaved: (apex, text) =>

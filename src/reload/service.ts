@@ -24,7 +24,7 @@ import type { Configuration } from "./configuration.ts";
 import type { Explainer } from "./explainer.ts";
 import type { Joining } from "./joining.ts";
 import type { Loop } from "./loop.ts";
-import type { ControlStore, StoreUser } from "./store.ts";
+import type { ControlStore, StoreChanges, StoreUser } from "./store.ts";
 import type { StoredZones } from "./stored-zones.ts";
 import type { ControlTransfer, TransferNotice } from "./transfer.ts";
 
@@ -47,6 +47,8 @@ export type OtherRows = Pick<Transaction, "reads" | "writes">;
 
 /** The hooks of a service; all are optional. Its routes call its other methods. */
 export interface Service extends StoreUser {
+  /** Before `onStore` of any service: takes the rows that `extend` needs, so no half of a transaction is served. */
+  readStore?(changes: StoreChanges): void;
   /** A configuration has come into force. `state` has the zones of the store and of catalogs too. */
   configured?(loaded: LastGood, state: DesiredState): void;
   /** The API listens, and ticks begin. */
@@ -171,6 +173,7 @@ export function createServices(): Services {
     onCommand: (command) => each((one) => one.onCommand?.(command)),
     onProbes: (report) => each((one) => one.onProbes?.(report)),
     onTransfer: (report) => each((one) => one.onTransfer?.(report)),
+    readStore: (changes) => each((one) => one.readStore?.(changes)),
     onStore: (changes) => each((one) => one.onStore?.(changes)),
     storeLags: () => all.flatMap((one) => one.storeLags?.() ?? []),
     onTransition: (transition) => each((one) => one.onTransition?.(transition)),

@@ -164,8 +164,9 @@ function openStore(
     ...host,
     services: {
       ...services,
-      // Zones first: their records and steered names may have come in the same transaction.
       onStore(changes) {
+        services.readStore(changes);
+        // Zones first: their records may have come in the same transaction.
         if (storedZones.take(changes) && configuration.state.isConfigured) configuration.apply();
         services.onStore(changes);
       },

@@ -18,7 +18,8 @@ export interface Lags {
 
 export const NOT_COMBINED = "the server has no usable configuration or store, see `azimuth status`";
 
-export function createLags(): Lags {
+/** `isCompiling`: a zone may be compiled again although the core has a result for it. */
+export function createLags(isCompiling: (apex: string) => boolean): Lags {
   let pending: { since: number; keys: Set<string>; reason?: string } | null = null;
   return {
     note(rows) {
@@ -33,7 +34,7 @@ export function createLags(): Lags {
     },
     list(core, merged) {
       if (pending === null) return [];
-      const serving = servingOf(core, merged(), pending.keys);
+      const serving = servingOf(core, merged(), pending.keys, isCompiling);
       const { since, keys } = pending;
       const reason = typeof serving === "string" ? { reason: serving } : {};
       pending = serving === true ? null : { since, keys, ...reason };
@@ -47,6 +48,7 @@ function servingOf(
   core: ControlCore,
   merged: Pick<Merged, "suspended" | "early"> | null,
   keys: ReadonlySet<string>,
+  isCompiling: (apex: string) => boolean,
 ): boolean | string {
   if (merged === null) return NOT_COMBINED;
   const maps = [...core.maps.values()];
@@ -57,7 +59,8 @@ function servingOf(
     const { kind, parent, id } = keyOf(text);
     const zone = kind === "names" ? core.zones.get(parent) : undefined;
     const map = kind === "maps" ? core.maps.get(id) : undefined;
-    isLate ||= zone !== undefined && (zone.compiling || zone.waiting !== null);
+    isLate ||=
+      zone !== undefined && (zone.compiling || zone.waiting !== null || isCompiling(parent));
     failures.push(merged.suspended.get(text)?.reason);
     if (zone?.compiling === false && zone.phase !== "loaded") {
       failures.push(errorIn(zone.faults) ?? `the zone ${parent} has no data`);

@@ -38,8 +38,13 @@ export const service = defineService("resources", (host): Resources => {
   const served = (): Readable | null => stored.present()?.merged ?? null;
   const existing = (merged: Readable, keys: readonly ResourceKey[]): Resource[] =>
     keys.map((key) => resourceIn(merged, key)).filter(({ value }) => value !== null);
-  const onStore = (rows: StoreChanges): void => {
-    if (!stored.take(rows)) return;
+  let hasNews = false;
+  const readStore = (rows: StoreChanges): void => {
+    hasNews = stored.take(rows) || hasNews;
+  };
+  const onStore = (): void => {
+    if (!hasNews) return;
+    hasNews = false;
     arrival.resolve();
     arrival = Promise.withResolvers();
     if (!configuration.state.isConfigured) return;
@@ -52,12 +57,14 @@ export const service = defineService("resources", (host): Resources => {
     stage: stored.stage,
     configured: upkeep.changed,
     tick() {
-      if (stored.trouble() !== null) onStore(null);
+      if (stored.trouble() !== null) readStore(null);
+      onStore();
       upkeep.tick();
       lastRows.tick();
     },
     warnings: () =>
       [(host.store.trouble() ? null : stored.trouble()) ?? [], upkeep.warnings()].flat(),
+    readStore,
     onStore,
     storeLags: stored.lags,
     previewRevision(next) {

@@ -43,7 +43,7 @@ export function createStored({ configuration, data, store, loop, memory }: Host)
   const contextOf = () => combineContext(data.configFile, () => configuration.state.loaded.node);
   const context = contextOf();
   const [overlay, stagedOverlay] = [createOverlay(context), createOverlay(contextOf())];
-  const lags = createLags();
+  const lags = createLags(loop.isCompiling);
   let overrides = NO_OVERRIDES;
   let trouble: string | null = null;
   let files: DesiredState | undefined;

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fault } from "../../../../src/base/faults.ts";
 import { createCore } from "../../../../src/control/core.ts";
+import { putZone } from "../../../../src/control/zone-table.ts";
 import { createLags } from "../../../../src/features/resources/lags.ts";
 
 const fitting = () => ({ suspended: new Map(), early: [] });
@@ -12,7 +13,7 @@ const lag = (since: number, reason?: string) => [
 ];
 
 test("it lags until the steering is published, with the reason of a refusal", () => {
-  const [core, lags] = [createCore(), createLags()];
+  const [core, lags] = [createCore(), createLags(() => false)];
   lags.note([{ key: "pops  fra", version: 3 }]);
   lags.note([{ key: "pops  ams", version: 4 }]);
   core.steeringDirty = true;
@@ -24,7 +25,7 @@ test("it lags until the steering is published, with the reason of a refusal", ()
 });
 
 test("a row that this server suspends fails its own change, and no later one", () => {
-  const [core, lags] = [createCore(), createLags()];
+  const [core, lags] = [createCore(), createLags(() => false)];
   const row = { value: {}, base: "" };
   const suspended = new Map([["policies  site", { row, reason: "no location" }]]);
   const merged = () => ({ suspended, early: [] });
@@ -32,4 +33,16 @@ test("a row that this server suspends fails its own change, and no later one", (
   assert.deepEqual(lags.list(core, merged), lag(3, "no location"));
   lags.note([{ key: "pops  fra", version: 4 }]);
   assert.deepEqual(lags.list(core, merged), []);
+});
+
+test("a name lags while a second compilation of its zone follows the first", () => {
+  let isCompiling = true;
+  const [core, lags] = [createCore(), createLags(() => isCompiling)];
+  const zone = { apex: "example.org.", steered: [] };
+  const record = { zone, phase: "loaded", faults: [], waiting: null, compiling: false };
+  putZone(core.zones, zone.apex, record);
+  lags.note([{ key: "names example.org. www.example.org.", version: 3 }]);
+  assert.deepEqual(lags.list(core, fitting), lag(3));
+  isCompiling = false;
+  assert.deepEqual(lags.list(core, fitting), []);
 });
