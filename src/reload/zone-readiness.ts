@@ -4,7 +4,7 @@
  * without data are in it as placeholders, and such a table is saved like any other.
  */
 import { isBusy } from "../control/publication.ts";
-import type { ControlCore } from "../control/state.ts";
+import type { ControlCore, ZoneRecord } from "../control/state.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import { isPrimary } from "../resource/roles.ts";
 import { currentRoot } from "../table/publish.ts";
@@ -24,14 +24,14 @@ interface ZoneReadinessInput {
 export function createZoneReadiness(input: ZoneReadinessInput): () => string | null {
   // A zone that is added to a running server must not take its address out of service.
   let isStarting = true;
-  let hasAwaitedStore = false;
+  let hasAwaitedStore = input.awaitsStore();
   return () => {
+    hasAwaitedStore ||= input.awaitsStore();
     const { core, publisher } = input.loop;
     if (currentRoot(input.memory.control) === 0) return "no table is in force";
     const isConfigured = input.isConfigured();
     const hasData = isConfigured ? hasZoneInForce(core) : hasZoneWithData(publisher.image);
     if (!hasData && input.awaitsRevision()) return NO_REVISION;
-    hasAwaitedStore ||= input.awaitsStore();
     const lacking = isStarting && hasAwaitedStore ? countLacking(core, input.awaitsStore()) : 0;
     if (lacking > 0) return `zones that wait for the store of the cluster: ${lacking}`;
     const unpublished = isStarting ? countUnpublished(core) : 0;
@@ -51,9 +51,11 @@ function countUnpublished(core: ControlCore): number {
 
 /** Zones that the saved table lacks, until they have been compiled with the store. */
 function countLacking({ zones }: ControlCore, isStoreAway: boolean): number {
+  // A job that began before the store was back fails later, and is repeated with the next tick.
+  const isComing = ({ compiling, waiting, faults }: ZoneRecord): boolean =>
+    compiling || waiting !== null || faults.some(({ key }) => key === "ZONE_STORE_UNREADABLE");
   return [...zones.unsettled.values()].filter(
-    ({ zone, inForce, compiling, waiting }) =>
-      isPrimary(zone) && !inForce && (isStoreAway || compiling || waiting !== null),
+    (record) => isPrimary(record.zone) && !record.inForce && (isStoreAway || isComing(record)),
   ).length;
 }
 
