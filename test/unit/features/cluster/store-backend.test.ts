@@ -115,16 +115,12 @@ async function fetchLostFiles({ threads, store }: World): Promise<void> {
 async function refuseAlone({ threads, store, etcd }: World): Promise<void> {
   const { version } = store.head("ns1");
   await Promise.all([threads.stop("ns2"), threads.stop("ns3"), etcd?.kill()]);
-  await until(
-    "ns1 knows it",
-    async () => (await threads.ask("ns1", { kind: "fleet" })).trouble !== "",
-  );
   const reason = /does not reach ns2, ns3|etcd does not answer/;
+  const backend = store.backend("ns1");
+  // Until then it may send a change, and can only say that it was not confirmed.
+  await until("ns1 knows it", () => assert.rejects(backend.confirm(), reason).then(() => true));
   const writes = [{ kind: "increment", ...COUNTER }] as const;
-  await Promise.all([
-    assert.rejects(store.backend("ns1").confirm(), reason),
-    assert.rejects(store.backend("ns1").apply([{ base: version, reads: [], writes }]), reason),
-  ]);
+  await assert.rejects(backend.apply([{ base: version, reads: [], writes }]), reason);
   assert.equal(store.head("ns1").version, version);
 }
 
