@@ -34,7 +34,8 @@ endif()
 
 # What the addon is made of, without Node. Built into each user, since each has options of its own.
 set(azimuth_sources
-  native/src/batch.cc native/src/cpus.cc native/src/pump.cc native/src/socket.cc)
+  native/src/admission.cc native/src/batch.cc native/src/cpus.cc native/src/pump.cc
+  native/src/socket.cc native/src/stream_pump.cc)
 set(kernel_sources
   native/src/answer.cc native/src/chaos.cc native/src/choose.cc native/src/cookie.cc native/src/draw.cc native/src/members.cc
   native/src/denial.cc native/src/denial_search.cc native/src/edns.cc native/src/hints.cc
@@ -55,7 +56,7 @@ check_ipo_supported(RESULT have_ipo OUTPUT ipo_output LANGUAGES CXX)
 if(EXISTS "${NODE_API_HEADERS}/node_api.h" AND EXISTS "${NODE_ADDON_API}/napi.h")
   set(handle_sources native/src/addon.cc native/src/notice.cc native/src/spawn.cc native/src/kernel_handle.cc native/src/pump_handle.cc
     native/src/image_handle.cc native/src/bpf.cc native/src/xdp_program.cc
-    native/src/xdp_handle.cc)
+    native/src/stream_handle.cc native/src/xdp_handle.cc)
   set(addon_sources ${handle_sources} ${azimuth_sources} ${kernel_sources} ${image_sources})
   add_library(azimuth MODULE ${addon_sources})
   # Known to be wrong in one comparison: test/parity must find it. Built by that test alone.
@@ -151,6 +152,10 @@ target_link_libraries(kernel_test PRIVATE azimuth_checked)
 add_test(NAME kernel COMMAND kernel_test "${golden_images}"
   "${CMAKE_CURRENT_SOURCE_DIR}/test/fuzz/corpus/packet/known.hex")
 set_tests_properties(kernel PROPERTIES TIMEOUT 60)
+add_executable(stream_test native/test/stream_test.cc)
+target_link_libraries(stream_test PRIVATE azimuth_checked)
+add_test(NAME stream COMMAND stream_test "${golden_images}/steering.bin")
+set_tests_properties(stream PROPERTIES TIMEOUT 60)
 
 # ---- Memory safety: fuzzers, the opener's tests, and what the library parts may call. See
 # docs/internals/fuzz.md.

@@ -29,6 +29,8 @@ export interface Reader {
   readonly data: ReaderData;
   readonly memory: Memory;
   readonly answerer: Answerer;
+  /** The native kernel, also where `answerer` takes samples and hides it. */
+  readonly kernel: Answerer["native"];
   readonly counters: Float64Array;
 }
 
@@ -57,7 +59,7 @@ export async function bootReader(
     { udpSizeMax: data.udpSizeMax, worker: data.reader },
   );
   const answerer = await tapped(plain, data, counters);
-  return { data, memory, answerer, counters };
+  return { data, memory, answerer, kernel: plain.native, counters };
 }
 
 /** What samples need is loaded only where they are wanted. */

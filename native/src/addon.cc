@@ -21,6 +21,7 @@
 #include "src/notice.hh"
 #include "src/pump_handle.hh"
 #include "src/spawn.hh"
+#include "src/stream_handle.hh"
 #include "src/transfer.hh"
 #include "src/xdp_handle.hh"
 
@@ -125,6 +126,7 @@ static Napi::Object init_azimuth(Napi::Env env, Napi::Object exports) {
   exports.Set("slowAt", Napi::Number::New(env, slow_at));
   exports.Set("slowMax", Napi::Number::New(env, slow_max));
   exports.Set("Pump", PumpHandle::define(env));
+  exports.Set("StreamPump", StreamHandle::define(env));
   exports.Set("Kernel", KernelHandle::define(env));
   exports.Set("Xdp", XdpHandle::define(env));
   return exports;

@@ -17,13 +17,6 @@ static_assert(slot_stride >= sizeof(PacketSlot) + udp_size_max);
 static_assert(batch_max <= 1024);
 static_assert(sizeof(Counters) % sizeof(double) == 0);
 
-// The coarse clock is a load, and good to 4 ms.
-uint32_t unix_secs() noexcept {
-  timespec wall = {};
-  clock_gettime(CLOCK_REALTIME_COARSE, &wall);
-  return static_cast<uint32_t>(wall.tv_sec);
-}
-
 bool is_link_local(const in6_addr& address) noexcept {
   return address.s6_addr[0] == 0xfe && (address.s6_addr[1] & 0xc0) == 0x80;
 }

@@ -56,6 +56,13 @@ inline uint64_t monotonic_ns() noexcept {
   return static_cast<uint64_t>(now.tv_sec) * 1'000'000'000 + static_cast<uint64_t>(now.tv_nsec);
 }
 
+// The coarse clock is a load, and good to 4 ms.
+inline uint32_t unix_secs() noexcept {
+  timespec wall = {};
+  clock_gettime(CLOCK_REALTIME_COARSE, &wall);
+  return static_cast<uint32_t>(wall.tv_sec);
+}
+
 // A chance for each packet: a Weyl sequence and a mix behind it.
 class Chance {
  public:

@@ -306,6 +306,7 @@ struct Kernel {
   Opt opt = {};
   Writer out = {};
   std::array<uint32_t, 4> limit_address = {};  // The client's, as words.
+  uint8_t limit_family = 4;
   std::array<uint32_t, limit_levels_max> limit_places = {};
   std::array<uint32_t, limit_levels_max> limit_times = {};
   std::array<Ref, alias_depth_max> visited_nodes = {};
@@ -366,6 +367,11 @@ constexpr uint32_t class_error = 5;
 Limit limit_request(Kernel& k) noexcept;
 // Whether its answer, of one of the classes and about the name of that hash, may be sent.
 Limit limit_answer(Kernel& k, uint32_t kind, uint32_t what) noexcept;
+// Whether a stream thread may begin work for a client, whose address is as in a slot.
+Limit limit_time(Kernel& k, const uint8_t* client, uint8_t family, uint32_t now_ms) noexcept;
+// Charges work that was done for it; false if it does not pay.
+bool charge_time(Kernel& k, const uint8_t* client, uint8_t family, uint32_t now_ms,
+                 uint32_t micros) noexcept;
 
 // throttle.cc
 bool throttle_request(Kernel& k) noexcept;

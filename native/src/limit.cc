@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// Twin of src/answer/limit.ts: its invariants L1 to L4 hold here too. The buckets are shared by all
-// readers, so each word is loaded and stored whole.
+// Twin of src/answer/limit.ts and limit-time.ts: their invariants hold here too. The buckets are
+// shared by all readers, so each word is loaded and stored whole.
 #include <algorithm>
 
 #include "src/kernel.hh"
@@ -12,6 +12,9 @@ namespace {
 
 constexpr uint32_t class_address = 6;
 constexpr uint32_t class_network = 7;
+constexpr uint32_t class_stream = 8;
+// DEBT_MICROS_MAX of src/answer/limit-time.ts.
+constexpr uint32_t debt_micros_max = 30'000'000;
 constexpr auto mode_off = static_cast<uint8_t>(LimitMode::Off);
 constexpr auto mode_dry = static_cast<uint8_t>(LimitMode::Dry);
 constexpr uint32_t set_words = 2 * limit_ways;
@@ -32,7 +35,7 @@ constexpr std::array<Level, 4> v4_levels = {{{32, 1}, {24, 32}, {20, 256}, {18, 
 constexpr std::array<Level, 5> v6_levels = {{{128, 1}, {64, 2}, {56, 3}, {48, 4}, {32, 64}}};
 static_assert(v6_levels.size() == limit_levels_max);
 
-constexpr std::array<size_t, 8> class_counters = {
+constexpr std::array<size_t, 9> class_counters = {
     0,
     offsetof(Counters, limited_positive),
     offsetof(Counters, limited_wildcard),
@@ -41,6 +44,7 @@ constexpr std::array<size_t, 8> class_counters = {
     offsetof(Counters, limited_error),
     offsetof(Counters, limited_address),
     offsetof(Counters, limited_network),
+    offsetof(Counters, limited_stream),
 };
 
 // A step of a hash of 32 bits.
@@ -90,10 +94,10 @@ uint32_t bucket_of(std::span<int32_t> words, uint32_t base, uint32_t tag, uint32
   return idlest + limit_ways;
 }
 
-void load_address(Kernel& k) noexcept {
-  const uint32_t words = k.slot->family == 4 ? 1 : 4;
-  for (uint32_t i = 0; i < words; i += 1) {
-    k.limit_address[i] = read_u32(k.slot->client + i * 4);
+void load_address(Kernel& k, const uint8_t* client, uint8_t family) noexcept {
+  k.limit_family = family;
+  for (uint32_t i = 0; i < (family == 4 ? 1u : 4u); i += 1) {
+    k.limit_address[i] = read_u32(client + i * 4);
   }
 }
 
@@ -106,7 +110,7 @@ struct Place {
 
 // What the places of all levels have in common.
 uint32_t seed_of(const Kernel& k, uint32_t kind, uint32_t what) noexcept {
-  return mix(mix(k.settings.limit_key0, kind << 8 | k.slot->family), what);
+  return mix(mix(k.settings.limit_key0, kind << 8 | k.limit_family), what);
 }
 
 Place place_of(const Kernel& k, uint32_t seed, uint32_t bits) noexcept {
@@ -140,7 +144,7 @@ bool is_allowed(const Kernel& k) noexcept {
   const uint32_t count = std::min<uint32_t>(k.settings.allow_count, limit_allow_max);
   for (uint32_t i = 0; i < count; i += 1) {
     const uint8_t* row = k.settings.allow + i * sizeof(AllowRow);
-    if (row[offsetof(AllowRow, family)] != k.slot->family) continue;
+    if (row[offsetof(AllowRow, family)] != k.limit_family) continue;
     const uint32_t bits = row[offsetof(AllowRow, bits)];
     bool same = true;
     for (uint32_t w = 0; w * 32 < bits && w < 4; w += 1) {
@@ -179,12 +183,55 @@ Limit limit_levels(Kernel& k, const std::array<Level, Count>& levels, uint32_t k
   return over(k, kind, k.settings.answer_mode);
 }
 
+std::span<const Level> levels_of(const Kernel& k) noexcept {
+  return k.limit_family == 4 ? std::span<const Level>(v4_levels) : v6_levels;
+}
+
+// Whether a bucket of the client holds too much; finds what they hold after more work, for `fill`.
+bool is_ahead(Kernel& k, uint32_t now_ms, uint32_t micros) noexcept {
+  const std::span<const Level> levels = levels_of(k);
+  const uint32_t now = now_ms * 1000;
+  const uint64_t rate = std::max(1u, k.settings.stream_micros_per_second);
+  const uint32_t most = k.settings.stream_window_micros + debt_micros_max;
+  const uint32_t seed = seed_of(k, class_stream, 0);
+  bool is_over = false;
+  for (uint32_t i = 0; i < levels.size(); i += 1) {
+    const Place at = place_of(k, seed, levels[i].bits);
+    const uint32_t place = bucket_of(k.limits, at.base, at.tag, now);
+    const int32_t found = ahead_of(load(k.limits, place), now);
+    const bool has_slept = found < 0 || found > static_cast<int32_t>(most + skew_micros);
+    const uint32_t ahead = has_slept ? 0 : static_cast<uint32_t>(found);
+    const uint64_t cost = uint64_t{micros} * 1'000'000 / (rate * levels[i].times);
+    k.limit_places[i] = place;
+    k.limit_times[i] = now + static_cast<uint32_t>(std::min<uint64_t>(ahead + cost, most));
+    is_over = is_over || ahead > k.settings.stream_window_micros;
+  }
+  return is_over;
+}
+
 }  // namespace
+
+Limit limit_time(Kernel& k, const uint8_t* client, uint8_t family, uint32_t now_ms) noexcept {
+  if (k.settings.stream_mode == mode_off) return Limit::pass;
+  load_address(k, client, family);
+  if (!is_ahead(k, now_ms, 0) || is_allowed(k)) return Limit::pass;
+  return over(k, class_stream, k.settings.stream_mode);
+}
+
+bool charge_time(Kernel& k, const uint8_t* client, uint8_t family, uint32_t now_ms,
+                 uint32_t micros) noexcept {
+  if (k.settings.stream_mode == mode_off) return false;
+  load_address(k, client, family);
+  if (is_allowed(k)) return false;
+  is_ahead(k, now_ms, micros);
+  fill(k, static_cast<uint32_t>(levels_of(k).size()));
+  return true;
+}
 
 Limit limit_request(Kernel& k) noexcept {
   const Settings& s = k.settings;
   if (s.request_mode == mode_off) return Limit::pass;
-  load_address(k);
+  load_address(k, k.slot->client, k.slot->family);
   const bool v4 = k.slot->family == 4;
   const uint32_t now = k.slot->now_ms * 1000;
   const uint32_t window = s.request_window_micros;
@@ -202,7 +249,7 @@ Limit limit_request(Kernel& k) noexcept {
 
 Limit limit_answer(Kernel& k, uint32_t kind, uint32_t what) noexcept {
   if (k.settings.answer_mode == mode_off) return Limit::pass;
-  load_address(k);
+  load_address(k, k.slot->client, k.slot->family);
   return k.slot->family == 4 ? limit_levels(k, v4_levels, kind, what)
                              : limit_levels(k, v6_levels, kind, what);
 }

@@ -16,7 +16,7 @@
  *   T3  Clients on the allow list are neither limited nor charged, so their neighbours do not pay
  *       for them.
  *
- * As Knot's time-rate-limit, and with its rate. No twin: only JavaScript serves streams.
+ * As Knot's time-rate-limit, and with its rate. Twin: native/src/limit.cc.
  */
 import { LIMIT_MODE_OFF } from "../layout/gen/enums.ts";
 import * as at from "../layout/gen/settings.ts";

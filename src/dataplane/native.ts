@@ -29,6 +29,7 @@ import { WORKERS_MAX } from "../layout/limits.ts";
 import type { BoundAddress, ListenAddress } from "../system/address.ts";
 import { writeAddress } from "../system/address.ts";
 import { CONTROL_MEMORY_SIZE } from "../table/publish.ts";
+import type { StreamPumpClass } from "./stream/native-pump.ts";
 
 /** Where a built addon may lie, from the top of the package: a checkout, then an image. */
 const PLACES = ["native/build/azimuth.node", "native/prebuilt/azimuth.node"];
@@ -62,6 +63,7 @@ export interface NativeAddon {
     counters: Float64Array,
     settings: NativeSettings,
   ) => NativePumpHandle;
+  readonly StreamPump: StreamPumpClass<NativeKernelHandle>;
   /**
    * Starts a program with these arguments, the first of which is its path, without a copy of this process.
    * It has a socket to this one as descriptor 3, then those given. Gives its number and our end, or an
@@ -225,6 +227,7 @@ export function findAddon(from: string): string | null {
 function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative {
   const { layoutFingerprint, cpuAt, pinThread, slabSize, slowAt, slowMax, Pump, Kernel } = exported;
   const { layMemory, packShard, sendNotice, startProgram, trimMemory, waitForRuns, Xdp } = exported;
+  const { StreamPump } = exported;
   if (
     typeof layoutFingerprint !== "function" ||
     typeof cpuAt !== "function" ||
@@ -234,6 +237,7 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
     typeof slowAt !== "number" ||
     typeof slowMax !== "number" ||
     typeof Pump !== "function" ||
+    typeof StreamPump !== "function" ||
     typeof Kernel !== "function" ||
     typeof layMemory !== "function" ||
     typeof packShard !== "function" ||
@@ -258,6 +262,7 @@ function checkAddon(exported: Partial<NativeAddon>, file: string): LoadedNative 
       slowAt,
       slowMax,
       Pump,
+      StreamPump,
       Kernel,
       layMemory,
       packShard,

@@ -88,7 +88,7 @@ const CALLED = new RegExp(
   `^(${[
     "mem(cpy|cmp|move|set|chr)|bcmp|__(errno_location|stack_chk_fail|mem\\w+_chk)",
     "(_GLOBAL_OFFSET_TABLE_|__dso_handle)",
-    "(recv|send)m?msg|(recv|send)mmsg|sendto|socket|bind|listen|close|poll|ppoll|ioctl|fcntl",
+    "(recv|send)m?msg|(recv|send)mmsg|sendto|recv|send|accept4|epoll_(create1|ctl|wait)|socket|bind|listen|close|poll|ppoll|ioctl|fcntl",
     "(get|set)sockopt|getsockname|getpeername|clock_gettime|sched_\\w+|syscall|pthread_setaffinity_np",
     "htons|ntohs|inet_\\w+|open|open64|read|str(len|cmp|tol|toul)|__cpuid\\w*|__sched_\\w+|__isoc23_\\w+",
   ].join("|")})$`,

@@ -23,7 +23,7 @@ export const longFunctions: Readonly<Record<string, readonly [lines: number, rea
     "the life of one connection, made again and again",
   ],
   "workers/stream/dns.ts serveFrames": [
-    85,
+    84,
     "each query over TCP passes here: all steps share what one connection has under way",
   ],
   "src/features/transfers/notifier.ts createNotifier": [104, "the sockets and tasks of NOTIFY"],
@@ -331,6 +331,8 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "workers/control/run.ts": "test/unit/workers/control/index.test.ts starts the whole thread",
   "src/reload/settled.ts": "test/unit/reload/configuration.test.ts reloads and waits",
   "src/features/zones/actions.ts": "test/e2e/zone-verbs.test.ts asks for each of them",
+  "workers/stream/native.ts": "test/parity/tcp.test.ts",
+  "src/dataplane/stream/native-pump.ts": "test/parity/tcp.test.ts",
   "workers/stream/index.ts": "test/rfc/rfc7766.test.ts and others start the whole thread",
   "workers/stream/accept.ts": "test/rfc/rfc7766.test.ts and others start the whole thread",
   "workers/stream/listeners.ts": "test/rfc/rfc7766.test.ts and others start the whole thread",

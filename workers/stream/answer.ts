@@ -13,7 +13,7 @@ import * as slot from "../../src/layout/gen/slab.ts";
 import { TCP_SIZE_MAX, UDP_SIZE_MAX } from "../../src/layout/limits.ts";
 import { monotonicMs } from "../../src/system/clock.ts";
 import { goOffline, observeRoot } from "../../src/table/publish.ts";
-import { tableViews } from "../../src/table/reader.ts";
+import { type TableViews, tableViews } from "../../src/table/reader.ts";
 import { countTurn, type Reader } from "../boot.ts";
 
 /** The client and its transport. */
@@ -26,6 +26,8 @@ export interface Asker {
 }
 
 export interface StreamAnswerer {
+  /** Has one slot, which the native pump uses too. */
+  readonly slab: TableViews;
   begin(): void;
   end(): void;
   /** The answer to a message; null for none. */
@@ -45,6 +47,7 @@ export function createStreamAnswerer(reader: Reader, follow: () => void): Stream
   const answerOf = (size: number): Uint8Array =>
     slab.u8.subarray(slot.PACKET_SLOT_SIZE, slot.PACKET_SLOT_SIZE + size);
   return {
+    slab,
     begin() {
       follow();
       answerer.root = observeRoot(memory.control, data.reader);

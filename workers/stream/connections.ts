@@ -9,11 +9,12 @@
  * ones get less time, down to a tenth. When all are in use, a new connection replaces the one that
  * was idle the longest.
  *
+ * The limits also hold for the connections in the native pump, which count together with these.
+ *
  * Invariants
  *   V1  A connection is counted once from `open` until it is closed, for its client from
  *       `identify`.
- *   V2  All connections have the same idle timeout and age limit, so both lists are in the order of
- *       expiry.
+ *   V2  All connections have the same idle timeout, so the list is in the order of expiry.
  *   V3  A running transfer keeps its connection as long as its client reads.
  */
 
@@ -27,6 +28,7 @@ import {
   createAdmission,
   type SecondaryLimit,
 } from "../../src/dataplane/stream/admission.ts";
+import type { StreamPump } from "../../src/dataplane/stream/native-pump.ts";
 import type { TcpLimits } from "../../src/dataplane/threads.ts";
 import {
   COUNTER_TCP_ACCEPTED,
@@ -36,6 +38,7 @@ import {
   COUNTER_TCP_STALLED,
   COUNTER_TCP_TIMED_OUT,
 } from "../../src/layout/gen/counters.ts";
+import { TRANSPORT_TCP } from "../../src/layout/gen/enums.ts";
 import type { Asker } from "./answer.ts";
 
 export interface Connection extends Asker {
@@ -56,10 +59,10 @@ export interface Connection extends Asker {
 
 interface TrackedConnection extends Connection {
   byUse: Place<TrackedConnection>;
-  byAge: Place<TrackedConnection>;
 }
 
 export interface Connections {
+  /** Without those in the pump. */
   readonly size: number;
   /** Milliseconds that a connection may be idle now. */
   idleMs(): number;
@@ -70,7 +73,9 @@ export interface Connections {
   open(socket: Socket, transport: number): Connection;
   /** Says whose it is; false if that client has enough, and then it is closed. */
   identify(connection: Connection, client: Uint8Array, family: number, port: number): boolean;
-  /** For one whose client is not known yet. */
+  /** Takes one over from the pump, which has counted it. */
+  adopt(socket: Socket, asker: Omit<Asker, "transport">, ageMs: number): Connection;
+  /** For one whose client is not known yet, and for the pump. */
   makeRoom(): void;
   /** Its client has had its time: closed as soon as what is written has left. */
   dismiss(connection: Connection): void;
@@ -96,27 +101,27 @@ interface State {
   readonly now: () => number;
   readonly admission: Admission;
   readonly byUse: Order<TrackedConnection>;
-  readonly byAge: Order<TrackedConnection>;
+  readonly pump: StreamPump | null;
   readonly all: Set<TrackedConnection>;
   isDraining: boolean;
 }
 
-/** `now` is a clock in milliseconds that never goes back. `secondaries` may have half of all. */
+/** `now` is a clock in milliseconds that never goes back. */
 export function createConnections(
   limits: TcpLimits,
   count: (counter: number) => void,
   now: () => number,
-  secondaries: SecondaryLimit["networks"] = () => [],
+  secondaries?: SecondaryLimit,
+  pump: StreamPump | null = null,
 ): Connections {
-  const connectionsMax = limits.connectionsMax / 2;
   const state: State = {
     limits,
     count,
     now,
-    admission: createAdmission(limits, { networks: secondaries, connectionsMax }),
+    admission: pump ?? createAdmission(limits, secondaries),
     all: new Set(),
     byUse: createOrder<TrackedConnection>(),
-    byAge: createOrder<TrackedConnection>(),
+    pump,
     isDraining: false,
   };
   const { byUse, all } = state;
@@ -129,18 +134,13 @@ export function createConnections(
     },
     idleMs: () => idleMs(state),
     open: (socket, transport) => open(state, socket, transport),
-    identify: (connection, client, family, port) => {
-      Object.assign(connection, { client, family, port });
-      connection.counted = state.admission.enter(client, family);
-      if (!connection.counted) {
-        count(COUNTER_TCP_REFUSED);
-        resetSocket(connection.socket, connection.stream);
-        return false;
-      }
-      count(COUNTER_TCP_ACCEPTED);
-      makeRoom(state);
-      return true;
-    },
+    identify: (connection, client, family, port) =>
+      identify(state, Object.assign(connection, { client, family, port })),
+    adopt: (socket, asker, ageMs) =>
+      Object.assign(open(state, socket, TRANSPORT_TCP), asker, {
+        counted: true,
+        bornAt: now() - ageMs,
+      }),
     makeRoom: () => makeRoom(state),
     dismiss: (connection) => {
       const { stream, socket } = connection;
@@ -158,10 +158,12 @@ export function createConnections(
     },
     async drain(ms) {
       state.isDraining = true;
-      for (const until = now() + ms; all.size > 0 && now() < until; ) await pause(DRAIN_POLL_MS);
+      for (const until = now() + ms; sizeOf(state) > 0 && now() < until; )
+        await pause(DRAIN_POLL_MS);
     },
     close: () => {
       clearInterval(timer);
+      pump?.close();
       for (const { stream } of all) stream.end();
       setTimeout(() => {
         for (const { socket } of all) socket.destroy();
@@ -170,10 +172,20 @@ export function createConnections(
   };
 }
 
+const sizeOf = ({ all, pump }: State): number => all.size + (pump?.size() ?? 0);
+
+function identify(state: State, connection: Connection): boolean {
+  connection.counted = state.admission.enter(connection.client, connection.family);
+  state.count(connection.counted ? COUNTER_TCP_ACCEPTED : COUNTER_TCP_REFUSED);
+  if (connection.counted) makeRoom(state);
+  else resetSocket(connection.socket, connection.stream);
+  return connection.counted;
+}
+
 const NO_CLIENT = new Uint8Array(16);
 
 function open(state: State, socket: Socket, transport: number): Connection {
-  const { all, byUse, byAge, now } = state;
+  const { all, byUse, now } = state;
   const at = now();
   const connection: TrackedConnection = {
     client: NO_CLIENT,
@@ -188,13 +200,10 @@ function open(state: State, socket: Socket, transport: number): Connection {
     counted: false,
     open: true,
     byUse: null as never,
-    byAge: null as never,
   };
   connection.byUse = placeOf(connection);
-  connection.byAge = placeOf(connection);
   all.add(connection);
   byUse.toEnd(connection.byUse);
-  byAge.toEnd(connection.byAge);
   socket.on("error", ignore);
   socket.on("close", () => leave(state, connection));
   return connection;
@@ -202,10 +211,12 @@ function open(state: State, socket: Socket, transport: number): Connection {
 
 /** The newest connection replaces the one that was idle the longest. */
 function makeRoom(state: State): void {
-  const { all, byUse, limits, count } = state;
-  if (all.size <= limits.connectionsMax || byUse.first === null) return;
+  const { byUse, limits, count, pump, now } = state;
+  if (sizeOf(state) <= limits.connectionsMax) return;
   count(COUNTER_TCP_EVICTED);
-  end(state, byUse.first);
+  const own = byUse.first;
+  if (own === null || (pump?.idleMs() ?? 0) > now() - own.usedAt) pump?.closeIdlest();
+  else end(state, own);
 }
 
 function ignore(): void {}
@@ -215,20 +226,26 @@ function leave(state: State, connection: TrackedConnection): void {
   connection.open = false;
   state.all.delete(connection);
   state.byUse.remove(connection.byUse);
-  state.byAge.remove(connection.byAge);
   if (connection.counted) state.admission.leave(connection.client, connection.family);
 }
 
 /** All the time while half of the connections are free, then less, a tenth when none is. */
-function idleMs({ all, limits, isDraining }: State): number {
+function idleMs(state: State): number {
+  const { limits, isDraining } = state;
   if (isDraining) return Math.min(DRAINED_IDLE_MS, limits.idleMs);
-  const used = all.size / limits.connectionsMax;
+  const used = sizeOf(state) / limits.connectionsMax;
   const part = used <= 0.5 ? 1 : Math.max(0.1, 1 - (used - 0.5) * 1.8);
   return Math.ceil(limits.idleMs * part);
 }
 
 function expire(state: State): void {
-  const { byUse, byAge, limits, count, now } = state;
+  const { all, byUse, limits, count, now, pump } = state;
+  for (let aged = pump?.sweep(limits.totalMs) ?? 0; aged > 0; aged -= 1)
+    count(COUNTER_TCP_TIMED_OUT);
+  while (pump !== null && pump.size() > 0 && pump.idleMs() >= idleMs(state)) {
+    count(COUNTER_TCP_TIMED_OUT);
+    pump.closeIdlest();
+  }
   const at = now();
   for (let connection = byUse.first; connection !== null; connection = byUse.first) {
     if (at - connection.usedAt < idleMs(state)) break;
@@ -241,11 +258,10 @@ function expire(state: State): void {
     count(connection.stream.writableLength === 0 ? COUNTER_TCP_TIMED_OUT : COUNTER_TCP_STALLED);
     end(state, connection);
   }
-  for (let connection = byAge.first; connection !== null; connection = byAge.first) {
-    if (at - connection.bornAt < limits.totalMs) break;
+  for (const connection of all) {
+    if (at - connection.bornAt < limits.totalMs) continue;
     if (connection.inFlight > 0) {
       connection.bornAt = at;
-      byAge.toEnd(connection.byAge);
       continue;
     }
     count(COUNTER_TCP_TIMED_OUT);

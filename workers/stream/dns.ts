@@ -17,6 +17,7 @@ import { TLSSocket } from "node:tls";
 import { createFramer, pushChunk } from "../../src/answer/stream.ts";
 import { resetSocket } from "../../src/base/reset.ts";
 import type { SlowLink } from "../../src/dataplane/slow-link.ts";
+import type { StreamPump } from "../../src/dataplane/stream/native-pump.ts";
 import type { StreamTime } from "../../src/dataplane/stream/time.ts";
 import type { TcpLimits } from "../../src/dataplane/threads.ts";
 import { COUNTER_TCP_MALFORMED } from "../../src/layout/gen/counters.ts";
@@ -26,6 +27,8 @@ import type { Connection, Connections } from "./connections.ts";
 export interface DnsContext {
   readonly answerer: StreamAnswerer;
   readonly connections: Connections;
+  /** Serves plain TCP; null without the addon. */
+  readonly pump: StreamPump | null;
   readonly slow: SlowLink;
   readonly time: StreamTime;
   readonly limits: TcpLimits;
@@ -34,12 +37,22 @@ export interface DnsContext {
   readonly answered: (answers: number, since: number) => void;
 }
 
-/** Serves a stream until it ends. `first` are octets that were read from it already. */
+/** What has happened on a stream before it is served here. */
+export interface Begun {
+  /** Frames of answers, or the rest of them. */
+  readonly unsent?: Uint8Array;
+  /** The answerer has a slow request of this stream, which came before `unread`. */
+  readonly isSlow?: boolean;
+  /** Octets that were read from it. */
+  readonly unread?: Uint8Array;
+}
+
+/** Serves a stream until it ends. */
 export function serveFrames(
   context: DnsContext,
   connection: Connection,
   stream: Duplex,
-  first: Uint8Array | null = null,
+  begun: Begun = {},
 ): void {
   const { answerer, connections, limits, time, count, answered } = context;
   const framer = createFramer();
@@ -49,9 +62,6 @@ export function serveFrames(
   let ended = false;
   /** Over its time, with a transfer under way. */
   let isHeld = false;
-  connection.stream = stream;
-  // One listener for each slow request under way.
-  stream.setMaxListeners(limits.inFlightMax + 10);
 
   const isFull = (): boolean =>
     stream.writableLength + queued >= limits.queuedOctetsMax ||
@@ -114,11 +124,28 @@ export function serveFrames(
 
   const onData = (chunk: Uint8Array): void => {
     if (ended) return;
-    take(chunk);
+    if (isFull()) backlog = Buffer.concat([backlog ?? Buffer.alloc(0), chunk]);
+    else take(chunk);
     if (backlog !== null || isFull()) stream.pause();
   };
   stream.on("data", onData);
-  if (first !== null && first.length > 0) onData(first);
+  takeOver(context, connection, stream, begun, goOn);
+  if (begun.unread?.length) onData(begun.unread);
+}
+
+function takeOver(
+  context: DnsContext,
+  connection: Connection,
+  stream: Duplex,
+  { unsent, isSlow }: Begun,
+  goOn: () => void,
+): void {
+  connection.stream = stream;
+  // One listener for each slow request under way.
+  stream.setMaxListeners(context.limits.inFlightMax + 10);
+  if (unsent?.length) stream.write(unsent, goOn);
+  if (isSlow && !handOver(context, connection, stream, goOn))
+    stream.write(frameOf(context.answerer.refuse()), goOn);
 }
 
 /** Whether the transfer thread takes the request; `goOn` is called as its replies leave. */

@@ -7,6 +7,8 @@
  *
  *   accept ─► connections: within limits? ─► (PROXY header) ─► (TLS) ─► frames or HTTP ─► kernel
  *                                                                            └─► slow path
+ *
+ * With the addon, plain TCP begins in the native pump (native.ts).
  */
 import { parentPort } from "node:worker_threads";
 import { addDurations } from "../../src/dataplane/durations.ts";
@@ -24,6 +26,7 @@ import { createStreamAnswerer } from "./answer.ts";
 import { createConnections } from "./connections.ts";
 import type { DnsContext } from "./dns.ts";
 import { createListeners } from "./listeners.ts";
+import { openPump } from "./native.ts";
 
 guardThread("stream");
 let mirror: SettingsMirror | null = null;
@@ -31,7 +34,7 @@ const reader = await bootReader(({ settings }) => {
   mirror = createSettingsMirror(settings);
   return mirror.words;
 });
-const context = createContext();
+const context: DnsContext = createContext();
 const acceptors = createAcceptors(context, reader.data.streams);
 const listeners = createListeners(reader, context, acceptors);
 
@@ -56,14 +59,18 @@ function createContext(): DnsContext {
   const answered = (answers: number, since: number): void =>
     addDurations(counters, HISTOGRAM_ANSWER_TIME, performance.now() - since, answers);
   const slow = createSlowLink(SLOW_WAITING_MAX, askForTransfer);
-  const secondaries = () => slow.secondaries;
-  const connections = createConnections(limits, count, () => performance.now(), secondaries);
+  const secondaries = {
+    networks: () => slow.secondaries,
+    connectionsMax: limits.connectionsMax / 2,
+  };
   // Units of 100 ms (RFC 7828 §3.1). Under load the idle time is shorter, and clients get that.
   const follow = (): void =>
     mirror?.follow(Math.min(0xffff, Math.floor(connections.idleMs() / 100)));
   const answerer = createStreamAnswerer(reader, follow);
+  const pump = openPump(reader, { answerer, follow, secondaries, context: () => context });
+  const connections = createConnections(limits, count, () => performance.now(), secondaries, pump);
   const time = createStreamTime(memory.settings, memory.limits, counters);
-  return { answerer, connections, slow, time, limits, count, answered };
+  return { answerer, connections, pump, slow, time, limits, count, answered };
 }
 
 function reloadTls(): void {

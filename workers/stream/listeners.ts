@@ -36,7 +36,7 @@ export function createListeners(
   const listenAll = async (role: StreamRole, addresses: readonly ListenAddress[]) => {
     const bound: BoundAddress[] = [];
     for (const address of addresses) {
-      const socket = await openServer(role, address, acceptors);
+      const socket = await openServer(role, address, acceptors, context);
       bound.push({ host: socket.host, port: socket.port });
       sockets.add(socket);
     }
@@ -74,7 +74,9 @@ export function createListeners(
         proxy: next.listenProxy,
       };
       for (const role of ["tcp", "tls", "https", "proxy"] as const) {
-        sockets.follow(role, wanted[role], (address) => openServer(role, address, acceptors));
+        sockets.follow(role, wanted[role], (address) =>
+          openServer(role, address, acceptors, context),
+        );
       }
       sockets.follow("proxy-udp", next.listenProxy, openProxyUdp);
     },
@@ -94,11 +96,15 @@ async function openServer(
   role: StreamRole,
   address: ListenAddress,
   acceptors: Acceptors,
+  { pump }: DnsContext,
 ): Promise<HeldSocket> {
   const server = await listen(address, acceptors[role]);
   const { port } = server.address() as { port: number };
-  const close = (): void => void server.close();
-  return { role, host: address.host, port, descriptor: serverDescriptor(server), close };
+  const own = { role, host: address.host, port, descriptor: serverDescriptor(server) };
+  const copy = role === "tcp" ? (pump?.listen(own.descriptor) ?? -1) : -1;
+  if (copy < 0) return { ...own, close: () => void server.close() };
+  server.close();
+  return { ...own, descriptor: copy, close: () => pump!.unlisten(copy) };
 }
 
 async function openDatagrams(

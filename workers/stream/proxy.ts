@@ -74,7 +74,7 @@ export function acceptProxy(context: DnsContext, allow: readonly Prefix[], socke
       connections.dismiss(connection);
       return;
     }
-    serveFrames(context, connection, socket, buffered.subarray(header.size));
+    serveFrames(context, connection, socket, { unread: buffered.subarray(header.size) });
   };
   socket.on("data", onData);
 }

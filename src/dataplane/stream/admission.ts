@@ -34,10 +34,6 @@ export function createAdmission(limits: AdmissionLimits, secondaries?: Secondary
   const networks = new Map<string, number>();
   const networkOf = (client: Uint8Array, family: number): string =>
     keyOf(client, family, family === 4 ? limits.prefixV4 : limits.prefixV6);
-  const hasRoomAsSecondary = (address: Uint8Array, inUse: number): boolean =>
-    secondaries !== undefined &&
-    inUse < secondaries.connectionsMax &&
-    secondaries.networks().some((network) => contains(network, address));
   return {
     enter(client, family) {
       const own = keyOf(client, family, 128);
@@ -46,9 +42,7 @@ export function createAdmission(limits: AdmissionLimits, secondaries?: Secondary
       const hasRoom =
         (clients.get(own) ?? 0) < limits.connectionsPerClientMax &&
         ofNetwork < limits.connectionsPerPrefixMax;
-      if (!hasRoom && !hasRoomAsSecondary(client.subarray(0, family === 4 ? 4 : 16), ofNetwork)) {
-        return false;
-      }
+      if (!hasRoom && !hasRoomAsSecondary(secondaries, client, family, ofNetwork)) return false;
       add(clients, own, 1);
       add(networks, network, 1);
       return true;
@@ -58,6 +52,18 @@ export function createAdmission(limits: AdmissionLimits, secondaries?: Secondary
       add(networks, networkOf(client, family), -1);
     },
   };
+}
+
+/** `inUse`: connections of its network. */
+export function hasRoomAsSecondary(
+  secondaries: SecondaryLimit | undefined,
+  client: Uint8Array,
+  family: number,
+  inUse: number,
+): boolean {
+  if (secondaries === undefined || inUse >= secondaries.connectionsMax) return false;
+  const address = client.subarray(0, family === 4 ? 4 : 16);
+  return secondaries.networks().some((network) => contains(network, address));
 }
 
 function add(counts: Map<string, number>, key: string, by: number): void {

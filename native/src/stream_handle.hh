@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+//
+// A StreamPump as JavaScript holds it, with its descriptor in the event loop of the thread.
+// src/dataplane/stream/native-pump.ts has the methods and hooks, and checks the arguments.
+#pragma once
+#include <napi.h>
+
+#include <optional>
+
+#include "src/stream_pump.hh"
+
+namespace azimuth {
+
+class StreamHandle : public Napi::ObjectWrap<StreamHandle>, private StreamHooks {
+ public:
+  static Napi::Function define(Napi::Env env);
+
+  // new StreamPump(kernel: Kernel, hooks, slab: Uint8Array, memory: Uint8Array, control: Int32Array,
+  // settings)
+  explicit StreamHandle(const Napi::CallbackInfo& info);
+
+ private:
+  struct Watch;
+
+  static Napi::Value MemoryFor(const Napi::CallbackInfo& info);
+  Napi::Value Start(const Napi::CallbackInfo& info);
+  Napi::Value Listen(const Napi::CallbackInfo& info);
+  void Unlisten(const Napi::CallbackInfo& info);
+  void Run(const Napi::CallbackInfo& info);
+  Napi::Value Size(const Napi::CallbackInfo& info);
+  Napi::Value Enter(const Napi::CallbackInfo& info);
+  void Leave(const Napi::CallbackInfo& info);
+  Napi::Value IdleMs(const Napi::CallbackInfo& info);
+  void CloseIdlest(const Napi::CallbackInfo& info);
+  Napi::Value Sweep(const Napi::CallbackInfo& info);
+  void Close(const Napi::CallbackInfo& info);
+
+  void answer(uint32_t root) noexcept override;
+  bool is_secondary(const Address& client, uint32_t of_network) noexcept override;
+  void make_room() noexcept override;
+  void hand_over(const Handover& handover) noexcept override;
+
+  Napi::Value call(const char* hook, std::initializer_list<napi_value> arguments) noexcept;
+  void on_ready() noexcept;
+  void stop() noexcept;
+
+  // The kernel, the hooks and the three memories.
+  Napi::ObjectReference given_[5];
+  Kernel* kernel_;
+  std::span<uint8_t> slab_;
+  bool answers_in_script_;
+  std::optional<StreamPump> pump_;
+  Watch* watch_ = nullptr;
+};
+
+}  // namespace azimuth
