@@ -17,6 +17,9 @@ namespace azimuth {
 namespace {
 
 constexpr int events_max = 64;
+// While the event loop has no connection, the next event is awaited here: the way through the loop
+// and JavaScript costs more than a query.
+constexpr int wait_ms = 1;
 // Connections taken from one listener before the open ones have their turn.
 constexpr uint32_t accepts_max = 16;
 // Marks the event of a listener, beside its descriptor. That of a connection has its number.
@@ -121,7 +124,7 @@ void StreamPump::run(uint32_t others) noexcept {
   const uint64_t until = monotonic_ns() + stream_turn_ns;
   std::array<epoll_event, events_max> events;
   do {
-    const int count = epoll_wait(poll_fd_, events.data(), events_max, 0);
+    const int count = epoll_wait(poll_fd_, events.data(), events_max, others_ == 0 ? wait_ms : 0);
     if (count <= 0) return;
     for (const epoll_event& event : std::span(events.data(), static_cast<size_t>(count))) {
       const auto number = static_cast<uint32_t>(event.data.u64);

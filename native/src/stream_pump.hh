@@ -7,7 +7,7 @@
 // for good, to workers/stream/dns.ts. That is also the twin of all that is done here.
 //
 // Invariants
-//   S1  Nothing is allocated, and no call waits.
+//   S1  Nothing is allocated, and no call waits for one client.
 //   S2  A handover loses and repeats no octet: it has those that were not sent and not answered.
 //   S3  The admission counts all connections of the thread, also those of TLS and those that were
 //       handed over. Who has a connection when it ends makes it leave.
@@ -32,7 +32,7 @@ constexpr uint32_t chunk_max = 16 * 1024;
 // Answers are written when so many octets wait, and at the end of a chunk.
 constexpr uint32_t gathered_max = 16 * 1024;
 // After this the event loop has its turn, for TLS and the connections that were handed over.
-constexpr uint64_t stream_turn_ns = 1'000'000;
+constexpr uint64_t stream_turn_ns = 2'000'000;
 
 struct StreamSettings {
   uint32_t reader = 0;
@@ -84,7 +84,7 @@ class StreamPump {
   int listen(int fd) noexcept;
   void unlisten(int fd) noexcept;
 
-  // Serves until nothing is ready, or for stream_turn_ns. `others`: connections outside of the pump.
+  // Serves until nothing comes, or for stream_turn_ns. `others`: connections outside of the pump.
   void run(uint32_t others) noexcept;
 
   uint32_t size() const noexcept { return size_; }

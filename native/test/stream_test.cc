@@ -112,7 +112,7 @@ void streams_lose_nothing(Thread& thread) {
       const size_t size = std::min<size_t>(1 + below(piece_max), stream.size() - at);
       CHECK(send(fd, &stream[at], size, 0) == static_cast<ssize_t>(size));
       at += size;
-      thread.pump->run(0);
+      thread.pump->run(1);
     }
     shutdown(fd, SHUT_WR);
     while (thread.pump->size() != 0) thread.pump->run(0);
