@@ -33,7 +33,7 @@ const { values } = parseArgs({
   strict: false,
 });
 const QUESTIONS = Number(values.questions ?? rounds(12_000, 30_000));
-const SEED = Number(values.seed ?? Date.now() % 1_000_000);
+const SEED = Number(values.seed ?? process.env["SEED"] ?? 20_261_219);
 const { addon, reason } = nativeForTests();
 const skip = xdpReason(addon, reason);
 if (skip === false) console.log(`parity at XDP of ${QUESTIONS} questions, --seed ${SEED}`);
