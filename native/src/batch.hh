@@ -76,6 +76,13 @@ class Chance {
   uint32_t state_;
 };
 
+// The address of a client, as the system gives it.
+union Peer {
+  sockaddr any;
+  sockaddr_in v4;
+  sockaddr_in6 v6;
+};
+
 // Not initialised before `bind`: a pump has many that it may never need.
 class Batch {
  public:
@@ -95,11 +102,6 @@ class Batch {
   int fd() const noexcept { return fd_; }
 
  private:
-  union Peer {
-    sockaddr any;
-    sockaddr_in v4;
-    sockaddr_in6 v6;
-  };
   struct alignas(cmsghdr) PacketInfo {
     uint8_t octets[CMSG_SPACE(sizeof(in6_pktinfo))];
   };

@@ -27,12 +27,6 @@ constexpr uint64_t listener_mark = uint64_t{1} << 32;
 // The head of the ring, and a new connection that has not replaced another one yet.
 constexpr uint32_t spare_connections = 2;
 
-union Peer {
-  sockaddr any;
-  sockaddr_in v4;
-  sockaddr_in6 v6;
-};
-
 Address address_of(const Peer& peer) noexcept {
   Address address;
   address.port = ntohs(peer.v4.sin_port);
