@@ -319,7 +319,7 @@ function createResolvers(one: LoopCase): readonly Caching[] {
     return sizes.map((size, i) => ({
       policy: names[i % names.length]!,
       country: code,
-      subnet: `${20 + country}.${nextRandom(prng) % 256}.${i}.0/24`,
+      subnet: `${20 + country}.${nextRandom(prng) % 256}.${i % 256}.0/24`,
       key: nextRandom(prng) | 0,
       load: (load * size) / sum,
       pop,
