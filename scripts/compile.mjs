@@ -51,8 +51,8 @@ const UNUSED = [
 /** Packages in the older format call it, and a module has none. */
 const REQUIRE =
   'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url);';
-/** The land on the live page's map is made from it, and stands in a generated file. */
-const MAP_SOURCE = "node_modules/world-atlas/land-110m.json";
+/** The console is made with these, and stands in a generated file. */
+const CONSOLE_PACKAGES = ["preact", "uplot", "world-atlas"].map((name) => `node_modules/${name}`);
 const LICENSES = "THIRD-PARTY-LICENSES.txt";
 
 /**
@@ -105,7 +105,9 @@ export async function compile(folder = join(root, "dist")) {
   // One by one: what several threads need would else be in a hundred small files, and a thread takes
   // longer to find and open these than to read what they hold.
   const built = await Promise.all(ENTRIES.map((one) => build({ ...options, entryPoints: [one] })));
-  const inputs = [...built.flatMap(({ metafile }) => Object.keys(metafile.inputs)), MAP_SOURCE];
+  const inputs = built
+    .flatMap(({ metafile }) => Object.keys(metafile.inputs))
+    .concat(CONSOLE_PACKAGES);
   writeFileSync(join(folder, LICENSES), licensesOf(packageFolders(inputs)));
 }
 

@@ -1,34 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The files of the live page as texts in the program, which so needs no files beside it. */
+/** The files of the console as texts in the program, which so needs no files beside it. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { landPath } from "./world.ts";
 
-const FOLDER = join(import.meta.dirname, "../../src/api/page");
+const FOLDER = join(import.meta.dirname, "../../src/console");
 
 export function files(): Record<string, string> {
   const texts = {
-    html: readFileSync(join(FOLDER, "page.html"), "utf8"),
-    css: readFileSync(join(FOLDER, "page.css"), "utf8"),
-    script: bundle("main.ts"),
-    apiHtml: readFileSync(join(FOLDER, "api.html"), "utf8"),
-    apiScript: bundle("api.ts"),
-    beaconScript: bundle("beacon.ts", "iife"),
+    html: readFileSync(join(FOLDER, "index.html"), "utf8"),
+    css: bundle("page.css"),
+    script: bundle("main.tsx"),
+    apiHtml: readFileSync(join(FOLDER, "requests/index.html"), "utf8"),
+    apiScript: bundle("requests/main.tsx"),
+    beaconScript: bundle("beacon/beacon.ts", "iife"),
   };
   const rows = Object.entries(texts).map(
-    ([name, text]) => `export const ${name} =\n  ${JSON.stringify(text)};\n`,
+    ([name, text]) => `export const ${name}: string =\n  ${JSON.stringify(text)};\n`,
   );
   const head =
-    "// SPDX-License-Identifier: Apache-2.0\n/** Generated from src/api/page by scripts/gen.ts. Not edited. */\n";
+    "// SPDX-License-Identifier: Apache-2.0\n/** Generated from src/console by scripts/gen.ts. Not edited. */\n";
   return { "src/api/gen/page.ts": `${head}${rows.join("")}` };
 }
 
-/** The script with all that it imports, and the map; as small as it gets. */
-function bundle(entry: string, format: "esm" | "iife" = "esm"): string {
+/** A script or style sheet with all that it imports, and the map; as small as it gets. */
+export function bundle(entry: string, format: "esm" | "iife" = "esm"): string {
   const { outputFiles } = buildSync({
     entryPoints: [join(FOLDER, entry)],
-    ...{ bundle: true, minify: true, write: false, format, target: "es2024" },
+    bundle: true,
+    minify: true,
+    write: false,
+    format,
+    target: "es2024",
     define: { LAND: JSON.stringify(landPath()) },
   });
   return outputFiles[0]!.text;

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { project } from "../../src/api/page/projection.ts";
+import { project } from "../../src/console/overview/projection.ts";
 
 /** What is used of a TopoJSON file: arcs of differences, and rings made of arcs. */
 interface Topology {

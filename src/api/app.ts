@@ -49,7 +49,7 @@ import { createGrpcServer, type GrpcServer } from "./grpc/server.ts";
 import { isLoopbackAddress } from "./guard.ts";
 import { openApiDocument } from "./openapi.ts";
 import { createPace, plainAddress } from "./pace.ts";
-import { pageRows } from "./page.ts";
+import { pageReply, pageRows } from "./page.ts";
 import { sendPieces } from "./pieces.ts";
 import { routes } from "./routes.ts";
 import { acceptTls } from "./secure.ts";
@@ -148,16 +148,22 @@ export function createApp(options: AppOptions): FastifyInstance {
   app.get(OPENAPI_PATH, { config: { role: "read", rights: "own" } }, (_, reply) =>
     send(reply, describe()),
   );
-  for (const { path, reply: text } of pageRows) {
-    if (path === "/api") {
-      // Clients of PowerDNS ask here for its version. The page shows nothing about any zone.
-      app.get(path, { config: { role: "read", rights: "own" } }, ({ headers }, reply) =>
-        send(reply, discoveryReply(headers) ?? text),
-      );
-    } else app.get(path, { config: { role: "read" } }, (_, reply) => send(reply, text));
-  }
+  addPages(app);
   handleErrors(app, options);
   return app;
+}
+
+/** They show nothing about any zone, so tokens with rights get them too. */
+function addPages(app: FastifyInstance): void {
+  for (const row of pageRows) {
+    app.get(row.path, { config: { role: "read", rights: "own" } }, async (request, reply) => {
+      // Clients of PowerDNS ask here for its version.
+      const version = row.path === "/api" ? discoveryReply(request.headers) : null;
+      if (version !== null) return send(reply, version);
+      const { status, headers, body } = await pageReply(row, request.headers);
+      return reply.code(status).headers(headers).send(body);
+    });
+  }
 }
 
 /** What fastify would otherwise refuse for the type or the lack of a body. */

@@ -1,23 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The live page: three static files that get their data from the API. Also the script that measures
+ * Serves the console: static files that get their data from the API. Also the script that measures
  * latencies on pages of the operator.
  *
  * Invariants
  *   W1  The browser runs only these files, and sends data only to this server: the
  *       Content-Security-Policy allows no other server and no inline scripts.
  *   W2  Nothing is loaded from other servers, so that the page works without the Internet.
+ *   W3  A file is loaded and compressed when somebody first asks for it.
  *
  * W3C Content Security Policy Level 3.
  */
 
-import type { Reply } from "../http/problem.ts";
-import { apiHtml, apiScript, beaconScript, css, html, script } from "./gen/page.ts";
+import { createHash } from "node:crypto";
+import type { IncomingHttpHeaders } from "node:http";
 
 export interface PageRow {
   readonly path: string;
-  readonly reply: Reply;
+  readonly media: string;
+  readonly text: keyof typeof import("./gen/page.ts");
 }
+
+export const pageRows: readonly PageRow[] = [
+  { path: "/", media: "text/html", text: "html" },
+  { path: "/api", media: "text/html", text: "apiHtml" },
+  { path: "/api.js", media: "text/javascript", text: "apiScript" },
+  { path: "/beacon.js", media: "text/javascript", text: "beaconScript" },
+  { path: "/page.css", media: "text/css", text: "css" },
+  { path: "/page.js", media: "text/javascript", text: "script" },
+];
 
 const POLICY = [
   "default-src 'none'",
@@ -30,19 +41,48 @@ const POLICY = [
   "frame-ancestors 'none'",
 ].join("; ");
 
-const headers = { "content-security-policy": POLICY, "referrer-policy": "no-referrer" };
-const reply = (media: string, body: string): Reply => ({
-  status: 200,
-  media: `${media}; charset=utf-8`,
-  body,
-  headers,
-});
+interface File {
+  readonly plain: Buffer;
+  readonly packed: Buffer;
+  readonly tag: string;
+}
 
-export const pageRows: readonly PageRow[] = [
-  { path: "/", reply: reply("text/html", html) },
-  { path: "/api", reply: reply("text/html", apiHtml) },
-  { path: "/api.js", reply: reply("text/javascript", apiScript) },
-  { path: "/beacon.js", reply: reply("text/javascript", beaconScript) },
-  { path: "/page.css", reply: reply("text/css", css) },
-  { path: "/page.js", reply: reply("text/javascript", script) },
-];
+const files = new Map<PageRow, File>();
+
+async function fileOf(row: PageRow): Promise<File> {
+  const known = files.get(row);
+  if (known !== undefined) return known;
+  const plain = Buffer.from((await import("./gen/page.ts"))[row.text]);
+  const { gzip } = await import("node:zlib");
+  const packed = await new Promise<Buffer>((resolve, reject) =>
+    gzip(plain, (error, result) => (error === null ? resolve(result) : reject(error))),
+  );
+  // Weak, since it is the same for both encodings.
+  const tag = `W/"${createHash("sha256").update(plain).digest("hex").slice(0, 16)}"`;
+  files.set(row, { plain, packed, tag });
+  return { plain, packed, tag };
+}
+
+export interface PageReply {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Buffer | undefined;
+}
+
+/** A browser keeps the file, and asks each time whether an upgrade has changed it. */
+export async function pageReply(row: PageRow, asked: IncomingHttpHeaders): Promise<PageReply> {
+  const { plain, packed, tag } = await fileOf(row);
+  const headers = {
+    "content-type": `${row.media}; charset=utf-8`,
+    "content-security-policy": POLICY,
+    "referrer-policy": "no-referrer",
+    "x-content-type-options": "nosniff",
+    "cache-control": "private, no-cache",
+    vary: "accept, accept-encoding",
+    etag: tag,
+  };
+  if (asked["if-none-match"]?.includes(tag)) return { status: 304, headers, body: undefined };
+  if (!/\bgzip\b(?!\s*;\s*q=0(?:\.0*)?\s*(?:,|$))/i.test(String(asked["accept-encoding"])))
+    return { status: 200, headers, body: plain };
+  return { status: 200, headers: { ...headers, "content-encoding": "gzip" }, body: packed };
+}

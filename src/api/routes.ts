@@ -8,8 +8,9 @@
  */
 
 import * as z from "zod";
+import { includesRole } from "../control/roles.ts";
 import { routes as featureRoutes } from "../features/gen/routes.ts";
-import { jsonReply, problemReply } from "../http/problem.ts";
+import { jsonReply, problemReply, type Reply } from "../http/problem.ts";
 import { list, noQuery, one, type RouteRow, route } from "../http/route.ts";
 import { shapes } from "../http/schemas.ts";
 
@@ -40,6 +41,23 @@ const transitionsQuery = limitQuery.extend({
 
 export const routes: readonly RouteRow[] = [
   ...featureRoutes.flat(),
+  route({
+    id: "getCaller",
+    method: "GET",
+    role: "read",
+    rights: "own",
+    path: "/api/v1/caller",
+    doc: "Who you are for this server, your role, and the operations that you may use.",
+    query: noQuery,
+    replies: [one("Caller", "Name and role.")],
+    handle: (view, _, { caller, role, rights }): Reply => {
+      const isLimited = rights !== undefined;
+      const operations = routes
+        .filter((row) => includesRole(role, row.role) && (!isLimited || row.rights !== undefined))
+        .map(({ id }) => id);
+      return jsonReply({ name: caller, role, server: view.name(), isLimited, operations });
+    },
+  }),
   route({
     id: "listTransitions",
     method: "GET",

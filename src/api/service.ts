@@ -45,9 +45,11 @@ export const service = defineService("api", ({ data, configuration, log }) =>
   createApiService({ node: data.node, configuration, log }),
 );
 
-export function viewOf({ services, transitions, reload }: Host): Omit<ControlView, "audit"> {
+export function viewOf(host: Host): Omit<ControlView, "audit"> {
+  const { data, services, transitions, reload } = host;
   return {
     get: services.get,
+    name: () => data.node.name,
     ready: services.get(statusService).ready,
     transitions: (limit, after = 0) => transitions.list({ limit, after }),
     onTransition: transitions.listen,

@@ -291,6 +291,9 @@ export const latencyShape = z.looseObject({
 export const callerShape = z.looseObject({
   name: text.describe("Token or certificate; empty without one."),
   role: z.enum(roles),
+  server: text.describe("Name of this server."),
+  isLimited: z.boolean().describe("The token has `rights`, so it may use only some zones."),
+  operations: z.array(text).describe("The `operationId` of each route that its role allows."),
 });
 
 export const threadShape = z.looseObject({

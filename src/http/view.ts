@@ -19,6 +19,8 @@ export interface ServiceKey<S> {
 export interface ControlView {
   /** The running service of a feature. */
   get<S>(service: ServiceKey<S>): S;
+  /** Of this server. */
+  name(): string;
   /** The server may take traffic: a table is in force, its data is recent, readers keep up. */
   ready(): Condition;
   /** At most `limit`, the newest, oldest first; only those after this sequence number. */

@@ -161,10 +161,8 @@ test("elsewhere over TLS, with a token", async (t) => {
   const ask = clientOf(t, address, site.path("state/api.crt"));
   assert.equal((await ask("getStatus")).code, 16);
   assert.equal((await ask("getStatus", {}, "wrong")).code, 16);
-  assert.deepEqual((await ask("getCaller", {}, "secret")).message, {
-    name: "token grafana",
-    role: "read",
-  });
+  const { name, role } = (await ask("getCaller", {}, "secret")).message;
+  assert.deepEqual([name, role], ["token grafana", "read"]);
   const refused = await ask("reload", {}, "secret");
   assert.equal(refused.code, 7);
   assert.match(refused.details, /needs the role operate/);

@@ -60,7 +60,7 @@ test("clients of a resolver go to the POP of its users", {
   const url = daemon.api.find((one) => one.startsWith("http://"))!;
   const page = await startPage(t, url);
   const browser = await openBrowser(site);
-  await browser.open(page);
+  await browser.goto(page);
   const list = site.path("state/resolvers-world.csv");
   await until("the list is written", () => existsSync(list));
   assert.match(readFileSync(list, "utf8"), /^198\.51\.100\.0\/24,EU\/DE,\d{4}-\d\d-\d\d\n$/);

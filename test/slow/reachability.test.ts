@@ -81,17 +81,16 @@ test("the script reports failures, and they move the clients of that region", {
   const site = siteWith(t, { networksMin: 4, samplesMin: 4, windowSecs: 30 });
   const server = await startTestDaemon(site);
   const web = await startWeb(t, (await server.api("/beacon.js")).text);
-  const browser = await openBrowser(
-    site,
-    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
-  );
+  const browser = await openBrowser(site, {
+    flags: ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
+  });
   const [ok, hang, closed] = [
     `${web.url}/ok`,
     `${web.url}/hang`,
     `http://127.0.0.1:${await freePort()}/`,
   ];
   const open = (fra: string, iad: string, more = "data-failures") =>
-    browser.open(
+    browser.goto(
       `${web.url}/page?${encodeURIComponent(`data-pops="fra=${fra} iad=${iad}" ${more}`)}`,
     );
   const report = () => until("a report arrives", () => web.reports.shift() ?? null);
@@ -106,7 +105,7 @@ test("the script reports failures, and they move the clients of that region", {
 
   await open(hang, ok);
   await until("the request hangs", () => web.hanging === 2);
-  await browser.value('dispatchEvent(new Event("offline"))');
+  await browser.evaluate('dispatchEvent(new Event("offline"))');
   assert.equal((await report()).reachability, undefined, "it was offline");
 
   await open(closed, closed, 'data-failures data-resolver="who.invalid"');

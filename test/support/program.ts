@@ -35,6 +35,8 @@ function digestOfSources(): string {
     ["{src,workers}/**/*.ts", "bin/*", "package*.json", "scripts/compile.mjs"],
     {
       cwd: ROOT,
+      // The program has the console as a generated file.
+      exclude: ["src/console/**"],
     },
   );
   for (const file of files.sort()) {

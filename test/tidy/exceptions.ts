@@ -526,17 +526,6 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "workers/transfer/run.ts": "test/unit/workers/transfer/index.test.ts starts the whole thread",
   "workers/stream/https.ts": "test/rfc/rfc8484.test.ts, of a whole stream thread",
   "workers/stream/tls.ts": "test/rfc/rfc7858.test.ts, of a whole stream thread",
-  "src/api/page/api.ts": "test/e2e/api-try.test.ts sends requests with it, in a browser",
-  "src/api/page/ask.ts": "test/e2e/api-page.test.ts restarts the server behind it, in a browser",
-  "src/api/page/beacon.ts": "test/e2e/api-page.test.ts has a browser measure with it",
-  "src/api/page/change.ts": "test/e2e/api-page.test.ts drains and forces, in a browser",
-  "src/api/page/dom.ts": "test/e2e/api-page.test.ts: the focus stays, and text stays text",
-  "src/api/page/explain.ts": "test/e2e/api-page.test.ts asks, in a browser",
-  "src/api/page/history.ts": "test/e2e/api-page.test.ts reads the changes, in a browser",
-  "src/api/page/lists.ts": "test/e2e/api-page.test.ts reads and searches them, in a browser",
-  "src/api/page/main.ts": "test/e2e/api-page.test.ts opens the whole page in a browser",
-  "src/api/page/sources.ts": "test/e2e/api-page.test.ts reads the table, in a browser",
-  "src/api/page/world-map.ts": "test/e2e/api-page.test.ts chooses POPs on it, in a browser",
   "src/system/version.ts": "reads package.json; test/unit/cli shows what --version prints",
 };
 

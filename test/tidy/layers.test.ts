@@ -129,6 +129,14 @@ test("commands load no services, and services neither commands nor routes", () =
   );
 });
 
+test("the console takes only types and pure basics from the server", () => {
+  const wrong = imports
+    .filter((i) => i.local && !i.typeOnly && roomOf(i.from) === "console")
+    .filter((i) => !["console", "base"].includes(roomOf(i.to) ?? ""))
+    .map((i) => `${place(i)} imports ${i.to}`);
+  assert.equal(wrong.length, 0, list(wrong));
+});
+
 test("the agent knows nothing of the server", () => {
   const wrong = imports
     .filter((i) => i.local && roomOf(i.from) === "agent")

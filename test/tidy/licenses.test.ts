@@ -18,7 +18,7 @@ test("every package in the compiled program is named with a licence that allows 
       return [name, license];
     }),
   );
-  for (const name of ["@grpc/grpc-js", "fastify", "protobufjs", "tar-stream", "yaml", "zod"])
+  for (const name of ["@grpc/grpc-js", "fastify", "protobufjs", "preact", "uplot", "yaml", "zod"])
     assert.ok(licenses.has(name), name);
   const refused = [...licenses].filter(([, license]) => !ALLOWED.has(license!));
   assert.deepEqual(refused, []);

@@ -13,7 +13,9 @@ const SPDX = "// SPDX-License-Identifier: Apache-2.0";
 
 const list = (lines: readonly string[]) => `\n  ${lines.join("\n  ")}`;
 const lineCount = (path: string) => read(path).trimEnd().split("\n").length;
-const ours = filesIn(".", ".ts", ".mjs", ".js", ".cc", ".hh").filter((p) => !isGenerated(p));
+const ours = filesIn(".", ".ts", ".tsx", ".mjs", ".js", ".cc", ".hh").filter(
+  (p) => !isGenerated(p),
+);
 
 test("every source file names its licence in the first line", () => {
   const wrong = ours.filter((path) => {
@@ -116,6 +118,11 @@ function holdsOnlyTypes(path: string): boolean {
 /** Where the test of a source file may stand; its own name, or that name and a word more. */
 function testsOf(path: string): readonly string[] {
   const inside = path.replace(/^src\//, "").replace(/\.ts$/, "");
+  // What needs a browser is tested there, by its folder; the shared ones with the shell.
+  if (inside.startsWith("console/")) {
+    const folder = /^console\/(?!data\/|parts\/)([^/]+)\//.exec(inside)?.[1] ?? "shell";
+    return [`test/console/${folder}.test.ts`];
+  }
   const plugin = /^plugins\/[^/]+(?=\/)/.exec(inside)?.[0];
   // A plug-in is tested as a whole, in the folder of its name.
   if (plugin !== undefined) return [`test/unit/${plugin}/*.test.ts`, `test/unit/${plugin}.test.ts`];

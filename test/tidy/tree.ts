@@ -24,7 +24,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["http", "terminal"],
   ["reload"],
   ["features"],
-  ["api", "cli"],
+  ["api", "cli", "console"],
   ["server"],
   ["workers"],
 ];
@@ -64,7 +64,9 @@ export function filesIn(folder: string, ...endings: readonly string[]): readonly
 
 /** Source files of the program: rooms and thread entries, generated ones left out. */
 export function sources(): readonly string[] {
-  return [...filesIn("src", ".ts"), ...filesIn("workers", ".ts")].filter((p) => !isGenerated(p));
+  return [...filesIn("src", ".ts", ".tsx"), ...filesIn("workers", ".ts")].filter(
+    (p) => !isGenerated(p),
+  );
 }
 
 export function isGenerated(path: string): boolean {
@@ -130,7 +132,12 @@ export function codeOf(text: string, keepStrings = false): string {
     } else if (char === "}" && templates.at(-1) === depth) {
       templates.pop();
       template(at);
-    } else if (char === "/" && BEFORE_REGEX.test(out.trimEnd().slice(-12))) {
+    } else if (
+      char === "/" &&
+      rest !== "/>" &&
+      text[at - 1] !== "<" &&
+      BEFORE_REGEX.test(out.trimEnd().slice(-12))
+    ) {
       take(endOfRegex(text, at), !keepStrings);
     } else {
       if (char === "{") depth += 1;
@@ -141,9 +148,11 @@ export function codeOf(text: string, keepStrings = false): string {
   return out;
 }
 
+/** At the end of the line at the latest: text in JSX may have a lone apostrophe. */
 function endOfQuoted(text: string, at: number, quote: string): number {
   let end = at + 1;
-  while (end < text.length && text[end] !== quote) end += text[end] === "\\" ? 2 : 1;
+  while (end < text.length && text[end] !== quote && text[end] !== "\n")
+    end += text[end] === "\\" ? 2 : 1;
   return Math.min(end + 1, text.length);
 }
 

@@ -8,7 +8,7 @@ export const protoFields: Readonly<Record<string, readonly string[]>> = {
   AnycastOrder: "ready forced ask".split(" "),
   AnycastOrderReady: "ok reasons warnings".split(" "),
   AuditEntry: "at who from operation parameters status detail".split(" "),
-  Caller: "name role".split(" "),
+  Caller: "name role server isLimited operations".split(" "),
   Challenge: "name zone value until missing absent".split(" "),
   ChangeRecordsRequest: "zone changes dryRun".split(" "),
   ChangeRecordsRequestChanges: "ttl data name type".split(" "),

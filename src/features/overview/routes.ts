@@ -1,8 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Routes for an overview: POPs, destinations of clients, query rate, and the identity and role of
- * the caller.
- */
+/** Routes for an overview: POPs, policies, destinations of clients, and the query rate. */
 import * as z from "zod";
 import { historySpans } from "../../control/documents.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
@@ -65,16 +62,5 @@ export const routes: readonly RouteRow[] = [
     query: historyQuery,
     replies: [list("HistoryPoint", "Up to 360 points.")],
     handle: (overview, { span }) => jsonReply(overview.history(span)),
-  }),
-  route({
-    id: "getCaller",
-    method: "GET",
-    role: "read",
-    rights: "own",
-    path: "/api/v1/caller",
-    doc: "Who you are for this server, and your role.",
-    query: noQuery,
-    replies: [one("Caller", "Name and role.")],
-    handle: (_, __, { caller, role }) => jsonReply({ name: caller, role }),
   }),
 ];

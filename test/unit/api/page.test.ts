@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
+import { globSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
+import { gunzipSync } from "node:zlib";
 import { createApp, OPENAPI_PATH } from "../../../src/api/app.ts";
 import { apiHtml, apiScript, css, html, script } from "../../../src/api/gen/page.ts";
 import { pageRows } from "../../../src/api/page.ts";
@@ -16,6 +19,8 @@ test("every file that the page names is served, with its type and policy", async
   );
   // For pages of the operator.
   named.push("/beacon.js");
+  // The scripts link to these.
+  named.push("/", "/api");
   assert.deepEqual(named.sort(), pageRows.map(({ path }) => path).sort());
   for (const path of named) {
     const got = await app.inject(path);
@@ -24,13 +29,31 @@ test("every file that the page names is served, with its type and policy", async
   }
 });
 
+test("a file is compressed for a browser, and not sent again while it is the same", async (t) => {
+  const app = createApp({ view: view(), log: logOf(), address: null });
+  t.after(() => app.close());
+  const get = (headers: Record<string, string>) => app.inject({ url: "/page.js", headers });
+  const plain = await get({});
+  assert.equal(plain.body, script);
+  assert.equal((await get({ "accept-encoding": "gzip;q=0, br" })).body, script);
+  const packed = await get({ "accept-encoding": "gzip, br" });
+  assert.equal(gunzipSync(packed.rawPayload).toString(), script);
+  const again = await get({ "if-none-match": String(plain.headers.etag) });
+  assert.deepEqual([again.statusCode, again.body], [304, ""]);
+  assert.equal((await get({ "if-none-match": 'W/"other"' })).statusCode, 200);
+});
+
 test("text that somebody typed cannot become a part of the page", () => {
-  const markup = /innerHTML|outerHTML|insertAdjacentHTML|document\.write|eval|Function\(/;
-  for (const text of [script, apiScript]) assert.doesNotMatch(text, markup);
+  const markup = /innerHTML|outerHTML|insertAdjacentHTML|document\.write|\beval\(|Function\(/i;
+  const sources = globSync(join(import.meta.dirname, "../../../src/console/**/*.{ts,tsx}"));
+  assert.ok(sources.length > 10);
+  for (const path of sources) assert.doesNotMatch(readFileSync(path, "utf8"), markup, path);
   assert.doesNotMatch(html + apiHtml, /<script(?![^>]*src=)|\son\w+=|style=/);
 });
 
 test("nothing comes from another server", () => {
+  // Namespaces of XML, and examples in empty fields.
+  const harmless = /https?:\/\/(?:www\.w3\.org|[\w.]*example\.)/g;
   for (const text of [html, css, script, apiHtml, apiScript])
-    assert.doesNotMatch(text, /https?:\/\/|url\(|@import/);
+    assert.doesNotMatch(text.replaceAll(harmless, ""), /https?:\/\/\w|url\((?!#)|@import/);
 });

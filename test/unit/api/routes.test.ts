@@ -247,3 +247,15 @@ test("what is no order to force something is 400, an unknown name 404, a refusal
   assert.deepEqual([refused.status, json(refused)["detail"]], [422, "no."]);
   assert.deepEqual(json(refused)["reasons"], ["r"]);
 });
+
+test("the caller learns which operations its role and its rights allow", async () => {
+  const of = async (request: object) => JSON.parse((await call("getCaller", request)).body);
+  const some = ["getStatus", "listZones", "drain", "putRecords", "stop"];
+  const allowed = ({ operations }) => some.filter((id) => operations.includes(id));
+  const reader = await of({ role: "read" });
+  assert.deepEqual([reader.server, reader.isLimited], ["ns1", false]);
+  assert.deepEqual(allowed(reader), ["getStatus", "listZones"]);
+  assert.deepEqual(allowed(await of({ role: "admin" })), some);
+  const limited = await of({ role: "operate", rights: [{ zones: ["example.org"] }] });
+  assert.deepEqual([limited.isLimited, allowed(limited)], [true, ["listZones", "putRecords"]]);
+});

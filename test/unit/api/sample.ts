@@ -409,6 +409,7 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
         }))
         .slice(-limit),
     onTransition: () => () => {},
+    name: () => "ns1",
     audit: (limit) =>
       [
         {

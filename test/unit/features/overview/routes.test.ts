@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { createApp } from "../../../../src/api/app.ts";
 import { logOf, view } from "../../api/sample.ts";
 
-test("POPs, destinations, rates and the caller", async (t) => {
+test("POPs, destinations and rates", async (t) => {
   const app = createApp({ view: view(), log: logOf(), address: "127.0.0.1" });
   t.after(() => app.close());
   const ask = async (path: string) => {
@@ -17,6 +17,4 @@ test("POPs, destinations, rates and the caller", async (t) => {
   assert.equal((await ask("/api/v1/policies/other/destinations"))[0], 404);
   assert.equal((await ask("/api/v1/history?span=week"))[1].length, 1);
   assert.equal((await ask("/api/v1/history?span=year"))[0], 400);
-  // Without a token, on an address that only this machine reaches.
-  assert.deepEqual(await ask("/api/v1/caller"), [200, { name: "", role: "operate" }]);
 });

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { landPath } from "../../../../scripts/gen/world.ts";
+import { MAP_HEIGHT, MAP_WIDTH, project } from "../../../../src/console/overview/projection.ts";
+
+test("the equator is as wide as the map, and the poles are narrower", () => {
+  const xs = [-180, 0, 180].map((longitude) => project(0, longitude).x.toFixed(0));
+  assert.deepEqual(xs.map(Number).map(Math.abs), [0, MAP_WIDTH / 2, MAP_WIDTH]);
+  assert.ok(project(80, 180).x < 0.85 * MAP_WIDTH);
+  assert.equal(project(84, 0).y, 0);
+  assert.ok(project(-56, 0).y < MAP_HEIGHT);
+});
+
+/** Rings of the path, as points. */
+const rings = landPath()
+  .split("M")
+  .slice(1)
+  .map((ring) => {
+    const numbers = [...ring.matchAll(/-?\d+/g)].map(Number);
+    let [x, y] = [0, 0];
+    return Array.from({ length: numbers.length / 2 }, (_, i) => {
+      [x, y] = [x + numbers[2 * i]!, y + numbers[2 * i + 1]!];
+      return { x, y };
+    });
+  });
+
+/** Crossings of a ray to the right. */
+function isLand(latitude: number, longitude: number): boolean {
+  const { x, y } = project(latitude, longitude);
+  const crossings = rings.flatMap((ring) =>
+    ring.filter((a, i) => {
+      const b = ring[(i + 1) % ring.length]!;
+      return a.y > y !== b.y > y && x < a.x + ((y - a.y) / (b.y - a.y)) * (b.x - a.x);
+    }),
+  );
+  return crossings.length % 2 === 1;
+}
+
+test("places on land lie on the drawn land, and others in the sea", () => {
+  const land = { Frankfurt: [50, 8.7], Denver: [39.7, -105], Perth: [-31, 117], Anadyr: [65, 175] };
+  for (const [name, [a, b]] of Object.entries(land)) assert.ok(isLand(a!, b!), name);
+  const sea = { Atlantic: [35, -40], "Pacific at 180": [0, 180], Caspian: [42, 50.5] };
+  for (const [name, [a, b]] of Object.entries(sea)) assert.ok(!isLand(a!, b!), name);
+});

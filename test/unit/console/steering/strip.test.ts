@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { stretchesOf } from "../../../../src/console/steering/strip.ts";
+
+const window = { fromMs: 1000, toMs: 2000, sinceMs: 0 };
+const turn = (atMs: number, from: string, to: string) => ({ atMs, from, to });
+
+test("the states of an endpoint, from the present one backwards", () => {
+  const turns = [turn(500, "unknown", "up"), turn(1200, "up", "down"), turn(1500, "down", "up")];
+  assert.deepEqual(stretchesOf("up", turns, window), [
+    { status: "up", from: 0, to: 0.2 },
+    { status: "down", from: 0.2, to: 0.5 },
+    { status: "up", from: 0.5, to: 1 },
+  ]);
+});
+
+test("without a change it was always as it is", () => {
+  assert.deepEqual(stretchesOf("down", [], window), [{ status: "down", from: 0, to: 1 }]);
+});
+
+test("while the server was stopped, nothing is known", () => {
+  const turns = [turn(1100, "up", "down"), turn(1700, "unknown", "up")];
+  const stops = [turn(1400, "running", "stopped"), turn(1600, "stopped", "running")];
+  assert.deepEqual(stretchesOf("up", turns, window, stops), [
+    { status: "up", from: 0, to: 0.1 },
+    { status: "down", from: 0.1, to: 0.4 },
+    { status: "unknown", from: 0.4, to: 0.6 },
+    { status: "unknown", from: 0.6, to: 0.7 },
+    { status: "up", from: 0.7, to: 1 },
+  ]);
+  // An endpoint without probes never changes.
+  assert.deepEqual(
+    stretchesOf("up", [], window, stops).map(({ status }) => status),
+    ["up", "unknown", "up"],
+  );
+});
+
+test("nothing is said of times before the history begins", () => {
+  const turns = [turn(1600, "up", "down")];
+  assert.deepEqual(stretchesOf("down", turns, { ...window, sinceMs: 1400 }), [
+    { status: "up", from: 0.4, to: 0.6 },
+    { status: "down", from: 0.6, to: 1 },
+  ]);
+});
