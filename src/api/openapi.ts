@@ -64,6 +64,7 @@ function operation(row: RouteRow): Json {
   return {
     operationId: row.id,
     summary: row.doc,
+    tags: [row.service ?? "server"],
     // What is in the lists are the roles that are needed. Loopback addresses need nothing, up to `operate`.
     security: [
       ...(row.role === "admin" ? [] : [{}]),
