@@ -15,6 +15,7 @@ import type * as z from "zod";
 import type { Plain } from "../base/plain.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
 import type { ForcedOrder } from "./forced-order.ts";
+import type { zoneShape } from "./schema-zone.ts";
 import type * as schemas from "./schemas.ts";
 
 /** Header of a request over TCP: the control socket of the server that is meant, percent-encoded. */
@@ -53,7 +54,7 @@ export interface ReloadResult extends Condition {
 export const zoneActions = ["reload", "refresh", "retransfer", "notify", "flush"] as const;
 export type ZoneAction = (typeof zoneActions)[number];
 
-export type ZoneStatus = Plain<z.infer<typeof schemas.zoneShape>>;
+export type ZoneStatus = Plain<z.infer<typeof zoneShape>>;
 
 export type EndpointStatus = Plain<z.infer<typeof schemas.endpointShape>>;
 

@@ -10,7 +10,6 @@
 import * as z from "zod";
 import { latencySources } from "../geo/latency.ts";
 import { roles } from "./roles.ts";
-import { aliasShape } from "./schema-aliases.ts";
 import { endpointLoadShape, loadSharingShape, sharedPopShape } from "./schema-estimate.ts";
 
 const text = z.string();
@@ -22,62 +21,6 @@ export const conditionShape = z.looseObject({
   ok: z.boolean(),
   reasons: texts.describe("Empty if and only if `ok` is true."),
   warnings: texts.optional().describe("Problems that need attention although `ok` is true."),
-});
-
-export const zoneShape = z.looseObject({
-  zone: text,
-  /** Of the version that serves; 0 if none does. A newer one may be compiled and wait. */
-  serial: count,
-  owners: count,
-  file: text,
-  /** file: an operator's. secondary: received. dynamic: open to UPDATE, or made by API. */
-  source: z.enum(["file", "secondary", "dynamic", "forward"]),
-  origin: z.enum(["file", "api", "catalog"]).optional().describe("Where its settings come from."),
-  /** The state of a secondary; null for other zones. */
-  secondary: z
-    .looseObject({
-      primary: text,
-      busy: z.enum(["nothing", "soa", "steps", "whole"]),
-      confirmedAt: time.nullable(),
-      nextAt: time.nullable(),
-      expiresAt: time.nullable(),
-      error: text.nullable(),
-    })
-    .nullable(),
-  member: z
-    .looseObject({ catalog: text, groups: texts, group: text.nullable() })
-    .nullable()
-    .describe("The catalog that lists the zone, and the `group` whose settings apply to it."),
-  catalog: z
-    .looseObject({
-      members: count,
-      withoutPrimaries: count,
-      broken: text.nullable(),
-      clashes: z.array(z.looseObject({ zone: text, owner: text })),
-    })
-    .nullable()
-    .describe("Status of a catalog zone; null for other zones."),
-  aliases: z.array(aliasShape).optional().describe("The targets of its ALIAS records, by family."),
-  /** loaded: as in the file. stale: the file is faulty, an older version is served. failed: none is. */
-  state: z.enum(["loaded", "stale", "failed", "loading", "expired"]),
-  faults: texts.describe("Faults of the last load: `file:line:column severity CODE detail`."),
-  loadedAt: time.nullable(),
-  answers: count
-    .nullable()
-    .optional()
-    .describe(
-      "Answers since the server started, or since the zone was added. Null if they are counted only together with those of other zones.",
-    ),
-  steered: z
-    .array(z.looseObject({ owner: text, types: texts, policy: text }))
-    .describe(
-      "Names that are answered by policies; master files have no records of them. Of more than 10,000 only the first ones: the list of resources has all.",
-    ),
-  steeredCount: count.optional().describe("Number of all steered names, if `steered` lacks some."),
-  dnssec: z
-    .looseObject({ phase: text, condition: text, expiresAt: time.nullable() })
-    .optional()
-    .describe("Of a zone that Azimuth signs. Its route `dnssec` has the details."),
 });
 
 export const forcedShape = z.looseObject({

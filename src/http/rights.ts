@@ -6,6 +6,7 @@
  * A zone is given as text, in any case and with or without final dot. Routes ask before they look for
  * the zone, so that a refusal does not reveal whether it exists.
  */
+import { includesRole } from "../control/roles.ts";
 import { lowerName, nameFromText, nameToText } from "../dns/names.ts";
 import { rightsIn, type Target, type ZoneRights } from "../resource/rights.ts";
 import { problemReply, type Reply } from "./problem.ts";
@@ -24,6 +25,12 @@ function rightsOf({ rights }: Holder, zone: string): ZoneRights {
 
 export function mayRead(request: Holder, zone: string): boolean {
   return rightsOf(request, zone).mayRead;
+}
+
+/** The most that the caller may do in a zone that it may read. */
+export function accessTo(request: Holder & Pick<RouteRequest, "role">, zone: string) {
+  if (!includesRole(request.role, "operate")) return "read";
+  return rightsOf(request, zone).mayManage ? "manage" : "write";
 }
 
 export function refuseRead(request: Holder, zone: string): Reply | null {

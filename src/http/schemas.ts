@@ -3,6 +3,7 @@
 
 import * as z from "zod";
 import { databaseChangeShape, databaseShape } from "../control/schema-databases.ts";
+import { zoneShape } from "../control/schema-zone.ts";
 import {
   anycastOrderShape,
   auditShape,
@@ -23,7 +24,6 @@ import {
   statusShape,
   transitionShape,
   upgradeShape,
-  zoneShape,
   zoneVersionShape,
 } from "../control/schemas.ts";
 import {

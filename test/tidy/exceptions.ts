@@ -42,6 +42,7 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/table/alias-nodes.ts": "test/slow/alias.test.ts",
   "src/resource/schema-aliases.ts": "test/slow/alias.test.ts",
   "src/control/schema-aliases.ts": "test/slow/alias.test.ts",
+  "src/control/schema-zone.ts": "test/e2e/api.test.ts",
   "src/features/alias/service.ts": "test/slow/alias.test.ts",
   "src/features/alias/report.ts": "test/slow/alias.test.ts",
   "src/features/alias/serials.ts": "test/slow/alias-cluster.test.ts",

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the routes of zones and records have in common: the zone in the path, dry runs and If-Match. */
+import { domainToUnicode } from "node:url";
 import * as z from "zod";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { fieldReply, type Reply } from "../../http/problem.ts";
@@ -20,6 +21,12 @@ export const dryRunQuery = z.strictObject({
 export function apexIn(text: string): string | null {
   const name = nameFromText(text);
   return name === null ? null : nameToText(lowerName(name));
+}
+
+/** Undefined for a name that has no valid Punycode. */
+export function unicodeOf(apex: string): string | undefined {
+  const text = apex.includes("xn--") ? domainToUnicode(apex) : "";
+  return text === "" || text === apex ? undefined : text;
 }
 
 /** Calls `handle` with the zone of the path, if that is a name. */

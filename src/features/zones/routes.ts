@@ -6,7 +6,7 @@ import { type ZoneAction, type ZoneStatus, zoneActions } from "../../control/doc
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { longPageReply, pageQuery } from "../../http/paging.ts";
 import { fieldReply, jsonReply, problemReply, type Reply, textReply } from "../../http/problem.ts";
-import { mayRead } from "../../http/rights.ts";
+import { accessTo, mayRead } from "../../http/rights.ts";
 import {
   CHANGED,
   list,
@@ -20,7 +20,7 @@ import {
 import { createTurns } from "../../http/turns.ts";
 import { inSlices } from "../../http/work-queue.ts";
 import { recordRoutes } from "./record-routes.ts";
-import { NO_ZONE, zoneParam } from "./requests.ts";
+import { NO_ZONE, unicodeOf, zoneParam } from "./requests.ts";
 import { resourceRoutes } from "./resource-routes.ts";
 import { service, type ZoneService } from "./service.ts";
 
@@ -55,9 +55,9 @@ export const routes: readonly RouteRow[] = [
     path: "/api/v1/zones/:zone",
     doc: "One zone.",
     params: zoneParam,
-    query: noQuery,
+    query: listQuery.pick({ steeredMax: true }),
     replies: [one("Zone", "The zone."), NO_ZONE],
-    handle: (zones, _, request) => zoneReply(zones, request.params["zone"] ?? ""),
+    handle: (zones, { steeredMax }, request) => zoneReply(zones, request, steeredMax),
   }),
   route({
     id: "getZoneFile",
@@ -142,15 +142,17 @@ function listReply(
   return longPageReply(rows, page, "/api/v1/zones");
 }
 
-function zoneReply(zones: ZoneService, text: string): Reply {
+function zoneReply(zones: ZoneService, request: RouteRequest, steeredMax?: number): Reply {
+  const text = request.params["zone"] ?? "";
   const name = nameFromText(text);
   if (name === null) return fieldReply("zone", `${JSON.stringify(text)} is not a domain name.`);
   const asked = nameToText(lowerName(name));
-  const found = zones.zoneStatus(asked);
+  const found = zones.zoneStatus(asked, steeredMax);
   if (found === null) return problemReply(404, `There is no zone ${text}.`);
   // That of a signed zone is served with an offset, which If-Match does not have.
   const etag = (found.dnssec && tagOf(zones, asked)) ?? `"${found.serial}"`;
-  return { ...jsonReply(found), headers: { etag } };
+  const more = { access: accessTo(request, asked), unicode: unicodeOf(asked) };
+  return { ...jsonReply({ ...found, ...more }), headers: { etag } };
 }
 
 const inTurn = createTurns();

@@ -39,7 +39,7 @@ export type RecordsChange = Omit<ZoneChange, "records"> & Partial<Pick<ZoneChang
 export interface ZoneService extends Service {
   /** By name, from the one after `after`. Each is made when it is read. */
   zones(after?: string, steeredMax?: number): Iterable<ZoneStatus>;
-  zoneStatus(zone: string): ZoneStatus | null;
+  zoneStatus(zone: string, steeredMax?: number): ZoneStatus | null;
   /** The same for their settings. */
   resources(after?: string): Iterable<ZoneResource>;
   resource(zone: string): ZoneResource | null;
@@ -107,7 +107,7 @@ export const service = defineService("zones", (host): ZoneService => {
         if (status !== null) yield status;
       }
     },
-    zoneStatus: (zone) => createStatuses(host, secondaries)(zone),
+    zoneStatus: (zone, steeredMax) => createStatuses(host, secondaries, steeredMax)(zone),
     *resources(after = "") {
       for (const zone of wantedAfter(after)) yield describeZone(host, zone);
     },
