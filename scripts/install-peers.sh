@@ -25,6 +25,8 @@ export DEBIAN_FRONTEND=noninteractive
 timeout 300 apt-get update -qq
 # shellcheck disable=SC2086
 timeout 900 apt-get install -y -qq --no-install-recommends $wanted >/dev/null
+timeout 600 apt-get install -y -qq --no-install-recommends chromium fonts-inter >/dev/null ||
+  echo "install-peers: there is no chromium here; tests of the console will skip" >&2
 # For the slow tests of the PowerDNS API and of signing, which CI does not run. They also take acme.sh
 # from the PATH.
 if [ "${1:-}" = "--clients" ]; then

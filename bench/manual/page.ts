@@ -10,6 +10,7 @@ import { ROOT, type Table } from "../kit.ts";
 import { bestRun, type PeersResult } from "../peers/result.ts";
 import { barChart, type ChartRow } from "../svg.ts";
 import { comparisonTable, figureText, markdownTable, summaryTable } from "./comparison.ts";
+import { consoleTable } from "./console-table.ts";
 import { discoveryTable } from "./discovery-table.ts";
 import {
   dataSetRows,
@@ -94,6 +95,7 @@ function blocksOf(results: Results): Readonly<Record<string, string>> {
     "signed-steering": signedSteeringTable(results) ?? notMeasured("signed-steering"),
     signing: signingTable(results) ?? notMeasured("signing"),
     discovery: discoveryTable(results) ?? notMeasured("discovery"),
+    console: consoleTable(results) ?? notMeasured("console"),
     store: storeText(results),
     lost: lostText(results),
     failover: failoverTable(results),

@@ -136,6 +136,12 @@ export const PARTS = {
     seconds: 65,
   },
   discovery: { command: "discovery.ts", full: "10000 15", smoke: "200 1", seconds: 130 },
+  console: {
+    command: "console.ts",
+    full: "100000 1000000 4096 5",
+    smoke: "20 200 64 1",
+    seconds: 220,
+  },
   upgrade: { command: "upgrade.ts --store", full: "--times 5", smoke: "--times 1", seconds: 45 },
   load: { command: "load-loop.ts --store", full: "--real", smoke: "--only preset", seconds: 370 },
 } as const satisfies Record<string, Part>;
