@@ -50,6 +50,8 @@ export interface FormProps {
   readonly onSubmit: (values: Values) => Promise<unknown>;
   readonly onChange?: (values: Values) => void;
   readonly onCancel?: () => void;
+  /** The text of that button. */
+  readonly cancel?: string;
   readonly isDangerous?: boolean;
   readonly isBlocked?: boolean;
   /** Fields and button side by side. */
@@ -82,7 +84,7 @@ export function Form(props: FormProps) {
       <div class="buttons">
         {props.onCancel && (
           <button type="button" onClick={props.onCancel}>
-            Cancel
+            {props.cancel ?? "Cancel"}
           </button>
         )}
         <button

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Every change of a resource takes this way: dry run, review, confirmation, and an offer to undo it. */
+import type { ComponentChildren } from "preact";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { ResultDocument } from "../../features/resources/documents.ts";
+import { openDialog, tell } from "../parts/dialog.tsx";
+import { Check, Form, useAction, type Values } from "../parts/form.tsx";
+import { Empty, Notice } from "../parts/layout.tsx";
+import { Problem } from "../parts/problem.tsx";
+import { commit, KIND_WORDS, type ResourceEdit, type Trial, tryEdit } from "./trial.ts";
+import { isIdle, TrialView } from "./trial-view.tsx";
+
+export { type ResourceEdit, readResource } from "./trial.ts";
+
+type Done = (result: ResultDocument) => void;
+
+/** Opens the review of a change that needs no form, such as a deletion. */
+export function reviewChange(title: string, edit: ResourceEdit, onDone?: Done): void {
+  const content = (close: () => void) => <AtOnce edit={edit} close={close} onDone={onDone} />;
+  openDialog({ title, isWide: true, content });
+}
+
+interface Ending {
+  readonly close: () => void;
+  readonly onDone?: Done | undefined;
+}
+
+function AtOnce({ edit, ...ending }: Ending & { edit: ResourceEdit }) {
+  const { run, error } = useAction();
+  const [trial, setTrial] = useState<Trial | null>(null);
+  useEffect(() => run(async () => setTrial(await tryEdit(edit))), []);
+  if (trial !== null) return <Review first={trial} back={ending.close} {...ending} />;
+  if (error !== null) return <Problem error={error} />;
+  return (
+    <Empty>
+      <span class="loading">Trying the change…</span>
+    </Empty>
+  );
+}
+
+interface ChangeFormProps extends Ending {
+  readonly editOf: (values: Values) => ResourceEdit | Promise<ResourceEdit>;
+  /** Fields get the errors about the key of the resource that is their name, or about its `id`. */
+  readonly children: ComponentChildren;
+}
+
+/** The content of a dialog: a form, and then the review of its change. */
+export function ChangeForm({ editOf, children, ...ending }: ChangeFormProps) {
+  const [trial, setTrial] = useState<Trial | null>(null);
+  const form = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => {
+    if (trial === null) form.current!.querySelector<HTMLElement>("input, textarea")?.focus();
+  }, [trial]);
+  return (
+    <>
+      {/* It stays, so that nothing that was typed is lost. */}
+      <div ref={form} hidden={trial !== null}>
+        <Form
+          submit="Preview"
+          onCancel={ending.close}
+          onSubmit={async (values) => setTrial(await tryEdit(await editOf(values)))}
+        >
+          {children}
+        </Form>
+      </div>
+      {trial && <Review first={trial} back={() => setTrial(null)} {...ending} />}
+    </>
+  );
+}
+
+function Review({ first, back, close, onDone }: Ending & { first: Trial; back: () => void }) {
+  const [trial, setTrial] = useState(first);
+  const [accepted, accept] = useState<Trial | null>(null);
+  const top = useRef<HTMLDivElement>(null);
+  useLayoutEffect(() => top.current!.focus(), [trial]);
+  const isDeletion = trial.result.resources[0]!.value === null;
+  const confirm = async (): Promise<void> => {
+    const result = await commit(trial);
+    if ("edit" in result) return setTrial(result as Trial);
+    close();
+    tellDone(trial.edit, result);
+    onDone?.(result);
+  };
+  return (
+    <Form
+      submit={isDeletion ? "Delete" : "Apply"}
+      cancel={back === close ? "Cancel" : "Back"}
+      isDangerous={isDeletion || trial.needsForce}
+      isBlocked={isIdle(trial) || (trial.needsForce && accepted !== trial)}
+      onCancel={back}
+      onSubmit={confirm}
+    >
+      <div ref={top} class="stack steering-review" tabIndex={-1}>
+        <TrialView trial={trial} />
+      </div>
+      {trial.needsForce && (
+        <Notice tone="bad">
+          <Check
+            key={trial}
+            name="force"
+            label="Make the change although names lose addresses"
+            onInput={(isTicked) => accept(isTicked ? trial : null)}
+          />
+        </Notice>
+      )}
+    </Form>
+  );
+}
+
+function tellDone({ kind, id, before, replace }: ResourceEdit, result: ResultDocument): void {
+  const [old, now] = [before?.value ?? null, result.resources[0]!];
+  const what = `${KIND_WORDS[kind]} ${id}`;
+  const verb = now.value === null ? "deleted" : old === null ? "created" : "changed";
+  const { absent, warnings } = result;
+  const text = [
+    `The ${what} is ${verb}.`,
+    ...(absent.length > 0 ? [`Not reached, and changed later: ${absent.join(", ")}.`] : []),
+    ...warnings.slice(0, 2).map((one) => `Warning: ${one}.`),
+  ].join(" ");
+  const undo = async () => reviewChange(`Undo: ${what}`, { kind, id, before: now, value: old });
+  // The records that were replaced would not come back.
+  tell(text, replace ? undefined : undo);
+}
