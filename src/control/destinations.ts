@@ -18,19 +18,53 @@ import type { RegionBranch, RegionPlan } from "../steer/region-plan.ts";
 import type { Strength } from "../steer/strength.ts";
 import type { Destination } from "./documents.ts";
 import type { ControlCore, PolicyRecord } from "./state.ts";
+import { roundRate } from "./traffic.ts";
 
 type Reason = Pick<Destination, "why" | "detail">;
 
 /** Regions that all destinations name together: a map of cities may have sixty thousand. */
 const REGIONS_MAX = 5000;
 
+/** The destinations of a policy without their traffic. They stay the same as long as its plans do. */
+export interface RegionGroups {
+  readonly regions: readonly Region[];
+  /** `of`: the numbers of its regions, the largest first. */
+  readonly groups: readonly (Pick<Destination, "pops"> & Reason & { readonly of: number[] })[];
+}
+
 /** Destinations of a policy in force, that of most regions first; null if there is no such policy. */
 export function destinationsOf(core: ControlCore, policy: string): readonly Destination[] | null {
+  const found = groupRegions(core, policy);
+  return found && withTraffic(found, null);
+}
+
+/** `rates`: queries per second by region. */
+export function withTraffic(
+  { regions, groups }: RegionGroups,
+  rates: Float64Array | null,
+): readonly Destination[] {
+  const { length } = regions;
+  const most = length <= REGIONS_MAX ? length : Math.ceil(REGIONS_MAX / groups.length);
+  const rateOf = (region: number): number => rates?.[region] ?? 0;
+  return groups.map(({ of, ...to }) => {
+    const asking = of.filter((one) => rateOf(one) > 0).sort((a, b) => rateOf(b) - rateOf(a));
+    const silent = of.filter((one) => rateOf(one) === 0);
+    const named = [...asking, ...silent].slice(0, most).map((one) => {
+      const { name, latitude, longitude } = regions[one]!;
+      const queriesPerSecond = rates && roundRate(rateOf(one));
+      return { region: name, latitude, longitude, queriesPerSecond };
+    });
+    const all = rates && roundRate(asking.reduce((sum, one) => sum + rateOf(one), 0));
+    return { ...to, count: of.length, regions: named, queriesPerSecond: all };
+  });
+}
+
+export function groupRegions(core: ControlCore, policy: string): RegionGroups | null {
   const record = core.policies.get(policy);
   if (record === undefined || isBranch(policy)) return null;
   const partsOf = createParts(core);
   const known = new Map<RegionPlan, string>();
-  const found = new Map<string, Omit<Destination, "count" | "regions"> & { of: Region[] }>();
+  const found = new Map<string, RegionGroups["groups"][number]>();
   const { structure, plans } = record;
   const rows = rowsInForce(core.policies, record);
   /** By what a destination follows from: thousands of plans are few different ones. */
@@ -54,17 +88,15 @@ export function destinationsOf(core: ControlCore, policy: string): readonly Dest
     if (!found.has(key)) found.set(key, { ...to, of: [] });
     return key;
   };
-  structure.regions.forEach((one, region) => {
-    const row = rows[region]!;
+  rows.forEach((row, region) => {
     const key = known.get(row) ?? keyOf(region);
     known.set(row, key);
-    found.get(key)!.of.push(one);
+    found.get(key)!.of.push(region);
   });
-  const { length } = record.structure.regions;
-  const most = length <= REGIONS_MAX ? length : Math.ceil(REGIONS_MAX / found.size);
-  return [...found.values()]
-    .map(({ of, ...to }) => ({ ...to, count: of.length, regions: largest(of, most) }))
-    .sort((a, b) => b.count - a.count);
+  const { regions } = structure;
+  const sizeOf = (region: number): number => regions[region]!.addresses ?? 0;
+  for (const { of } of found.values()) of.sort((a, b) => sizeOf(b) - sizeOf(a));
+  return { regions, groups: [...found.values()].sort((a, b) => b.of.length - a.of.length) };
 }
 
 function textOf({ state, entries, considered, gates, branches }: RegionPlan): string {
@@ -75,13 +107,6 @@ function textOf({ state, entries, considered, gates, branches }: RegionPlan): st
   }
   const parts = entries.map(({ group, families, part }) => `${group}.${families}.${part}`);
   return `${state} ${parts.join()} ${considered.join()} ${gates.join()}`;
-}
-
-function largest(regions: readonly Region[], most: number): Destination["regions"] {
-  return regions
-    .toSorted((a, b) => (b.addresses ?? 0) - (a.addresses ?? 0))
-    .slice(0, most)
-    .map(({ name, latitude, longitude }) => ({ region: name, latitude, longitude }));
 }
 
 const FAMILIES = [

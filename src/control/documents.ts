@@ -15,6 +15,7 @@ import type * as z from "zod";
 import type { Plain } from "../base/plain.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
 import type { ForcedOrder } from "./forced-order.ts";
+import type { impactShape } from "./schema-impact.ts";
 import type { zoneShape } from "./schema-zone.ts";
 import type * as schemas from "./schemas.ts";
 
@@ -68,6 +69,9 @@ export type ForcedStatus = Plain<z.infer<typeof schemas.forcedShape>>;
 
 /** What came of an order to force something, or would come of it. */
 export type ForcedResult = Plain<z.infer<typeof schemas.forcedResultShape>>;
+
+/** What a drain or a change of steering would do to the present traffic. */
+export type Impact = Plain<z.infer<typeof impactShape>>;
 
 /** An order to force something, or to end that. */
 export interface ForcedRequest extends ForcedOrder {

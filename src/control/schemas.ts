@@ -11,6 +11,7 @@ import * as z from "zod";
 import { latencySources } from "../geo/latency.ts";
 import { roles } from "./roles.ts";
 import { endpointLoadShape, loadSharingShape, sharedPopShape } from "./schema-estimate.ts";
+import { impactShape } from "./schema-impact.ts";
 
 const text = z.string();
 const count = z.int().nonnegative();
@@ -80,6 +81,7 @@ export const forcedResultShape = z.looseObject({
       "Policies whose clients get only draining endpoints, only endpoints that are down, or none, " +
         "and had better ones before; also if that is so for IPv4 or IPv6 alone.",
     ),
+  impact: impactShape.optional().describe("Of a dry run: the effect on the present traffic."),
 });
 
 const probedAddress = z.looseObject({
@@ -168,10 +170,19 @@ export const popShape = z.looseObject({
     .describe("Steered answers in the last seconds whose first endpoint is at the POP."),
 });
 
+const queriesPerSecond = z
+  .number()
+  .nullable()
+  .optional()
+  .describe(
+    "Answered with an endpoint by this server in the last half minute; null if not counted.",
+  );
+
 export const policyShape = z.looseObject({
   policy: text,
   map: text,
   regions: count,
+  queriesPerSecond,
 });
 
 export const destinationShape = z.looseObject({
@@ -196,15 +207,17 @@ export const destinationShape = z.looseObject({
   /** What is the matter with POPs that would come first, or how clients are shared; "" if nothing. */
   detail: text,
   count: count.describe(
-    "Number of regions. `regions` has the largest first, and not all if the map has more than 5000.",
+    "Number of regions. `regions` has the busiest first, then the largest, and not all if the map has more than 5000.",
   ),
   regions: z.array(
     z.looseObject({
       region: text,
       latitude: z.number().nullable(),
       longitude: z.number().nullable(),
+      queriesPerSecond,
     }),
   ),
+  queriesPerSecond,
 });
 
 export const historyShape = z.looseObject({

@@ -151,6 +151,15 @@ export function reclaimTallies(tallies: Tallies, observed: Epoch): void {
   });
 }
 
+/** Of all policies since the start, without reading their words. */
+export function steeredAnswers({ shared }: Tallies, readers: number): number {
+  let steered = 0;
+  for (let reader = 0; reader < readers; reader += 1) {
+    steered += counterBlock(shared, reader)[COUNTER_STEERED]!;
+  }
+  return steered;
+}
+
 /**
  * Gives a function that says whether the words may have changed since its last call, without reading
  * them. After a change it says so once more: a reader counts an answer in two steps.
@@ -159,10 +168,7 @@ export function watchTallies(tallies: Tallies, readers: number): () => boolean {
   let last: { readonly steered: number; readonly run: TallyRun | null } | null = null;
   let wasOther = false;
   return () => {
-    let steered = 0;
-    for (let reader = 0; reader < readers; reader += 1) {
-      steered += counterBlock(tallies.shared, reader)[COUNTER_STEERED]!;
-    }
+    const steered = steeredAnswers(tallies, readers);
     const isOther = steered !== last?.steered || tallies.present !== last.run;
     const isDue = isOther || wasOther;
     last = { steered, run: tallies.present };
@@ -202,6 +208,18 @@ export function answersByPart(
       return [policy, sums];
     }),
   );
+}
+
+/** The same in one list, in the order of the words. */
+export function answersByRun({ shared, present }: Tallies, readers: number): Float64Array {
+  if (present === null) return new Float64Array(0);
+  const { first, size, pops } = present;
+  const sums = new Float64Array(size / pops.length);
+  for (let reader = 0; reader < readers; reader += 1) {
+    const words = counterBlock(shared, reader);
+    for (let i = 0; i < size; i += 1) sums[Math.floor(i / pops.length)]! += words[first + i]!;
+  }
+  return sums;
 }
 
 /** The last result of `answersByCell` for each run. */

@@ -13,6 +13,7 @@ export const features = [
   "opentelemetry",
   "status",
   "overload",
+  "impact",
   "drain",
   "acme",
   "anycast",

@@ -471,6 +471,8 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/steer/observe.ts": "test/unit/control/balance.test.ts runs the closed loop",
   "src/control/estimate.ts": "test/unit/control/balance.test.ts passes an estimate on",
   "src/control/estimate-check.ts": "test/unit/control/balance.test.ts passes an estimate on",
+  "src/control/schema-impact.ts": "test/console/preview.test.ts reads these documents",
+  "src/features/impact/service.ts": "test/console/preview.test.ts runs it in a server",
   "src/control/schema-estimate.ts": "test/slow/load-resources.test.ts reads these documents",
   "src/features/shares/estimate-watch.ts": "test/slow/load-resources.test.ts has a doubted POP",
   "src/features/cluster/load/control.ts": "test/slow/cluster-estimate.test.ts has real servers",
@@ -570,6 +572,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
     "features/resources",
     "features/zones",
   ],
+  // Regions and policies are shown with their traffic.
+  "features/overview": ["features/impact"],
   // A dry run prints what moves.
   "features/resources": ["features/what-if"],
 };

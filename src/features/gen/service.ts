@@ -3,6 +3,7 @@ import { service as webhooks_service } from "../webhooks/service.ts";
 import { service as opentelemetry_service } from "../opentelemetry/service.ts";
 import { service as status_service } from "../status/service.ts";
 import { service as overload_service } from "../overload/service.ts";
+import { service as impact_service } from "../impact/service.ts";
 import { service as drain_service } from "../drain/service.ts";
 import { service as acme_service } from "../acme/service.ts";
 import { service as anycast_service } from "../anycast/service.ts";
@@ -32,6 +33,7 @@ export const services = [
   opentelemetry_service,
   status_service,
   overload_service,
+  impact_service,
   drain_service,
   acme_service,
   anycast_service,

@@ -2,7 +2,7 @@
 /** The documents about POPs, policies and rates for the live page and `azimuth top`. */
 
 import { isHidden } from "../../base/alias-id.ts";
-import { destinationsOf } from "../../control/destinations.ts";
+import { groupRegions, type RegionGroups, withTraffic } from "../../control/destinations.ts";
 import type {
   Destination,
   EndpointCounts,
@@ -13,6 +13,7 @@ import type {
   PopStatus,
 } from "../../control/documents.ts";
 import { type ControlCore, served } from "../../control/state.ts";
+import { roundRate, type Traffic, trafficOf } from "../../control/traffic.ts";
 import { isBranch } from "../../resource/shares.ts";
 import { createHistory } from "../../telemetry/history.ts";
 
@@ -24,6 +25,8 @@ export interface OverviewInput {
   readonly durations: () => ArrayLike<number>;
   /** Since the start, by policy and POP; null if they are the same as at the last call. */
   readonly answers: () => readonly { readonly pop: string; readonly answers: number }[] | null;
+  /** Without it, the traffic of regions is unknown. */
+  readonly traffic?: () => Traffic;
   /** Of an earlier run. */
   readonly points?: HistoryPoints | null;
 }
@@ -41,21 +44,22 @@ export interface Overview {
 const SAMPLE_MS = 5000;
 
 /** Keeps the last answer while its reasons are the same: a page asks again and again. */
-function createDestinations(core: ControlCore): Overview["destinations"] {
+function createDestinations(core: ControlCore, traffic: () => Traffic): Overview["destinations"] {
   let last: readonly unknown[] = [];
-  let known: readonly Destination[] | null = null;
+  let known: RegionGroups | null = null;
   return (policy) => {
     const now = [core.policies.get(policy), core.planned.strengths, core.planned.balance?.moved];
-    if (now.some((one, i) => one !== last[i])) known = destinationsOf(core, policy);
+    if (now.some((one, i) => one !== last[i])) known = groupRegions(core, policy);
     last = now;
-    return known;
+    return known && withTraffic(known, traffic().byRegion(policy));
   };
 }
 
 export function createOverview(input: OverviewInput): Overview {
   const { core, queries, durations, answers, points = null } = input;
   const history = createHistory(points, Date.now());
-  const destinations = createDestinations(core);
+  const { traffic = () => trafficOf(core, new Map()) } = input;
+  const destinations = createDestinations(core, traffic);
   let byPop = new Map<string, number>();
   let sampledAt = Number.NEGATIVE_INFINITY;
   return {
@@ -73,17 +77,24 @@ export function createOverview(input: OverviewInput): Overview {
         ...one,
         answersPerSecond: history.answersPerSecond(one.pop),
       })),
-    policies: () =>
-      [...core.policies]
-        .filter(([id]) => !isBranch(id) && !isHidden(id))
-        .map(([policy, { structure }]) => ({
-          policy,
-          map: structure.policy.map,
-          regions: structure.regions.length,
-        })),
+    policies: () => policyStatuses(core, traffic()),
     destinations,
     history: history.list,
   };
+}
+
+function policyStatuses(core: ControlCore, traffic: Traffic): readonly PolicyStatus[] {
+  return [...core.policies]
+    .filter(([id]) => !isBranch(id) && !isHidden(id))
+    .map(([policy, { structure }]) => {
+      const rate = traffic.ofPolicy(policy);
+      return {
+        policy,
+        map: structure.policy.map,
+        regions: structure.regions.length,
+        queriesPerSecond: rate && roundRate(rate),
+      };
+    });
 }
 
 function popStatuses(core: ControlCore): readonly Omit<PopStatus, "answersPerSecond">[] {

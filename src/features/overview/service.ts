@@ -9,6 +9,7 @@ import {
 } from "../../dataplane/reader-counts.ts";
 import { answersByPop, watchTallies } from "../../dataplane/tallies.ts";
 import { defineService, type Service } from "../../reload/service.ts";
+import { service as impact } from "../impact/service.ts";
 import { createOverview, type Overview } from "./overview.ts";
 import { createSavedHistory, pointsOf } from "./saved-history.ts";
 
@@ -22,6 +23,7 @@ export const service = defineService("overview", (host): Overview & Service => {
     queries: () => counting.reduce((sum, reader) => sum + queriesOf(memory, reader), 0),
     durations: () => allAnswerTimes(memory, data.readers),
     answers: () => (hasNews() ? answersByPop(tallies, readersEnd(data)) : null),
+    traffic: host.services.get(impact).traffic,
     points: host.earlierPoints,
   });
   const points = () => pointsOf(overview.history);

@@ -3,6 +3,7 @@
 import * as z from "zod";
 import type { Plain } from "../../base/plain.ts";
 import { databaseChangeShape } from "../../control/schema-databases.ts";
+import { impactShape } from "../../control/schema-impact.ts";
 import { resourceKinds } from "../../resource/overlay/keys.ts";
 
 const text = z.string();
@@ -41,6 +42,7 @@ export const resultShape = z.looseObject({
   added: z.array(text).describe("Dry run: names that begin to be steered."),
   gone: z.array(text).describe("Dry run: names that are no longer steered."),
   cases: z.array(caseShape).describe("Dry run: the clients that move."),
+  impact: impactShape.optional().describe("Dry run: the effect on the present traffic."),
 });
 
 export type ResourceDocument = Plain<z.infer<typeof resourceShape>> & { readonly value: unknown };
