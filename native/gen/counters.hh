@@ -117,13 +117,33 @@ struct alignas(64) Counters {
   double forward_failed;  // azimuth_forwarded_total{result="failed"}
   double forward_refused;  // azimuth_forwarded_total{result="refused"}
   double variants_missing;  // azimuth_variants_missing_total
+  double type_a;  // azimuth_queries_by_type_total{type="A"}
+  double type_ns;  // azimuth_queries_by_type_total{type="NS"}
+  double type_cname;  // azimuth_queries_by_type_total{type="CNAME"}
+  double type_soa;  // azimuth_queries_by_type_total{type="SOA"}
+  double type_ptr;  // azimuth_queries_by_type_total{type="PTR"}
+  double type_mx;  // azimuth_queries_by_type_total{type="MX"}
+  double type_txt;  // azimuth_queries_by_type_total{type="TXT"}
+  double type_aaaa;  // azimuth_queries_by_type_total{type="AAAA"}
+  double type_srv;  // azimuth_queries_by_type_total{type="SRV"}
+  double type_ds;  // azimuth_queries_by_type_total{type="DS"}
+  double type_dnskey;  // azimuth_queries_by_type_total{type="DNSKEY"}
+  double type_svcb;  // azimuth_queries_by_type_total{type="SVCB"}
+  double type_https;  // azimuth_queries_by_type_total{type="HTTPS"}
+  double type_any;  // azimuth_queries_by_type_total{type="ANY"}
+  double type_caa;  // azimuth_queries_by_type_total{type="CAA"}
+  double type_other;  // azimuth_queries_by_type_total{type="other"}
   double answer_time[19];  // azimuth_answer_duration_seconds: buckets, then the sum in microseconds
 };
-static_assert(sizeof(Counters) == 1024);
+static_assert(sizeof(Counters) == 1152);
 
 // Words of the same memory: where answers by zone begin (Zone::tally), and by policy and POP (Plan::tally).
-constexpr uint32_t zone_tallies_at = 128;
-constexpr uint32_t policy_tallies_at = 1152;
+constexpr uint32_t zone_tallies_at = 144;
+constexpr uint32_t policy_tallies_at = 1168;
+
+// The word that counts each RR type. Higher types count as type 0.
+constexpr uint32_t type_words_size = 258;
+constexpr uint8_t type_words[type_words_size] = {124, 109, 110, 124, 124, 111, 112, 124, 124, 124, 124, 124, 113, 124, 124, 114, 115, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 116, 124, 124, 124, 124, 117, 124, 124, 124, 124, 124, 124, 124, 124, 124, 118, 124, 124, 124, 124, 119, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 120, 121, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 122, 124, 123};
 
 // Upper bounds of the buckets of all histograms.
 constexpr uint32_t duration_bounds_us[] = {5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10000, 20000, 50000, 100000, 200000, 500000, 1000000};

@@ -642,19 +642,19 @@ static_assert(offsetof(SampleRing, count) == 0);
 static_assert(offsetof(SampleRing, taken_at) == 4);
 static_assert(offsetof(SampleRing, spare) == 8);
 
-// One query over UDP. Its network is the /24 or /48 of the sender.
+// One query. Its network is the /24 or /48 of the sender.
 struct QuerySample {
   uint32_t high;  // Bits 0..31 of the network.
   uint32_t low;  // Bits 32..47 of the network in the upper half; the family, 4 or 6, in the lower.
   uint32_t is_noerror;  // 1 if it has got a whole answer with NOERROR.
-  uint8_t spare[4];  // Aligns the name.
+  uint32_t queries;  // Those of its step, for which it stands. At XDP 1, or 0 if it was passed on.
   uint8_t name[256];  // The octets behind the header of the query, unchecked.
 };
 static_assert(sizeof(QuerySample) == 272);
 static_assert(offsetof(QuerySample, high) == 0);
 static_assert(offsetof(QuerySample, low) == 4);
 static_assert(offsetof(QuerySample, is_noerror) == 8);
-static_assert(offsetof(QuerySample, spare) == 12);
+static_assert(offsetof(QuerySample, queries) == 12);
 static_assert(offsetof(QuerySample, name) == 16);
 
 enum class SegmentKind : uint32_t {
@@ -811,7 +811,7 @@ enum class ForwardFlag : uint32_t {
   Rules = 4u,
 };
 
-constexpr uint32_t layout_fingerprint = 0x190377bbu;
+constexpr uint32_t layout_fingerprint = 0xf364ebccu;
 constexpr uint32_t table_fingerprint = 0xffdb3e38u;
 
 }  // namespace azimuth

@@ -444,6 +444,8 @@ void accept(Kernel& k, Lane& lane) noexcept {
   k.count(offsetof(Counters, queries_udp) + (lane.slot->transport & 3u) * sizeof(double));
   k.count(offsetof(Counters, octets_in), size);
   lane.verdict = parse({lane.message, size}, lane.name, lane.question);
+  const uint32_t type = lane.question.type;
+  k.counters[type_words[type < type_words_size ? type : 0]] += 1;
   lane.verdict = judge(k, lane.question, lane.verdict,
                        static_cast<Transport>(lane.slot->transport));
   lane.slot->verdict = static_cast<uint8_t>(lane.verdict);

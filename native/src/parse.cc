@@ -170,6 +170,7 @@ constexpr std::array<uint8_t, 256> lower = make_lower();
 
 Verdict parse(Octets packet, NameScratch& name, Question& q) noexcept {
   q.end = header_size;
+  q.type = 0;
   q.edns = 0;
   q.dnssec_ok = 0;
   q.ecs_family = 0;

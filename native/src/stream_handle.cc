@@ -92,7 +92,8 @@ StreamHandle::StreamHandle(const Napi::CallbackInfo& info)
   napi_get_uv_event_loop(info.Env(), &loop_);
   auto control = info[4].As<Napi::Int32Array>();
   const std::span<uint8_t> balancers = octets_of(info[6]);
-  const auto given = info[8].As<Napi::Object>();
+  auto overload = info[8].As<Napi::Uint32Array>();
+  const auto given = info[9].As<Napi::Object>();
   const StreamSettings settings = {
       .reader = uint32_of(given.Get("reader")),
       .connections_max = uint32_of(given.Get("connectionsMax")),
@@ -104,6 +105,7 @@ StreamHandle::StreamHandle(const Napi::CallbackInfo& info)
       .balancers = {reinterpret_cast<const AllowRow*>(balancers.data()),
                     balancers.size() / sizeof(AllowRow)},
       .settings_sequence = info[5].As<Napi::Int32Array>().Data(),
+      .overload = {overload.Data(), overload.ElementLength()},
   };
   const ControlWords words(reinterpret_cast<uint32_t*>(control.Data()), control.ElementLength());
   pump_.emplace(*kernel_, static_cast<StreamHooks&>(*this), slab_, octets_of(info[3]), words,

@@ -50,7 +50,7 @@ class StreamHandle : public Napi::ObjectWrap<StreamHandle>, private StreamHooks 
   void stop() noexcept;
 
   // The arguments of the constructor but the last.
-  Napi::ObjectReference given_[8];
+  Napi::ObjectReference given_[9];
   Kernel* kernel_;
   SessionsHandle* sessions_;
   uv_loop_s* loop_ = nullptr;

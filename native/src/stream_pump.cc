@@ -74,6 +74,7 @@ StreamPump::StreamPump(Kernel& kernel, StreamHooks& hooks, std::span<uint8_t> sl
                   Admission::entries_for(settings.connections_max)},
                  settings.admission),
       chance_(static_cast<uint32_t>(monotonic_ns())),
+      sampler_(settings.overload, settings.reader),
       poll_fd_(epoll_create1(EPOLL_CLOEXEC)) {}
 
 int StreamPump::listen(int fd, Role role) noexcept {

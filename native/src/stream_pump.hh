@@ -25,6 +25,7 @@
 #include "src/kernel.hh"
 #include "src/publish.hh"
 #include "src/pump.hh"
+#include "src/sampler.hh"
 #include "src/session.hh"
 
 namespace azimuth {
@@ -48,6 +49,8 @@ struct StreamSettings {
   std::span<const AllowRow> balancers = {};
   // Changes with the settings of the node, of which the kernel has a copy.
   int32_t* settings_sequence = nullptr;
+  // For samples of queries.
+  std::span<uint32_t> overload = {};
 };
 
 struct Handover {
@@ -188,6 +191,7 @@ class StreamPump {
   std::span<Connection> connections_;
   Admission admission_;
   Chance chance_;
+  Sampler sampler_;
   int poll_fd_;
 
   // For each role the addresses that are served, and those that were.

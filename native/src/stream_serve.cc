@@ -151,6 +151,7 @@ Bytes StreamPump::answer(const Connection& connection, Bytes message, uint32_t r
   slot.now_ms = ms_of(now);
   std::memcpy(&slab_[sizeof(PacketSlot)], message.data(), message.size());
   hooks_.answer(root);
+  sampler_.note(now, 1, slot.random, [&](uint32_t) -> const PacketSlot& { return slot; });
   served.is_slow = slot.verdict == static_cast<uint8_t>(Verdict::Slow);
   if (served.is_slow || slot.size_out == 0 || slot.size_out > tcp_size_max) return {};
   served.answers += 1;

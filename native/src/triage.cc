@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "src/triage.hh"
 
-#include <algorithm>
 #include <atomic>
-#include <cstring>
 
 #include "src/overload.hh"
 
@@ -16,10 +14,6 @@ constexpr uint32_t cookie_query_size_min = header_size + 5 + 11 + 4 + cookie_siz
 
 const uint8_t* message_of(const PacketSlot& slot) noexcept {
   return reinterpret_cast<const uint8_t*>(&slot + 1);
-}
-
-Network sender_of(const PacketSlot& slot) noexcept {
-  return network_of(slot.family, uint64_t{read_u32(slot.client)} << 32 | read_u32(slot.client + 4));
 }
 
 }  // namespace
@@ -59,24 +53,9 @@ bool Triage::has_valid_cookie(const PacketSlot& slot) noexcept {
 }
 
 void Triage::sample(const Batch& batch) noexcept {
-  const uint32_t step = sample_step(batch.received_ns());
-  if (step == sampled_at_ || batch.count() == 0 || memory_.overload.empty()) return;
-  sampled_at_ = step;
-  const PacketSlot& slot = batch.slot(mix_hash(batch.slot(0).random) % batch.count());
-  if (slot.size_in <= header_size) return;
-  const std::span<uint32_t> ring = memory_.overload.subspan(ring_at(reader_) / 4, ring_size / 4);
-  std::atomic_ref count(ring[offsetof(SampleRing, count) / 4]);
-  const uint32_t taken = count.load(std::memory_order_relaxed);
-  auto& sample = *reinterpret_cast<QuerySample*>(&ring[sample_at(taken) / 4]);
-  const uint8_t* message = message_of(slot);
-  const Network network = sender_of(slot);
-  sample.high = network.high;
-  sample.low = network.low;
-  sample.is_noerror = slot.size_out != 0 && is_noerror(message[2], message[3]) ? 1 : 0;
-  // An answer keeps the question in its place.
-  std::memcpy(sample.name, message + header_size,
-              std::min<size_t>(slot.size_in - header_size, sizeof sample.name));
-  count.store(taken + 1, std::memory_order_release);
+  if (batch.count() == 0) return;
+  sampler_.note(batch.received_ns(), batch.count(), batch.slot(0).random,
+                [&](uint32_t i) -> const PacketSlot& { return batch.slot(i); });
 }
 
 uint32_t Triage::load(size_t at) const noexcept {

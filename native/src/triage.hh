@@ -19,6 +19,7 @@
 
 #include "src/batch.hh"
 #include "src/kernel.hh"
+#include "src/sampler.hh"
 
 namespace azimuth {
 
@@ -36,7 +37,7 @@ struct TriageMemory {
 class Triage {
  public:
   Triage(const TriageMemory& memory, CounterWords counters, uint32_t reader) noexcept
-      : memory_(memory), counters_(counters), reader_(reader) {}
+      : memory_(memory), counters_(counters), sampler_(memory.overload, reader) {}
 
   // Renews the quotas and the settings.
   void begin_round() noexcept;
@@ -44,7 +45,7 @@ class Triage {
   // Whether the request in a slot is answered at once. It is then counted, and charged to the quotas.
   bool admit(const PacketSlot& slot) noexcept;
 
-  // Takes a sample of the batch, if one is due.
+  // Passes the batch to the sampler.
   void sample(const Batch& batch) noexcept;
 
  private:
@@ -53,8 +54,7 @@ class Triage {
 
   TriageMemory memory_;
   CounterWords counters_;
-  uint32_t reader_;
-  uint32_t sampled_at_ = 0;
+  Sampler sampler_;
 
   bool has_priority_ = false;
   uint32_t key_ = 0;

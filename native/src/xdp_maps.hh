@@ -82,8 +82,11 @@ static_assert(sizeof(DoorValue) == 4);
 
 constexpr uint32_t counter_words = sizeof(Counters) / sizeof(double);
 // A power of two: which of them is counted is only known when it is.
-constexpr uint32_t counter_places = 128;
+constexpr uint32_t counter_places = 256;
 static_assert(counter_words <= counter_places);
+// The program has no constant tables, so it counts each type, and the reader applies type_words.
+constexpr uint32_t type_places = 512;
+static_assert(type_words_size <= type_places);
 
 // Outcomes are counted by interface: answers, then what was passed, in the order of Counters. Both
 // numbers are powers of two.
@@ -116,6 +119,7 @@ struct Lane {
   uint64_t counters[counter_places];  // In the order of Counters, but for outcomes.
   uint64_t outcomes[interfaces_max * outcomes_max];
   uint64_t zones[zone_tallies_max];   // Answers by Zone.tally.
+  uint64_t types[type_places];        // Queries by RR type.
   uint32_t interface;                 // Place in that list, of the packet at hand.
   uint32_t door_turn;                 // When the door was found that is known.
   uint64_t door[4];                   // A Door: most packets come by the same.

@@ -194,6 +194,14 @@ void XdpProgram::add_counters(std::span<double> counters, std::span<double> outc
     counters[xdp::first_outcome + i % xdp::outcomes_max] += more;
     outcomes[i] += more;
   }
+  for (size_t i = 0; i < types_.size(); i += 1) {
+    uint64_t sum = 0;
+    for (xdp::Lane& lane : lanes_) {
+      sum += std::atomic_ref(lane.types[i]).load(std::memory_order_relaxed);
+    }
+    if (sum != types_[i]) counters[type_words[i]] += static_cast<double>(sum - types_[i]);
+    types_[i] = sum;
+  }
   for (size_t i = 0; i < zones_.size(); i += 1) {
     uint64_t sum = 0;
     for (xdp::Lane& lane : lanes_) {

@@ -84,6 +84,7 @@ class XdpProgram {
   std::span<uint32_t> cursors_;
   std::span<xdp::Constants> constants_;
   std::array<uint64_t, xdp::counter_words> before_ = {};
+  std::array<uint64_t, type_words_size> types_ = {};
   std::array<uint64_t, zone_tallies_max> zones_ = {};
   std::array<uint64_t, xdp::interfaces_max * xdp::outcomes_max> outcomes_ = {};
 };

@@ -41,6 +41,7 @@ AZIMUTH_STEP count_query(Lane* lane, uint32_t size_in) {
   if (lane == nullptr) return 0;
   count(lane, offsetof(Counters, queries_udp), 1);
   count(lane, offsetof(Counters, octets_in), size_in);
+  lane->types[below<type_places>(lane->type < type_words_size ? lane->type : 0)] += 1;
   if (lane->result != 0) {
     lane->counters[below<counter_places>(lane->result / sizeof(double))] += 1;
     lane->zones[below<zone_tallies_max>(lane->zone_tally)] += 1;
@@ -175,7 +176,7 @@ extern "C" __attribute__((section("xdp"))) int serve(xdp_md* context) {
   else if (reason == is_shed) action = action_drop;
   else count_outcome(lane, reason);
   if (lane->unsampled != 0) lane->unsampled -= 1;
-  else sample(lane, action == action_send ? 1 : 0);
+  else sample(lane, action == action_send ? 1 : 0, action == action_pass ? 0 : 1);
   return action;
 }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //
 // Drops queries of unknown clients while a processor gets more than it can answer, so that the queue of
-// the network card has room for the others. Also takes samples, as native/src/triage.hh does.
+// the network card has room for the others. Also takes samples, as native/src/sampler.hh does.
 //
 // A program sees no queue and cannot put a frame aside. So each processor has a budget of queries per
 // second, which src/dataplane/xdp/budget.ts sets. All queries are charged to it. Unknown clients get what
@@ -55,8 +55,9 @@ AZIMUTH_STEP shed(Lane* lane) {
 
 // Takes a sample of the query at hand, if one is due. Two processors that write at once spoil it, which
 // is not worth a locked instruction. The clock is too slow to be read for each query, so a processor that
-// finds no sample due leaves out more queries before it looks again.
-AZIMUTH_STEP sample(Lane* lane, uint32_t is_answered) {
+// finds no sample due leaves out more queries before it looks again. `queries` is 0 for one that
+// is passed on, since the thread that gets it samples too.
+AZIMUTH_STEP sample(Lane* lane, uint32_t is_answered, uint32_t queries) {
   if (lane == nullptr) return 0;
   const uint32_t at = ring_at(load<const Constants>(value_of<MapNumber::constants>()).worker);
   auto& ring = overload_at<volatile SampleRing>(at);
@@ -72,6 +73,7 @@ AZIMUTH_STEP sample(Lane* lane, uint32_t is_answered) {
   const uint8_t* message = message_of(lane);
   to.high = network.high;
   to.low = network.low;
+  to.queries = queries;
   to.is_noerror = is_answered != 0 && is_noerror(message[2], message[3]) ? 1 : 0;
   const auto* name = reinterpret_cast<const uint64_t*>(message + header_size);
   AZIMUTH_ROLLED

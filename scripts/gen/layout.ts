@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Generated layout: TypeScript offsets, C++ structs, the memory and limits pages, the metrics page. */
 import { controlStructs, readerStates } from "../../src/layout/control.ts";
-import { counters, DURATION_BOUNDS_MICROS, histograms } from "../../src/layout/counters.ts";
+import { counters, DURATION_BOUNDS_MICROS, histograms, typeCounters } from "../../src/layout/counters.ts";
 import { forwardFlags, forwardStructs } from "../../src/layout/forward.ts";
 import { limits } from "../../src/layout/limits.ts";
 import { baseUnitOf, legacyHelp } from "../../src/layout/metric-units.ts";
@@ -156,6 +156,16 @@ function blockWords(): number {
 /** A word of the same memory. */
 const policyTalliesAt = (): number => blockWords() + limits.ZONE_TALLIES_MAX.value;
 
+/** The word of each RR type, up to the highest one that has a counter of its own. */
+function typeWords(): readonly number[] {
+  const names = Object.keys(counters);
+  const own = new Map<number, string>(Object.entries(typeCounters).map(([name, type]) => [type, name]));
+  const length = Math.max(...own.keys()) + 1;
+  return Array.from({ length }, (_, type) => names.indexOf(own.get(type) ?? "typeOther"));
+}
+
+const TYPE_WORDS_DOC = "The word that counts each RR type. Higher types count as type 0.";
+
 function typescriptCounters(): string {
   let out = HEAD;
   Object.entries(counters).forEach(([name, row], i) => {
@@ -172,6 +182,7 @@ function typescriptCounters(): string {
   out += `export const COUNTER_BLOCK_WORDS = ${blockWords()};\nexport const COUNTER_COUNT = ${count};\n`;
   out += `/** Where answers by policy and POP begin, behind those by zone (Plan.tally). */\n`;
   out += `export const POLICY_TALLIES_AT = ${policyTalliesAt()};\n`;
+  out += `\n/** ${TYPE_WORDS_DOC} */\nexport const TYPE_WORDS = new Uint8Array([${typeWords().join(", ")}]);\n`;
   return out;
 }
 
@@ -228,6 +239,8 @@ function cppCounters(): string {
   out += `};\nstatic_assert(sizeof(Counters) == ${blockWords() * 8});\n\n`;
   out += "// Words of the same memory: where answers by zone begin (Zone::tally), and by policy and POP (Plan::tally).\n";
   out += `constexpr uint32_t zone_tallies_at = ${blockWords()};\nconstexpr uint32_t policy_tallies_at = ${policyTalliesAt()};\n\n`;
+  out += `// ${TYPE_WORDS_DOC}\nconstexpr uint32_t type_words_size = ${typeWords().length};\n`;
+  out += `constexpr uint8_t type_words[type_words_size] = {${typeWords().join(", ")}};\n\n`;
   out += "// Upper bounds of the buckets of all histograms.\n";
   out += `constexpr uint32_t duration_bounds_us[] = {${DURATION_BOUNDS_MICROS.join(", ")}};\n\n}  // namespace azimuth\n`;
   return out;

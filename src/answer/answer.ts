@@ -40,7 +40,7 @@ import { UDP_PLAIN_SIZE_MAX } from "../layout/limits.ts";
 import type { TableViews } from "../table/reader.ts";
 import { answerCached } from "./cached.ts";
 import { RCODE_BADCOOKIE, RCODE_FORMERR, RCODE_NOERROR, RCODE_NOTIMP } from "./codes.ts";
-import { countAnswer, countRequest, countUnanswered } from "./count.ts";
+import { countAnswer, countRequest, countType, countUnanswered } from "./count.ts";
 import { appendOptions, reserveOpt } from "./edns.ts";
 import { beginOpt, judge } from "./judge.ts";
 import { parse } from "./parse.ts";
@@ -75,6 +75,7 @@ function accept(k: Kernel, slab: TableViews, slot: number): number {
   const transport = packet[slot + PACKET_SLOT_TRANSPORT]!;
   countRequest(k, transport, size);
   const parsed = parse(packet, slot + PACKET_SLOT_SIZE, size, k.name, k.question);
+  countType(k);
   const verdict = judge(k, parsed, transport);
   packet[slot + PACKET_SLOT_VERDICT] = verdict;
   packet[slot + PACKET_SLOT_FLAGS] = 0;

@@ -27,6 +27,7 @@ import {
   COUNTER_SLOW,
   COUNTER_TRUNCATED,
   COUNTER_YXDOMAIN,
+  TYPE_WORDS,
 } from "../layout/gen/counters.ts";
 import { VERDICT_BADCOOKIE, VERDICT_BADVERS, VERDICT_SLOW } from "../layout/gen/enums.ts";
 import { SEGMENT_SIZE, ZONE_TALLY } from "../layout/gen/table.ts";
@@ -48,6 +49,12 @@ export function countRequest({ counters: c }: Kernel, transport: number, size: n
   const counter = COUNTER_QUERIES_UDP + (transport & 3);
   c[counter] = c[counter]! + 1;
   c[COUNTER_OCTETS_IN] = c[COUNTER_OCTETS_IN]! + size;
+}
+
+/** After `parse`, which leaves type 0 if the request is no query or has no question. */
+export function countType({ question: { type }, counters: c }: Kernel): void {
+  const counter = TYPE_WORDS[type < TYPE_WORDS.length ? type : 0]!;
+  c[counter] = c[counter]! + 1;
 }
 
 /** A request of `size` octets that is dropped or takes the slow path. */

@@ -57,6 +57,7 @@ export function parse(
   q: Question,
 ): number {
   q.end = HEADER_SIZE;
+  q.type = 0;
   q.edns = 0;
   q.dnssecOk = 0;
   q.ecsFamily = 0;

@@ -16,6 +16,7 @@ import type { Plain } from "../base/plain.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
 import type { ForcedOrder } from "./forced-order.ts";
 import type { impactShape } from "./schema-impact.ts";
+import type { busiestShape, trafficShape } from "./schema-traffic.ts";
 import type { zoneShape } from "./schema-zone.ts";
 import type * as schemas from "./schemas.ts";
 
@@ -163,6 +164,10 @@ export type HistorySpan = (typeof historySpans)[number];
 export type HistoryPoints = Readonly<Record<HistorySpan, readonly HistoryPoint[]>>;
 
 export type HistoryPoint = Plain<z.infer<typeof schemas.historyShape>>;
+
+export type TrafficDocument = Plain<z.infer<typeof trafficShape>>;
+
+export type BusiestDocument = Plain<z.infer<typeof busiestShape>>;
 
 /** The caller of a request, and its role. */
 export type CallerDocument = Plain<z.infer<typeof schemas.callerShape>>;

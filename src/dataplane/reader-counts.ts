@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Reads the counters of the threads that answer, for status, metrics and history. */
+import { counters } from "../layout/counters.ts";
 import {
+  COUNTER_QUERIES_HTTPS,
   COUNTER_QUERIES_TCP,
+  COUNTER_QUERIES_TLS,
   COUNTER_QUERIES_UDP,
   HISTOGRAM_ANSWER_TIME,
   HISTOGRAM_WORDS,
@@ -34,7 +37,22 @@ export function readersEnd(input: Readers): number {
 
 export function queriesOf(memory: Memory, reader: number): number {
   const words = counterBlock(memory.shared, reader);
-  return words[COUNTER_QUERIES_UDP]! + words[COUNTER_QUERIES_TCP]!;
+  const encrypted = words[COUNTER_QUERIES_TLS]! + words[COUNTER_QUERIES_HTTPS]!;
+  return words[COUNTER_QUERIES_UDP]! + words[COUNTER_QUERIES_TCP]! + encrypted;
+}
+
+/** Gives a function for the sums of some readers, by the value of the one label of a metric. */
+export function followMetric(
+  memory: Memory,
+  readers: readonly number[],
+  metric: string,
+): () => readonly (readonly [string, number])[] {
+  const blocks = readers.map((reader) => counterBlock(memory.shared, reader));
+  const words = Object.values(counters).flatMap((row, word) =>
+    row.metric === metric ? [{ name: row.labels.split('"')[1]!, word }] : [],
+  );
+  return () =>
+    words.map(({ name, word }) => [name, blocks.reduce((sum, block) => sum + block[word]!, 0)]);
 }
 
 /** Of all threads together: a count for each bound, and one for what is above all. */

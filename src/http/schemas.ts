@@ -3,6 +3,7 @@
 
 import * as z from "zod";
 import { databaseChangeShape, databaseShape } from "../control/schema-databases.ts";
+import { busiestShape, trafficShape } from "../control/schema-traffic.ts";
 import { zoneShape } from "../control/schema-zone.ts";
 import {
   anycastOrderShape,
@@ -54,6 +55,7 @@ export const problemShape: z.ZodType<Problem> = z.looseObject({
 export const shapes = {
   AnycastOrder: anycastOrderShape,
   AuditEntry: auditShape,
+  Busiest: busiestShape,
   Caller: callerShape,
   Challenge: challengeShape,
   Condition: conditionShape,
@@ -77,6 +79,7 @@ export const shapes = {
   Rollout: rolloutShape,
   Selection: selectShape,
   Status: statusShape,
+  Traffic: trafficShape,
   Transition: transitionShape,
   Upgrade: upgradeShape,
   Zone: zoneShape,

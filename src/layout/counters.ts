@@ -24,6 +24,8 @@ const row = (metric: string, labels: string, help: string): CounterRow => ({
   help,
 });
 const QUERIES = "Requests received.";
+const TYPES =
+  "Requests received, by the type of their question; `other` also has those that are no queries.";
 const ANSWERS = "Answers sent, by result of the lookup.";
 const RCODES = "Answers sent, by RCODE.";
 const LIMITED = "Requests and answers over a limit, by class; `stream` is for TCP, TLS and HTTPS.";
@@ -194,9 +196,44 @@ export const counters = {
     "",
     "Steered answers of signed zones that became SERVFAIL because they had no signature.",
   ),
+  typeA: row("azimuth_queries_by_type_total", 'type="A"', TYPES),
+  typeNs: row("azimuth_queries_by_type_total", 'type="NS"', TYPES),
+  typeCname: row("azimuth_queries_by_type_total", 'type="CNAME"', TYPES),
+  typeSoa: row("azimuth_queries_by_type_total", 'type="SOA"', TYPES),
+  typePtr: row("azimuth_queries_by_type_total", 'type="PTR"', TYPES),
+  typeMx: row("azimuth_queries_by_type_total", 'type="MX"', TYPES),
+  typeTxt: row("azimuth_queries_by_type_total", 'type="TXT"', TYPES),
+  typeAaaa: row("azimuth_queries_by_type_total", 'type="AAAA"', TYPES),
+  typeSrv: row("azimuth_queries_by_type_total", 'type="SRV"', TYPES),
+  typeDs: row("azimuth_queries_by_type_total", 'type="DS"', TYPES),
+  typeDnskey: row("azimuth_queries_by_type_total", 'type="DNSKEY"', TYPES),
+  typeSvcb: row("azimuth_queries_by_type_total", 'type="SVCB"', TYPES),
+  typeHttps: row("azimuth_queries_by_type_total", 'type="HTTPS"', TYPES),
+  typeAny: row("azimuth_queries_by_type_total", 'type="ANY"', TYPES),
+  typeCaa: row("azimuth_queries_by_type_total", 'type="CAA"', TYPES),
+  typeOther: row("azimuth_queries_by_type_total", 'type="other"', TYPES),
 } as const satisfies Record<string, CounterRow>;
 
 export type CounterName = keyof typeof counters;
+
+/** The numbers of the RR types that have a counter of their own. All others have `typeOther`. */
+export const typeCounters = {
+  typeA: 1,
+  typeNs: 2,
+  typeCname: 5,
+  typeSoa: 6,
+  typePtr: 12,
+  typeMx: 15,
+  typeTxt: 16,
+  typeAaaa: 28,
+  typeSrv: 33,
+  typeDs: 43,
+  typeDnskey: 48,
+  typeSvcb: 64,
+  typeHttps: 65,
+  typeAny: 255,
+  typeCaa: 257,
+} as const satisfies Partial<Record<CounterName, number>>;
 
 /** Measured by whoever receives and sends, so the kernels do not know it. */
 export interface HistogramRow {

@@ -35,12 +35,12 @@ export const sampleRing = struct({
 
 export const querySample = struct({
   name: "QuerySample",
-  doc: "One query over UDP. Its network is the /24 or /48 of the sender.",
+  doc: "One query. Its network is the /24 or /48 of the sender.",
   fields: [
     u32("high", "Bits 0..31 of the network."),
     u32("low", "Bits 32..47 of the network in the upper half; the family, 4 or 6, in the lower."),
     u32("isNoerror", "1 if it has got a whole answer with NOERROR."),
-    bytes("spare", 4, "Aligns the name."),
+    u32("queries", "Those of its step, for which it stands. At XDP 1, or 0 if it was passed on."),
     bytes("name", NAME_SIZE_MAX + 1, "The octets behind the header of the query, unchecked."),
   ],
 });

@@ -138,6 +138,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       if (state.unapplied.length > 0) log.warn({ changed: state.unapplied }, NEEDS_RESTART);
       // Its revision was removed from the disk while it runs: that one stays until the next.
       if (next.value.awaitsRevision && state.loaded.revision !== undefined) return true;
+      if (state.isConfigured) noteChange(options, state.loaded, next.value);
       state.loaded = next.value;
       state.credentialFaults = readCredentials(state, log);
       if (state.isConfigured || !state.loaded.awaitsRevision) apply();
@@ -262,6 +263,14 @@ function createKeeper(
     save(pieces, false);
     return pieces;
   };
+}
+
+function noteChange({ transitions }: ConfigurationOptions, before: LastGood, next: LastGood): void {
+  if (next.digest === before.digest) return;
+  const reason =
+    next.revision === undefined ? "its files have changed" : `revision ${next.revision}`;
+  const about = { kind: "server", subject: "configuration" } as const;
+  transitions.record({ atMs: Date.now(), ...about, from: "changed", to: "loaded", reason });
 }
 
 /** `removal`: why a configuration without an error was refused. */

@@ -16,6 +16,15 @@ import {
   historySpans,
 } from "../control/documents.ts";
 import { DURATION_BOUNDS_MICROS } from "../layout/counters.ts";
+import {
+  addRow,
+  type Breakdown,
+  createBreakdown,
+  keyOf,
+  type SavedBreakdown,
+  savedBreakdown,
+  withRow,
+} from "./breakdown.ts";
 
 /** Counters at a moment. */
 export interface Sample {
@@ -24,21 +33,34 @@ export interface Sample {
   readonly queries: number;
   /** Answers by the time they took: a count for each bound, and one for what is above all. */
   readonly durations: ArrayLike<number>;
-  /** Answers by POP. */
-  readonly answers: ReadonlyMap<string, number>;
+  /** By POP, response code and type, with the keys of breakdown.ts. */
+  readonly parts: ReadonlyMap<string, number>;
+}
+
+export type SavedBreakdowns = Readonly<Record<HistorySpan, SavedBreakdown>>;
+
+/** A span up to the last sample: its last step may not be over. */
+export interface Steps {
+  readonly stepMs: number;
+  readonly points: readonly HistoryPoint[];
+  readonly breakdown: Breakdown;
 }
 
 export interface History {
   note(sample: Sample): void;
   /** Oldest first. */
   list(span: HistorySpan): readonly HistoryPoint[];
+  steps(span: HistorySpan): Steps;
+  breakdowns(popsMax: number): SavedBreakdowns;
+  /** UNIX time at which the last step with queries ended, milliseconds; 0 if none has in this run. */
+  busyAtMs(): number;
   /** Answers per second of a POP between the last two samples; null before there are two. */
   answersPerSecond(pop: string): number | null;
 }
 
 export const POINTS_MAX = 360;
 
-const SPAN_MS: Readonly<Record<HistorySpan, number>> = {
+export const SPAN_MS: Readonly<Record<HistorySpan, number>> = {
   hour: 3_600_000,
   day: 24 * 3_600_000,
   week: 7 * 24 * 3_600_000,
@@ -47,47 +69,85 @@ const SPAN_MS: Readonly<Record<HistorySpan, number>> = {
 interface Ring {
   readonly stepMs: number;
   readonly points: HistoryPoint[];
+  readonly breakdown: Breakdown;
   /** The first sample of the step that is not over. */
   first: Sample | null;
 }
 
-/** `earlier` are points of a run before this one, which begins at `nowMs`. */
-export function createHistory(earlier: HistoryPoints | null = null, nowMs = 0): History {
+/** `earlier` and `saved` are of a run before this one, which begins at `nowMs`. */
+export function createHistory(
+  earlier: HistoryPoints | null = null,
+  nowMs = 0,
+  saved: SavedBreakdowns | null = null,
+): History {
   const ringOf = (span: HistorySpan): Ring => ({
     stepMs: SPAN_MS[span] / POINTS_MAX,
     points: (earlier?.[span] ?? [])
       .filter(({ at }) => Date.parse(at) > nowMs - SPAN_MS[span])
       .slice(-POINTS_MAX),
+    breakdown: createBreakdown(POINTS_MAX, saved?.[span]),
     first: null,
   });
   const rings = new Map(historySpans.map((span) => [span, ringOf(span)]));
   let last: Sample | null = null;
   let before: Sample | null = null;
+  let busyAtMs = 0;
   return {
     note(sample) {
       [before, last] = [last, sample];
-      for (const ring of rings.values()) addTo(ring, sample);
+      for (const ring of rings.values()) {
+        if (addTo(ring, sample)?.queriesPerSecond) busyAtMs = sample.atMs;
+      }
     },
+    busyAtMs: () => busyAtMs,
     list: (span) => rings.get(span)!.points,
+    steps(span) {
+      const { stepMs, points, breakdown, first } = rings.get(span)!;
+      if (first === null || last === null || last.atMs <= first.atMs)
+        return { stepMs, points, breakdown };
+      return {
+        stepMs,
+        points: [...points, pointOf(first, last)].slice(-POINTS_MAX),
+        breakdown: withRow(breakdown, last.atMs, ratesOf(first, last)),
+      };
+    },
+    breakdowns(popsMax) {
+      const of = (span: HistorySpan) => savedBreakdown(rings.get(span)!.breakdown, popsMax);
+      return { hour: of("hour"), day: of("day"), week: of("week") };
+    },
     answersPerSecond(pop) {
       if (before === null || last === null) return null;
-      const count = ({ answers }: Sample): number => answers.get(pop) ?? 0;
+      const count = ({ parts }: Sample): number => parts.get(keyOf("pop", pop)) ?? 0;
       return rate(before, last, count);
     },
   };
 }
 
-function addTo(ring: Ring, sample: Sample): void {
+/** Gives the new point, if the sample ends a step. */
+function addTo(ring: Ring, sample: Sample): HistoryPoint | null {
   ring.first ??= sample;
   const { first, points, stepMs } = ring;
-  if (sample.atMs - first.atMs < stepMs) return;
+  if (sample.atMs - first.atMs < stepMs) return null;
+  points.push(pointOf(first, sample));
+  if (points.length > POINTS_MAX) points.shift();
+  addRow(ring.breakdown, sample.atMs, ratesOf(first, sample));
+  ring.first = sample;
+  return points.at(-1)!;
+}
+
+function ratesOf(first: Sample, sample: Sample): ReadonlyMap<string, number> {
+  const secs = (sample.atMs - first.atMs) / 1000;
+  return new Map(
+    Array.from(sample.parts, ([key, now]) => [key, grown(first.parts.get(key) ?? 0, now) / secs]),
+  );
+}
+
+function pointOf(first: Sample, sample: Sample): HistoryPoint {
   const at = new Date(sample.atMs).toISOString();
   const queriesPerSecond = rate(first, sample, ({ queries }) => queries);
   const counts = Array.from(sample.durations, (now, i) => grown(first.durations[i]!, now));
   const [p50Micros, p99Micros] = [quantile(counts, 0.5), quantile(counts, 0.99)];
-  points.push({ at, queriesPerSecond, p50Micros, p99Micros });
-  if (points.length > POINTS_MAX) points.shift();
-  ring.first = sample;
+  return { at, queriesPerSecond, p50Micros, p99Micros };
 }
 
 /** Y1 */

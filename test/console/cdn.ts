@@ -16,6 +16,7 @@ import {
   until,
   zoneText,
 } from "../support/daemon.ts";
+import { writeMadeUpDay } from "./made-up-day.ts";
 
 /** Latitude, longitude, country, and the capacity of each machine in answers of a hundred. */
 const POPS = {
@@ -101,10 +102,15 @@ export interface Cdn extends TestDaemon {
   startClients(perSecond?: number): Clients;
 }
 
-/** `change` gets the configuration, and returns the one to serve. */
-export async function startCdn(t: TestContext, change = (given: Sections) => given): Promise<Cdn> {
+/** `change` gets the configuration, and returns the one to serve. `hasPast`: with a made-up day of history. */
+export async function startCdn(
+  t: TestContext,
+  change = (given: Sections) => given,
+  { hasPast = false } = {},
+): Promise<Cdn> {
   const site = createSite(t, change(cdnSections()));
   for (const [name, content] of Object.entries(cdnFiles())) site.write(name, content);
+  if (hasPast) await writeMadeUpDay(site.path("state"));
   const server = await startTestDaemon(site);
   const endpoints = async () => (await server.api("/api/v1/endpoints")).body;
   await until("all endpoints are known", async () =>

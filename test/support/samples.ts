@@ -17,6 +17,7 @@ export function putSample(words: Uint32Array, reader: number, client: string, na
   words[(start + at.QUERY_SAMPLE_HIGH) >> 2] = keyHigh(octets) & (family === 4 ? ~0xff : ~0);
   words[(start + at.QUERY_SAMPLE_LOW) >> 2] = (keyLow(octets) & ~0xffff) | family;
   words[(start + at.QUERY_SAMPLE_IS_NOERROR) >> 2] = 1;
+  words[(start + at.QUERY_SAMPLE_QUERIES) >> 2] = 1;
   new Uint8Array(words.buffer).set(nameFromText(name)!, start + at.QUERY_SAMPLE_NAME);
   words[count]! += 1;
 }

@@ -7,6 +7,7 @@
  * `answer` is valid only until the next message.
  */
 
+import { createSampler } from "../../src/dataplane/overload.ts";
 import { putQuestion, questionOf, type SlowQuestion } from "../../src/dataplane/slow-link.ts";
 import { TRANSPORT_UDP, VERDICT_SLOW } from "../../src/layout/gen/enums.ts";
 import * as slot from "../../src/layout/gen/slab.ts";
@@ -43,6 +44,7 @@ export function createStreamAnswerer(reader: Reader, follow: () => void): Stream
   const { answerer, memory, data } = reader;
   /** One slot is enough: a message is answered before the next one is looked at. */
   const slab = tableViews(new ArrayBuffer(slot.PACKET_SLOT_SIZE + TCP_SIZE_MAX + 1));
+  const sample = createSampler(memory.overload, data.reader);
   let chance = (Date.now() ^ (data.reader << 24)) | 0;
   const answerOf = (size: number): Uint8Array =>
     slab.u8.subarray(slot.PACKET_SLOT_SIZE, slot.PACKET_SLOT_SIZE + size);
@@ -63,6 +65,7 @@ export function createStreamAnswerer(reader: Reader, follow: () => void): Stream
       const question = { ...asker, octets: octets.subarray(at, at + size) };
       chance = putQuestion(slab, question, room, chance);
       const sizeOut = answerer.answer(slab, 0);
+      sample(slab, 0);
       return sizeOut === 0 ? null : answerOf(sizeOut);
     },
     isSlow: () => slab.u8[slot.PACKET_SLOT_VERDICT] === VERDICT_SLOW,

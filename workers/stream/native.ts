@@ -51,7 +51,7 @@ export function openPump(reader: Reader, parts: PumpParts): StreamPump | null {
     answerer.root = root;
     answerer.answer(slab, 0);
   };
-  const memories = { kernel, slab: slab.u8, control: memory.control, settings: memory.settings };
+  const memories = { ...memory, kernel, slab: slab.u8 };
   const settings = { ...data.tcp, reader: data.reader, balancers: data.streams.proxyAllow };
   const pump: StreamPump | null = openStreamPump(addon, memories, settings, {
     turn() {

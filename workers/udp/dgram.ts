@@ -15,6 +15,7 @@
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { UDP_SLOT_STRIDE } from "../../src/answer/kernel.ts";
 import { addDurations } from "../../src/dataplane/durations.ts";
+import { createSampler } from "../../src/dataplane/overload.ts";
 import { questionOf, replyWith, type SlowLink } from "../../src/dataplane/slow-link.ts";
 import {
   COUNTER_DROPPED_PORT,
@@ -127,6 +128,7 @@ function createTurn(
 ): OnDatagram {
   const { answerer, counters, memory, data } = reader;
   const slab = tableViews(new ArrayBuffer(RING * UDP_SLOT_STRIDE));
+  const sample = createSampler(memory.overload, data.reader);
   let awake = false;
   let next = 0;
   let budget = RING / 2;
@@ -170,6 +172,7 @@ function createTurn(
     slab.u32[(at + slot.PACKET_SLOT_UNIX_SECS) >> 2] = unixSecs;
     slab.u32[(at + slot.PACKET_SLOT_NOW_MS) >> 2] = nowMs;
     let sizeOut = answerer.answer(slab, at);
+    sample(slab, at);
     if (slab.u8[at + slot.PACKET_SLOT_VERDICT] === VERDICT_SLOW) {
       const send = (octets: Uint8Array): void => {
         if (sockets.includes(socket)) socket.send(octets, from.port, from.address, () => {});

@@ -17,6 +17,7 @@ import {
 import { PACKET_SLOT_SIZE } from "../../layout/gen/slab.ts";
 import { TCP_SIZE_MAX } from "../../layout/limits.ts";
 import { CONTROL_MEMORY_SIZE } from "../../table/publish.ts";
+import { OVERLOAD_MEMORY_SIZE } from "../overload.ts";
 import type { Admission, AdmissionLimits } from "./admission.ts";
 import type { Sessions } from "./native-sessions.ts";
 
@@ -91,6 +92,7 @@ export interface StreamClasses<Kernel> {
       nodeSettings: Int32Array,
       balancers: Uint8Array,
       sessions: Sessions,
+      overload: Uint32Array,
       settings: StreamPumpSettings & { readonly seed: number },
     ): Omit<StreamPump, "sessions"> & { start(): boolean };
   };
@@ -102,12 +104,13 @@ interface StreamPumpMemory<Kernel> {
   readonly control: Int32Array;
   /** Those of the node. `follow` is called when they have changed. */
   readonly settings: Int32Array;
+  readonly overload: Uint32Array;
 }
 
 /** Null if the system has no descriptor for it. */
 export function openStreamPump<Kernel>(
   addon: StreamClasses<Kernel>,
-  { kernel, slab, control, settings: node }: StreamPumpMemory<Kernel>,
+  { kernel, slab, control, settings: node, overload }: StreamPumpMemory<Kernel>,
   settings: StreamPumpSettings,
   hooks: StreamPumpHooks,
 ): StreamPump | null {
@@ -115,13 +118,25 @@ export function openStreamPump<Kernel>(
   assert(slab.byteLength > PACKET_SLOT_SIZE + TCP_SIZE_MAX, "the slab holds any message");
   assert(slab.byteOffset % 4 === 0, "slots are words");
   assert(control.byteLength >= CONTROL_MEMORY_SIZE, "the control block has room for all readers");
+  assert(overload.byteLength >= OVERLOAD_MEMORY_SIZE, "each reader has its ring of samples");
   assert(node.length > 0, "the settings begin with their sequence");
   assert(connectionsMax >= 1 && connectionsMax < 2 ** 28, "connections are counted in a word");
   const Pump = addon.StreamPump;
   const memory = new Uint8Array(Pump.memoryFor(connectionsMax));
   const [balancers, sessions] = [rowsOf(settings.balancers), new addon.Sessions()];
   const all = { ...settings, seed: randomInt(2 ** 32) };
-  const pump = new Pump(kernel, hooks, slab, memory, control, node, balancers, sessions, all);
+  const pump = new Pump(
+    kernel,
+    hooks,
+    slab,
+    memory,
+    control,
+    node,
+    balancers,
+    sessions,
+    overload,
+    all,
+  );
   if (pump.start()) return Object.assign(pump, { sessions });
   pump.close();
   return null;

@@ -1,5 +1,6 @@
 // Generated from src/features/index.ts by `npm run gen`. Do not edit.
 import { routes as status_routes } from "../status/routes.ts";
+import { routes as overload_routes } from "../overload/routes.ts";
 import { routes as drain_routes } from "../drain/routes.ts";
 import { routes as acme_routes } from "../acme/routes.ts";
 import { routes as anycast_routes } from "../anycast/routes.ts";
@@ -19,6 +20,7 @@ import { routes as upgrade_routes } from "../upgrade/routes.ts";
 
 export const routes = [
   status_routes,
+  overload_routes,
   drain_routes,
   acme_routes,
   anycast_routes,

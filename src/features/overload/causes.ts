@@ -72,23 +72,34 @@ function sumOf(some: readonly Observation[]): number {
   return some.reduce((sum, { queries }) => sum + queries, 0);
 }
 
-/** Gives the zone of a sample in the table at `root`, or OTHER. */
-export function createZoneFinder(table: TableViews, root: number): (one: QuerySample) => string {
+/** In lower case. Each is OTHER if the sample has none. */
+export interface Asked {
+  readonly zone: string;
+  name(): string;
+}
+
+/** Reads samples by the table at `root`. `name` is valid until the next sample is read. */
+export function createSampleReader(
+  table: TableViews,
+  root: number,
+): (one: Pick<QuerySample, "name">) => Asked {
   const [name, question, found] = [createName(), createQuestion(), createFound()];
   // One question, of type and class 0.
   const query = new Uint8Array(HEADER_SIZE + NAME_SIZE_MAX + 5).fill(1, 5, 6);
   const texts = new Map<number, string>();
+  const nameText = (): string => nameToText(name.octets);
+  const unsound: Asked = { zone: OTHER, name: () => OTHER };
   return (sample) => {
     // Copied before it is checked: its thread may overwrite it.
     query.set(sample.name, HEADER_SIZE);
     const size = nameSize(query, HEADER_SIZE, HEADER_SIZE + NAME_SIZE_MAX);
-    if (size < 0) return OTHER;
+    if (size < 0) return unsound;
     const end = HEADER_SIZE + size;
     query.fill(0, end, end + 4);
-    if (parse(query, 0, end + 4, name, question) !== VERDICT_OK) return OTHER;
-    if (lookup(table, root, name, 0, found) === REFUSED) return OTHER;
+    if (parse(query, 0, end + 4, name, question) !== VERDICT_OK) return unsound;
+    if (lookup(table, root, name, 0, found) === REFUSED) return { zone: OTHER, name: nameText };
     const apexAt = name.labelAt[name.labelCount - found.apexLabels]!;
     if (!texts.has(found.zone)) texts.set(found.zone, nameToText(name.octets, apexAt));
-    return texts.get(found.zone)!;
+    return { zone: texts.get(found.zone)!, name: nameText };
   };
 }

@@ -1,19 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Keeps the list of regular resolvers, which the threads that answer prefer in an overload, and reports
- * an overload with its causes.
+ * an overload with its causes. From the same samples it estimates the busiest names.
  *
  * Each server learns for itself, also in a cluster: with anycast they have different resolvers. The list
  * stays in shared memory while this thread is restarted.
  */
 import { randomInt } from "node:crypto";
 import { type OverloadConfig, overloadOf } from "../../config/node.ts";
-import type { OverloadStatus } from "../../control/documents.ts";
+import type { BusiestDocument, OverloadStatus } from "../../control/documents.ts";
 import { writePriority, writeRegulars } from "../../dataplane/overload.ts";
 import { defineService, type Host, type Service } from "../../reload/service.ts";
 import { logProblem } from "../../state/state-file.ts";
 import { scheduleWrites } from "../../state/write-schedule.ts";
 import { type Family, gauge } from "../../telemetry/metrics.ts";
+import { watchBusiest } from "./busiest.ts";
 import type { Cause } from "./causes.ts";
 import { REGULARS_FILE_NAME, readRegularsFile, writeRegularsFile } from "./file.ts";
 import { networksOf } from "./networks.ts";
@@ -25,21 +26,32 @@ const WRITE_MS = 60_000;
 
 type OverloadHost = Pick<Host, "data" | "memory" | "stateFolder" | "log" | "now" | "timeText">;
 
+export interface OverloadService extends Service {
+  busiest(limit: number): BusiestDocument;
+}
+
 export const service = defineService("overload", createOverloadService);
 
-export function createOverloadService(host: OverloadHost): Service {
+export function createOverloadService(host: OverloadHost): OverloadService {
   const { data, memory, log, now } = host;
   const list = keepList(host);
   const udp = data.readers.filter(({ name }) => name.startsWith("udp")).map(({ reader }) => reader);
-  const readers = data.xdpReader === null ? udp : [...udp, data.xdpReader];
-  const watch = watchOverload(memory, readers, now());
+  const xdp = data.xdpReader === null ? [] : [data.xdpReader];
+  const watch = watchOverload(memory, [...udp, ...xdp], now());
+  const busiest = watchBusiest(
+    memory,
+    [...data.readers.map(({ reader }) => reader), ...xdp],
+    now(),
+  );
   const refusal = (): string | null => {
     if (!list.config().priority) return "node.overload.priority is false";
     return data.dataPlane.pump === "native" ? null : "it needs the native pump";
   };
   return {
     configured: ({ node }) => list.configure(overloadOf(node)),
+    busiest: (limit) => busiest.list(now(), limit),
     tick() {
+      busiest.tick(now());
       const wasActive = watch.isActive();
       list.tick(watch.tick(now()));
       if (watch.isActive() === wasActive) return;

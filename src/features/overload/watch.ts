@@ -4,7 +4,7 @@ import { counterBlock, type Memory } from "../../dataplane/memory.ts";
 import { followSamples, type QuerySample } from "../../dataplane/overload.ts";
 import { COUNTER_DROPPED_LATE, COUNTER_QUERIES_UDP } from "../../layout/gen/counters.ts";
 import { currentRoot } from "../../table/publish.ts";
-import { type Causes, causesOf, createZoneFinder, type Observation } from "./causes.ts";
+import { type Causes, causesOf, createSampleReader, type Observation } from "./causes.ts";
 
 /** An overload ends when no query was dropped for that long. Milliseconds. */
 export const CALM_MS = 10_000;
@@ -89,10 +89,10 @@ function followThread(memory: Memory, reader: number): (samplesMax: number) => N
 }
 
 function observe({ table, control }: Memory, news: readonly News[]): readonly Observation[] {
-  const zoneOf = createZoneFinder(table, currentRoot(control));
+  const read = createSampleReader(table, currentRoot(control));
   return news.flatMap(({ queries, samples }) =>
     samples.map((sample) => ({
-      zone: zoneOf(sample),
+      zone: read(sample).zone,
       network: sample.network,
       queries: queries / samples.length,
     })),

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the last week's history of the live page over a restart: `recent.json` in the state folder,
+ * Keeps the last week's history of the console over a restart: `recent.json` in the state folder,
  * with rates, response times and changes of state.
  *
  * The history is for people only, so writes are not forced to disk: a power failure may cost the

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The documents about POPs, policies and rates for the live page and `azimuth top`. */
+/** The documents about POPs, policies and rates for the console and `azimuth top`. */
 
 import { isHidden } from "../../base/alias-id.ts";
 import { groupRegions, type RegionGroups, withTraffic } from "../../control/destinations.ts";
@@ -11,11 +11,14 @@ import type {
   HistorySpan,
   PolicyStatus,
   PopStatus,
+  TrafficDocument,
 } from "../../control/documents.ts";
 import { type ControlCore, served } from "../../control/state.ts";
 import { roundRate, type Traffic, trafficOf } from "../../control/traffic.ts";
 import { isBranch } from "../../resource/shares.ts";
-import { createHistory } from "../../telemetry/history.ts";
+import { keyOf } from "../../telemetry/breakdown.ts";
+import { createHistory, type History, type SavedBreakdowns } from "../../telemetry/history.ts";
+import { columnsOf, type TrafficQuery } from "./columns.ts";
 
 export interface OverviewInput {
   readonly core: ControlCore;
@@ -27,17 +30,21 @@ export interface OverviewInput {
   readonly answers: () => readonly { readonly pop: string; readonly answers: number }[] | null;
   /** Without it, the traffic of regions is unknown. */
   readonly traffic?: () => Traffic;
+  /** Since the start, by response code and type, with the keys of a breakdown. */
+  readonly kinds?: () => Iterable<readonly [string, number]>;
   /** Of an earlier run. */
   readonly points?: HistoryPoints | null;
+  readonly breakdowns?: SavedBreakdowns | null;
 }
 
-export interface Overview {
+export interface Overview extends Pick<History, "breakdowns" | "busyAtMs"> {
   /** To be called often; counts every few seconds. */
   sample(atMs: number): void;
   pops(): readonly PopStatus[];
   policies(): readonly PolicyStatus[];
   destinations(policy: string): readonly Destination[] | null;
   history(span: HistorySpan): readonly HistoryPoint[];
+  columns(query: TrafficQuery): TrafficDocument;
 }
 
 /** From one count to the next. Milliseconds. */
@@ -56,8 +63,8 @@ function createDestinations(core: ControlCore, traffic: () => Traffic): Overview
 }
 
 export function createOverview(input: OverviewInput): Overview {
-  const { core, queries, durations, answers, points = null } = input;
-  const history = createHistory(points, Date.now());
+  const { core, queries, durations, answers, kinds, points = null, breakdowns } = input;
+  const history = createHistory(points, Date.now(), breakdowns);
   const { traffic = () => trafficOf(core, new Map()) } = input;
   const destinations = createDestinations(core, traffic);
   let byPop = new Map<string, number>();
@@ -69,8 +76,12 @@ export function createOverview(input: OverviewInput): Overview {
       sampledAt = atMs;
       const counted = answers();
       if (counted !== null) byPop = new Map();
-      for (const one of counted ?? []) byPop.set(one.pop, (byPop.get(one.pop) ?? 0) + one.answers);
-      history.note({ atMs, queries: queries(), durations: durations(), answers: byPop });
+      for (const one of counted ?? []) {
+        const key = keyOf("pop", one.pop);
+        if (!isHidden(one.pop)) byPop.set(key, (byPop.get(key) ?? 0) + one.answers);
+      }
+      const parts = new Map([...byPop, ...(kinds?.() ?? [])]);
+      history.note({ atMs, queries: queries(), durations: durations(), parts });
     },
     pops: () =>
       popStatuses(core).map((one) => ({
@@ -80,6 +91,9 @@ export function createOverview(input: OverviewInput): Overview {
     policies: () => policyStatuses(core, traffic()),
     destinations,
     history: history.list,
+    columns: (query) => columnsOf(history, query, Date.now()),
+    breakdowns: history.breakdowns,
+    busyAtMs: history.busyAtMs,
   };
 }
 

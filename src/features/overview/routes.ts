@@ -12,6 +12,17 @@ const historyQuery = z.strictObject({
   span: z.enum(historySpans).default("hour").describe("How far back."),
 });
 
+const trafficQuery = historyQuery.extend({
+  pops: z.coerce
+    .number()
+    .int()
+    .min(0)
+    .max(64)
+    .default(8)
+    .describe("POPs with a series of their own."),
+  pop: z.string().optional().describe("A POP that has a series of its own even if it is small."),
+});
+
 export const routes: readonly RouteRow[] = [
   route({
     id: "listPops",
@@ -62,5 +73,15 @@ export const routes: readonly RouteRow[] = [
     query: historyQuery,
     replies: [list("HistoryPoint", "Up to 360 points.")],
     handle: (overview, { span }) => jsonReply(overview.history(span)),
+  }),
+  route({
+    id: "getTraffic",
+    method: "GET",
+    role: "read",
+    path: "/api/v1/traffic",
+    doc: "The history of this server as columns for charts, also by POP, response code and type.",
+    query: trafficQuery,
+    replies: [one("Traffic", "Up to 360 steps, and the gaps between them. Oldest first.")],
+    handle: (overview, query) => jsonReply(overview.columns(query)),
   }),
 ];

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the history of the live page over a restart. It is read at the start, and written every
+ * Keeps the history of the console over a restart. It is read at the start, and written every
  * minute and at the end (src/features/overview/file.ts). The stop and the new start of the server are
  * themselves entries in the history.
  */
@@ -8,12 +8,15 @@
 import type { HistoryPoints, HistorySpan, TransitionDocument } from "../../control/documents.ts";
 import { logProblem, type StateLog } from "../../state/state-file.ts";
 import { scheduleWrites } from "../../state/write-schedule.ts";
+import type { SavedBreakdowns } from "../../telemetry/history.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { Transition, TransitionInput } from "../../telemetry/transitions.ts";
 import { RECENT_FILE_NAME, readRecent, writeRecent } from "./file.ts";
+import { readTraffic, TRAFFIC_FILE_NAME, writeTraffic } from "./traffic-file.ts";
 
 /** Between two writes. Milliseconds. */
 const WRITE_MS = 60_000;
+const BREAKDOWNS_WRITE_MS = 300_000;
 
 interface HistoryOwner {
   readonly node: { readonly stateFolder: string; readonly name: string };
@@ -85,6 +88,40 @@ export function createSavedHistory(options: SavedHistoryOptions): SavedHistory {
         points: points(),
         transitions: transitions(),
       }),
+  });
+}
+
+export function readBreakdowns(
+  stateFolder: string,
+  log: Pick<Log, "warn">,
+): SavedBreakdowns | null {
+  const { value, ...status } = readTraffic(stateFolder);
+  logProblem(asWarnings(log), TRAFFIC_FILE_NAME, status);
+  return value;
+}
+
+export interface SavedBreakdownsOptions extends Pick<SavedHistoryOptions, "stateFolder" | "log"> {
+  readonly breakdowns: () => SavedBreakdowns;
+  /** Whether they may have changed since a UNIX time in milliseconds. */
+  readonly hasTrafficSince: (atMs: number) => boolean;
+}
+
+/** An idle server does not write them. */
+export function createSavedBreakdowns(options: SavedBreakdownsOptions): SavedHistory {
+  const { stateFolder, breakdowns, hasTrafficSince, log } = options;
+  let savedAtMs = Date.now();
+  return scheduleWrites({
+    name: TRAFFIC_FILE_NAME,
+    log: asWarnings(log),
+    now: () => performance.now(),
+    intervalMs: () => BREAKDOWNS_WRITE_MS,
+    delaysFirst: true,
+    isNeeded: () => hasTrafficSince(savedAtMs),
+    async write() {
+      const atMs = Date.now();
+      await writeTraffic(stateFolder, breakdowns());
+      savedAtMs = atMs;
+    },
   });
 }
 

@@ -4,36 +4,61 @@
 import {
   allAnswerTimes,
   countingReaders,
+  followMetric,
   queriesOf,
   readersEnd,
 } from "../../dataplane/reader-counts.ts";
 import { answersByPop, watchTallies } from "../../dataplane/tallies.ts";
+import { counters } from "../../layout/counters.ts";
 import { defineService, type Service } from "../../reload/service.ts";
+import { keyOf } from "../../telemetry/breakdown.ts";
 import { service as impact } from "../impact/service.ts";
 import { createOverview, type Overview } from "./overview.ts";
-import { createSavedHistory, pointsOf } from "./saved-history.ts";
+import {
+  createSavedBreakdowns,
+  createSavedHistory,
+  pointsOf,
+  readBreakdowns,
+} from "./saved-history.ts";
+import { SAVED_POPS_MAX } from "./traffic-file.ts";
 
 export const service = defineService("overview", (host): Overview & Service => {
   const { data, loop, memory, stateFolder, log, transitions } = host;
   const counting = countingReaders(data).map(({ reader }) => reader);
   const { tallies } = loop.publisher;
   const hasNews = watchTallies(tallies, readersEnd(data));
+  const codes = followMetric(memory, counting, counters.noerror.metric);
+  const types = followMetric(memory, counting, counters.typeOther.metric);
   const overview = createOverview({
     core: loop.core,
     queries: () => counting.reduce((sum, reader) => sum + queriesOf(memory, reader), 0),
     durations: () => allAnswerTimes(memory, data.readers),
     answers: () => (hasNews() ? answersByPop(tallies, readersEnd(data)) : null),
     traffic: host.services.get(impact).traffic,
+    kinds: () => [
+      ...codes().map(([name, count]) => [keyOf("code", name), count] as const),
+      ...types().map(([name, count]) => [keyOf("type", name), count] as const),
+    ],
     points: host.earlierPoints,
+    breakdowns: readBreakdowns(stateFolder, log),
   });
   const points = () => pointsOf(overview.history);
   const saved = createSavedHistory({ stateFolder, log, transitions: transitions.list, points });
+  const savedBreakdowns = createSavedBreakdowns({
+    stateFolder,
+    log,
+    breakdowns: () => overview.breakdowns(SAVED_POPS_MAX),
+    hasTrafficSince: (atMs) => overview.busyAtMs() > atMs,
+  });
   return {
     ...overview,
     tick() {
       overview.sample(Date.now());
       saved.tick();
+      savedBreakdowns.tick();
     },
-    close: saved.close,
+    async close() {
+      await Promise.all([saved.close(), savedBreakdowns.close()]);
+    },
   };
 });

@@ -15,6 +15,7 @@ import type { Track } from "../../health/track.ts";
 import { healthStatuses } from "../../health/types.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import type { Family, Labels, Sample } from "../../telemetry/metrics.ts";
+import type { Transition } from "../../telemetry/transitions.ts";
 
 export function endpointFamilies(core: ControlCore): readonly Family[] {
   const { endpoints, verdicts } = served(core);
@@ -76,6 +77,30 @@ export function endpointFamilies(core: ControlCore): readonly Family[] {
       }),
     ),
   ];
+}
+
+/** Counts the changes of status. A rate of them finds an endpoint that flaps between two scrapes. */
+export function countChanges(core: ControlCore) {
+  let counts = new Map<string, number>();
+  const shown = () => shownEndpoints(served(core).endpoints);
+  return {
+    note({ kind, subject }: Pick<Transition, "kind" | "subject">): void {
+      if (kind !== "endpoint") return;
+      counts.set(subject, (counts.get(subject) ?? 0) + 1);
+      // Discovered endpoints come and go.
+      if (counts.size <= 2 * served(core).endpoints.endpoints.length) return;
+      counts = new Map(shown().map(({ id }) => [id, counts.get(id) ?? 0]));
+    },
+    family: (): Family => ({
+      name: "azimuth_endpoint_changes_total",
+      help: "Changes of the status of the endpoint.",
+      type: "counter",
+      samples: shown().map(({ id: endpoint, pool, pop }) => ({
+        labels: { endpoint, pool, pop: pop.id },
+        value: counts.get(endpoint) ?? 0,
+      })),
+    }),
+  };
 }
 
 /** An unknown load has no series: a sum must not count it as zero. */

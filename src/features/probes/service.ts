@@ -16,7 +16,7 @@ import { defineService, type Host, type Service } from "../../reload/service.ts"
 import type { Endpoint } from "../../resource/types.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import { forcedStatuses } from "../drain/service.ts";
-import { endpointFamilies } from "./metrics.ts";
+import { countChanges, endpointFamilies } from "./metrics.ts";
 import { createObserved, type Observed } from "./observed.ts";
 import { createSavedDelays } from "./saved-delays.ts";
 import { createSavedHealth } from "./saved-health.ts";
@@ -36,7 +36,9 @@ export const service = defineService("probes", (host): ProbeService => {
   const watch = createProbeWatch({ core, transitions, wallTime: Date.now });
   const plan = () => served(core).targets;
   const observed = createObserved({ plan, transitions, now, wallTime: Date.now });
+  const changes = countChanges(core);
   return {
+    onTransition: changes.note,
     restored: () => ({ earlier: health.earlier, recalled: health.recall() }),
     onProbes(report) {
       if (report.kind === "stats") watch.report(report);
@@ -46,7 +48,12 @@ export const service = defineService("probes", (host): ProbeService => {
       delays.tick();
       health.tick();
     },
-    metrics: () => [...endpointFamilies(core), ...watch.families(), ...observed.families()],
+    metrics: () => [
+      ...endpointFamilies(core),
+      changes.family(),
+      ...watch.families(),
+      ...observed.families(),
+    ],
     warnings: () => [...watch.warnings(), ...unresolvedWarnings(served(core).desired.pools)],
     stopping: delays.close,
     close: health.close,

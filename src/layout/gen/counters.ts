@@ -218,13 +218,48 @@ export const COUNTER_FORWARD_FAILED = 106;
 export const COUNTER_FORWARD_REFUSED = 107;
 /** azimuth_variants_missing_total: Steered answers of signed zones that became SERVFAIL because they had no signature. */
 export const COUNTER_VARIANTS_MISSING = 108;
+/** azimuth_queries_by_type_total{type="A"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_A = 109;
+/** azimuth_queries_by_type_total{type="NS"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_NS = 110;
+/** azimuth_queries_by_type_total{type="CNAME"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_CNAME = 111;
+/** azimuth_queries_by_type_total{type="SOA"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_SOA = 112;
+/** azimuth_queries_by_type_total{type="PTR"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_PTR = 113;
+/** azimuth_queries_by_type_total{type="MX"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_MX = 114;
+/** azimuth_queries_by_type_total{type="TXT"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_TXT = 115;
+/** azimuth_queries_by_type_total{type="AAAA"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_AAAA = 116;
+/** azimuth_queries_by_type_total{type="SRV"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_SRV = 117;
+/** azimuth_queries_by_type_total{type="DS"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_DS = 118;
+/** azimuth_queries_by_type_total{type="DNSKEY"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_DNSKEY = 119;
+/** azimuth_queries_by_type_total{type="SVCB"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_SVCB = 120;
+/** azimuth_queries_by_type_total{type="HTTPS"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_HTTPS = 121;
+/** azimuth_queries_by_type_total{type="ANY"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_ANY = 122;
+/** azimuth_queries_by_type_total{type="CAA"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_CAA = 123;
+/** azimuth_queries_by_type_total{type="other"}: Requests received, by the type of their question; `other` also has those that are no queries. */
+export const COUNTER_TYPE_OTHER = 124;
 
 /** First bucket of each histogram; its sum in microseconds is the last of its words. */
-export const HISTOGRAM_ANSWER_TIME = 109;
+export const HISTOGRAM_ANSWER_TIME = 125;
 export const HISTOGRAM_WORDS = 19;
 
 /** f64 words of one worker's block, whole cache lines. Answers by zone follow (Zone.tally). */
-export const COUNTER_BLOCK_WORDS = 128;
-export const COUNTER_COUNT = 109;
+export const COUNTER_BLOCK_WORDS = 144;
+export const COUNTER_COUNT = 125;
 /** Where answers by policy and POP begin, behind those by zone (Plan.tally). */
-export const POLICY_TALLIES_AT = 1152;
+export const POLICY_TALLIES_AT = 1168;
+
+/** The word that counts each RR type. Higher types count as type 0. */
+export const TYPE_WORDS = new Uint8Array([124, 109, 110, 124, 124, 111, 112, 124, 124, 124, 124, 124, 113, 124, 124, 114, 115, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 116, 124, 124, 124, 124, 117, 124, 124, 124, 124, 124, 124, 124, 124, 124, 118, 124, 124, 124, 124, 119, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 120, 121, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 124, 122, 124, 123]);

@@ -23,7 +23,7 @@ export const SAMPLE_RING_TAKEN_AT = 4;
 /** bytes[56]. Fills the cache line. */
 export const SAMPLE_RING_SPARE = 8;
 
-/** One query over UDP. Its network is the /24 or /48 of the sender. */
+/** One query. Its network is the /24 or /48 of the sender. */
 export const QUERY_SAMPLE_SIZE = 272;
 /** u32. Bits 0..31 of the network. */
 export const QUERY_SAMPLE_HIGH = 0;
@@ -31,7 +31,7 @@ export const QUERY_SAMPLE_HIGH = 0;
 export const QUERY_SAMPLE_LOW = 4;
 /** u32. 1 if it has got a whole answer with NOERROR. */
 export const QUERY_SAMPLE_IS_NOERROR = 8;
-/** bytes[4]. Aligns the name. */
-export const QUERY_SAMPLE_SPARE = 12;
+/** u32. Those of its step, for which it stands. At XDP 1, or 0 if it was passed on. */
+export const QUERY_SAMPLE_QUERIES = 12;
 /** bytes[256]. The octets behind the header of the query, unchecked. */
 export const QUERY_SAMPLE_NAME = 16;

@@ -78,7 +78,7 @@ test("a change on disk does not withdraw most zones, a reload that is asked for 
   const about = turned.filter((one: { kind: string }) => one.kind === "server");
   assert.deepEqual(
     about.map((one: { subject: string; to: string }) => `${one.subject} ${one.to}`),
-    ["configuration refused", "zones 2 removed"],
+    ["configuration refused", "configuration loaded", "zones 2 removed"],
   );
 });
 

@@ -2,7 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nameFromText } from "../../../../src/dns/names.ts";
-import { causesOf, createZoneFinder, NAMED_MAX } from "../../../../src/features/overload/causes.ts";
+import {
+  causesOf,
+  createSampleReader,
+  NAMED_MAX,
+} from "../../../../src/features/overload/causes.ts";
 import { networksOf } from "../../../../src/features/overload/networks.ts";
 import { currentRoot } from "../../../../src/table/publish.ts";
 import { createWorld } from "../../../support/world.ts";
@@ -54,11 +58,11 @@ test("a sample belongs to the closest zone; any other octets to none", () => {
   const zone =
     "@ 300 SOA ns.example.net. hostmaster 1 7200 1800 259200 120\n@ NS ns.example.net.\n";
   const { memory } = createWorld({ zones: { "example.org.": zone, "sub.example.org.": zone } });
-  const find = createZoneFinder(memory.table, currentRoot(memory.control));
+  const find = createSampleReader(memory.table, currentRoot(memory.control));
   const zoneOf = (octets: ArrayLike<number>): string => {
     const name = new Uint8Array(256).fill(63);
     name.set(octets);
-    return find({ network: 0, isNoerror: false, name });
+    return find({ name }).zone;
   };
   assert.equal(zoneOf(nameFromText("x.y.Example.ORG.")!), "example.org.");
   assert.equal(zoneOf(nameFromText("sub.example.org.")!), "sub.example.org.");

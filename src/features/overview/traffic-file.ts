@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Keeps the rates by POP, response code and type over a restart: `traffic.json` in the state folder.
+ *
+ * It is a file of its own, since it is written less often than `recent.json`, and since earlier
+ * versions would drop what they do not know of that one.
+ */
+import * as z from "zod";
+import { stateFile } from "../../state/state-file.ts";
+import { COLUMNS_MAX } from "../../telemetry/breakdown.ts";
+import type { SavedBreakdowns } from "../../telemetry/history.ts";
+
+export const TRAFFIC_FILE_NAME = "traffic.json";
+/** Of each span. The others are saved as their sum. */
+export const SAVED_POPS_MAX = 16;
+const VERSION = 1;
+const SIZE_MAX = 2 * 1024 * 1024;
+
+const spanShape = z
+  .object({
+    times: z.array(z.number()),
+    columns: z.record(z.string(), z.array(z.number().nonnegative().nullable())),
+  })
+  .refine(({ times, columns }) => {
+    const all = Object.values(columns);
+    return all.length <= COLUMNS_MAX && all.every(({ length }) => length === times.length);
+  });
+const fileShape = z.object({
+  version: z.literal(VERSION),
+  spans: z.object({ hour: spanShape, day: spanShape, week: spanShape }),
+});
+
+const file = stateFile<SavedBreakdowns>(TRAFFIC_FILE_NAME, {
+  sizeMax: SIZE_MAX,
+  parse(document) {
+    const { data } = fileShape.safeParse(document);
+    return { value: data?.spans ?? null, problem: data ? null : "it has another form" };
+  },
+});
+
+export const readTraffic = file.read;
+
+/** Rejects with errors of the file system. Only one at a time. */
+export async function writeTraffic(stateFolder: string, spans: SavedBreakdowns): Promise<void> {
+  await file.writeInBackground(stateFolder, { version: VERSION, spans });
+}
