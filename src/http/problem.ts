@@ -54,14 +54,14 @@ export interface FieldError {
 }
 
 /** A document as JSON, on lines of its own and ended by a line end: people read it with curl. */
-export function jsonReply(document: unknown, status = 200): Reply {
+export function jsonReply(document: unknown, status = 200, indent = 2): Reply {
   return {
     status,
     media: JSON_MEDIA,
     document,
     // gRPC never needs the text.
     get body() {
-      return `${JSON.stringify(document, null, 2)}\n`;
+      return `${JSON.stringify(document, null, indent)}\n`;
     },
   };
 }

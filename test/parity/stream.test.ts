@@ -186,11 +186,11 @@ const slotOf = (name: string): number => names.indexOf(name);
 
 /** Counters that a kernel moves and that stand at zero still. */
 function neverCounted({ script }: Pair): string[] {
-  // A referral over the limit is too rare for every seed.
+  // A referral over the limit is too rare for every seed, and so are some types.
   const elsewhere =
     "first|xdp|forward|stream|tcp|tls|https|proxy|tsig|transfer|journal|update|received|notify|dnstap|variants";
   const others = new RegExp(
-    `^(dropped(Port|Send|Late)|limited(Referral|Stream)|(${elsewhere})[A-Z].*)$`,
+    `^(dropped(Port|Send|Late)|limited(Referral|Stream)|type(?!A$|Aaaa$|Other$).*|(${elsewhere})[A-Z].*)$`,
   );
   return names.filter((name, i) => !others.test(name) && script.counters[i] === 0);
 }

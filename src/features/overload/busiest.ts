@@ -157,10 +157,12 @@ function trim(map: Map<unknown, Estimate>): void {
 }
 
 function documentOf(periods: readonly Period[], secs: number, limit: number): BusiestDocument {
-  const sum = (key: "queries" | "variance" | "samples"): number => periods.reduce((total, one) => total + one[key], 0);
+  const sum = (key: "queries" | "variance" | "samples"): number =>
+    periods.reduce((total, one) => total + one[key], 0);
   // An entry that only light samples have met may also have been among the queries of heavy ones.
   const usual = sum("variance") / sum("queries");
-  const marginOf = ({ queries, variance }: Estimate): number => 2 * Math.sqrt(Math.max(variance, queries * usual));
+  const marginOf = ({ queries, variance }: Estimate): number =>
+    2 * Math.sqrt(Math.max(variance, queries * usual));
   const rate = (queries: number): number => Number((queries / secs).toPrecision(3));
   const listOf = <Key>(maps: readonly Map<Key, Estimate>[], textOf: (key: Key) => string) => {
     const sums = new Map<Key, Estimate>();

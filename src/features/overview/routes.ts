@@ -82,6 +82,7 @@ export const routes: readonly RouteRow[] = [
     doc: "The history of this server as columns for charts, also by POP, response code and type.",
     query: trafficQuery,
     replies: [one("Traffic", "Up to 360 steps, and the gaps between them. Oldest first.")],
-    handle: (overview, query) => jsonReply(overview.columns(query)),
+    // A line for each number would make it three times as large.
+    handle: (overview, query) => jsonReply(overview.columns(query), 200, 0),
   }),
 ];

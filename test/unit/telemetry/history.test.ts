@@ -8,7 +8,7 @@ const NO_TIMES = DURATION_BOUNDS_MICROS.map(() => 0);
 
 const sample = (secs: number, queries: number, fra = 0, durations = NO_TIMES) => ({
   ...{ atMs: secs * 1000, queries, durations },
-  answers: new Map([["fra", fra]]),
+  parts: new Map([["pop:fra", fra]]),
 });
 
 test("a point is the mean rate of its step", () => {
@@ -75,4 +75,28 @@ test("the rate of a POP is that of the last samples", () => {
   history.note(sample(10, 0, 1050));
   assert.equal(history.answersPerSecond("fra"), 10);
   assert.equal(history.answersPerSecond("iad"), 0);
+});
+
+test("the step that is not over is shown, and not kept", () => {
+  const history = createHistory();
+  history.note(sample(0, 0, 0));
+  history.note(sample(5, 100, 50));
+  const { points, breakdown } = history.steps("day");
+  assert.deepEqual([points[0]?.queriesPerSecond, breakdown.columns.get("pop:fra")?.[0]], [20, 10]);
+  assert.deepEqual(
+    [history.list("day"), history.breakdowns(8).day],
+    [[], { times: [], columns: {} }],
+  );
+});
+
+test("only a step with queries is news for the saved breakdown", () => {
+  const history = createHistory();
+  for (const [secs, queries] of [
+    [0, 0],
+    [10, 0],
+    [20, 5],
+    [30, 5],
+  ])
+    history.note(sample(secs!, queries!));
+  assert.equal(history.busyAtMs(), 20_000);
 });

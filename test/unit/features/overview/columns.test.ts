@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { columnsOf } from "../../../../src/features/overview/columns.ts";
+import { pointsOf } from "../../../../src/features/overview/saved-history.ts";
+import { createHistory, type History } from "../../../../src/telemetry/history.ts";
+
+/** Six answers a second: three of fra, two of iad, one of gru. */
+function run(history: History, fromSecs: number, toSecs: number, stepSecs = 10): History {
+  for (let secs = fromSecs; secs <= toSecs; secs += stepSecs) {
+    const rates = { "pop:gru": 1, "pop:fra": 3, "pop:iad": 2, "code:NOERROR": 6, "type:A": 6 };
+    const parts = new Map(Object.entries(rates).map(([key, rate]) => [key, rate * secs]));
+    history.note({ atMs: 1000 * secs, queries: 6 * secs, durations: [secs], parts });
+  }
+  return history;
+}
+
+test("the largest POPs and the wanted one have a series, and the others their sum", () => {
+  const history = run(createHistory(), 0, 20);
+  const largest = columnsOf(history, { span: "hour", pops: 1 }, 20_000);
+  assert.deepEqual(
+    [largest.pops, largest.otherPops],
+    [[{ name: "fra", perSecond: [3, 3] }], [3, 3]],
+  );
+  assert.deepEqual([largest.codes[0]?.name, largest.types[0]?.perSecond], ["NOERROR", [6, 6]]);
+  const wanted = columnsOf(history, { span: "hour", pops: 2, pop: "gru" }, 20_000);
+  assert.deepEqual(
+    [wanted.pops.map(({ name }) => name), wanted.otherPops],
+    [["fra", "iad", "gru"], []],
+  );
+});
+
+test("a time without a server is a gap; one of an older version has totals alone", () => {
+  const first = run(createHistory(), 0, 20);
+  const after = (saved: ReturnType<History["breakdowns"]> | null) =>
+    columnsOf(
+      run(createHistory(pointsOf(first.list), 90_000, saved), 90, 100),
+      { span: "hour", pops: 1 },
+      100_000,
+    );
+  const { timesSecs, queriesPerSecond, p50Micros, pops } = after(first.breakdowns(8));
+  assert.deepEqual(timesSecs, [10, 20, 60, 100]);
+  assert.deepEqual(
+    [queriesPerSecond, p50Micros, pops[0]?.perSecond],
+    [
+      [6, 6, -1, 6],
+      [3, 3, -1, 3],
+      [3, 3, -1, 3],
+    ],
+  );
+  assert.deepEqual(after(null).pops[0]?.perSecond, [-1, -1, -1, 3]);
+});
+
+test("times rise although the clock was set back", () => {
+  const first = run(createHistory(), 0, 50);
+  const second = run(createHistory(pointsOf(first.list), 15_000), 15, 35);
+  assert.deepEqual(
+    columnsOf(second, { span: "hour", pops: 1 }, 35_000).timesSecs,
+    [10, 20, 25, 35],
+  );
+});
+
+test("a short history has small steps in each span", () => {
+  const stepAfter = (secs: number) =>
+    columnsOf(run(createHistory(), 0, secs, 240), { span: "week", pops: 1 }, 1000 * secs).stepSecs;
+  assert.deepEqual([960, 7200, 96_000].map(stepAfter), [10, 240, 1680]);
+});
