@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
-import { landPath } from "./world.ts";
+import { countryPaths } from "./world.ts";
 
 const FOLDER = join(import.meta.dirname, "../../src/console");
 
@@ -33,7 +33,7 @@ export function bundle(entry: string, format: "esm" | "iife" = "esm"): string {
     write: false,
     format,
     target: "es2024",
-    define: { LAND: JSON.stringify(landPath()) },
+    define: { LAND: JSON.stringify(countryPaths()) },
   });
   return outputFiles[0]!.text;
 }

@@ -1,28 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The land of the live page's map as one SVG path, from Natural Earth's outline at 1:110 million in the
+ * The countries of the console's map as SVG paths, from Natural Earth's outlines at 1:110 million in the
  * package world-atlas.
  */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { project } from "../../src/console/overview/projection.ts";
+import { countries } from "../../src/geo/countries.ts";
 
 /** What is used of a TopoJSON file: arcs of differences, and rings made of arcs. */
 interface Topology {
   readonly transform: { readonly scale: Pair; readonly translate: Pair };
   readonly arcs: readonly (readonly Pair[])[];
-  readonly objects: { readonly land: { readonly geometries: readonly [{ readonly arcs: Rings }] } };
+  readonly objects: { readonly countries: { readonly geometries: readonly Country[] } };
 }
+/** `id` is its number in ISO 3166-1. */
+type Country = { readonly id?: string } & (
+  | { readonly type: "Polygon"; readonly arcs: Rings }
+  | { readonly type: "MultiPolygon"; readonly arcs: readonly Rings[] }
+);
 type Pair = readonly [number, number];
-type Rings = readonly (readonly (readonly number[])[])[];
+type Rings = readonly (readonly number[])[];
 
 /** Degrees; what lies farther south is Antarctica. */
 const SOUTH = -58;
-/** Units of the map: points that are nearer to the last one are left out. */
-const STEP = 2;
 
-export function landPath(): string {
-  const file = createRequire(import.meta.url).resolve("world-atlas/land-110m.json");
+/** By code; "" for a country that is too small. Land of no country has the code "". */
+export function countryPaths(): Record<string, string> {
+  const file = createRequire(import.meta.url).resolve("world-atlas/countries-110m.json");
   const { transform, arcs, objects } = JSON.parse(readFileSync(file, "utf8")) as Topology;
   const { scale, translate } = transform;
   const lines = arcs.map((arc) => {
@@ -32,14 +37,20 @@ export function landPath(): string {
       return [x * scale[0] + translate[0], y * scale[1] + translate[1]];
     });
   });
-  const rings = objects.land.geometries[0].arcs.flat().map((ring) =>
-    // A negative number is an arc from its end to its beginning.
-    ring.flatMap((arc) => (arc < 0 ? lines[~arc]!.toReversed() : lines[arc]!)),
-  );
-  return rings
-    .filter((ring) => ring.some(([, latitude]) => latitude > SOUTH))
-    .map(ringPath)
-    .join("");
+  const paths = Object.fromEntries([...countries.keys(), ""].map((code) => [code, ""]));
+  for (const country of objects.countries.geometries) {
+    const rings = (country.type === "Polygon" ? country.arcs : country.arcs.flat()).map((ring) =>
+      // A negative number is an arc from its end to its beginning.
+      ring.flatMap((arc) => (arc < 0 ? lines[~arc]!.toReversed() : lines[arc]!)),
+    );
+    // The canonical form of a locale has the letters of a country in place of its number.
+    const code = country.id === undefined ? "" : new Intl.Locale(`und-${country.id}`).region!;
+    paths[code] += rings
+      .filter((ring) => ring.some(([, latitude]) => latitude > SOUTH))
+      .map(ringPath)
+      .join("");
+  }
+  return paths;
 }
 
 /**
@@ -63,9 +74,7 @@ function ringPath(ring: readonly Pair[]): string {
     const { x, y } = project(latitude, longitude);
     const next = [Math.round(x), Math.round(y)] as const;
     const last = points.at(-1);
-    if (last === undefined || Math.hypot(next[0] - last[0], next[1] - last[1]) >= STEP) {
-      points.push(next);
-    }
+    if (next[0] !== last?.[0] || next[1] !== last[1]) points.push(next);
   }
   if (points.length < 3) return "";
   const [first, ...rest] = points;

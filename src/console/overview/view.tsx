@@ -1,7 +1,185 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The view Overview. */
-import { View } from "../parts/layout.tsx";
+/** The view Overview: key figures, the map, POPs, where clients go, and traffic. */
+import { useEffect, useMemo, useRef } from "preact/hooks";
+import type {
+  Destination,
+  PolicyStatus,
+  PopStatus,
+  StatusDocument,
+} from "../../control/documents.ts";
+import { Traffic } from "../charts/traffic.tsx";
+import { href, setQuery, useQuery } from "../data/address.ts";
+import { apiPath } from "../data/client.ts";
+import { refresh, useDocument } from "../data/documents.ts";
+import { Select, Switch } from "../parts/form.tsx";
+import { Card, View } from "../parts/layout.tsx";
+import { Await } from "../parts/problem.tsx";
+import { Ago } from "../parts/values.tsx";
+import { clientsOf, fullPops } from "./clients.ts";
+import { Figures } from "./figures.tsx";
+import { WorldMap } from "./map.tsx";
+import { Icon } from "./marks.tsx";
+import { Panel, type Steered } from "./panel.tsx";
+import { isPlaced, STATES, stateOf } from "./pop-state.ts";
+import { ClientTable, PopTable } from "./tables.tsx";
+import { namesText } from "./tip.tsx";
+
+/** The destinations of a policy with more regions are large, and are read less often. */
+const REGIONS_FEW = 500;
+const OFTEN_MS = 5000;
+const SELDOM_MS = 30_000;
 
 export function Overview(_: { parts: readonly string[] }) {
-  return <View title="Overview" />;
+  const status = useDocument<StatusDocument>(apiPath(["status"]));
+  const pops = useDocument<readonly PopStatus[]>(apiPath(["pops"]));
+  const policies = useDocument<readonly PolicyStatus[]>(apiPath(["policies"]), SELDOM_MS);
+  const note = status.data && (
+    <span class="soft">
+      Azimuth {status.data.version}, started <Ago at={status.data.startedAt} />
+    </span>
+  );
+  return (
+    <View title="Overview" actions={note}>
+      <Await of={status}>
+        {(state) => (
+          <Await of={pops}>
+            {(all) => (
+              <Await of={policies}>
+                {(list) => <Content status={state} pops={all} policies={list} />}
+              </Await>
+            )}
+          </Await>
+        )}
+      </Await>
+    </View>
+  );
+}
+
+interface ContentProps {
+  readonly status: StatusDocument;
+  readonly pops: readonly PopStatus[];
+  readonly policies: readonly PolicyStatus[];
+}
+
+/** The one in the address, or else the one that was busiest when the view was opened. */
+function usePolicy(policies: readonly PolicyStatus[]): PolicyStatus | undefined {
+  const [wanted] = useQuery("policy");
+  const busiest = useRef("");
+  const find = (id: string) => policies.find(({ policy }) => policy === id);
+  const rateOf = (one: PolicyStatus): number => one.queriesPerSecond ?? 0;
+  const usual = find(busiest.current) ?? policies.toSorted((a, b) => rateOf(b) - rateOf(a))[0];
+  busiest.current = usual?.policy ?? "";
+  return find(wanted) ?? usual;
+}
+
+function useDestinations(policy: PolicyStatus | undefined, pops: readonly PopStatus[]) {
+  const path = policy ? apiPath(["policies", policy.policy, "destinations"]) : null;
+  const isLarge = (policy?.regions ?? 0) > REGIONS_FEW;
+  // Clients must not be shown at a POP that has failed since.
+  const health = pops.map(({ endpoints }) => endpoints.up).join();
+  const known = useRef(health);
+  useEffect(() => {
+    if (known.current !== health) void refresh();
+    known.current = health;
+  }, [health]);
+  return useDocument<readonly Destination[]>(path, isLarge ? SELDOM_MS : OFTEN_MS);
+}
+
+function Content({ status, pops: given, policies }: ContentProps) {
+  const policy = usePolicy(policies);
+  const destinations = useDestinations(given.length === 0 ? undefined : policy, given);
+  const clients = useMemo(() => clientsOf(destinations.data ?? []), [destinations.data]);
+  const pops = useMemo(() => {
+    const full = fullPops(destinations.data ?? []);
+    return given
+      .map((one) => ({ ...one, state: stateOf(one, full.has(one.pop)) }))
+      .sort((a, b) => a.pop.localeCompare(b.pop, "en", { numeric: true }));
+  }, [given, destinations.data]);
+  const forced = new Map(status.forced.map((one) => [one.subject, one]));
+  const steered = { policy: policy?.policy ?? "", pops, clients, forced };
+  return (
+    <>
+      <Figures status={status} pops={pops} />
+      {pops.length > 0 && <MapCard steered={steered} policies={policies} />}
+      {pops.length > 0 && (
+        <div class="columns overview-tables">
+          <PopTable steered={steered} />
+          {policy && (
+            <Await of={destinations}>
+              {(all) => (
+                <ClientTable steered={steered} regions={all.reduce((n, one) => n + one.count, 0)} />
+              )}
+            </Await>
+          )}
+        </div>
+      )}
+      <Traffic />
+      {pops.length === 0 && (
+        <p class="soft">
+          This server has no POPs, so all clients get the same answers. With{" "}
+          <a href={href(["steering"])}>steering</a>, a map here shows where they go.
+        </p>
+      )}
+    </>
+  );
+}
+
+function MapCard({ steered, policies }: { steered: Steered; policies: readonly PolicyStatus[] }) {
+  const { pops, clients } = steered;
+  const [wanted, choose] = useQuery("pop");
+  const chosen = pops.find(({ pop }) => pop === wanted);
+  const placed = useMemo(() => pops.filter(isPlaced), [pops]);
+  const unplaced = pops.filter((one) => !isPlaced(one)).map(({ pop }) => pop);
+  const choices = policies.map(({ policy }) => ({ value: policy, title: policy }));
+  const Chooser = choices.map(({ title }) => title).join("    ").length > 36 ? Select : Switch;
+  const chooser = choices.length > 0 && (
+    <>
+      <span class="soft">Policy</span>
+      <Chooser
+        label="Policy"
+        choices={choices}
+        value={steered.policy}
+        onChoose={(policy) => setQuery({ policy })}
+      />
+    </>
+  );
+  return (
+    <Card title="Clients and POPs" actions={chooser}>
+      <div class="overview-map">
+        <WorldMap pops={placed} clients={clients} chosen={chosen?.pop ?? ""} onChoose={choose} />
+        <Legend />
+        <Panel steered={steered} chosen={chosen} onClose={() => choose("")} />
+      </div>
+      {unplaced.length > 0 && (
+        <p class="hint">
+          Not on the map, because they have no coordinates: {namesText(unplaced, 20)}
+        </p>
+      )}
+    </Card>
+  );
+}
+
+function Legend() {
+  return (
+    <ul class="map-legend" aria-label="Legend">
+      <li>
+        <Icon state="up" /> up (size: answers, ring: load)
+      </li>
+      {(["down", "full", "degraded", "drained"] as const).map((state) => (
+        <li key={state}>
+          <Icon state={state} /> {STATES[state].title}
+        </li>
+      ))}
+      {Object.entries({ usual: "clients (width: queries)", warn: "moved" }).map(([tone, title]) => (
+        <li key={tone}>
+          <svg class="map-icon map-ways" viewBox="0 0 16 16" aria-hidden="true">
+            <g class={`map-way-${tone}`}>
+              <path d="M0 8h16" stroke-width="2" />
+            </g>
+          </svg>
+          {title}
+        </li>
+      ))}
+    </ul>
+  );
 }

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The destinations of a policy as one list of regions, in the order in which an operator wants them. */
+import type { Destination } from "../../control/documents.ts";
+import { percentText, regionText, type Tone } from "../parts/words.ts";
+
+/** The clients of one region. */
+export interface Clients {
+  readonly region: string;
+  readonly name: string;
+  readonly latitude: number | null;
+  readonly longitude: number | null;
+  readonly rate: number;
+  readonly to: Destination;
+  /** "" while they go where the policy wants them. */
+  readonly tone: Tone;
+}
+
+const TONES: Partial<Record<Destination["why"], Tone>> = {
+  "all-down": "bad",
+  failover: "warn",
+  load: "warn",
+  recovering: "warn",
+};
+
+export const movedTone = ({ why }: Pick<Destination, "why">): Tone => TONES[why] ?? "";
+
+const rankOf = ({ tone }: Clients): number => (tone === "bad" ? 2 : tone === "warn" ? 1 : 0);
+
+/** Moved regions first, then by traffic. Without traffic the server's order stays: the largest first. */
+export function clientsOf(destinations: readonly Destination[]): readonly Clients[] {
+  return destinations
+    .flatMap((to) =>
+      to.regions.map(({ region, latitude, longitude, queriesPerSecond }) => {
+        const rate = queriesPerSecond ?? 0;
+        const name = regionText(region);
+        return { region, name, latitude, longitude, rate, to, tone: movedTone(to) };
+      }),
+    )
+    .sort((a, b) => rankOf(b) - rankOf(a) || b.rate - a.rate);
+}
+
+/** The part of a region's clients that a POP gets; of two address families the larger one. */
+export function partAt({ to }: Clients, pop: string): number {
+  return Math.max(0, ...to.pops.filter((one) => one.pop === pop).map(({ part }) => part));
+}
+
+/** Such as `fra 87 %, lhr 13 %`. */
+export function targetText({ pops }: Pick<Destination, "pops">): string {
+  const parts = pops.map(({ pop, part, family }) =>
+    [family, pop, part === 1 ? null : percentText(part)].filter((one) => one !== null).join(" "),
+  );
+  return parts.length === 0 ? "nowhere" : parts.join(", ");
+}
+
+/** POPs that send clients elsewhere because of their load. */
+export function fullPops(destinations: readonly Destination[]): ReadonlySet<string> {
+  const reasons = destinations.flatMap(({ why, detail }) => (why === "load" ? detail.split("; ") : []));
+  return new Set(reasons.map((reason) => reason.replace(/ is full$/, "")));
+}
+
+const fold = (text: string): string => text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();
+
+/** By the name of the region, a part of its path such as `BR`, or a POP that it goes to. */
+export function findClients(all: readonly Clients[], text: string): readonly Clients[] {
+  const wanted = fold(text);
+  if (wanted === "") return all;
+  return all.filter(
+    ({ name, region, to }) =>
+      fold(name).includes(wanted) ||
+      `/${fold(region)}/`.includes(`/${wanted}/`) ||
+      to.pops.some(({ pop }) => fold(pop) === wanted),
+  );
+}
+
+/** `BR` of `SA/BR/SP`; "" for other regions. */
+export const countryOf = (region: string): string =>
+  /^[A-Z]{2}\/([A-Z]{2})(\/|$)/.exec(region)?.[1] ?? "";

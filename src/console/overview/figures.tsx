@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The row of key figures. */
+import type { HistoryPoint, StatusDocument } from "../../control/documents.ts";
+import type { ClusterDocument } from "../../revision/documents.ts";
+import { href } from "../data/address.ts";
+import { apiPath } from "../data/client.ts";
+import { type Loaded, useDocument } from "../data/documents.ts";
+import { countText, microsText, numberText, rateText, type Tone } from "../parts/words.ts";
+import { isTrouble, type Pop, type PopState, STATES, servingOf } from "./pop-state.ts";
+
+interface Figure {
+  readonly title: string;
+  readonly value: string;
+  /** Smaller, behind the value. */
+  readonly rest?: string;
+  readonly note: string;
+  readonly tone?: Tone;
+  readonly link?: string;
+  readonly trend?: readonly number[];
+}
+
+const SLOW_MS = 10_000;
+
+export function Figures({ status, pops }: { status: StatusDocument; pops: readonly Pop[] }) {
+  const points = useDocument<readonly HistoryPoint[]>(apiPath(["history"]), SLOW_MS).data ?? [];
+  const fleet = useDocument<ClusterDocument>(apiPath(["fleet"]), SLOW_MS);
+  const figures = [
+    queriesFigure(points),
+    ...(pops.length === 0 ? [] : [popsFigure(pops), endpointsFigure(status)]),
+    zonesFigure(status),
+    serversFigure(fleet),
+    timeFigure(points),
+  ];
+  return (
+    <ul class="overview-figures" aria-label="Key figures">
+      {figures.map(({ title, value, rest, note, tone = "", link, trend }) => (
+        <li key={title} class={`card ${tone && `card-${tone}`}`}>
+          {link ? <a href={link}>{title}</a> : <span>{title}</span>}
+          <p>
+            <strong class={tone}>{value}</strong> {rest}
+            {trend && <Trend values={trend} />}
+          </p>
+          <p class={tone} title={note}>
+            {note}
+          </p>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+function Trend({ values }: { values: readonly number[] }) {
+  const most = Math.max(...values);
+  if (values.length < 3 || most === 0) return null;
+  const points = values.map((one, i) => `${i / (values.length - 1)},${1 - one / most}`);
+  return (
+    <svg viewBox="0 0 1 1" preserveAspectRatio="none" aria-hidden="true">
+      <polygon points={`0,1 ${points.join(" ")} 1,1`} />
+      <polyline points={points.join(" ")} />
+    </svg>
+  );
+}
+
+function queriesFigure(points: readonly HistoryPoint[]): Figure {
+  const trend = points.map(({ queriesPerSecond }) => queriesPerSecond);
+  const now = trend.at(-1);
+  return {
+    title: "Queries per second",
+    value: rateText(now === undefined ? null : now < 100 ? now : Math.round(now)).replace("/s", ""),
+    note: now === undefined ? "counting" : `peak of the hour ${rateText(Math.round(Math.max(...trend)))}`,
+    trend,
+  };
+}
+
+function timeFigure(points: readonly HistoryPoint[]): Figure {
+  const { p50Micros = null, p99Micros = null } = points.at(-1) ?? {};
+  return {
+    title: "Time to answer",
+    value: p50Micros === null ? "–" : microsText(p50Micros),
+    rest: p50Micros === null ? "" : "median",
+    note: p99Micros === null ? "no answers to measure" : `99 % within ${microsText(p99Micros)}`,
+  };
+}
+
+/** Such as `1 down, 2 drained`. */
+function countsText(counts: Readonly<Record<string, number>>): string {
+  return Object.entries(counts)
+    .filter(([, count]) => count > 0)
+    .map(([word, count]) => `${numberText(count)} ${word}`)
+    .join(", ");
+}
+
+function popsFigure(pops: readonly Pop[]): Figure {
+  const used = pops.filter(({ state }) => state !== "empty");
+  const count = (state: PopState): number => used.filter((one) => one.state === state).length;
+  const troubles = (Object.keys(STATES) as PopState[]).filter(isTrouble);
+  const note = countsText(Object.fromEntries(troubles.map((one) => [STATES[one].title, count(one)])));
+  return {
+    title: "POPs up",
+    value: numberText(used.filter(({ endpoints }) => servingOf(endpoints) > 0).length),
+    rest: `of ${numberText(used.length)}`,
+    note: note || (used.length === 0 ? "none has endpoints" : "all healthy"),
+    tone: count("down") > 0 ? "bad" : note === "" ? "" : "warn",
+    link: href(["steering", "pops"]),
+  };
+}
+
+function endpointsFigure({ endpoints }: StatusDocument): Figure {
+  const { total, up, down, degraded, draining, unknown } = endpoints;
+  const note = countsText({ down, degraded, draining, "not confirmed": unknown });
+  return {
+    title: "Endpoints up",
+    value: numberText(up),
+    rest: `of ${numberText(total)}`,
+    note: note || (total === 0 ? "there are none" : "all healthy"),
+    tone: 2 * down > total ? "bad" : note === "" ? "" : "warn",
+    link: href(["steering", "endpoints"]),
+  };
+}
+
+function zonesFigure({ zones, staleZones = [], revision }: StatusDocument): Figure {
+  const stale = countsText({ stale: staleZones.length });
+  return {
+    title: "Zones",
+    value: numberText(zones),
+    note: stale || `table revision ${numberText(revision)}`,
+    tone: stale === "" ? "" : "warn",
+    link: href(["zones"]),
+  };
+}
+
+function serversFigure({ data, error }: Loaded<ClusterDocument>): Figure {
+  const figure = { title: "Servers", link: href(["cluster"]) };
+  if (error?.status === 404) return { ...figure, value: "1", note: "no cluster" };
+  if (data === undefined) {
+    return { ...figure, value: "–", note: error?.message ?? "", tone: error ? "warn" : "" };
+  }
+  const { members, leader, subscribers = [], absentSubscribers = [] } = data;
+  const unreachable = members.filter(({ role }) => role === "unreachable").length;
+  const missing = unreachable + absentSubscribers.length;
+  const total = members.length + subscribers.length + absentSubscribers.length;
+  const followers = subscribers.length === 0 ? "" : `, ${countText(subscribers.length, "follower")}`;
+  const calm = leader === "" ? "no leader" : `leader ${leader}${followers}`;
+  return {
+    ...figure,
+    value: numberText(total - missing),
+    rest: `of ${numberText(total)}`,
+    note: countsText({ "not reachable": missing }) || calm,
+    tone: leader === "" ? "bad" : missing > 0 ? "warn" : "",
+  };
+}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Moves the camera of the map by mouse, touch and keyboard. */
+import type { RefObject } from "preact";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { type Camera, panned, type Size, zoomed } from "./camera.ts";
+import { distance } from "./labels.ts";
+import type { Point } from "./projection.ts";
+
+/** Null until the element has one. */
+export function useSize(element: RefObject<HTMLElement | null>): Size | null {
+  const [size, setSize] = useState<Size | null>(null);
+  useLayoutEffect(() => {
+    const own = element.current!;
+    const look = (): void => {
+      if (own.clientWidth > 0) setSize({ width: own.clientWidth, height: own.clientHeight });
+    };
+    const observer = new ResizeObserver(look);
+    observer.observe(own);
+    return () => observer.disconnect();
+  }, []);
+  return size;
+}
+
+export type Move = (change: (camera: Camera) => Camera) => void;
+
+export function pixelOf({ clientX, clientY, currentTarget }: MouseEvent): Point {
+  const { left, top } = (currentTarget as Element).getBoundingClientRect();
+  return { x: clientX - left, y: clientY - top };
+}
+
+/** Pixels that a pointer moves before a click becomes a drag, and that an arrow key moves. */
+const DRAG_MIN = 4;
+const KEY_STEP = 60;
+const ARROWS: Readonly<Record<string, readonly [number, number]>> = {
+  ArrowLeft: [KEY_STEP, 0],
+  ArrowRight: [-KEY_STEP, 0],
+  ArrowUp: [0, KEY_STEP],
+  ArrowDown: [0, -KEY_STEP],
+};
+const ZOOMS: Readonly<Record<string, number>> = { "+": 2, "=": 2, "-": 0.5 };
+
+/** The handlers of the picture. `onPoint` gets a pointer that moves without dragging. */
+export function useGestures(size: Size, move: Move, onPoint: (event: PointerEvent) => void) {
+  const pointers = useRef(new Map<number, Point>()).current;
+  const release = ({ pointerId }: PointerEvent): void => void pointers.delete(pointerId);
+  return {
+    onPointerDown(event: PointerEvent) {
+      if (event.button === 0) pointers.set(event.pointerId, pixelOf(event));
+      onPoint(event);
+    },
+    onPointerUp: release,
+    onPointerCancel: release,
+    onPointerMove(event: PointerEvent) {
+      if (event.buttons === 0) release(event);
+      const [before, now] = [pointers.get(event.pointerId), pixelOf(event)];
+      if (before === undefined) return onPoint(event);
+      const picture = event.currentTarget as Element;
+      if (!picture.hasPointerCapture(event.pointerId) && distance(before, now) < DRAG_MIN) return;
+      // With the capture, the end of a drag is no click on a mark.
+      picture.setPointerCapture(event.pointerId);
+      pointers.set(event.pointerId, now);
+      const other = [...pointers].find(([id]) => id !== event.pointerId)?.[1];
+      if (other === undefined) {
+        return move((camera) => panned(camera, size, now.x - before.x, now.y - before.y));
+      }
+      const factor = Math.max(1, distance(now, other)) / Math.max(1, distance(before, other));
+      move((camera) => zoomed(camera, size, factor, other));
+    },
+    onWheel(event: WheelEvent) {
+      // The plain wheel scrolls the page. A pinch on a touchpad comes with Ctrl.
+      if (!event.ctrlKey && !event.metaKey) return;
+      event.preventDefault();
+      const [pixel, turn] = [pixelOf(event), Math.max(-50, Math.min(50, event.deltaY))];
+      move((camera) => zoomed(camera, size, 2 ** (-turn / 80), pixel));
+    },
+    onDblClick(event: MouseEvent) {
+      const pixel = pixelOf(event);
+      move((camera) => zoomed(camera, size, event.shiftKey ? 0.5 : 2, pixel));
+    },
+    onKeyDown(event: KeyboardEvent) {
+      const [arrow, factor] = [ARROWS[event.key], ZOOMS[event.key]];
+      if (event.ctrlKey || event.metaKey || event.altKey || !(arrow || factor)) return;
+      event.preventDefault();
+      move((camera) => (arrow ? panned(camera, size, ...arrow) : zoomed(camera, size, factor!)));
+    },
+  };
+}

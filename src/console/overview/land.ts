@@ -1,0 +1,7 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The outlines of the countries, which scripts/gen/world.ts puts into the bundle. */
+
+declare const LAND: Readonly<Record<string, string>>;
+
+/** SVG paths by the code of the country; "" if it is too small. Land of no country has the code "". */
+export const outlines = LAND;

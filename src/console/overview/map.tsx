@@ -1,0 +1,193 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The map: countries, the ways of their clients, and the POPs. The tables below it say the same. */
+import { useMemo, useRef, useState } from "preact/hooks";
+import { type Camera, fit, type Size, toPixels, toUnits, within, zoomed } from "./camera.ts";
+import { type Clients, countryOf, partAt } from "./clients.ts";
+import { type Move, pixelOf, useGestures, useSize } from "./gestures.ts";
+import { distance } from "./labels.ts";
+import { outlines } from "./land.ts";
+import { keyOf, Marks, marksOf, type PopMark } from "./marks.tsx";
+import type { Pop } from "./pop-state.ts";
+import { MAP_WIDTH, type Point, project } from "./projection.ts";
+import { ClientsTip, PopsTip, Tip } from "./tip.tsx";
+import { bundlesOf, type Way, waysOf } from "./ways.ts";
+
+interface MapProps {
+  /** Those that have a place. */
+  readonly pops: readonly Pop[];
+  readonly clients: readonly Clients[];
+  /** A POP, or "". */
+  readonly chosen: string;
+  readonly onChoose: (pop: string) => void;
+}
+
+/** What the pointer or the focus is on. */
+type Pointed = { readonly mark: string } | { readonly region: string; readonly at: Point } | null;
+
+export function WorldMap(props: MapProps) {
+  const frame = useRef<HTMLDivElement>(null);
+  const size = useSize(frame);
+  return (
+    <div class="map" ref={frame}>
+      {size === null ? <p class="empty loading">Loading…</p> : <Picture {...props} size={size} />}
+    </div>
+  );
+}
+
+const placeOf = ({ latitude, longitude }: Pop): Point => project(latitude, longitude);
+
+function Picture({ pops, clients, chosen, onChoose, size }: MapProps & { size: Size }) {
+  const [moved, setMoved] = useState<Camera | null>(null);
+  const [pointed, setPointed] = useState<Pointed>(null);
+  const places = useMemo(() => new Map(pops.map((one) => [one.pop, placeOf(one)])), [pops]);
+  const fitted = useMemo(() => fit([...places.values()], size), [places, size]);
+  const camera = useMemo(() => (moved ? within(moved, size) : fitted), [moved, fitted]);
+  const marks = useMemo(() => marksOf(pops, chosen, camera, size), [pops, chosen, camera]);
+  const ways = useMemo(() => waysOf(clients, places), [clients, places]);
+  const move: Move = (change) => {
+    setPointed((old) => (old !== null && "mark" in old ? old : null));
+    setMoved((old) => change(old ? within(old, size) : fitted));
+  };
+  const gestures = useGestures(size, move, (event) =>
+    setPointed(pointedAt(event, clients, camera, size)),
+  );
+  const press = (mark: PopMark): void => {
+    if (mark.spots.length === 1) return onChoose(keyOf(mark) === chosen ? "" : keyOf(mark));
+    const members = mark.spots.map(({ pop }) => placeOf(pop));
+    move(({ scale }) => fit(members, size, size.height / scale / 12));
+  };
+  const mark = pointed && "mark" in pointed && marks.find((one) => keyOf(one) === pointed.mark);
+  const region =
+    pointed && "region" in pointed && clients.find((one) => one.region === pointed.region);
+  const shown = mark && mark.spots.length === 1 ? keyOf(mark) : chosen;
+  const origin = toPixels(camera, size, { x: 0, y: 0 });
+  return (
+    <>
+      <svg
+        {...gestures}
+        class={camera.scale > fitted.scale ? "map-picture map-zoomed" : "map-picture"}
+        role="application"
+        aria-label="Map of POPs. Arrow keys move it, plus and minus zoom."
+        tabindex={0}
+        onPointerLeave={({ pointerType }) => pointerType !== "touch" && setPointed(null)}
+        onKeyUp={({ key }) => key === "Escape" && (pointed ? setPointed(null) : onChoose(""))}
+      >
+        <g transform={`translate(${origin.x} ${origin.y}) scale(${camera.scale})`}>
+          <Land clients={clients} pop={shown} />
+          <Ways ways={ways} pop={shown} camera={camera} size={size} />
+          {region && <Lines ways={ways.filter((way) => way.clients === region)} isLit />}
+        </g>
+        <Marks
+          marks={marks}
+          chosen={chosen}
+          onPress={press}
+          onFocus={(key) => setPointed(key === null ? null : { mark: key })}
+        />
+      </svg>
+      <Buttons size={size} move={move} onFit={() => setMoved(null)} />
+      {mark && (
+        <Tip at={mark} size={size}>
+          <PopsTip pops={mark.spots.map(({ pop }) => pop)} clients={clients} />
+        </Tip>
+      )}
+      {region && (
+        <Tip at={pointed.at} size={size}>
+          <ClientsTip clients={region} />
+        </Tip>
+      )}
+    </>
+  );
+}
+
+/** Pixels around the beginning of a line. */
+const NEAR = 7;
+
+/** A mark, or else the nearest region: of the country under the pointer, or any that is very near. */
+function pointedAt(event: PointerEvent, all: readonly Clients[], camera: Camera, size: Size) {
+  const target = (event.target as Element).closest<SVGElement>("[data-mark], [data-country]");
+  const { mark, country } = target?.dataset ?? {};
+  // A finger chooses the POP, and the panel then says the same as the card.
+  if (mark !== undefined) return event.pointerType === "touch" ? null : { mark };
+  const at = pixelOf(event);
+  const point = toUnits(camera, size, at);
+  let [region, least] = ["", Infinity];
+  for (const one of all) {
+    if (one.latitude === null || one.longitude === null || !one.region.includes("/")) continue;
+    const away = distance(project(one.latitude, one.longitude), point) * camera.scale;
+    if (away < least && (away < NEAR || (country && countryOf(one.region) === country))) {
+      [region, least] = [one.region, away];
+    }
+  }
+  return region === "" ? null : { region, at };
+}
+
+/** A country has the shade of its worst region. */
+function Land({ clients, pop }: { clients: readonly Clients[]; pop: string }) {
+  return useMemo(() => {
+    const shades = new Map<string, string>();
+    for (const one of clients.toReversed()) {
+      const shade = pop === "" ? one.tone : partAt(one, pop) > 0 ? one.tone || "own" : "";
+      if (shade !== "") shades.set(countryOf(one.region), shade);
+    }
+    shades.delete("");
+    return (
+      <g class="map-land">
+        {Object.entries(outlines).map(
+          ([code, d]) =>
+            d && <path key={code} d={d} data-country={code} data-shade={shades.get(code)} />,
+        )}
+      </g>
+    );
+  }, [clients, pop]);
+}
+
+/** Of a small part of the world only the clients in it are shown: lines from everywhere would hide it. */
+function Ways(props: { ways: readonly Way[]; pop: string; camera: Camera; size: Size }) {
+  const { ways, pop, camera, size } = props;
+  const isWide = size.width / camera.scale > MAP_WIDTH / 2;
+  return useMemo(() => {
+    const isInside = ({ x, y }: Point) => x > 0 && y > 0 && x < size.width && y < size.height;
+    const isShown = (way: Way): boolean =>
+      pop === ""
+        ? isWide || way.clients.tone !== "" || isInside(toPixels(camera, size, way.from))
+        : way.pop === pop;
+    return <Lines ways={ways.filter(isShown)} />;
+  }, [ways, pop, isWide || camera]);
+}
+
+function Lines({ ways, isLit = false }: { ways: readonly Way[]; isLit?: boolean }) {
+  return (
+    <g class={isLit ? "map-ways map-lit" : "map-ways"}>
+      {bundlesOf(ways).map(({ tone, width, path, starts }) => (
+        <g key={`${tone} ${width}`} class={`map-way-${tone || "usual"} ${width ? "" : "map-idle"}`}>
+          <path d={path} stroke-width={Math.max(width, isLit ? 2 : 0.7)} />
+          <path d={starts} stroke-width={width + 2.5} />
+        </g>
+      ))}
+    </g>
+  );
+}
+
+function Buttons({ size, move, onFit }: { size: Size; move: Move; onFit: () => void }) {
+  const buttons = [
+    ["Zoom in", "M8 3v10M3 8h10", () => move((camera) => zoomed(camera, size, 2))],
+    ["Zoom out", "M3 8h10", () => move((camera) => zoomed(camera, size, 0.5))],
+    ["Fit to the POPs", "M2.5 6V2.5H6M10 2.5h3.5V6M13.5 10v3.5H10M6 13.5H2.5V10", onFit],
+    [
+      "Whole world",
+      "M8 2a6 6 0 1 0 .01 0ZM2 8h12M8 2c-3 3-3 9 0 12M8 2c3 3 3 9 0 12",
+      () => move(() => fit([], size)),
+    ],
+  ] as const;
+  return (
+    <div class="map-buttons">
+      {buttons.map(([title, icon, press]) => (
+        <button key={title} type="button" title={title} aria-label={title} onClick={press}>
+          <svg viewBox="0 0 16 16" aria-hidden="true">
+            <path d={icon} />
+          </svg>
+        </button>
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The marks of POPs with their names. They are drawn in pixels, so they keep their size. */
+import { countText, percentText, rateText, shorten } from "../parts/words.ts";
+import { type Camera, type Size, toPixels } from "./camera.ts";
+import { distance, type Mark, type Measures, placeMarks, type Spot } from "./labels.ts";
+import {
+  endpointsText,
+  isTrouble,
+  type Pop,
+  type PopState,
+  rankOf,
+  STATES,
+  stateText,
+} from "./pop-state.ts";
+import { project } from "./projection.ts";
+
+export interface PopSpot extends Spot {
+  readonly pop: Pop;
+  /** Points to a POP that is outside the picture; "" if it is inside. */
+  readonly arrow: string;
+}
+
+export type PopMark = Mark<PopSpot>;
+
+const NAME_MAX = 16;
+const ARROWS = "→↘↓↙←↖↑↗";
+/** Narrower pictures have smaller marks. */
+const NARROW = 520;
+/** The corner that the buttons cover. */
+const BUTTONS = { width: 44, height: 140 };
+
+/** POPs in trouble that are outside the picture stay at its edge. */
+export function marksOf(pops: readonly Pop[], chosen: string, camera: Camera, size: Size) {
+  const spots = pops.flatMap((pop): PopSpot[] => {
+    const at = toPixels(camera, size, project(pop.latitude, pop.longitude));
+    const x = Math.max(0, Math.min(size.width, at.x));
+    const y = Math.max(0, Math.min(size.height, at.y));
+    const isUrgent = isTrouble(pop.state) || pop.pop === chosen;
+    const isOutside = x !== at.x || y !== at.y;
+    if (isOutside && !isUrgent) return [];
+    const turn = Math.round((4 * Math.atan2(at.y - y, at.x - x)) / Math.PI);
+    const kind = pop.pop === chosen ? "chosen" : isUrgent ? pop.state : "up";
+    return [{ x, y, kind, isUrgent, pop, arrow: isOutside ? ARROWS.at(turn)! : "" }];
+  });
+  // Not by traffic: names must not jump with each poll.
+  spots.sort((a, b) => rankOf(a.pop.state) - rankOf(b.pop.state));
+  const most = Math.max(1, ...pops.map(({ answersPerSecond }) => answersPerSecond ?? 0));
+  const factor = size.width < NARROW || spots.length > 30 ? 0.75 : 1;
+  const buttons = { ...BUTTONS, x: BUTTONS.width / 2, y: size.height - BUTTONS.height / 2 };
+  return placeMarks(spots, size, (own) => measure(own, most, factor), [buttons]);
+}
+
+function measure(spots: readonly PopSpot[], most: number, factor: number): Measures {
+  const { state, answersPerSecond } = spots[0]!.pop;
+  const quiet = spots.length > 1 ? 11 : factor * (6 + 5 * Math.sqrt((answersPerSecond ?? 0) / most));
+  const width = widthOf(labelOf(spots));
+  if (!isTrouble(state)) return { radius: Math.round(quiet), width: width + 4, height: 15 };
+  // Labels of dead POPs have larger letters.
+  if (state === "down") return { radius: 15 * factor, width: 1.09 * width + 16, height: 22 };
+  return { radius: 12 * factor, width: width + 14, height: 19 };
+}
+
+const widths = new Map<string, number>();
+let pen: CanvasRenderingContext2D | undefined;
+
+function widthOf(text: string): number {
+  if (pen === undefined) {
+    pen = document.createElement("canvas").getContext("2d")!;
+    pen.font = `650 12px ${getComputedStyle(document.body).fontFamily}`;
+  }
+  if (!widths.has(text)) widths.set(text, Math.ceil(pen.measureText(text).width));
+  return widths.get(text)!;
+}
+
+function labelOf(spots: readonly PopSpot[]): string {
+  const { pop, arrow } = spots[0]!;
+  const state = spots.length === 1 || !isTrouble(pop.state) ? stateText(pop) : STATES[pop.state].title;
+  const more = spots.length === 1 ? "" : `+${spots.length - 1}`;
+  return [shorten(pop.pop, NAME_MAX), more, state, arrow].filter((one) => one !== "").join(" ");
+}
+
+export const keyOf = ({ spots }: PopMark): string => spots[0]!.pop.pop;
+
+function spokenText({ spots }: PopMark): string {
+  const { pop, state, endpoints, fullRatio, answersPerSecond } = spots[0]!.pop;
+  const { title } = STATES[state];
+  if (spots.length > 1) {
+    const names = spots.map((one) => one.pop.pop).join(", ");
+    return `${countText(spots.length, "POP")} ${title}: ${names}. Zoom in`;
+  }
+  const load = fullRatio === null ? "" : `, load ${percentText(fullRatio)}`;
+  return `${pop}: ${title}, ${endpointsText(endpoints)}, ${rateText(answersPerSecond)}${load}`;
+}
+
+/** In a circle of radius 10. Each state has a shape of its own. */
+const DISC = "M0-10a10 10 0 1 0 .01 0Z";
+const SIGNS: Readonly<Record<PopState, readonly [shape: string, sign?: string]>> = {
+  down: [DISC, "M-3.8-3.8l7.6 7.6m0-7.6-7.6 7.6"],
+  full: ["M-8-8H8V8H-8Z", "M-4 0l4-4 4 4M-4 4.5l4-4 4 4"],
+  degraded: ["M0-10 10.5 8.5H-10.5Z", "M0-3v4.5M0 5v.1"],
+  unknown: ["M0-10.5 10.5 0 0 10.5-10.5 0Z", "M-2.5-2.5c0-3.5 5-3.5 5 0 0 2-2.5 1.5-2.5 4M0 5v.1"],
+  drained: [DISC, "M-2.7-4v8M2.7-4v8"],
+  up: [DISC],
+  empty: [DISC],
+};
+
+function Sign({ state, radius }: { state: PopState; radius: number }) {
+  const [shape, sign] = SIGNS[state];
+  return (
+    <g class={`map-sign map-${state}`} transform={`scale(${radius / 10})`}>
+      <path d={shape} />
+      {sign && <path d={sign} />}
+    </g>
+  );
+}
+
+/** The sign of a state beside text that says the same. */
+export function Icon({ state }: { state: PopState }) {
+  return (
+    <svg class="map-icon" viewBox="-12 -12 24 24" aria-hidden="true">
+      <Sign state={state} radius={isTrouble(state) ? 10 : 7} />
+    </svg>
+  );
+}
+
+interface MarksProps {
+  readonly marks: readonly PopMark[];
+  readonly chosen: string;
+  readonly onPress: (mark: PopMark) => void;
+  readonly onFocus: (key: string | null) => void;
+}
+
+export function Marks({ marks, ...props }: MarksProps) {
+  // By name: an element that moves in the document loses the focus.
+  const sorted = marks.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
+  const dead = sorted.filter(({ spots }) => spots[0]!.pop.state === "down");
+  return (
+    <>
+      <g>
+        {dead.map((mark) => (
+          <circle key={keyOf(mark)} class="map-halo" cx={mark.x} cy={mark.y} r={2 * mark.radius} />
+        ))}
+      </g>
+      <path class="map-leaders" d={marks.map(leaderOf).join("")} />
+      <g>
+        {sorted.map((mark) => (
+          <OneMark key={keyOf(mark)} mark={mark} {...props} />
+        ))}
+      </g>
+    </>
+  );
+}
+
+/** From the true place to the mark, and from the mark to the nearest point of its label. */
+function leaderOf(mark: PopMark): string {
+  const { x, y, home, label, hasLine, radius } = mark;
+  const near = (at: number, middle: number, length: number): number =>
+    Math.max(middle - length / 2, Math.min(middle + length / 2, at));
+  const end = `${near(x, label.x, label.width)} ${near(y, label.y, label.height - 4)}`;
+  const aside = distance(home, mark) > radius ? `M${x} ${y}L${home.x} ${home.y}` : "";
+  return aside + (hasLine ? `M${x} ${y}L${end}` : "");
+}
+
+function OneMark({ mark, chosen, onPress, onFocus }: Omit<MarksProps, "marks"> & { mark: PopMark }) {
+  const { x, y, radius, spots, label } = mark;
+  const { pop, state, fullRatio } = spots[0]!.pop;
+  const [isGroup, isLoud] = [spots.length > 1, isTrouble(state)];
+  const hasRing = !isGroup && !isLoud && fullRatio !== null;
+  const { width, height } = label;
+  return (
+    // biome-ignore lint/a11y/useSemanticElements: SVG has no buttons.
+    <g
+      class={`map-mark map-mark-${isLoud ? state : "quiet"}`}
+      role="button"
+      tabindex={0}
+      data-mark={pop}
+      aria-label={spokenText(mark)}
+      aria-pressed={isGroup ? undefined : pop === chosen}
+      onClick={() => onPress(mark)}
+      onKeyDown={(event) => {
+        if (event.key !== "Enter" && event.key !== " ") return;
+        event.preventDefault();
+        onPress(mark);
+      }}
+      onFocus={({ currentTarget }) => currentTarget.matches(":focus-visible") && onFocus(pop)}
+      onBlur={() => onFocus(null)}
+    >
+      <g transform={`translate(${x} ${y})`}>
+        <circle class="map-touch" r={radius + 3} />
+        {isGroup && !isLoud ? (
+          <>
+            <circle class="map-group" r={radius - 1} />
+            <text class="map-count">{spots.length}</text>
+          </>
+        ) : (
+          <Sign state={state} radius={hasRing ? radius - 2.5 : radius - 1} />
+        )}
+        {hasRing && (
+          <circle
+            class="map-load"
+            r={radius - 1}
+            pathLength={1}
+            stroke-dasharray={`${fullRatio} 1`}
+          />
+        )}
+      </g>
+      <g class="map-label" transform={`translate(${label.x} ${label.y})`}>
+        <rect x={-width / 2} y={-height / 2} width={width} height={height} rx={4} />
+        <text>{labelOf(spots)}</text>
+      </g>
+    </g>
+  );
+}
