@@ -32,6 +32,7 @@ export type ExplainActions = typeof own;
 interface ExplainOptions {
   readonly client: string;
   readonly subnet?: string;
+  readonly region?: string;
   readonly tcp?: true;
   readonly offline?: true;
   readonly at?: string;
@@ -62,6 +63,10 @@ const verbs: readonly Verb<ExplainActions>[] = [
         flags: "--subnet <prefix>",
         check: must((text) => typeof parsePrefix(text) !== "string", "It is not a network."),
         doc: "EDNS client subnet of the query, such as 192.0.2.0/24.",
+      },
+      {
+        flags: "--region <name>",
+        doc: "A country or another region of the map, such as Brazil, BR or SA/BR. Its largest network takes the place of --client and --subnet.",
       },
       { flags: "--tcp", doc: "Explain a query over TCP." },
       { flags: "--offline", doc: "Use the configuration, not a running server." },
@@ -101,6 +106,7 @@ async function explain(call: Call<ExplainOptions, ExplainActions>): Promise<Outc
     client: options.client,
     subnet: options.subnet ?? "",
     transport: options.tcp === true ? "tcp" : "udp",
+    ...(options.region !== undefined && { region: options.region }),
   };
   if (options.at !== undefined) {
     const at = parseMoment(options.at)!;
@@ -129,7 +135,7 @@ function explainLocally(
 
 function runExplain(context: ServerContext, query: ExplainQuery): Promise<number> {
   return ask(context, {
-    path: `/api/v1/explain?${new URLSearchParams({ ...query })}`,
+    path: `/api/v1/explain?${new URLSearchParams({ ...query } as Record<string, string>)}`,
     read: ({ explain }) => explain,
     print: explainText,
   });

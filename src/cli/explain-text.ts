@@ -78,6 +78,7 @@ function steeringRows(steering: Steering | null): (readonly [string, Cell])[] {
     ["map", cell(steering.map)],
     ["layer", cell(layer)],
     ["region", cell(steering.region, "bold")],
+    ...whyRows(steering),
     ["scope", cell(`/${steering.scope}`)],
     ["picker", cell(pickerText(steering))],
     ...(steering.shared === undefined
@@ -85,6 +86,13 @@ function steeringRows(steering: Steering | null): (readonly [string, Cell])[] {
       : [["shared", cell(sharedText(steering.shared))] as const]),
     ["plan", cell(steering.allDownRule ? `${plan}, all-down rule` : plan, planStyle)],
   ];
+}
+
+/** Only if the clients of the region are not where the policy wants them. */
+function whyRows({ destination }: Steering): (readonly [string, Cell])[] {
+  const { why = "", detail = "" } = destination ?? {};
+  if (!["failover", "load", "recovering", "all-down"].includes(why)) return [];
+  return [["why", cell(detail || "a POP takes its clients back slowly", "warn")]];
 }
 
 function pickerText({ picker, machines, bundled }: Steering): string {

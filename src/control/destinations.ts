@@ -76,13 +76,7 @@ export function groupRegions(core: ControlCore, policy: string): RegionGroups | 
     const like = `${of} ${isShared ? textOf(plans[region]!) : ""} ${textOf(row)}`;
     const before = alike.get(like);
     if (before !== undefined) return before;
-    const pops = partsOf(structure.policy, row);
-    const calm = isShared ? partsOf(structure.policy, plans[region]!) : pops;
-    const reason =
-      row.branches === undefined || row.state === planStates.ALL_DOWN
-        ? reasonOf(core, record, region, pops, calm)
-        : reasonOfShares(row.branches, pops, calm);
-    const to = { pops, ...reason };
+    const to = describe(core, record, region, row, partsOf);
     const key = JSON.stringify(to);
     alike.set(like, key);
     if (!found.has(key)) found.set(key, { ...to, of: [] });
@@ -97,6 +91,30 @@ export function groupRegions(core: ControlCore, policy: string): RegionGroups | 
   const sizeOf = (region: number): number => regions[region]!.addresses ?? 0;
   for (const { of } of found.values()) of.sort((a, b) => sizeOf(b) - sizeOf(a));
   return { regions, groups: [...found.values()].sort((a, b) => b.of.length - a.of.length) };
+}
+
+/** The destination of one region, also within a branch. */
+export function destinationAt(core: ControlCore, record: PolicyRecord, region: number) {
+  const row = rowsInForce(core.policies, record)[region]!;
+  return describe(core, record, region, row, createParts(core));
+}
+
+function describe(
+  core: ControlCore,
+  record: PolicyRecord,
+  region: number,
+  row: RegionPlan,
+  partsOf: ReturnType<typeof createParts>,
+): Pick<Destination, "pops"> & Reason {
+  const { policy } = record.structure;
+  const plan = record.plans[region]!;
+  const pops = partsOf(policy, row);
+  const calm = row === plan ? pops : partsOf(policy, plan);
+  const reason =
+    row.branches === undefined || row.state === planStates.ALL_DOWN
+      ? reasonOf(core, record, region, pops, calm)
+      : reasonOfShares(row.branches, pops, calm);
+  return { pops, ...reason };
 }
 
 function textOf({ state, entries, considered, gates, branches }: RegionPlan): string {

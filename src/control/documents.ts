@@ -249,10 +249,21 @@ export interface ExplainQuery {
   /** Client subnet option to send, `192.0.2.0/24`; "" for none. */
   readonly subnet: string;
   readonly transport: "udp" | "tcp";
+  /** A country or another region, one of whose networks takes the place of `client` and `subnet`. */
+  readonly region?: string | undefined;
+}
+
+/** Why there is no explanation. `field`: the part of the query that is wrong. */
+export interface ExplainRefusal {
+  readonly error: string;
+  readonly field?: keyof ExplainQuery;
 }
 
 /** What the kernel did, and what the control plane thought before. */
 export type SteeringExplanation = Plain<z.infer<typeof schemas.steeringShape>>;
+
+/** A steered name that a search has found. */
+export type FoundName = Plain<z.infer<typeof schemas.steeredNameShape>>;
 
 /** Where a client goes now. */
 export type SelectDocument = Plain<z.infer<typeof schemas.selectShape>>;

@@ -450,7 +450,14 @@ export const steeringShape = z.looseObject({
     .default([])
     .describe("POPs of the policy's pools in the order in which they are tried."),
   /** Endpoints that are no candidates, the first hundred, and why. */
-  dropped: z.array(z.looseObject({ endpoint: text, why: text })),
+  dropped: z.array(
+    z.looseObject({
+      endpoint: text,
+      why: text,
+      pop: text.optional(),
+      health: text.optional().describe("The part of `why` that is about its health."),
+    }),
+  ),
   machines: count
     .optional()
     .describe("With the picker `name`: endpoints of a POP that the name uses."),
@@ -472,6 +479,10 @@ export const steeringShape = z.looseObject({
     )
     .optional()
     .describe("Branches of the steps with shares that the client has passed."),
+  destination: destinationShape
+    .pick({ pops: true, why: true, detail: true })
+    .optional()
+    .describe("Where all clients of the region go, within the branch, and why."),
 });
 
 export const explainShape = z.looseObject({
@@ -490,6 +501,8 @@ export const explainShape = z.looseObject({
   replyBase64: text,
   warnings: texts.optional().describe("Without a server: what is not known here."),
 });
+
+export const steeredNameShape = z.looseObject({ name: text, types: texts, policy: text });
 
 export const selectShape = z.looseObject({
   name: text,

@@ -12,8 +12,13 @@ import { createSelector } from "../answer/select.ts";
 import { addressFromText } from "../base/address.ts";
 import { isHidden, policyText } from "../base/alias-id.ts";
 import { comparedLatencies, createFullness } from "../control/balance.ts";
-import { BRANCH_WORDS, sharedBy } from "../control/destinations.ts";
-import type { ExplainDocument, ExplainQuery, SelectDocument } from "../control/documents.ts";
+import { BRANCH_WORDS, destinationAt, sharedBy } from "../control/destinations.ts";
+import type {
+  ExplainDocument,
+  ExplainQuery,
+  ExplainRefusal,
+  SelectDocument,
+} from "../control/documents.ts";
 import { type ControlCore, served } from "../control/state.ts";
 import { type Memory, planRowsOf } from "../dataplane/memory.ts";
 import { composeQuery } from "../dns/compose.ts";
@@ -37,9 +42,10 @@ import { isScored } from "../steer/preferences.ts";
 import type { RegionBranch } from "../steer/region-plan.ts";
 import { readPlanTtl } from "../table/plans.ts";
 import { currentEpoch, currentRoot } from "../table/publish.ts";
+import { clientIn } from "./region-client.ts";
 
 export interface Explainer {
-  explain(query: ExplainQuery): ExplainDocument | { readonly error: string };
+  explain(query: ExplainQuery): ExplainDocument | ExplainRefusal;
   /**
    * Where a client goes now; null if no plan decides it. Arguments are valid texts; type "" is A, or
    * AAAA if that has no endpoint.
@@ -76,8 +82,19 @@ export function createExplainer(
 ): Explainer {
   const kernel = kernelOver(memory, udpSizeMax);
   kernel.isToBeSigned = isToBeSigned;
+  const ask = (query: ExplainQuery) => explainAnswer(kernel, memory, core, query);
   return {
-    explain: (query) => explainAnswer(kernel, memory, core, query),
+    explain(query) {
+      const { region = "" } = query;
+      const first = ask(query);
+      if ("error" in first || region === "") return first;
+      // The name decides which map knows the region. Without one all clients get the same.
+      const { map = "" } = first.steering ?? first.hints[0]?.steering ?? {};
+      if (map === "") return first;
+      const found = clientIn(kernel.table, kernel.root, map, region, core?.maps.get(map)?.regions);
+      if (found !== null) return ask({ ...query, ...found });
+      return { error: `the map ${map} has no country or region "${region}"`, field: "region" };
+    },
     select: createSelect(memory, core, kernel),
   };
 }
@@ -122,7 +139,7 @@ function explainAnswer(
   memory: Memory,
   core: ControlCore | null,
   query: ExplainQuery,
-): ExplainDocument | { readonly error: string } {
+): ExplainDocument | ExplainRefusal {
   const name = nameFromText(query.name.endsWith(".") ? query.name : `${query.name}.`);
   if (name === null) return { error: `${query.name} is not a name` };
   const type = typeNumber(query.type.toUpperCase());
@@ -218,8 +235,7 @@ function thoughts(core: ControlCore | null, steering: Steering) {
     return { candidates, sites: [], dropped: [] };
   }
   const list = core.desired.maps.find(({ id }) => id === steering.map)?.resolverFile;
-  const { endpoints, verdicts, groups, strengths } = core.planned;
-  const { byProbes, endpoints: probed, targets: asked } = served(core);
+  const { endpoints, groups, strengths } = core.planned;
   const planned = steering.branch ?? steering.policy;
   const record = core.policies.get(planned);
   const structure = record?.structure;
@@ -237,22 +253,9 @@ function thoughts(core: ControlCore | null, steering: Steering) {
   for (const site of sites.toReversed()) {
     for (const one of groups[site.group]!.endpoints) siteOf.set(endpoints.endpoints[one]!.id, site);
   }
-  const healthOf = (id: string): string => {
-    const verdict = verdicts[endpoints.at.get(id) ?? -1];
-    if (verdict === undefined) return "unknown";
-    const text = verdict.reason === "" ? verdict.status : `${verdict.status}: ${verdict.reason}`;
-    const wanted = asked.endpoints.get(id);
-    const targets = [wanted?.v4, wanted?.v6, wanted?.whole].flatMap((keys) => keys ?? []);
-    if (targets.length === 0)
-      return `${text}, ${wanted?.observed ? "only observed" : "not probed"}`;
-    const judged = byProbes[probed.at.get(id) ?? -1];
-    return verdict.forced === null || judged === undefined
-      ? text + (wanted?.upMin === undefined ? "" : `; needs ${wanted.upMin} of its probes`)
-      : `${text}; according to its probes ${judged.status}`;
-  };
   const candidates = withHosts(steering.candidates, endpoints).map((candidate) => {
     const site = siteOf.get(candidate.endpoint);
-    const notes = [healthOf(candidate.endpoint), ...candidate.notes];
+    const notes = [healthOf(core, candidate.endpoint), ...candidate.notes];
     return { ...candidate, rank: site?.rank ?? candidate.rank, notes };
   });
   const shared = sharedOf(core, planned, region);
@@ -275,8 +278,28 @@ function thoughts(core: ControlCore | null, steering: Steering) {
     dropped: dropped
       .sort(([, a], [, b]) => a.rank - b.rank)
       .slice(0, DROPPED_MAX)
-      .map(([endpoint, site]) => ({ endpoint, why: `${placeText(site)}; ${healthOf(endpoint)}` })),
+      .map(([endpoint, site]) => {
+        const { pop } = endpoints.endpoints[endpoints.at.get(endpoint)!]!;
+        const health = healthOf(core, endpoint);
+        return { endpoint, why: `${placeText(site)}; ${health}`, pop: pop.id, health };
+      }),
+    ...(plan && !isHidden(planned) && { destination: destinationAt(core, record!, region) }),
   };
+}
+
+function healthOf(core: ControlCore, id: string): string {
+  const { endpoints, verdicts } = core.planned;
+  const { byProbes, endpoints: probed, targets: asked } = served(core);
+  const verdict = verdicts[endpoints.at.get(id) ?? -1];
+  if (verdict === undefined) return "unknown";
+  const text = verdict.reason === "" ? verdict.status : `${verdict.status}: ${verdict.reason}`;
+  const wanted = asked.endpoints.get(id);
+  const targets = [wanted?.v4, wanted?.v6, wanted?.whole].flatMap((keys) => keys ?? []);
+  if (targets.length === 0) return `${text}, ${wanted?.observed ? "only observed" : "not probed"}`;
+  const judged = byProbes[probed.at.get(id) ?? -1];
+  return verdict.forced === null || judged === undefined
+    ? text + (wanted?.upMin === undefined ? "" : `; needs ${wanted.upMin} of its probes`)
+    : `${text}; according to its probes ${judged.status}`;
 }
 
 type ExplainedBranch = NonNullable<NonNullable<ExplainDocument["steering"]>["shares"]>[number];

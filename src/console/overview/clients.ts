@@ -54,7 +54,9 @@ export function targetText({ pops }: Pick<Destination, "pops">): string {
 
 /** POPs that send clients elsewhere because of their load. */
 export function fullPops(destinations: readonly Destination[]): ReadonlySet<string> {
-  const reasons = destinations.flatMap(({ why, detail }) => (why === "load" ? detail.split("; ") : []));
+  const reasons = destinations.flatMap(({ why, detail }) =>
+    why === "load" ? detail.split("; ") : [],
+  );
   return new Set(reasons.map((reason) => reason.replace(/ is full$/, "")));
 }
 

@@ -67,7 +67,10 @@ function queriesFigure(points: readonly HistoryPoint[]): Figure {
   return {
     title: "Queries per second",
     value: rateText(now === undefined ? null : now < 100 ? now : Math.round(now)).replace("/s", ""),
-    note: now === undefined ? "counting" : `peak of the hour ${rateText(Math.round(Math.max(...trend)))}`,
+    note:
+      now === undefined
+        ? "counting"
+        : `peak of the hour ${rateText(Math.round(Math.max(...trend)))}`,
     trend,
   };
 }
@@ -94,7 +97,9 @@ function popsFigure(pops: readonly Pop[]): Figure {
   const used = pops.filter(({ state }) => state !== "empty");
   const count = (state: PopState): number => used.filter((one) => one.state === state).length;
   const troubles = (Object.keys(STATES) as PopState[]).filter(isTrouble);
-  const note = countsText(Object.fromEntries(troubles.map((one) => [STATES[one].title, count(one)])));
+  const note = countsText(
+    Object.fromEntries(troubles.map((one) => [STATES[one].title, count(one)])),
+  );
   return {
     title: "POPs up",
     value: numberText(used.filter(({ endpoints }) => servingOf(endpoints) > 0).length),
@@ -139,7 +144,8 @@ function serversFigure({ data, error }: Loaded<ClusterDocument>): Figure {
   const unreachable = members.filter(({ role }) => role === "unreachable").length;
   const missing = unreachable + absentSubscribers.length;
   const total = members.length + subscribers.length + absentSubscribers.length;
-  const followers = subscribers.length === 0 ? "" : `, ${countText(subscribers.length, "follower")}`;
+  const followers =
+    subscribers.length === 0 ? "" : `, ${countText(subscribers.length, "follower")}`;
   const calm = leader === "" ? "no leader" : `leader ${leader}${followers}`;
   return {
     ...figure,

@@ -105,7 +105,7 @@ function place<T extends Spot>(
   given: readonly Box[],
 ): readonly Mark<T>[] | null {
   const taken = [...given];
-  const bare = [];
+  const bare: (Omit<Mark<T>, "label" | "hasLine"> & { readonly text: Size })[] = [];
   for (const spots of groups) {
     const { radius, ...text } = measure(spots);
     const home = middleOf(spots);

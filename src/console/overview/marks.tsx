@@ -52,7 +52,8 @@ export function marksOf(pops: readonly Pop[], chosen: string, camera: Camera, si
 
 function measure(spots: readonly PopSpot[], most: number, factor: number): Measures {
   const { state, answersPerSecond } = spots[0]!.pop;
-  const quiet = spots.length > 1 ? 11 : factor * (6 + 5 * Math.sqrt((answersPerSecond ?? 0) / most));
+  const quiet =
+    spots.length > 1 ? 11 : factor * (6 + 5 * Math.sqrt((answersPerSecond ?? 0) / most));
   const width = widthOf(labelOf(spots));
   if (!isTrouble(state)) return { radius: Math.round(quiet), width: width + 4, height: 15 };
   // Labels of dead POPs have larger letters.
@@ -74,7 +75,8 @@ function widthOf(text: string): number {
 
 function labelOf(spots: readonly PopSpot[]): string {
   const { pop, arrow } = spots[0]!;
-  const state = spots.length === 1 || !isTrouble(pop.state) ? stateText(pop) : STATES[pop.state].title;
+  const state =
+    spots.length === 1 || !isTrouble(pop.state) ? stateText(pop) : STATES[pop.state].title;
   const more = spots.length === 1 ? "" : `+${spots.length - 1}`;
   return [shorten(pop.pop, NAME_MAX), more, state, arrow].filter((one) => one !== "").join(" ");
 }
@@ -161,7 +163,12 @@ function leaderOf(mark: PopMark): string {
   return aside + (hasLine ? `M${x} ${y}L${end}` : "");
 }
 
-function OneMark({ mark, chosen, onPress, onFocus }: Omit<MarksProps, "marks"> & { mark: PopMark }) {
+function OneMark({
+  mark,
+  chosen,
+  onPress,
+  onFocus,
+}: Omit<MarksProps, "marks"> & { mark: PopMark }) {
   const { x, y, radius, spots, label } = mark;
   const { pop, state, fullRatio } = spots[0]!.pop;
   const [isGroup, isLoud] = [spots.length > 1, isTrouble(state)];

@@ -34,7 +34,15 @@ export function Force({ pop, forced }: { pop: string; forced: Steered["forced"] 
   return <ForceButton subject={subject} isForced={forced.get(subject)?.source === "verb"} />;
 }
 
-export function Panel({ steered, chosen, onClose }: { steered: Steered; chosen: Pop | undefined; onClose: () => void }) {
+export function Panel({
+  steered,
+  chosen,
+  onClose,
+}: {
+  steered: Steered;
+  chosen: Pop | undefined;
+  onClose: () => void;
+}) {
   const { policy, clients } = steered;
   const moved = clients.filter(({ tone }) => tone !== "");
   return (
@@ -102,7 +110,9 @@ function List({ title, policy, clients, most = LINES }: ListProps) {
   if (clients.length === 0) return null;
   const reasonOf = ({ tone, to }: Clients): string => (tone === "" ? "" : whyText(to));
   const reasons = new Set<string>();
-  const shown = clients.slice(0, most).filter((one, i) => i + reasons.add(reasonOf(one)).size <= most);
+  const shown = clients
+    .slice(0, most)
+    .filter((one, i) => i + reasons.add(reasonOf(one)).size <= most);
   const total = clients.reduce((sum, { rate }) => sum + rate, 0);
   return (
     <div class="map-list">

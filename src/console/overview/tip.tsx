@@ -13,7 +13,15 @@ const WIDTH = 256;
 const GAP = 20;
 
 /** On the side of the point that has more room. */
-export function Tip({ at, size, children }: { at: Point; size: Size; children: ComponentChildren }) {
+export function Tip({
+  at,
+  size,
+  children,
+}: {
+  at: Point;
+  size: Size;
+  children: ComponentChildren;
+}) {
   const beside = at.x > size.width / 2 ? at.x - GAP - WIDTH : at.x + GAP;
   const left = `${Math.max(0, Math.min(size.width - WIDTH, beside))}px`;
   const place =

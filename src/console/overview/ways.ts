@@ -18,7 +18,10 @@ const WIDTH_MAX = 4.5;
 export const WAYS_MAX = 500;
 
 /** In the order of `all`. */
-export function waysOf(all: readonly Clients[], places: ReadonlyMap<string, Point>): readonly Way[] {
+export function waysOf(
+  all: readonly Clients[],
+  places: ReadonlyMap<string, Point>,
+): readonly Way[] {
   const most = all.reduce((rate, one) => Math.max(rate, one.rate), 0);
   return all.flatMap((clients) => {
     const { latitude, longitude, rate } = clients;

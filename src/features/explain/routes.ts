@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The route that explains an answer. */
+/** The route that explains an answer, and the one that finds names to ask for. */
 
 import * as z from "zod";
 import { typeNumber } from "../../dns/iana.ts";
 import { parseAddress, parsePrefix } from "../../geo/prefix.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
-import { one, questionName, type RouteRow, routeOf } from "../../http/route.ts";
+import { list, one, questionName, type RouteRow, routeOf } from "../../http/route.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);
@@ -28,6 +28,19 @@ const explainQuery = z.strictObject({
     .default("")
     .describe("Client subnet of the query (RFC 7871), such as 192.0.2.0/24."),
   transport: z.enum(["udp", "tcp"]).default("udp").describe("Transport of the query."),
+  region: z
+    .string()
+    .max(256)
+    .optional()
+    .describe(
+      "A country or another region of the map, such as `Brazil`, `BR` or `SA/BR`. Its largest network takes the place of `client` and `subnet`.",
+    ),
+});
+
+const namesQuery = z.strictObject({
+  policy: z.string().max(256).default("").describe("Only names of this policy."),
+  find: z.string().max(256).default("").describe("Only names that contain this text."),
+  limit: z.coerce.number().int().min(1).max(1000).default(20).describe("Number of names."),
 });
 
 export const routes: readonly RouteRow[] = [
@@ -41,7 +54,19 @@ export const routes: readonly RouteRow[] = [
     replies: [one("Explanation", "The answer and its explanation.")],
     handle: (explainer, query) => {
       const found = explainer.explain(query);
-      return "error" in found ? problemReply(400, found.error) : jsonReply(found);
+      if (!("error" in found)) return jsonReply(found);
+      const { error, field } = found;
+      return problemReply(400, error, undefined, field && [{ field, detail: error }]);
     },
+  }),
+  route({
+    id: "findSteeredNames",
+    method: "GET",
+    role: "read",
+    path: "/api/v1/steered-names",
+    doc: "The first steered names of all zones that contain a text or use a policy.",
+    query: namesQuery,
+    replies: [list("SteeredName", "The names.")],
+    handle: async (explainer, query) => jsonReply(await explainer.steeredNames(query)),
   }),
 ];

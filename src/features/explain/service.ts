@@ -1,20 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Explains an answer from the table in force; src/reload/explainer.ts does the work. */
-import type { ExplainDocument, ExplainQuery } from "../../control/documents.ts";
+import type {
+  ExplainDocument,
+  ExplainQuery,
+  ExplainRefusal,
+  FoundName,
+} from "../../control/documents.ts";
+import { served } from "../../control/state.ts";
+import { finishInSlices } from "../../http/work-queue.ts";
 import { defineService, type Service } from "../../reload/service.ts";
 import { currentRoot } from "../../table/publish.ts";
+import { findNames, type NamesQuery } from "./names.ts";
 
 export interface ExplainService extends Service {
   /** The document, or why there is none. */
-  explain(query: ExplainQuery): ExplainDocument | { readonly error: string };
+  explain(query: ExplainQuery): ExplainDocument | ExplainRefusal;
+  steeredNames(query: NamesQuery): Promise<readonly FoundName[]>;
 }
 
 export const service = defineService(
   "explain",
-  ({ memory, explainer }): ExplainService => ({
+  ({ memory, explainer, loop }): ExplainService => ({
     explain: (query) =>
       currentRoot(memory.control) === 0
         ? { error: "no table is in force yet" }
         : explainer().explain(query),
+    steeredNames: (query) => finishInSlices(findNames(served(loop.core).desired.zones, query)),
   }),
 );

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { landPath } from "../../../../scripts/gen/world.ts";
+import { countryPaths } from "../../../../scripts/gen/world.ts";
 import { MAP_HEIGHT, MAP_WIDTH, project } from "../../../../src/console/overview/projection.ts";
 
 test("the equator is as wide as the map, and the poles are narrower", () => {
@@ -13,22 +13,24 @@ test("the equator is as wide as the map, and the poles are narrower", () => {
 });
 
 /** Rings of the path, as points. */
-const rings = landPath()
-  .split("M")
-  .slice(1)
-  .map((ring) => {
-    const numbers = [...ring.matchAll(/-?\d+/g)].map(Number);
-    let [x, y] = [0, 0];
-    return Array.from({ length: numbers.length / 2 }, (_, i) => {
-      [x, y] = [x + numbers[2 * i]!, y + numbers[2 * i + 1]!];
-      return { x, y };
+const paths = countryPaths();
+const ringsOf = (path: string) =>
+  path
+    .split("M")
+    .slice(1)
+    .map((ring) => {
+      const numbers = [...ring.matchAll(/-?\d+/g)].map(Number);
+      let [x, y] = [0, 0];
+      return Array.from({ length: numbers.length / 2 }, (_, i) => {
+        [x, y] = [x + numbers[2 * i]!, y + numbers[2 * i + 1]!];
+        return { x, y };
+      });
     });
-  });
 
 /** Crossings of a ray to the right. */
-function isLand(latitude: number, longitude: number): boolean {
+function isIn(path: string, latitude: number, longitude: number): boolean {
   const { x, y } = project(latitude, longitude);
-  const crossings = rings.flatMap((ring) =>
+  const crossings = ringsOf(path).flatMap((ring) =>
     ring.filter((a, i) => {
       const b = ring[(i + 1) % ring.length]!;
       return a.y > y !== b.y > y && x < a.x + ((y - a.y) / (b.y - a.y)) * (b.x - a.x);
@@ -37,9 +39,13 @@ function isLand(latitude: number, longitude: number): boolean {
   return crossings.length % 2 === 1;
 }
 
-test("places on land lie on the drawn land, and others in the sea", () => {
-  const land = { Frankfurt: [50, 8.7], Denver: [39.7, -105], Perth: [-31, 117], Anadyr: [65, 175] };
-  for (const [name, [a, b]] of Object.entries(land)) assert.ok(isLand(a!, b!), name);
+const countriesAt = ([latitude, longitude]: readonly number[]): string[] =>
+  Object.keys(paths).filter((code) => isIn(paths[code]!, latitude!, longitude!));
+
+test("places on land lie in their country, and others in the sea", () => {
+  const land = { DE: [50, 8.7], US: [39.7, -105], AU: [-31, 117], RU: [65, 175], BR: [-10, -50] };
+  for (const [code, place] of Object.entries(land)) assert.deepEqual(countriesAt(place), [code]);
   const sea = { Atlantic: [35, -40], "Pacific at 180": [0, 180], Caspian: [42, 50.5] };
-  for (const [name, [a, b]] of Object.entries(sea)) assert.ok(!isLand(a!, b!), name);
+  for (const [name, place] of Object.entries(sea)) assert.deepEqual(countriesAt(place), [], name);
+  assert.ok(!Object.values(paths).join().includes("undefined"), "each outline has a known code");
 });

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The one sentence that answers the question. */
+import type { ExplainDocument, SteeringExplanation } from "../../control/documents.ts";
+import { movedTone, targetText } from "../overview/clients.ts";
+import { numberText, percentText, regionText, type Tone } from "../parts/words.ts";
+
+export interface Verdict {
+  readonly text: string;
+  readonly tone: Tone;
+}
+
+type Site = SteeringExplanation["sites"][number];
+
+/** The addresses of an ALIAS have no map or no POP. */
+export const isSteered = ({ map, candidates }: SteeringExplanation): boolean =>
+  map !== "" && !candidates.some(({ pop }) => pop === "");
+
+export function verdictOf(story: ExplainDocument): Verdict {
+  const { question, zone, replyBase64, replyText } = story;
+  const steering = story.steering ?? story.hints[0]?.steering;
+  if (zone === null) return { tone: "warn", text: `This server has no zone for ${question.name}` };
+  if (replyBase64 === "") {
+    return { tone: "", text: replyText.replace(/^;; /, "").trim() || "No answer is sent." };
+  }
+  if (steering !== undefined && isSteered(steering)) return steeredVerdict(steering, question.type);
+  const name = question.name.replace(/(.)\.$/, "$1");
+  // RFC 1035 §4.1.1: the response code, and the number of answers.
+  const [, , , flags = 0, , , high, low] = Uint8Array.from(atob(replyBase64), (c) =>
+    c.charCodeAt(0),
+  );
+  const code = flags & 0xf;
+  if (code === 3) return { tone: "warn", text: `${name} does not exist in the zone ${zone}` };
+  if (code !== 0) {
+    const word = /status: (\w+)/.exec(replyText)?.[1] ?? "an error";
+    return { tone: "bad", text: `All clients get ${word} for ${name}.` };
+  }
+  if (steering !== undefined) {
+    return {
+      tone: "",
+      text: `${name} is not steered by region: its answer comes from ${steering.policy}`,
+    };
+  }
+  const what = high === 0 && low === 0 ? `no ${question.type} record` : "the same answer";
+  return {
+    tone: "",
+    text: `No policy steers this query: all clients get ${what} from the zone ${zone}`,
+  };
+}
+
+function whoOf(region: string): string {
+  if (region === "default") return "A client that the map does not know";
+  if (region === "site") return "A resolver near this server";
+  return regionText(region).replace(/^network/, "The network");
+}
+
+function steeredVerdict(steering: SteeringExplanation, type: string): Verdict {
+  const { candidates, sites, destination, branch, shares = [] } = steering;
+  const who = whoOf(steering.region);
+  const pops = [...new Set(candidates.filter(({ picked }) => picked).map(({ pop }) => pop))];
+  const isAllDown = destination?.why === "all-down";
+  if (pops.length === 0) {
+    const why = isAllDown ? destination.detail : `none that is in service has an ${type} record`;
+    return { tone: isAllDown ? "bad" : "warn", text: `${who} gets no endpoint, because ${why}.` };
+  }
+  const site = sites.find(({ pop, serves }) => serves && pop === pops[0]);
+  const km = pops.length === 1 ? (site?.distanceKm ?? null) : null;
+  const where = pops.join(" and ") + (km === null ? "" : `, ${kmText(km)} away`);
+  const troubled = shares.filter(({ state, share }) => state !== "up" && share > 0);
+  const whys = troubled.map(({ why }) => why).join("; ");
+  const within = branch === undefined ? "" : `, in the branch ${branch}${whys && ` (${whys})`}`;
+  const because = destination ? `, because ${reasonOf(steering, destination, site)}` : "";
+  const isSplit = (destination?.pops.length ?? 0) > 1;
+  const split = isSplit ? ` All its clients: ${targetText(destination!)}.` : "";
+  const tone = (destination && movedTone(destination)) || (whys === "" ? "good" : "warn");
+  return { tone, text: `${who} goes to ${where}${within}${because}.${split}` };
+}
+
+/** The place of a region is not known more exactly. */
+const kmText = (km: number): string => `${numberText(Number(km.toPrecision(2)))} km`;
+
+function reasonOf(
+  steering: SteeringExplanation,
+  { why, detail }: NonNullable<SteeringExplanation["destination"]>,
+  site: Site | undefined,
+): string {
+  if (why === "all-down") return detail;
+  if (why === "failover") return detail + evidenceOf(steering, detail);
+  if (why === "recovering") return "a POP that is back takes its clients slowly";
+  if (why === "wish") return `clients are shared by ${detail}`;
+  if (why === "weight") return "clients are shared by weight";
+  if (why === "load") {
+    const full = steering.shared?.pops.find(({ pop }) => detail.startsWith(`${pop} is `));
+    return full?.fullRatio ? `${detail} (load ${percentText(full.fullRatio)})` : detail;
+  }
+  const own = site?.distanceKm ?? 0;
+  const nearer = steering.sites.find(({ distanceKm }) => distanceKm !== null && distanceKm < own);
+  if (site === undefined || nearer === undefined) return "that is the nearest POP";
+  if (nearer.pool === site.pool && !nearer.standby)
+    return `that is the first POP of pool ${site.pool} for it`;
+  const later = nearer.standby ? "a standby" : `in pool ${nearer.pool}, which comes later`;
+  return `that is the nearest POP of pool ${site.pool}; ${nearer.pop} is nearer, but ${later}`;
+}
+
+const VERBS: Readonly<Record<string, string>> = { down: "failed", draining: "drained" };
+
+/** What is the matter with the endpoints of the first POP that a reason names. */
+function evidenceOf({ sites, dropped }: SteeringExplanation, detail: string): string {
+  const site = sites.find(({ pop, serves }) => !serves && ` ${detail}`.includes(` ${pop} is `));
+  const own = dropped.filter(
+    ({ pop, endpoint }) => pop === site?.pop && endpoint.startsWith(`${site?.pool}/`),
+  );
+  const states = own.map(({ health = "" }) =>
+    /^(down|draining): ([^]*?)(?:; according to its probes \w+)?$/.exec(health),
+  );
+  const [, state = "", reason = ""] = states.find((one) => one !== null) ?? [];
+  if (site === undefined || state === "") return "";
+  const count = states.filter((one) => one?.[1] === state).length;
+  const at = detail.includes("; ") ? ` at ${site.pop}` : "";
+  return `: ${count} of ${site.endpoints} endpoints${at} ${VERBS[state]} (${reason})`;
+}
