@@ -18,7 +18,7 @@ const SCALE_MAX = 60;
 /** Units around the POPs that a fitted picture shows at least. */
 const SPAN_MIN = 150;
 /** Of the width and the height. Names and clients need the rest. */
-const FILL = { width: 0.84, height: 0.76 };
+const FILL = { width: 0.84, height: 0.72 };
 
 export function toPixels({ x, y, scale }: Camera, size: Size, point: Point): Point {
   return { x: size.width / 2 + (point.x - x) * scale, y: size.height / 2 + (point.y - y) * scale };

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The marks of POPs with their names. They are drawn in pixels, so they keep their size. */
-import { countText, percentText, rateText, shorten } from "../parts/words.ts";
+import { percentText, rateText, shorten } from "../parts/words.ts";
 import { type Camera, type Size, toPixels } from "./camera.ts";
 import { distance, type Mark, type Measures, placeMarks, type Spot } from "./labels.ts";
 import {
@@ -27,7 +27,7 @@ const ARROWS = "→↘↓↙←↖↑↗";
 /** Narrower pictures have smaller marks. */
 const NARROW = 520;
 /** The corner that the buttons cover. */
-const BUTTONS = { width: 44, height: 140 };
+const BUTTONS = { width: 136, height: 42 };
 
 /** POPs in trouble that are outside the picture stay at its edge. */
 export function marksOf(pops: readonly Pop[], chosen: string, camera: Camera, size: Size) {
@@ -46,7 +46,7 @@ export function marksOf(pops: readonly Pop[], chosen: string, camera: Camera, si
   spots.sort((a, b) => rankOf(a.pop.state) - rankOf(b.pop.state));
   const most = Math.max(1, ...pops.map(({ answersPerSecond }) => answersPerSecond ?? 0));
   const factor = size.width < NARROW || spots.length > 30 ? 0.75 : 1;
-  const buttons = { ...BUTTONS, x: BUTTONS.width / 2, y: size.height - BUTTONS.height / 2 };
+  const buttons = { ...BUTTONS, x: size.width - BUTTONS.width / 2, y: BUTTONS.height / 2 };
   return placeMarks(spots, size, (own) => measure(own, most, factor), [buttons]);
 }
 
@@ -83,15 +83,14 @@ function labelOf(spots: readonly PopSpot[]): string {
 
 export const keyOf = ({ spots }: PopMark): string => spots[0]!.pop.pop;
 
+/** It begins with the label, by which people with voice control name it. */
 function spokenText({ spots }: PopMark): string {
-  const { pop, state, endpoints, fullRatio, answersPerSecond } = spots[0]!.pop;
-  const { title } = STATES[state];
+  const { endpoints, fullRatio, answersPerSecond } = spots[0]!.pop;
   if (spots.length > 1) {
-    const names = spots.map((one) => one.pop.pop).join(", ");
-    return `${countText(spots.length, "POP")} ${title}: ${names}. Zoom in`;
+    return `${labelOf(spots)}: zoom in to ${spots.map(({ pop }) => pop.pop).join(", ")}`;
   }
   const load = fullRatio === null ? "" : `, load ${percentText(fullRatio)}`;
-  return `${pop}: ${title}, ${endpointsText(endpoints)}, ${rateText(answersPerSecond)}${load}`;
+  return `${labelOf(spots)}: ${endpointsText(endpoints)}, ${rateText(answersPerSecond)}${load}`;
 }
 
 /** In a circle of radius 10. Each state has a shape of its own. */
@@ -197,7 +196,9 @@ function OneMark({
         {isGroup && !isLoud ? (
           <>
             <circle class="map-group" r={radius - 1} />
-            <text class="map-count">{spots.length}</text>
+            <text class="map-count" aria-hidden="true">
+              {spots.length}
+            </text>
           </>
         ) : (
           <Sign state={state} radius={hasRing ? radius - 2.5 : radius - 1} />

@@ -102,6 +102,9 @@ interface ListProps {
   readonly most?: number;
 }
 
+const popsText = ({ to }: Clients): string =>
+  [...new Set(to.pops.map(({ pop }) => pop))].join(", ");
+
 /** Lines that fit beside the map. */
 const LINES = 11;
 
@@ -132,7 +135,9 @@ function List({ title, policy, clients, most = LINES }: ListProps) {
             {alike.map((one) => (
               <li key={one.region}>
                 <ExplainLink policy={policy} clients={one} />
-                <span title={targetText(one.to)}>→ {targetText(one.to)}</span>
+                <span title={targetText(one.to)}>
+                  → {one.to.pops.length > 1 ? popsText(one) : targetText(one.to)}
+                </span>
                 <span class="soft">{one.rate > 0 && rateText(one.rate)}</span>
               </li>
             ))}

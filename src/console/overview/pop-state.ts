@@ -46,10 +46,10 @@ export function stateOf(
 
 /** What follows the name on the map; "" if all is well. */
 export function stateText({ state, endpoints, fullRatio }: Pop): string {
-  if (state === "full" && fullRatio !== null) return `full, ${percentText(fullRatio)}`;
-  if (state === "degraded" && endpoints.down > 0) {
-    return `${endpoints.down} of ${endpoints.total} down`;
-  }
+  const lost = `${endpoints.down} of ${endpoints.total} down`;
+  if (state === "full" && endpoints.down > 0) return `full, ${lost}`;
+  if (state === "full" && (fullRatio ?? 0) >= 1) return `full, ${percentText(fullRatio!)}`;
+  if (state === "degraded" && endpoints.down > 0) return lost;
   return isTrouble(state) ? STATES[state].title : "";
 }
 

@@ -130,7 +130,7 @@ export function ClientTable({ steered, regions }: { steered: Steered; regions: n
         columns={clientColumns(policy)}
         rows={rows}
         keyOf={({ region }) => region}
-        toneOf={({ tone }) => tone}
+        toneOf={({ tone }) => (tone === "bad" ? tone : "")}
         empty={empty}
         pageSize={PAGE}
       />
