@@ -211,7 +211,7 @@ export type SampleView = ControlView &
   Omit<ZoneService, keyof Service> &
   Omit<ProbeService, keyof Service> &
   Pick<DrainService, "forced" | "force"> &
-  Pick<ExplainService, "explain"> &
+  Pick<ExplainService, "explain" | "steeredNames"> &
   Pick<SelectService, "select"> &
   Omit<Overview, "sample"> &
   Pick<ReturnType<typeof latencyService.create>, "latencies" | "measured" | "reachability"> & {
@@ -458,6 +458,7 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
               ? []
               : [{ endpoint: "web/fra1", pop: "fra", v4: "192.0.2.1", v6: null, target: null }],
           },
+    steeredNames: async () => [{ name: "www.example.org.", types: ["A"], policy: "www" }],
     explain: (query) =>
       query.name.startsWith("refused")
         ? { error: "no table is in force" }

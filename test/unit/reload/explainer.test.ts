@@ -161,3 +161,24 @@ test("select, explain and the DNS answer never differ", (t) => {
   );
   assert.ok(seen.size > 6, "clients go to many endpoints");
 });
+
+test("a region is explained by one of its networks, also if the policy ignores subnets", (t) => {
+  for (const text of [
+    CONFIG,
+    CONFIG.replace("order: nearest", "order: nearest, client: resolver"),
+  ]) {
+    const explainer = explainerOf(t, text);
+    const told = explainer.explain({ ...ASKED, region: "united states" });
+    assert.ok("steering" in told);
+    assert.deepEqual([told.client, told.subnet], ["44.0.0.0", "44.0.0.0/24"]);
+    assert.equal(told.steering!.region, "NA/US");
+    assert.equal(told.steering!.destination!.pops[0]!.pop, "iad");
+    const unknown = explainer.explain({ ...ASKED, region: "default" });
+    assert.equal("steering" in unknown && unknown.steering!.region, "default");
+    assert.deepEqual(explainer.explain({ ...ASKED, region: "Atlantis" }), {
+      error: 'the map world has no country or region "Atlantis"',
+      field: "region",
+    });
+    assert.ok("zone" in explainer.explain({ ...ASKED, name: "a.example.org", region: "Atlantis" }));
+  }
+});
