@@ -10,6 +10,7 @@
 import * as z from "zod";
 import { latencySources } from "../geo/latency.ts";
 import { roles } from "./roles.ts";
+import { endpointFacts } from "./schema-endpoints.ts";
 import { endpointLoadShape, loadSharingShape, sharedPopShape } from "./schema-estimate.ts";
 import { impactShape } from "./schema-impact.ts";
 
@@ -137,6 +138,7 @@ export const endpointShape = z.looseObject({
   addresses: z.array(probedAddress),
   observed: z.array(probedAddress).optional().describe("Results of probes that only observe."),
   probesUpMin: count.optional().describe("Number of probes that must pass, if not all."),
+  ...endpointFacts,
 });
 
 export const countsShape = z.looseObject({

@@ -38,6 +38,7 @@ export const features = [
   "explain",
   "redirect",
   "overview",
+  "steering",
   "upgrade",
   "recovery",
   "import",

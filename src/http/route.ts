@@ -97,6 +97,7 @@ export const REPORTS: ReadonlySet<string> = new Set([
   "reportAnycast",
   "putFile",
   "previewRevision",
+  "parseResource",
 ]);
 
 /** Name of a caller without credentials, on a route that is open to all. */

@@ -421,6 +421,13 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/plugins/exchange.ts":
     "test/unit/plugins/probe-tcp/run.test.ts and those of UDP and DNS use it",
   "src/resource/schema-probes.ts": "rows; test/unit/resource/decode-probes.test.ts reads them",
+  "src/features/steering/routes.ts": "test/console/steering.test.ts asks each of them",
+  "src/features/steering/service.ts": "test/console/steering.test.ts runs it in a server",
+  "src/features/steering/schemas.ts": "test/unit/features/steering/summaries.test.ts reads by them",
+  "src/features/alias/routes.ts": "test/console/steering.test.ts lists the targets",
+  "src/control/schema-endpoints.ts": "test/console/steering.test.ts shows these fields",
+  "src/control/endpoint-summary.ts": "test/unit/features/steering/summaries.test.ts",
+  "src/console/steering/trial.ts": "test/console/steering.test.ts makes each kind of change",
   "src/features/probes/routes.ts": "test/unit/api/routes.test.ts calls each row",
   "src/features/probes/service.ts": "test/e2e/probes.test.ts and load-push.test.ts list endpoints",
   "src/features/redirect/service.ts": "test/e2e/select.test.ts asks a running server",
@@ -545,6 +552,8 @@ export const corePackages: Readonly<Record<string, readonly string[]>> = {
 export const featureImports: Readonly<Record<string, readonly string[]>> = {
   // A drain applies to all servers, and a staged revision runs its own strategies and has the changes by API.
   "features/cluster": ["features/drain", "features/resources", "features/strategies"],
+  // The summary of a policy has its queries per second.
+  "features/steering": ["features/impact"],
   // The targets of ALIAS records are lookups like any other.
   "features/alias": ["features/discovery"],
   // One server of a cluster looks up for all. Forced states end with their discovered endpoints.

@@ -47,12 +47,16 @@ interface Entry {
 
 const entries = new Map<string, Entry>();
 
+function isSame(a: Answer<unknown>, b: Answer<unknown>): boolean {
+  const [total, other] = [a, b].map(({ headers }) => headers.get("x-total-count"));
+  return a.text === b.text && a.tag === b.tag && a.next === b.next && total === other;
+}
+
 async function ask(path: string, entry: Entry): Promise<void> {
   const before = [entry.answer, entry.error?.message];
   try {
     const answer = await request("GET", path);
-    const { text, tag, next } = entry.answer ?? {};
-    if (answer.text !== text || answer.tag !== tag || answer.next !== next) entry.answer = answer;
+    if (entry.answer === undefined || !isSame(answer, entry.answer)) entry.answer = answer;
     entry.error = null;
     entry.answeredAtMs = Date.now();
   } catch (error) {

@@ -16,6 +16,8 @@ export interface FieldRow {
   readonly choices?: Readonly<Record<string, string>>;
   /** The kind whose ids are suggested. */
   readonly refers?: "pops" | "pools" | "probes" | "maps";
+  /** The errors that it shows, if not those about its key. */
+  readonly owns?: RegExp;
 }
 
 export const PICKERS = {
@@ -44,6 +46,7 @@ export const FIELDS: Readonly<Partial<Record<Kind, readonly FieldRow[]>>> = {
       label: "Pools",
       type: "list",
       refers: "pools",
+      owns: /^pools?($|\.)/,
       hint: "In failover order, with commas.",
     },
     {
@@ -106,6 +109,24 @@ export const FIELDS: Readonly<Partial<Record<Kind, readonly FieldRow[]>>> = {
   ],
 };
 
+/** A new pool needs an endpoint or a source. */
+export const FIRST_ENDPOINT: readonly FieldRow[] = [
+  { key: "firstId", label: "First endpoint", otherwise: "main", owns: /^endpoints(\.[^.]+)?$/ },
+  { key: "firstPop", label: "Its POP", refers: "pops", owns: /^endpoints\..+\.pop$/ },
+  {
+    key: "firstAddress",
+    label: "Its address or host name",
+    owns: /^endpoints\..+\.(v4|v6|host)$/,
+  },
+];
+
+function withFirstEndpoint(pool: unknown, typed: Readonly<Record<string, string>>): unknown {
+  const [id, pop, address] = FIRST_ENDPOINT.map(({ key }) => typed[key]?.trim() ?? "");
+  if (!id && !pop && !address) return pool;
+  const key = address!.includes(":") ? "v6" : /^[\d.]*$/.test(address!) ? "v4" : "host";
+  return withPart(pool, ["endpoints", id || "main"], { pop, [key]: address });
+}
+
 export const KEY_WORDS: ReadonlyMap<string, string> = new Map([
   ...Object.values(FIELDS).flatMap((rows) => rows.map(({ key, label }) => [key, label] as const)),
   ["match", "Rules by region"],
@@ -158,5 +179,5 @@ export function withTyped(
     value = withPart(value, [row.key], typedValue(row, text));
     if (row.key === "pools") value = withPart(value, ["pool"], undefined);
   }
-  return value as Mapping;
+  return withFirstEndpoint(value, typed) as Mapping;
 }

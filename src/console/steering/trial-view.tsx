@@ -3,6 +3,7 @@
 import { Notice } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { numberText, shorten } from "../parts/words.ts";
+import { ImpactView } from "../preview/impact.tsx";
 import { type Difference, differences, isMapping, valueText } from "./difference.ts";
 import { KEY_WORDS } from "./fields.ts";
 import { KIND_WORDS, type Trial } from "./trial.ts";
@@ -44,6 +45,7 @@ export function TrialView({ trial }: { trial: Trial }) {
           </ul>
         </Notice>
       )}
+      {!isIdle(trial) && <ImpactView impact={result.impact} />}
     </>
   );
 }

@@ -1,7 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The view Steering. */
-import { View } from "../parts/layout.tsx";
+/** The view Steering: which tab or page an address has. */
+import { Explain } from "../explain/explain.tsx";
+import { EndpointPage } from "./endpoint-page.tsx";
+import { Endpoints } from "./endpoints.tsx";
+import { Frame } from "./frame.tsx";
+import { Changes } from "./origin.tsx";
+import { PoolPage, Pools, PopPage, Pops } from "./places.tsx";
+import { Policies, PolicyPage } from "./policies.tsx";
+import { Sources } from "./sources.tsx";
 
-export function Steering(_: { parts: readonly string[] }) {
-  return <View title="Steering" />;
+const TABS = [
+  ["Policies", Policies],
+  ["Pools", Pools],
+  ["Endpoints", Endpoints],
+  ["POPs", Pops],
+  ["Sources", Sources],
+  ["Explain", Explain],
+] as const;
+
+export function Steering({ parts }: { parts: readonly string[] }) {
+  const [first = "policies", id, name] = parts;
+  const key = parts.join("/");
+  if (first === "changes") return <Changes />;
+  if (id !== undefined) {
+    if (first === "policies") return <PolicyPage key={key} id={id} />;
+    if (first === "pools") return <PoolPage key={key} id={id} />;
+    if (first === "pops") return <PopPage key={key} id={id} />;
+    if (first === "endpoints" && name) return <EndpointPage key={key} pool={id} name={name} />;
+  }
+  const [tab, Content] = TABS.find(([title]) => title.toLowerCase() === first) ?? TABS[0];
+  return (
+    <Frame tab={tab}>
+      <Content />
+    </Frame>
+  );
 }

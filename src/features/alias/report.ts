@@ -3,13 +3,17 @@
 import type { Resolved } from "../../alias/resolve.ts";
 import { aliasOf } from "../../base/alias-id.ts";
 import type { ZoneStatus } from "../../control/documents.ts";
+import type { Ranked } from "../../http/ranked.ts";
 import type { Aliases } from "../../reload/aliases.ts";
 import type { Host, Service } from "../../reload/service.ts";
 
+type AliasStatus = NonNullable<ZoneStatus["aliases"]>[number];
 type State = Resolved["state"];
 
 export interface Report extends Required<Pick<Service, "metrics" | "warnings" | "zonePart">> {
   noteChanges(): void;
+  /** Those that no zone of this server answers. */
+  targets(): readonly Ranked<AliasStatus>[];
 }
 
 /** From good to bad. */
@@ -41,6 +45,7 @@ export function createReport(
   const inState = (state: State) => [...targets].filter(([, one]) => one.state === state);
   return {
     noteChanges,
+    targets: () => outsideTargets(aliases.resolved()),
     zonePart(apex) {
       const ids = aliases.zones.get(apex);
       return ids ? { aliases: ids.flatMap((id) => statusOf(id, aliases.resolved().get(id))) } : {};
@@ -60,6 +65,19 @@ export function createReport(
       return [{ name: "azimuth_alias_targets", help, type: "gauge", samples }];
     },
   };
+}
+
+/** Records with other TTLs or regions have the same target: the worst stands for all. */
+function outsideTargets(resolved: ReadonlyMap<string, Resolved>): readonly Ranked<AliasStatus>[] {
+  const rows = new Map<string, Ranked<AliasStatus>>();
+  for (const [key, one] of resolved) {
+    if (one.kind !== "remote" && one.kind !== "broken") continue;
+    const { target, type } = aliasOf(key)!;
+    const [id, rank] = [`${target} ${type}`, STATES.length - STATES.indexOf(one.state)];
+    if (rank >= (rows.get(id)?.rank ?? Number.POSITIVE_INFINITY)) continue;
+    rows.set(id, { id, rank, words: () => target, document: () => statusOf(key, one)[0]! });
+  }
+  return [...rows.values()];
 }
 
 function worstByTarget(resolved: ReadonlyMap<string, Resolved>): ReadonlyMap<string, Resolved> {
@@ -82,7 +100,7 @@ function warning(targets: readonly (readonly [string, Resolved])[], what: string
 }
 
 /** Nothing while the version of the zone that has the record waits for its first answer. */
-function statusOf(id: string, resolved: Resolved | undefined): NonNullable<ZoneStatus["aliases"]> {
+function statusOf(id: string, resolved: Resolved | undefined): readonly AliasStatus[] {
   if (resolved === undefined) return [];
   const { target, type } = aliasOf(id)!;
   const { kind, state, ttlSecs, answers, policy = null, notes } = resolved;

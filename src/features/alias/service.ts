@@ -7,10 +7,10 @@ import type { Lookup } from "../../discovery/types.ts";
 import { createAliases } from "../../reload/aliases.ts";
 import { defineService, type Host, type Service } from "../../reload/service.ts";
 import { service as discoveryService } from "../discovery/service.ts";
-import { createReport } from "./report.ts";
+import { createReport, type Report } from "./report.ts";
 import { createSerials } from "./serials.ts";
 
-export const service = defineService("alias", (host: Host): Service => {
+export const service = defineService("alias", (host: Host): Service & Pick<Report, "targets"> => {
   const { loop, configuration } = host;
   const { core } = loop;
   const discovery = host.services.get(discoveryService);
@@ -51,6 +51,7 @@ export const service = defineService("alias", (host: Host): Service => {
       report.noteChanges();
       serials.tick();
     },
+    targets: report.targets,
     metrics: report.metrics,
     warnings: report.warnings,
     zonePart: report.zonePart,

@@ -11,11 +11,13 @@ import { routes as latency_routes } from "../latency/routes.ts";
 import { routes as resources_routes } from "../resources/routes.ts";
 import { routes as cluster_routes } from "../cluster/routes.ts";
 import { routes as discovery_routes } from "../discovery/routes.ts";
+import { routes as alias_routes } from "../alias/routes.ts";
 import { routes as zones_routes } from "../zones/routes.ts";
 import { routes as dnssec_routes } from "../dnssec/routes.ts";
 import { routes as explain_routes } from "../explain/routes.ts";
 import { routes as redirect_routes } from "../redirect/routes.ts";
 import { routes as overview_routes } from "../overview/routes.ts";
+import { routes as steering_routes } from "../steering/routes.ts";
 import { routes as upgrade_routes } from "../upgrade/routes.ts";
 
 export const routes = [
@@ -31,10 +33,12 @@ export const routes = [
   resources_routes,
   cluster_routes,
   discovery_routes,
+  alias_routes,
   zones_routes,
   dnssec_routes,
   explain_routes,
   redirect_routes,
   overview_routes,
+  steering_routes,
   upgrade_routes,
 ] as const;

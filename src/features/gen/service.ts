@@ -26,6 +26,7 @@ import { service as shares_service } from "../shares/service.ts";
 import { service as explain_service } from "../explain/service.ts";
 import { service as redirect_service } from "../redirect/service.ts";
 import { service as overview_service } from "../overview/service.ts";
+import { service as steering_service } from "../steering/service.ts";
 import { service as upgrade_service } from "../upgrade/service.ts";
 
 export const services = [
@@ -56,5 +57,6 @@ export const services = [
   explain_service,
   redirect_service,
   overview_service,
+  steering_service,
   upgrade_service,
 ] as const;

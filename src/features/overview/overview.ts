@@ -5,7 +5,6 @@ import { isHidden } from "../../base/alias-id.ts";
 import { groupRegions, type RegionGroups, withTraffic } from "../../control/destinations.ts";
 import type {
   Destination,
-  EndpointCounts,
   HistoryPoint,
   HistoryPoints,
   HistorySpan,
@@ -13,6 +12,7 @@ import type {
   PopStatus,
   TrafficDocument,
 } from "../../control/documents.ts";
+import { summaryOf } from "../../control/endpoint-summary.ts";
 import { type ControlCore, served } from "../../control/state.ts";
 import { roundRate, type Traffic, trafficOf } from "../../control/traffic.ts";
 import { isBranch } from "../../resource/shares.ts";
@@ -112,31 +112,12 @@ function policyStatuses(core: ControlCore, traffic: Traffic): readonly PolicySta
 }
 
 function popStatuses(core: ControlCore): readonly Omit<PopStatus, "answersPerSecond">[] {
-  const { endpoints: index, verdicts } = served(core);
+  const { endpoints: index } = served(core);
   const byPop = Map.groupBy(index.endpoints.keys(), (i) => index.endpoints[i]!.pop.id);
   return index.pops
     .filter(({ id }) => !isHidden(id))
     .map(({ id, latitude, longitude, country }) => {
-      const own = (byPop.get(id) ?? []).filter((i) => index.endpoints[i]!.parent === undefined);
-      const counts = { up: 0, degraded: 0, down: 0, unknown: 0, draining: 0, forced: 0 };
-      /** By resource; "" is the load itself. */
-      const sums = new Map<string, { load: number; capacity: number }>();
-      for (const i of own) {
-        counts[verdicts[i]?.status ?? "unknown"] += 1;
-        if ((verdicts[i]?.forced ?? null) !== null) counts.forced += 1;
-        const { id: name, endpoint } = index.endpoints[i]!;
-        const fact = core.loads.get(name);
-        if (fact === undefined) continue;
-        const main = { load: fact.load, capacity: fact.capacity || endpoint.capacity };
-        for (const [resource, one] of Object.entries({ "": main, ...fact.resources })) {
-          const { load, capacity } = sums.get(resource) ?? { load: 0, capacity: 0 };
-          if (one.capacity > 0)
-            sums.set(resource, { load: load + one.load, capacity: capacity + one.capacity });
-        }
-      }
-      const endpoints: EndpointCounts = { total: own.length, ...counts };
-      const ratios = [...sums.values()].map(({ load, capacity }) => load / capacity);
-      const fullRatio = ratios.length === 0 ? null : Math.round(100 * Math.max(...ratios)) / 100;
+      const { endpoints, fullRatio } = summaryOf(core, byPop.get(id) ?? []);
       return { pop: id, latitude, longitude, country, endpoints, fullRatio };
     });
 }

@@ -2,13 +2,23 @@
 /** Routes for the health and load of endpoints. */
 
 import * as z from "zod";
-import { pageQuery, pageReply } from "../../http/paging.ts";
 import { jsonReply, problemReply } from "../../http/problem.ts";
+import { rankedQuery, rankedReply } from "../../http/ranked.ts";
 import { list, one, type RouteRow, routeOf } from "../../http/route.ts";
 import { RESOURCES_MAX, resourceName } from "../../resource/schema-load.ts";
 import { service } from "./service.ts";
 
 const route = routeOf(service);
+
+const endpointQuery = rankedQuery.extend({
+  pool: z.string().max(256).optional().describe("Only the endpoints of this pool."),
+  pop: z.string().max(256).optional().describe("Only the endpoints at this POP."),
+  status: z
+    .enum(["up", "degraded", "down", "unknown", "draining"])
+    .optional()
+    .describe("Only endpoints with this status."),
+  history: z.enum(["true", "false"]).optional().describe("Adds the last states of each endpoint."),
+});
 
 const figureQuery = z.coerce.number().nonnegative().max(1e15);
 
@@ -56,10 +66,9 @@ export const routes: readonly RouteRow[] = [
     role: "read",
     path: "/api/v1/endpoints",
     doc: "All endpoints, with the probe result of each address.",
-    query: pageQuery,
-    replies: [list("Endpoint", "The endpoints.")],
-    handle: (probes, page) =>
-      pageReply(probes.endpoints(), ({ endpoint }) => endpoint, page, "/api/v1/endpoints"),
+    query: endpointQuery,
+    replies: [list("Endpoint", "The endpoints. The header X-Total-Count has their number.")],
+    handle: (probes, query) => rankedReply(probes.listEndpoints(query), query, "/api/v1/endpoints"),
   }),
   route({
     id: "reportLoad",

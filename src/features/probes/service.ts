@@ -12,18 +12,27 @@ import { addressWithPort, probeIdOf } from "../../health/targets.ts";
 import type { Track } from "../../health/track.ts";
 import type { LoadFigures, ProbeTarget } from "../../health/types.ts";
 import { unresolvedText, unresolvedWarnings } from "../../health/unresolved.ts";
+import type { Ranked } from "../../http/ranked.ts";
 import { defineService, type Host, type Service } from "../../reload/service.ts";
 import type { Endpoint } from "../../resource/types.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import { forcedStatuses } from "../drain/service.ts";
+import { createHistory, type HistoryOf } from "./history.ts";
 import { countChanges, endpointFamilies } from "./metrics.ts";
 import { createObserved, type Observed } from "./observed.ts";
 import { createSavedDelays } from "./saved-delays.ts";
 import { createSavedHealth } from "./saved-health.ts";
 import { createProbeWatch } from "./watch.ts";
 
+export interface EndpointFilter {
+  readonly pool?: string | undefined;
+  readonly pop?: string | undefined;
+  readonly status?: string | undefined;
+  readonly history?: string | undefined;
+}
+
 export interface ProbeService extends Service {
-  endpoints(): readonly EndpointStatus[];
+  listEndpoints(filter: EndpointFilter): readonly Ranked<EndpointStatus>[];
   /** Takes the load that an endpoint pushes; false if it is not configured to push any. */
   reportLoad(endpoint: string, figures: LoadFigures): boolean;
 }
@@ -37,6 +46,7 @@ export const service = defineService("probes", (host): ProbeService => {
   const plan = () => served(core).targets;
   const observed = createObserved({ plan, transitions, now, wallTime: Date.now });
   const changes = countChanges(core);
+  const startedAtMs = Date.now();
   return {
     onTransition: changes.note,
     restored: () => ({ earlier: health.earlier, recalled: health.recall() }),
@@ -57,7 +67,13 @@ export const service = defineService("probes", (host): ProbeService => {
     warnings: () => [...watch.warnings(), ...unresolvedWarnings(served(core).desired.pools)],
     stopping: delays.close,
     close: health.close,
-    endpoints: () => endpoints(host, observed),
+    listEndpoints(filter) {
+      const hasHistory = filter.history === "true";
+      const historyOf = hasHistory
+        ? createHistory(transitions.list(), startedAtMs, Date.now())
+        : null;
+      return listEndpoints(host, filter, createDocuments(host, observed, historyOf));
+    },
     reportLoad(endpoint, figures) {
       const { plan } = core.loadTable;
       const key = plan.endpoints.get(endpoint)?.key ?? "";
@@ -73,12 +89,54 @@ function originOf({ from }: Endpoint): Pick<EndpointStatus, "source" | "listedSi
   return { source: from.source, listedSince: new Date(from.sinceMs ?? 0).toISOString() };
 }
 
-function endpoints(host: Host, observed: Observed): readonly EndpointStatus[] {
+const RANKS = { down: 0, degraded: 1, unknown: 2, draining: 3, up: 5 } as const;
+/** Up, but down for some regions, failing, or forced. */
+const RANK_UNUSUAL = 4;
+
+function listEndpoints(
+  { loop: { core } }: Host,
+  filter: EndpointFilter,
+  documentOf: (index: number) => EndpointStatus,
+): readonly Ranked<EndpointStatus>[] {
+  const { endpoints, verdicts, byProbes } = served(core);
+  const rows: Ranked<EndpointStatus>[] = [];
+  for (const [i, { id, pool, pop, endpoint }] of shownEndpoints(endpoints).entries()) {
+    const { status = "unknown", forced, downFor } = verdicts[i] ?? {};
+    if ((filter.pool ?? pool) !== pool || (filter.pop ?? pop.id) !== pop.id) continue;
+    if ((filter.status ?? status) !== status) continue;
+    const isUnusual = status === "up" && (forced || downFor || byProbes[i]?.status !== "up");
+    rows.push({
+      id,
+      rank: isUnusual ? RANK_UNUSUAL : RANKS[status],
+      words: () =>
+        [id, pop.id, status, endpoint.v4, endpoint.v6, endpoint.host, endpoint.target].join(" "),
+      document: () => documentOf(i),
+    });
+  }
+  return rows;
+}
+
+function answerOf({ weight, v4, v6, target, records }: Endpoint): Partial<EndpointStatus> {
+  return {
+    weight,
+    ...(v4 !== null && { v4 }),
+    ...(v6 !== null && { v6 }),
+    ...(target !== null && { target }),
+    ...(records && { recordTypes: records.map(({ type }) => type) }),
+  };
+}
+
+function createDocuments(
+  host: Host,
+  observed: Observed,
+  historyOf: HistoryOf | null,
+): (index: number) => EndpointStatus {
   const { core } = host.loop;
   const { endpoints, targets, verdicts, byProbes } = served(core);
   const doubted = doubtedSites(core);
   const forced = new Map(forcedStatuses(core).map((one) => [one.subject, one]));
-  return shownEndpoints(endpoints).map(({ id, pool, pop, endpoint, parent }, i) => {
+  return (i) => {
+    const { id, pool, pop, endpoint, parent } = endpoints.endpoints[i]!;
     const by = verdicts[i]?.forced ?? null;
     const wanted = targets.endpoints.get(id);
     const keys = [...(wanted?.v4 ?? []), ...(wanted?.v6 ?? []), ...(wanted?.whole ?? [])];
@@ -101,8 +159,10 @@ function endpoints(host: Host, observed: Observed): readonly EndpointStatus[] {
       ...(wanted?.observed && {
         observed: observed.of(id).map(({ target, track }) => addressStatus(host, target, track)),
       }),
+      ...answerOf(endpoint),
+      ...(historyOf && { history: historyOf(id, verdicts[i]?.status ?? "unknown") }),
     };
-  });
+  };
 }
 
 function addressStatus(

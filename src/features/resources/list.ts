@@ -9,7 +9,7 @@ import {
   resourceKinds,
 } from "../../resource/overlay/keys.ts";
 import type { ResourceDocument } from "./documents.ts";
-import { keysIn, namesByZone, type Readable, resourceIn } from "./read.ts";
+import { differsFromFiles, keysIn, namesByZone, type Readable, resourceIn } from "./read.ts";
 import type { Resource } from "./types.ts";
 
 export interface ListQuery extends PageQuery {
@@ -32,20 +32,23 @@ export async function listReply(served: Readable, query: ListQuery, path: string
   const isShown = ({ source, value, problem }: ResourceDocument): boolean =>
     (isStored ? source !== "file" : value !== null) || problem !== undefined;
   const read = (key: ResourceKey): ResourceDocument => documentOf(resourceIn(served, key));
+  // To read a resource takes a digest of its value, so those of the files are left out before.
+  const ownKeys = (one: ResourceKind) =>
+    keysIn(served, one).filter((key) => !isStored || differsFromFiles(served, key));
   if (page.limit === undefined && page.cursor === "") {
     const all = kinds.values().flatMap((one) =>
       one === "names"
         ? namesByZone(served, isStored)
             .values()
             .flatMap((zone) => zone(""))
-        : keysIn(served, one),
+        : ownKeys(one),
     );
     return longPageReply({ all: all.map(read), isShown, keyOf: cursorOf }, page, path);
   }
   const keys = kinds.flatMap((one) =>
     one === "names"
       ? firstNames(served, isStored, page, (key) => isStored || isShown(read(key)))
-      : [...keysIn(served, one)],
+      : [...ownKeys(one)],
   );
   const reply = pageReply(keys.map(read).filter(isShown), cursorOf, page, path);
   const link = reply.headers?.["link"];

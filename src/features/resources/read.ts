@@ -32,6 +32,10 @@ export function resourceIn(merged: Readable, { kind, parent, id }: ResourceKey):
   return { ...resource, ...(note !== undefined && { note }), ...(problem && { problem }) };
 }
 
+export function differsFromFiles(merged: Readable, key: ResourceKey): boolean {
+  return sourceOf(merged, key) !== "file" || merged.suspended.has(keyText(key));
+}
+
 function sourceOf({ files, view, rows, held }: Readable, key: ResourceKey): Resource["source"] {
   if (held.has(keyText(wholeOf(key)))) return "held";
   // A pool is another object as soon as one of its endpoints was changed.

@@ -39,6 +39,8 @@ const route = routeOf(service);
 const PATH = "/api/v1/resources";
 /** Changes of one request. */
 const CHANGES_MAX = 1000;
+/** Characters. The control thread reads them in one turn. */
+const YAML_MAX = 16_384;
 
 const RESOURCE = { name: "Resource", shape: resourceShape };
 const MISSING = one("Problem", "There is no such resource.", 404);
@@ -120,6 +122,18 @@ export const routes: readonly RouteRow[] = [
     replies: CHANGE_REPLIES.filter((row) => row !== CHANGED),
     handle: (resources, query, request, { changes }) =>
       changeReply(resources, changes, query, request, (i) => `changes.${i}.`),
+  }),
+  route({
+    id: "parseResource",
+    method: "POST",
+    role: "operate",
+    path: `${PATH}/parse`,
+    doc: "Turns the YAML of a resource into the value that a change takes. Changes nothing.",
+    query: noQuery,
+    body: z.strictObject({ yaml: z.string().max(YAML_MAX).describe("As in azimuth.yaml.") }),
+    replies: [one({ name: "ParsedResource", shape: z.looseObject({ value }) }, "The value.")],
+    handle: async (_resources, _query, _request, { yaml }) =>
+      (await import("./yaml-text.ts")).parsedReply(yaml),
   }),
   ...PLACES.flatMap(routesAt),
 ];

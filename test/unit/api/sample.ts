@@ -241,7 +241,13 @@ export function servicesOf(all: SampleView): Readonly<Record<string, object>> {
     explain: all,
     latency: all,
     overview: all,
-    probes: all,
+    probes: {
+      ...all,
+      listEndpoints: () =>
+        all.endpoints().map((one) => {
+          return { id: one.endpoint, rank: 0, words: () => one.endpoint, document: () => one };
+        }),
+    },
     redirect: all,
     status: { ...all, metricsText: all.metrics },
     upgrade: { last: all.upgrade, begin: all.beginUpgrade },

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { stretchesOf } from "../../../../src/console/steering/strip.ts";
+import { stretchesOf } from "../../../../src/features/probes/strip.ts";
 
 const window = { fromMs: 1000, toMs: 2000, sinceMs: 0 };
 const turn = (atMs: number, from: string, to: string) => ({ atMs, from, to });

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads the text of a resource by the rules of azimuth.yaml, for clients that have no parser. */
+import { severityOf } from "../../base/faults.ts";
+import { parseYaml } from "../../config/yaml.ts";
+import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { ERRORS_MAX } from "../../http/route.ts";
+
+export function parsedReply(yaml: string): Reply {
+  const { value, faults } = parseYaml("yaml", Buffer.from(yaml));
+  const reasons = faults
+    .filter((one) => severityOf(one) === "error")
+    .slice(0, ERRORS_MAX)
+    .map(({ place: { line }, detail }) => (line === 0 ? detail : `line ${line}: ${detail}`));
+  if (reasons.length === 0) return jsonReply({ value });
+  const errors = reasons.map((detail) => ({ field: "yaml", detail }));
+  return problemReply(400, "The text is not valid YAML.", reasons, errors);
+}

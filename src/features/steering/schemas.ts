@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The documents of the API about policies and pools as they are served. */
+import * as z from "zod";
+import type { Plain } from "../../base/plain.ts";
+import { countsShape } from "../../control/schemas.ts";
+
+const text = z.string();
+const count = z.int().nonnegative();
+const fullRatio = z
+  .number()
+  .nullable()
+  .describe("Load ÷ capacity of the endpoints that report both; null if none does.");
+
+const entryShape = z.looseObject({
+  id: text.describe("A pool, or `policy:<id>`."),
+  part: z.number().describe("Its part of the clients of the step, 0 to 1."),
+  endpoints: countsShape.optional().describe("Of a pool."),
+});
+
+export const policySummaryShape = z.looseObject({
+  policy: text,
+  map: text,
+  names: count.describe("Number of names that it answers for."),
+  usedBy: z.array(text).describe("Policies that name it; in the list at most 5."),
+  queriesPerSecond: z.number().nullable().describe("In the last seconds, on this server."),
+  endpoints: countsShape.describe("Of all pools that it reaches."),
+  ruleCount: count,
+  rules: z
+    .array(
+      z.looseObject({
+        location: text,
+        steps: z
+          .array(z.looseObject({ entries: z.array(entryShape) }))
+          .describe("In failover order. The entries of a step share its clients."),
+      }),
+    )
+    .describe("The rule for `default` is the last one; the list has no other."),
+  order: text,
+  spread: count,
+  scorer: text.optional(),
+  allocator: text.optional(),
+  strategy: text.optional(),
+  picker: text,
+  answers: count,
+  allDown: text,
+  client: text,
+  ttlSecs: count,
+  ttlDegradedSecs: count,
+  slowStartSecs: count,
+});
+
+export const poolSummaryShape = z.looseObject({
+  pool: text,
+  endpoints: countsShape,
+  fullRatio,
+  targetRatio: z.number().describe("Up to this its POPs are filled first."),
+  probes: z.array(text),
+  load: text.nullable().describe("How its endpoints report their load."),
+  sources: z.array(text),
+  policyCount: count,
+  policies: z.array(text).describe("Policies that reach it: at most 100, and in the list 5."),
+  popCount: count,
+  pops: z
+    .array(z.looseObject({ pop: text, endpoints: countsShape, fullRatio }))
+    .optional()
+    .describe("Not in the list."),
+});
+
+export type PolicySummary = Plain<z.infer<typeof policySummaryShape>>;
+export type PoolSummary = Plain<z.infer<typeof poolSummaryShape>>;

@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Gives the summaries of policies and pools. It does nothing until they are asked for. */
+import { roundRate } from "../../control/traffic.ts";
+import { defineService, type Service } from "../../reload/service.ts";
+import { service as impactService } from "../impact/service.ts";
+import type { PolicySummary, PoolSummary } from "./schemas.ts";
+import type { Summary } from "./summaries.ts";
+
+export interface Steering extends Service {
+  policies(): Promise<readonly Summary<PolicySummary>[]>;
+  pools(): Promise<readonly Summary<PoolSummary>[]>;
+}
+
+export const service = defineService("steering", ({ loop, services }): Steering => {
+  const impact = services.get(impactService);
+  return {
+    async policies() {
+      const { policySummaries } = await import("./summaries.ts");
+      const traffic = impact.traffic();
+      return policySummaries(loop.core, (id) => {
+        const rate = traffic.ofPolicy(id);
+        return rate && roundRate(rate);
+      });
+    },
+    pools: async () => (await import("./summaries.ts")).poolSummaries(loop.core),
+  };
+});

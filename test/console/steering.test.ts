@@ -1,0 +1,301 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The view Steering in a real browser: what it shows, and changes with their effect on answers. */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { type TestContext, test } from "node:test";
+import type { Page } from "playwright-core";
+import { startAliasResolver } from "../support/alias-resolver.ts";
+import {
+  assertSoundEverywhere,
+  NASTY,
+  openConsole,
+  sees,
+  skipBrowser,
+} from "../support/browser.ts";
+import { until, zoneText } from "../support/daemon.ts";
+import { ask } from "../support/daemon-client.ts";
+import { addresses, targetsText } from "../support/discovery.ts";
+import { type Cdn, clientIn, startCdn } from "./cdn.ts";
+
+async function startWorld(t: TestContext): Promise<Cdn> {
+  const resolver = await startAliasResolver(t, { "cdn.test.": ["198.51.100.1"] });
+  const sha256 = createHash("sha256").update("read-secret").digest("hex");
+  const node = {
+    resolvers: [resolver.address],
+    apiAccess: { tokens: { tv: { role: "read", sha256 } } },
+  };
+  let sections;
+  const cdn = await startCdn(t, (given) => (sections = { ...given, node }));
+  cdn.site.write("eu.json", targetsText([...addresses(10, 101), "10.0.0.1"]));
+  cdn.site.write("example.net.zone", zoneText(8, "shop ALIAS cdn.test.\nold ALIAS dead.test."));
+  const rented = { endpoints: { cdn: { pop: "iad", host: "cdn.test" } } };
+  const match = { default: [{ own: 90, rented: 10 }, "backup"], "EU/DE": "policy:www" };
+  cdn.site.configure({
+    ...sections,
+    sources: { eu: { file: "eu.json", pop: "fra" } },
+    pools: { ...sections.pools, own: { discover: "eu" }, rented },
+    policies: { ...sections.policies, mixed: { match, sticky: { v4: 16 } } },
+  });
+  await until("the source and the host name are known", async () => {
+    const { text } = await cdn.api("/api/v1/endpoints");
+    return text.includes("own/eu:192.0.2.110") && text.includes("rented/cdn@");
+  });
+  return cdn;
+}
+
+function toolsOf(cdn: Cdn, page: Page) {
+  const dialog = page.getByRole("dialog");
+  const button = (name: string | RegExp) => page.getByRole("button", { name, exact: true });
+  return {
+    ...{ cdn, page, dialog, button },
+    open: (address: string) => page.goto(`${cdn.url}/#/steering${address}`),
+    table: (name: string) => page.getByRole("table", { name, exact: true }),
+    field: (name: string) => dialog.getByLabel(name, { exact: true }),
+    written: async (path: string) => (await cdn.api(`/api/v1/resources/${path}`)).body,
+    answer: (name: string, country: string) =>
+      ask(cdn.v4, name, "A", `${clientIn(country).replace(/1$/, "0")}/24`),
+    async confirm(name = "Apply") {
+      await dialog.getByRole("button", { name, exact: true }).click();
+      await dialog.waitFor({ state: "hidden" });
+    },
+  };
+}
+type Tools = ReturnType<typeof toolsOf>;
+
+async function lists({ cdn, page, open, table, button }: Tools): Promise<void> {
+  await cdn.report("gru", "down");
+  await cdn.api(
+    `/api/v1/forced/drain?subject=www/waw1&author=ann&reason=${encodeURIComponent(NASTY)}`,
+    "POST",
+  );
+  await open("/endpoints");
+  await sees(
+    table("Endpoints").getByRole("row").nth(1),
+    /video\/gru1\s+down.*timed out[\s\S]*192\.0\.2\.51\s+100/s,
+  );
+  await sees(
+    table("Endpoints").getByRole("row").nth(7),
+    /www\/waw1\s+draining[\s\S]*by ann.*: <img src/,
+  );
+  await sees(page, /Page 1, 61 in all/);
+  await assertSoundEverywhere(page);
+  await button("Next").click();
+  await sees(table("Endpoints"), /^(?![\s\S]*gru1)[\s\S]*www\/waw3/);
+  await page.getByRole("searchbox").fill("IAD");
+  await sees(
+    table("Endpoints"),
+    /^(?![\s\S]*waw3)[\s\S]*rented\/cdn@198\.51\.100\.1[\s\S]*www\/iad1/,
+  );
+  await page.getByRole("combobox", { name: "Pool" }).selectOption("video");
+  await sees(table("Endpoints"), /^(?![\s\S]*www\/)[\s\S]*video\/iad1/);
+
+  await open("/endpoints/www/gru1");
+  await sees(table("Probes"), /monitor push\s+down.*192\.0\.2\.51\s+.*timed out/s);
+  await sees(table("States"), /down[\s\S]*up/);
+  await assertSoundEverywhere(page);
+  await open("/pops");
+  await sees(table("POPs").getByRole("row").nth(1), /gru\s+all down\s+Brazil/);
+  await assertSoundEverywhere(page);
+  await open("/pools");
+  await sees(table("Pools"), /^(?![\s\S]*~alias)[\s\S]*video\s+21 of 24 up, 3 down[\s\S]*backup/);
+  await assertSoundEverywhere(page);
+  await table("Pools").getByRole("row", { name: /^www/ }).getByRole("link").first().click();
+  await sees(table("By POP").getByRole("row").nth(1), /gru\s+all down/);
+  await sees(page.getByRole("region", { name: "Pool", exact: true }), /Policies\s+mixed\s+www/);
+  await assertSoundEverywhere(page);
+
+  await open("");
+  await sees(table("Policies"), /^(?![\s\S]*(~alias|mixed\/))[\s\S]*mixed/);
+  await open("/policies/mixed");
+  await sees(
+    table("Rules by region"),
+    /Germany\s+policy\s+www\s+all others\s+own\s+90 %\s+and\s+rented\s+10 %\s+then\s+backup/,
+  );
+  await assertSoundEverywhere(page);
+  await open("/policies/www");
+  await sees(table("Where clients go now").getByRole("row").nth(1), /iad.*Brazil.*gru is down/s);
+  await sees(table("Steered names"), /www\.example\.org/);
+  await cdn.report("gru", "up");
+  await cdn.api("/api/v1/forced/undrain?subject=www/waw1", "POST");
+}
+
+async function sources({ cdn, page, open, table, button, confirm }: Tools): Promise<void> {
+  await page.getByRole("link", { name: "Policies" }).click();
+  await page.getByRole("link", { name: "Sources" }).click();
+  await sees(
+    table("Sources of endpoints"),
+    /eu\s+file\s+ok\s+11\s+own[\s\S]*10\.0\.0\.1 is private/,
+  );
+  await sees(
+    table("Targets of ALIAS records"),
+    /dead\.test\.\s+A\s+failed[\s\S]*cdn\.test\.\s+A\s+ok\s+1/,
+  );
+  cdn.site.replace("eu.json", targetsText(addresses(1, 101)));
+  await button("Accept the list of eu").click();
+  await sees(page.getByRole("dialog"), /no longer lists \d+ of its/);
+  await assertSoundEverywhere(page);
+  await confirm("Remove them");
+  await until(
+    "one is left",
+    async () => (await cdn.api("/api/v1/endpoints?pool=own")).body.length === 1,
+  );
+  await open("/endpoints?pool=own");
+  await page.getByRole("link", { name: "own/eu:192.0.2.101" }).click();
+  await sees(page, /The source eu lists this endpoint, so it cannot be edited/);
+  assert.equal(await button(/^(Edit|Delete)/).count(), 0);
+}
+
+async function changeAndUndo(tools: Tools): Promise<void> {
+  const { page, dialog, open, button, field, confirm, answer, written } = tools;
+  await open("/policies/www");
+  await button("Edit policy www").click();
+  await field("Pools").fill("bakup");
+  await button("Preview").click();
+  await sees(dialog.locator(".field", { hasText: "In failover order" }), /bakup.*backup/);
+  await assertSoundEverywhere(page);
+  await field("Pools").fill("backup");
+  await button("Preview").click();
+  await sees(dialog, /overrides the configuration file[\s\S]*Pools\s+www, backup\s+backup/);
+  await sees(dialog.getByRole("region", { name: "What moves" }), /cloud/);
+  await assertSoundEverywhere(page);
+  assert.notDeepEqual(await answer("www.example.org", "DE"), ["203.0.113.250"]);
+  await confirm();
+  assert.deepEqual(await answer("www.example.org", "DE"), ["203.0.113.250"]);
+  await sees(page.getByRole("region", { name: "Definition" }), /API Made or changed at run time/);
+  await button("Undo").last().click();
+  await confirm();
+  assert.match((await answer("www.example.org", "DE"))[0]!, /^192\.0\.2\.1\d$/);
+  assert.equal((await written("policies/www")).source, "file");
+}
+
+async function conflict(tools: Tools): Promise<void> {
+  const { cdn, page, dialog, open, button, field, confirm, table, written } = tools;
+  await open("/policies/mixed");
+  await button("Edit policy mixed").click();
+  await field("TTL in seconds").fill("120");
+  await button("Text").click();
+  assert.match(await field("YAML").inputValue(), /sticky: \{ v4: 16 \}\nttlSecs: 120/);
+  const text = await field("YAML").inputValue();
+  await field("YAML").fill(`${text}fence: [`);
+  await button("Form").click();
+  await sees(dialog.locator(".field-error"), /^line \d+: /);
+  await field("YAML").fill(`${text}fence: true`);
+  await button("Form").click();
+  await sees(dialog, /edited as text: match, sticky, fence/);
+  await button("Preview").click();
+  await sees(table("Your change"), /TTL in seconds\s+not set\s+120/);
+  await cdn.api("/api/v1/resources/policies/mixed", "PATCH", { set: { ttlSecs: 90, answers: 2 } });
+  await button("Apply").click();
+  await sees(
+    dialog.getByRole("alert"),
+    /Somebody else has changed[\s\S]*Records in an answer\s+not set\s+2/,
+  );
+  await sees(table("Your change"), /TTL in seconds\s+90\s+120/);
+  await assertSoundEverywhere(page);
+  assert.equal((await written("policies/mixed")).value.ttlSecs, 90);
+  await button("Back").click();
+  assert.equal(await field("TTL in seconds").inputValue(), "120");
+  await button("Preview").click();
+  await confirm();
+  const { match, ...rest } = (await written("policies/mixed")).value;
+  assert.deepEqual(rest, { sticky: { v4: 16 }, ttlSecs: 120, answers: 2, fence: true });
+  assert.equal(match["EU/DE"], "policy:www");
+  await button("Reset to the files: policy mixed").click();
+  await confirm();
+  assert.equal((await written("policies/mixed")).source, "file");
+}
+
+async function createAndDelete(tools: Tools): Promise<void> {
+  const { page, dialog, open, button, field, confirm, written } = tools;
+  const submit = async (values: Record<string, string>) => {
+    for (const [name, value] of Object.entries(values)) await field(name).fill(value);
+    await button("Preview").click();
+  };
+  await open("/pops");
+  await button("New POP").click();
+  await submit({ Name: "fra", Latitude: "52.3", Longitude: "4.8" });
+  await sees(dialog.locator(".field-error"), /exists already/);
+  await submit({ Name: "ams" });
+  await confirm();
+  await sees(page.locator("h1"), /^ams$/);
+
+  await open("/pools");
+  await button("New pool").click();
+  await submit({ Name: "edge", "Its POP": "ams", "Its address or host name": "192.0.2.240" });
+  await confirm();
+  await button("New endpoint").click();
+  await submit({ Name: "second", POP: "ams", "IPv4 address": "192.0.2.999" });
+  await until(
+    "the address is marked",
+    async () => (await field("IPv4 address").getAttribute("aria-invalid")) === "true",
+  );
+  await submit({ "IPv4 address": "192.0.2.241" });
+  await confirm();
+  await button("Edit pool edge").click();
+  await submit({ Probes: "monitor" });
+  await confirm();
+  const { value } = await written("pools/edge");
+  assert.deepEqual([value.probes, Object.keys(value.endpoints)], [["monitor"], ["main", "second"]]);
+  await button("Delete pool edge").click();
+  await confirm("Delete");
+  await sees(page.locator("h1"), /^Steering$/);
+  assert.equal((await written("pools/edge")).status, 404);
+  await button("Undo").last().click();
+  await confirm();
+  assert.deepEqual((await written("pools/edge")).value, value);
+
+  await open("/pools/backup");
+  await button("Delete pool backup").click();
+  await sees(dialog.getByRole("alert"), /not valid[\s\S]*backup/);
+  await page.keyboard.press("Escape");
+}
+
+async function forceAndReset(tools: Tools): Promise<void> {
+  const { cdn, page, dialog, open, button, field, confirm, written } = tools;
+  await cdn.api("/api/v1/resources/pools/edge", "PATCH", { set: { drain: true } });
+  await open("/policies/video");
+  await button("Edit policy video").click();
+  await field("Pools").fill("edge");
+  await button("Preview").click();
+  await sees(dialog, /video\.example\.org/);
+  assert.equal(await button("Apply").getAttribute("aria-disabled"), "true");
+  await dialog.getByRole("checkbox").check();
+  await confirm();
+  assert.deepEqual((await written("policies/video")).value.pools, ["edge"]);
+
+  await open("/endpoints/www/syd3");
+  await button("Delete endpoint www/syd3").click();
+  await confirm("Delete");
+  await page.getByRole("link", { name: "Differences from the files" }).click();
+  await sees(page.getByRole("region", { name: "Endpoints" }), /www\/syd3\s+deleted/);
+  await assertSoundEverywhere(page);
+  await button("Reset to the files: endpoint www/syd3").click();
+  await confirm();
+  assert.equal((await written("endpoints/www/syd3")).source, "file");
+}
+
+async function readOnly({ page, open, button }: Tools): Promise<void> {
+  await page.setExtraHTTPHeaders({ authorization: "Bearer read-secret" });
+  await page.reload();
+  for (const address of ["/changes", "", "/policies/video", "/pools", "/pools/edge", "/pops/fra"]) {
+    await open(address);
+    await sees(page.locator("main"), /^(?![\s\S]*Loading)[\s\S]*video/);
+    assert.equal(await button(/^(New|Edit|Delete|Reset|Drain)/).count(), 0, address);
+  }
+}
+
+test("the view Steering", { skip: skipBrowser }, async (t) => {
+  const cdn = await startWorld(t);
+  const tools = toolsOf(cdn, await openConsole(cdn.site, `${cdn.url}/#/steering`));
+  await t.test("lists and pages have trouble first", () => lists(tools));
+  await t.test("sources and ALIAS targets; a held list is accepted", () => sources(tools));
+  await t.test("a policy is changed after a preview, and that is undone", () =>
+    changeAndUndo(tools),
+  );
+  await t.test("a conflict loses neither change, nor a key of the text", () => conflict(tools));
+  await t.test("POPs, pools and endpoints are created and deleted", () => createAndDelete(tools));
+  await t.test("a loss of addresses needs consent; the files come back", () =>
+    forceAndReset(tools),
+  );
+  await t.test("a reader is offered no change", () => readOnly(tools));
+});
