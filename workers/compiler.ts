@@ -33,6 +33,7 @@ import {
 } from "../src/compile/zone.ts";
 import { doZonePart } from "../src/compile/zone-parts.ts";
 import { withSteered } from "../src/compile/zone-source.ts";
+import type { RevisionTask } from "../src/features/cluster/revision-jobs.ts";
 import { FINGERPRINT } from "../src/layout/gen/enums.ts";
 import { collectGarbage } from "../src/system/garbage.ts";
 import { giveWay, NICE_COMPILE } from "../src/system/priority.ts";
@@ -148,6 +149,13 @@ export async function signHelper(link: WorkLink): Promise<void> {
 export async function overrides(job: OverridesJob): Promise<Overrides> {
   if (isOther) throw new Error(OTHER);
   return (await import("../src/compile/overrides.ts")).findOverrides(job);
+}
+
+/** Compares two revisions of a cluster. */
+export async function revisions({ kind, stateFolder, job }: RevisionTask): Promise<unknown> {
+  if (isOther) throw new Error(OTHER);
+  const { revisionJobs } = await import("../src/features/cluster/revision-jobs.ts");
+  return revisionJobs[kind](stateFolder, job as never);
 }
 
 /** For a server that joins a cluster. */

@@ -53,6 +53,7 @@ import { pageReply, pageRows } from "./page.ts";
 import { sendPieces } from "./pieces.ts";
 import { routes } from "./routes.ts";
 import { acceptTls } from "./secure.ts";
+import { SIGN_IN_PATH, signInReply } from "./sign-in.ts";
 
 /** The access rights and the encryption of the API over TCP. */
 export interface Access extends Credentials {
@@ -149,6 +150,11 @@ export function createApp(options: AppOptions): FastifyInstance {
     send(reply, describe()),
   );
   addPages(app);
+  app.get(SIGN_IN_PATH, { config: { role: "read", rights: "own" } }, (request, reply) => {
+    const caller = callers.get(request) ?? SOCKET_OWNER;
+    const hasTokens = options.access?.rules().hasTokens ?? false;
+    return send(reply, signInReply(caller, (request.query as Params)["role"], hasTokens));
+  });
   handleErrors(app, options);
   return app;
 }
@@ -424,7 +430,7 @@ function send(reply: FastifyReply, given: Reply, broken?: (error: unknown) => vo
 /** The path is not ours, or it is and the method is not. */
 function answerUnknown(request: FastifyRequest, reply: FastifyReply): FastifyReply {
   const path = request.url.split("?", 1)[0]!;
-  const texts = [OPENAPI_PATH, ...pageRows.map((row) => row.path)];
+  const texts = [OPENAPI_PATH, SIGN_IN_PATH, ...pageRows.map((row) => row.path)];
   const methods = [...served, ...texts.map((one) => ({ path: one, method: "GET" as const }))]
     .filter((row) => patternOf(row.path).test(path))
     .flatMap((row) => (row.method === "GET" ? ["GET", "HEAD"] : [row.method]));

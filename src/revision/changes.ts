@@ -308,9 +308,21 @@ function decide(state: ClusterState, command: Extract<Command, { kind: "change" 
 
 export type RolledOut = Revision & Required<Pick<Revision, "rollout">>;
 
+interface Listed {
+  readonly number: number;
+  readonly rollout?: { readonly percent: number } | undefined;
+}
+
 /** The one in force: the last that all clients get, or got. */
-export function currentRevision(revisions: readonly Revision[]): Revision | undefined {
+export function currentRevision<T extends Listed>(revisions: readonly T[]): T | undefined {
   return revisions.findLast(({ rollout }) => (rollout?.percent ?? 100) === 100);
+}
+
+/** The one that a revision has replaced: those that were withdrawn do not count. */
+export function revisionBefore(revisions: readonly Listed[], revision: number): number {
+  return (
+    currentRevision(revisions.filter(({ number }) => number < revision))?.number ?? revision - 1
+  );
 }
 
 export function currentNumber({ revisions }: Pick<ClusterState, "revisions">): number {

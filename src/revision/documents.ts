@@ -36,6 +36,8 @@ export interface MoveRequest {
   readonly percent: number | null;
   /** What its author has seen: nothing changes if another share of the clients has the revision now. */
   readonly after?: number | undefined;
+  /** Nor does anything change if another revision is being rolled out. */
+  readonly revision?: number | undefined;
   readonly author: string;
   readonly reason: string;
 }
@@ -54,6 +56,12 @@ export type RevisionDocument = Plain<z.infer<typeof schemas.revisionShape>>;
 /** What new files would do to the changes that were made at run time. */
 export type PreviewDocument = Plain<z.infer<typeof schemas.previewShape>>;
 
+/** The files in which two revisions differ. */
+export type ChangesDocument = Plain<z.infer<typeof schemas.changesShape>>;
+
+/** What a return to an earlier revision would do. */
+export type RollbackDocument = Plain<z.infer<typeof schemas.rollbackShape>>;
+
 /** A change that is proposed: all files by path, and the content of those that are new. */
 export interface ChangeRequest {
   readonly base: number;
@@ -61,6 +69,8 @@ export interface ChangeRequest {
   readonly reason: string;
   readonly files: readonly (readonly [path: string, digest: FileDigest])[];
   readonly contents: readonly Uint8Array[];
+  /** In place of `files`: those of this revision. Only for the cluster thread of the same process. */
+  readonly filesOf?: number;
   /** Only a part of the clients gets it at first. */
   readonly staged?: StagesRequest | undefined;
   /** It may break changes by API. Only given if it does: version 0.2.0 refuses the field. */

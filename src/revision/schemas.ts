@@ -64,6 +64,10 @@ const standing = {
     })
     .optional()
     .describe("Its copy of the changes made at run time. Not given by earlier versions."),
+  progress: z
+    .enum(["serves", "refuses", "pending", "unreachable"])
+    .optional()
+    .describe("How it stands to the latest revision. `pending`: it does not serve it yet."),
 };
 
 export const clusterShape = z.looseObject({
@@ -119,9 +123,20 @@ export const clusterShape = z.looseObject({
       inForce: inForce.optional(),
       reasons: texts.optional().describe("Why it does not serve the latest revision."),
       report,
+      servers: texts.optional().describe("The servers of the cluster, where changes are made."),
     })
     .optional()
     .describe("Only of a server that follows a cluster."),
+  warnings: texts.optional().describe("What needs attention, and concerns no single server."),
+  followers: z
+    .looseObject({
+      connected: count,
+      serving: count.describe("Of those, how many serve the latest revision."),
+      absent: count,
+      next: text.describe("The cursor of the next followers; empty after the last one."),
+    })
+    .optional()
+    .describe("Of all followers, also those that the query leaves out."),
 });
 
 export const rolloutShape = z.looseObject({
@@ -195,4 +210,53 @@ export const previewShape = z.looseObject({
   missing: texts.describe(
     "Digests of files that the server needs first. Send them, and ask again; until then the other lists are empty.",
   ),
+});
+
+const diffLineShape = z.looseObject({
+  sign: text.describe(
+    "`-` removed, `+` added, a space unchanged, `@` for lines that are left out.",
+  ),
+  text,
+  before: count.describe("Its number in the revision `from`; 0 if it is not there."),
+  after: count.describe("Its number in the revision `to`; 0 if it is not there."),
+});
+
+export const changesShape = z.looseObject({
+  from: count,
+  to: count,
+  count: count.describe("Files that differ and match `find`."),
+  files: z
+    .array(
+      z.looseObject({
+        path: text,
+        change: z.enum(["added", "removed", "changed"]),
+        sizeBefore: count.optional().describe("Bytes."),
+        sizeAfter: count.optional().describe("Bytes."),
+        shown: z
+          .enum(["all", "part", "binary", "large"])
+          .optional()
+          .describe(
+            "`part`: the first 1,000 lines. Binary files and those above 64 MiB have none.",
+          ),
+        added: count.optional().describe("Lines."),
+        removed: count.optional().describe("Lines."),
+        lines: z.array(diffLineShape).optional(),
+      }),
+    )
+    .describe("`azimuth.yaml` first. Only `/diff` has more than `path` and `change`."),
+  next: text.describe("The cursor of the next files; empty after the last one."),
+});
+
+export const rollbackShape = z.looseObject({
+  revision: count,
+  inForce: count.describe("The revision that it would replace."),
+  changedFiles: count,
+  withdraws: z
+    .looseObject({ revision: count, percent })
+    .nullable()
+    .describe("The revision that is being rolled out, and has to be withdrawn first."),
+  overridden: previewShape.shape.overridden,
+  broken: previewShape.shape.broken,
+  losses: texts.describe("Names that would lose addresses, with the present health."),
+  doubts: texts.describe("Checks that could not be made, with the reason."),
 });

@@ -73,6 +73,8 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/table/kept-zone.ts": "test/unit/reload/signing.test.ts: a served zone gets signed in place",
   "src/table/signed-facts.ts": "test/unit/reload/signing.test.ts reads them from the table",
   "src/reload/log-faults.ts": "test/unit/reload/loop.test.ts",
+  "src/features/cluster/replies.ts":
+    "test/unit/features/cluster/run.test.ts asks the routes that use it",
   "src/features/cluster/routes.ts": "test/unit/features/cluster/run.test.ts asks each of them",
   "src/features/cluster/keys/file-vault.ts":
     "test/unit/features/dnssec/keyring.test.ts has signers with real vaults",
@@ -551,7 +553,14 @@ export const corePackages: Readonly<Record<string, readonly string[]>> = {
 /** The only features that import other features. */
 export const featureImports: Readonly<Record<string, readonly string[]>> = {
   // A drain applies to all servers, and a staged revision runs its own strategies and has the changes by API.
-  "features/cluster": ["features/drain", "features/resources", "features/strategies"],
+  // The preview of a rollback uses the present health and lookups.
+  "features/cluster": [
+    "features/discovery",
+    "features/drain",
+    "features/probes",
+    "features/resources",
+    "features/strategies",
+  ],
   // The summary of a policy has its queries per second.
   "features/steering": ["features/impact"],
   // The targets of ALIAS records are lookups like any other.

@@ -109,6 +109,7 @@ function Navigation(props: { offered: readonly ViewRow[]; current: ViewRow | und
 
 function Identity({ caller }: { caller: CallerDocument }) {
   const { server, name, role } = caller;
+  const address = useAddress();
   useLayoutEffect(() => {
     const listener = (event: Event): void => {
       document.title = `${(event as CustomEvent<string>).detail} – ${server} – Azimuth`;
@@ -120,6 +121,9 @@ function Identity({ caller }: { caller: CallerDocument }) {
     <div class="identity">
       <strong>{server}</strong>
       <span>{name === "" ? `role ${role}` : `${name}, role ${role}`}</span>
+      {name === "" && (
+        <a href={`./sign-in${href(address.parts, Object.fromEntries(address.query))}`}>Sign in</a>
+      )}
       <a href="./api">API</a>
     </div>
   );

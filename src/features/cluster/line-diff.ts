@@ -3,8 +3,18 @@
 import { diffArrays } from "diff";
 
 export interface DiffLine {
+  /** `@` stands for lines that are left out. */
   readonly sign: " " | "-" | "+" | "@";
   readonly text: string;
+  /** Its number in each version, from 1; 0 in one that does not have it. */
+  readonly before: number;
+  readonly after: number;
+}
+
+/** Lines in a row that have the same sign. */
+interface Run {
+  readonly sign: " " | "-" | "+";
+  readonly lines: readonly string[];
 }
 
 /** Lines around a change. */
@@ -13,7 +23,7 @@ const CONTEXT = 3;
 const DIFFERENCES_MAX = 1000;
 
 /** Empty for equal texts. */
-export function diffTexts(before: string, after: string): readonly DiffLine[] {
+export function diffTexts(before: string, after: string): Iterable<DiffLine> {
   if (before === after) return [];
   const [a, b] = [linesOf(before), linesOf(after)];
   // Equal ends are cut off, so that they are not shown as replaced when the rest is.
@@ -22,12 +32,12 @@ export function diffTexts(before: string, after: string): readonly DiffLine[] {
   let tail = 0;
   const room = Math.min(a.length, b.length) - head;
   while (tail < room && a[a.length - 1 - tail] === b[b.length - 1 - tail]) tail += 1;
-  const middle = changed(a.slice(head, a.length - tail), b.slice(head, b.length - tail));
-  return hunksOf([
-    ...signed(" ", a.slice(0, head)),
-    ...middle,
-    ...signed(" ", a.slice(a.length - tail)),
-  ]);
+  const runs: Run[] = [
+    { sign: " ", lines: a.slice(0, head) },
+    ...changed(a.slice(head, a.length - tail), b.slice(head, b.length - tail)),
+    { sign: " ", lines: a.slice(a.length - tail) },
+  ];
+  return hunksOf(runs.filter(({ lines }) => lines.length > 0));
 }
 
 function linesOf(text: string): readonly string[] {
@@ -35,32 +45,37 @@ function linesOf(text: string): readonly string[] {
   return text.replace(/\n$/, "").split("\n");
 }
 
-/** All lines of both texts, each with its sign. */
-function changed(a: string[], b: string[]): DiffLine[] {
+/** All lines of both texts. */
+function changed(a: string[], b: string[]): Run[] {
   const parts = diffArrays(a, b, { maxEditLength: DIFFERENCES_MAX });
-  if (parts === undefined) return [...signed("-", a), ...signed("+", b)];
-  return parts.flatMap(({ added, removed, value }) =>
-    signed(added ? "+" : removed ? "-" : " ", value),
-  );
-}
-
-function signed(sign: DiffLine["sign"], lines: readonly string[]): DiffLine[] {
-  return lines.map((text) => ({ sign, text }));
+  if (parts === undefined) {
+    return [
+      { sign: "-", lines: a },
+      { sign: "+", lines: b },
+    ];
+  }
+  return parts.map(({ added, removed, value }) => {
+    return { sign: added ? "+" : removed ? "-" : " ", lines: value };
+  });
 }
 
 /** Changes with their surroundings, and where each begins. */
-function hunksOf(lines: readonly DiffLine[]): readonly DiffLine[] {
-  const near = new Uint8Array(lines.length);
-  lines.forEach(({ sign }, i) => {
-    if (sign !== " ") near.fill(1, Math.max(0, i - CONTEXT), i + CONTEXT + 1);
-  });
-  const shown: DiffLine[] = [];
-  let line = 0;
-  lines.forEach((one, i) => {
-    if (one.sign !== "+") line += 1;
-    if (near[i] !== 1) return;
-    if (i > 0 && near[i - 1] !== 1) shown.push({ sign: "@", text: `line ${line}` });
-    shown.push(one);
-  });
-  return shown;
+function* hunksOf(runs: readonly Run[]): Generator<DiffLine> {
+  let [before, after] = [0, 0];
+  for (const [i, { sign, lines }] of runs.entries()) {
+    const head = i === 0 ? 0 : CONTEXT;
+    const tail = i === runs.length - 1 ? 0 : CONTEXT;
+    const skipped = sign === " " ? lines.length - head - tail : 0;
+    for (let at = 0; at < lines.length; at += 1) {
+      if (at === head && skipped > 0) {
+        if (tail === 0) return;
+        [at, before, after] = [at + skipped, before + skipped, after + skipped];
+        yield { sign: "@", text: `line ${before + 1}`, before: 0, after: 0 };
+      }
+      if (sign !== "+") before += 1;
+      if (sign !== "-") after += 1;
+      const place = { before: sign === "+" ? 0 : before, after: sign === "-" ? 0 : after };
+      yield { sign, text: lines[at]!, ...place };
+    }
+  }
 }

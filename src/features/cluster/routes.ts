@@ -7,35 +7,37 @@
  * ETag: with `If-Match` a new one is created only if there is no later one (RFC 9110 §13.1.1).
  */
 import * as z from "zod";
-import { AUTHOR_MAX, isPlainText, REASON_MAX } from "../../control/forced-order.ts";
+import { pageQuery } from "../../http/paging.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
 import { list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
 import { idField } from "../../resource/fields.ts";
 import { CHANGE_SIZE_MAX } from "../../revision/changes.ts";
 import type {
-  ChangeResult,
-  ClusterAnswers,
-  ClusterQuestion,
-  ClusterReply,
   FilePart,
-  HistoryRow,
   MoveRequest,
   PreviewDocument,
-  RevisionDocument,
   RevisionFiles,
 } from "../../revision/documents.ts";
-import { busyText, STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../../revision/rollout.ts";
+import { STAGE_SECS_MAX, STAGES_WANTED, stagesTrouble } from "../../revision/rollout.ts";
+import { fleetPage } from "./fleet-page.ts";
+import { historyRoutes } from "./history-routes.ts";
+import {
+  answer,
+  author,
+  authorOf,
+  baseIn,
+  breaksReply,
+  noCluster,
+  noMajority,
+  reason,
+  resultReply,
+  revisionOf,
+} from "./replies.ts";
 import { type ClusterAccess, service } from "./service.ts";
 
 const route = routeOf(service);
 
 const digest = z.string().regex(/^[0-9a-f]{64}$/, "is not a SHA-256 digest in hexadecimal");
-const author = z
-  .string()
-  .max(AUTHOR_MAX)
-  .refine(isPlainText, "has control characters")
-  .default("")
-  .describe("Name of the person or program that makes the change.");
 
 const serverBody = z.strictObject({
   address: z
@@ -45,13 +47,6 @@ const serverBody = z.strictObject({
     .describe("Address and port where the others reach it. Without it, the one that it had."),
   author,
 });
-
-const reason = z
-  .string()
-  .max(REASON_MAX)
-  .refine(isPlainText, "has control characters")
-  .default("")
-  .describe("Reason, which the history shows.");
 
 const stagedBody = z
   .strictObject({
@@ -66,6 +61,21 @@ const stagedBody = z
   .describe(
     "Roll the revision out in stages. What is not given is in `node.cluster.rollout` of the server.",
   );
+
+const SEEN =
+  "The revision that you have seen. If another one is being rolled out now, nothing changes, and the status is 422.";
+
+const fleetQuery = z.strictObject({
+  find: z
+    .string()
+    .max(255)
+    .default("")
+    .describe("Only followers with this in their name, or in that of the server that they follow."),
+  limit: pageQuery.shape.limit.describe("Followers at most, those that need attention first."),
+  cursor: pageQuery.shape.cursor.describe(
+    "Where to go on: `followers.next` of the previous reply.",
+  ),
+});
 
 const moveBody = z.strictObject({
   author,
@@ -84,6 +94,7 @@ const moveBody = z.strictObject({
     .describe(
       "Percentage of the clients that you have seen. If another one has the revision now, nothing changes, and the status is 422.",
     ),
+  revision: z.int().min(1).optional().describe(SEEN),
 });
 
 const revisionBody = z.strictObject({
@@ -114,8 +125,6 @@ const offsetQuery = z.strictObject({
   offset: z.coerce.number().int().min(0).default(0).describe("Bytes before the part."),
 });
 
-const noCluster = one("Problem", "This server has no cluster, or there is no such thing.", 404);
-const noMajority = one("Problem", "No majority of the servers can be reached, see `detail`.", 503);
 const refused = one("Problem", "The request was refused, see `detail`.", 422);
 const serverParam = { server: "Name of the server." };
 const fileParam = { digest: "SHA-256 of the file, in hexadecimal." };
@@ -149,7 +158,11 @@ const stagedRoutes: readonly RouteRow[] = [
     role: "admin",
     path: "/api/v1/rollout",
     doc: "Withdraws the revision: all clients get the one in force.",
-    query: z.strictObject({ author, reason }),
+    query: z.strictObject({
+      author,
+      reason,
+      revision: z.coerce.number().int().min(1).optional().describe(SEEN),
+    }),
     replies: [one("Rollout", "The servers have agreed."), noCluster, refused],
     handle: (cluster, given, { caller }) => moveRollout(cluster, caller, { percent: 0, ...given }),
   }),
@@ -162,9 +175,10 @@ export const routes: readonly RouteRow[] = [
     role: "read",
     path: "/api/v1/fleet",
     doc: "The servers of the cluster, as this one sees them.",
-    query: noQuery,
+    query: fleetQuery,
     replies: [one("Fleet", "The servers."), noCluster, noMajority],
-    handle: (cluster) => answer(cluster, { kind: "fleet" }, jsonReply),
+    handle: (cluster, query) =>
+      answer(cluster, { kind: "fleet" }, (fleet) => jsonReply(fleetPage(fleet, query))),
   }),
   route({
     id: "addServer",
@@ -310,27 +324,10 @@ export const routes: readonly RouteRow[] = [
     },
   }),
   ...stagedRoutes,
+  ...historyRoutes,
 ];
 
-/** The answer of the cluster as a reply; `status` is that of a refusal. */
-async function answer<K extends ClusterQuestion["kind"]>(
-  cluster: ClusterAccess,
-  question: Extract<ClusterQuestion, { readonly kind: K }>,
-  reply: (value: ClusterAnswers[K]) => Reply,
-  status = 503,
-): Promise<Reply> {
-  const outcome: ClusterReply = await cluster.ask(question);
-  if (outcome.kind === "answer") return reply(outcome.value as ClusterAnswers[K]);
-  return problemReply(outcome.kind === "refused" ? status : 404, `${outcome.detail}.`);
-}
-
 const doneReply = (): Reply => jsonReply({ ok: true, reasons: [] });
-
-/** The name that the client gives is shown beside its verified identity. */
-function authorOf(name: string, caller: string): string {
-  if (caller === "") return name;
-  return name === "" ? caller : `${name} (${caller})`;
-}
 
 function changeServer(
   cluster: ClusterAccess,
@@ -348,12 +345,6 @@ function moveRollout(cluster: ClusterAccess, caller: string, request: MoveReques
   return answer(cluster, { kind: "move", ...request, author }, jsonReply, 422);
 }
 
-function revisionOf({ number, atMs, author, reason, rollout }: HistoryRow): RevisionDocument {
-  const about = { number, at: new Date(atMs).toISOString(), author, reason };
-  if (rollout === undefined) return about;
-  return { ...about, rollout: { percent: rollout.percent, why: rollout.why } };
-}
-
 function filesReply({ revision, files }: RevisionFiles): Reply {
   const about =
     revision === null ? { number: 0, at: null, author: "", reason: "" } : revisionOf(revision);
@@ -365,46 +356,26 @@ function partReply({ size, offset, data }: FilePart): Reply {
   return jsonReply({ size, offset, data: Buffer.from(data).toString("base64") });
 }
 
-const BREAKS = "The files would break changes by API. Change these resources first, or use force.";
-
 async function createRevision(
   cluster: ClusterAccess,
   _: object,
   { caller, ifMatch }: { readonly caller: string; readonly ifMatch?: string | undefined },
   body: z.infer<typeof revisionBody>,
 ): Promise<Reply> {
-  const given = /^\s*"(\d{1,9})"\s*$/.exec(ifMatch ?? "")?.[1];
-  if (ifMatch !== undefined && ifMatch.trim() !== "*" && given === undefined) {
-    return fieldReply("If-Match", 'If-Match must be the ETag of a revision, such as "7", or *.');
-  }
+  const given = baseIn(ifMatch);
+  if (given !== null && typeof given !== "number") return given;
   const files = body.files.map((one) => [one.path, one.digest] as const);
   const broken = body.force || body.staged?.force ? [] : await cluster.brokenBy(new Map(files));
-  if (broken.length > 0) {
-    const errors = broken.map((detail) => ({ field: "force", detail }));
-    return problemReply(422, BREAKS, broken, errors);
-  }
+  if (broken.length > 0) return breaksReply(broken);
   const make = (base: number): Promise<Reply> => {
     const who = { author: authorOf(body.author, caller), reason: body.reason };
     const { staged } = body;
     const request = { kind: "change", base, ...who, files, contents: [], staged } as const;
     return answer(cluster, request, (result) => resultReply(base, result));
   };
-  if (given !== undefined) return make(Number(given));
+  if (given !== null) return make(given);
   const latest = await cluster.ask({ kind: "files", revision: null });
   if (latest.kind !== "answer")
     return answer(cluster, { kind: "files", revision: null }, filesReply);
   return make((latest.value as RevisionFiles).revision?.number ?? 0);
-}
-
-function resultReply(base: number, result: ChangeResult): Reply {
-  if (result.kind === "conflict") {
-    const detail = `Revision ${result.current} was made meanwhile, and the change is for revision ${base}.`;
-    return problemReply(412, detail);
-  }
-  if (result.kind === "busy") {
-    const { revision, percent } = result;
-    return problemReply(409, `${busyText(revision, percent)}.`);
-  }
-  const { revision } = result;
-  return { ...jsonReply(revisionOf(revision)), headers: { etag: `"${revision.number}"` } };
 }

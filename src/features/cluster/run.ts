@@ -7,6 +7,7 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { hasError } from "../../base/faults.ts";
+import { revisionBefore } from "../../revision/changes.ts";
 import type {
   ClusterDocument,
   HistoryRow,
@@ -188,7 +189,9 @@ export function runDiff(
 ): Promise<number> {
   return endWith(async () => {
     const [from, to] =
-      second === null ? [await revisionBefore(context, first), first] : [first, second];
+      second === null
+        ? [revisionBefore(await ask(context, { kind: "history" }), first), first]
+        : [first, second];
     const filesOf = (revision: number): Promise<RevisionFiles> =>
       revision === 0
         ? Promise.resolve({ revision: null, files: [] })
@@ -198,13 +201,6 @@ export function runDiff(
     await showChanges(context, before.files, after.files, new Map());
     return exitCodes.GOOD;
   });
-}
-
-/** The one that this one has replaced: revisions that were withdrawn do not count. */
-async function revisionBefore(context: ClusterContext, revision: number): Promise<number> {
-  const history = await ask(context, { kind: "history" });
-  const before = history.findLast((one) => one.number < revision && wasInForce(one));
-  return before?.number ?? revision - 1;
 }
 
 type Files = RevisionFiles["files"];
@@ -422,7 +418,7 @@ async function showChanges(
   const { diffTexts } = await import("./line-diff.ts");
   for (const path of paths) {
     const lines = diffTexts(await textOf(old.get(path)), await textOf(next.get(path)));
-    context.terminal.out(diffText(path, lines, colour));
+    context.terminal.out(diffText(path, [...lines], colour));
   }
   return paths.length > 0;
 }

@@ -60,6 +60,23 @@ export function warningLines(cluster: ClusterDocument): readonly string[] {
   const warnings = [...servers, { name, report: following?.report }].flatMap((one) =>
     (one.report?.warnings ?? []).map((text) => `${one.name}: ${text}`),
   );
+  const copying = servers
+    .filter(({ store }) => store?.isShared === false)
+    .map((one) => `${one.name}: waits for a copy of the store, and takes no changes until then`);
+  return [
+    ...firstOf([...warnings, ...copying]),
+    ...commonWarningLines(cluster),
+    ...absenceLines(cluster),
+  ];
+}
+
+/** The warnings that concern no single server. */
+export function commonWarningLines({
+  name,
+  members,
+  subscribers = [],
+}: ClusterDocument): readonly string[] {
+  const servers = [...members, ...subscribers];
   const version = members.find((one) => one.name === name)?.report?.digest?.version;
   const others = servers.filter(
     ({ revision, report }) =>
@@ -67,17 +84,12 @@ export function warningLines(cluster: ClusterDocument): readonly string[] {
   );
   const isMixed = version !== undefined && others.length > 0;
   const mixed = `Not compared with ${name}, because of another version: ${namesText(others)}`;
-  const copying = servers
-    .filter(({ store }) => store?.isShared === false)
-    .map((one) => `${one.name}: waits for a copy of the store, and takes no changes until then`);
   const reached = members.map((one) => (one.role === "unreachable" ? undefined : one));
   const hasEtcd = members.some(({ role }) => role === "member");
   return [
     ...(!hasEtcd && hasFewCopies(reached) ? [FEW_COPIES] : []),
-    ...firstOf([...warnings, ...copying]),
     ...(isMixed ? [mixed] : []),
     ...unsignedLines(servers),
-    ...absenceLines(cluster),
   ];
 }
 

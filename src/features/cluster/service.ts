@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Connects the parts of the cluster that run in the control thread (control/). */
 
+import { createPool } from "../../compile/pool.ts";
 import { defineService, type Host, type Service } from "../../reload/service.ts";
 import type { ClusterQuestion, ClusterReply } from "../../revision/documents.ts";
 import type { Tree, TreeChanges } from "../../revision/revision.ts";
@@ -13,6 +14,7 @@ import { createRevisions, type Revisions } from "./control/revisions.ts";
 import { createStagedRevision } from "./control/staged-revision.ts";
 import type { VaultQuestion } from "./keys/vault.ts";
 import type { LoadExchange } from "./load/control.ts";
+import type { RevisionJobs, RevisionTask } from "./revision-jobs.ts";
 import { openSignedZones } from "./signed/control.ts";
 
 export interface ClusterAccess extends Service {
@@ -23,6 +25,11 @@ export interface ClusterAccess extends Service {
   preview(changes: TreeChanges): Promise<ClusterReply>;
   /** One line for each change by API that a revision with these files would break. */
   brokenBy(files: Tree): Promise<readonly string[]>;
+  /** Runs a job on the files of two revisions. All share one thread, which ends when it is idle. */
+  compare<K extends keyof RevisionJobs>(
+    kind: K,
+    job: Parameters<RevisionJobs[K]>[1],
+  ): Promise<Awaited<ReturnType<RevisionJobs[K]>>>;
 }
 
 export const service = defineService("cluster", (host): ClusterAccess => {
@@ -60,6 +67,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     host.reloadFiles,
   );
   const load = exchangeLoad(host);
+  let pool: ReturnType<typeof createPool> | undefined;
   return {
     extend: staged.extend,
     onCommand(command) {
@@ -85,7 +93,14 @@ export const service = defineService("cluster", (host): ClusterAccess => {
       ...(signedZones?.warnings() ?? []),
       ...load.warnings(),
     ],
-    close: () => signedZones?.close(),
+    close() {
+      void pool?.destroy();
+      return signedZones?.close();
+    },
+    compare(kind, job) {
+      pool ??= createPool(host.entries.compiler);
+      return pool.run({ kind, stateFolder, job } satisfies RevisionTask, { name: "revisions" });
+    },
     standing: cluster.standing,
     ask: cluster.ask,
     preview: async (changes) => (await import("./control/preview.ts")).preview(host, changes),

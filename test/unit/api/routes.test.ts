@@ -62,6 +62,7 @@ test("what a route sends has the shape that it promises", async () => {
     putFile: { size: 3, offset: 0, data: "YWJj" },
     createRevision: { files: [{ path: "azimuth.yaml", digest }] },
     previewRevision: { files: [{ path: "azimuth.yaml", digest }] },
+    rollBack: {},
     promoteRollout: { percent: 30 },
     reportLoad: { latencies: { at: 1, ms: { "192.0.2.0/24": 12.5 } } },
     reportLatencies: { latencies: [{ pop: "fra", ms: 12.5 }] },

@@ -205,6 +205,10 @@ function fleetAnswer(question: ClusterQuestion): unknown {
   return answers[question.kind];
 }
 
+/** Two revisions with the same files. */
+const compare = async (kind: string) =>
+  kind === "diff" ? { count: 0, files: [], next: "" } : new Map();
+
 /** The methods of the server and of all its services in one object, so that a test can replace any. */
 export type SampleView = ControlView &
   Pick<StatusService, "live" | "status"> &
@@ -235,7 +239,7 @@ export function servicesOf(all: SampleView): Readonly<Record<string, object>> {
   return {
     acme: { list: all.challenges, add: all.addChallenge, remove: all.removeChallenge },
     anycast: { report: all.reportAnycast },
-    cluster: { ask: all.fleet, preview: all.preview, brokenBy: all.brokenBy },
+    cluster: { ask: all.fleet, preview: all.preview, brokenBy: all.brokenBy, compare },
     databases: { list: all.databases, put: all.putDatabase, change: all.changeDatabase },
     drain: all,
     explain: all,

@@ -357,7 +357,8 @@ function createAnswers(
   store: Store,
   document: () => ClusterDocument,
 ): (question: unknown) => Promise<unknown> {
-  const servers = cluster.follow.map((one) => one.name).join(" or ");
+  const names = cluster.follow.map((one) => one.name);
+  const servers = names.join(" or ");
   const refusal = `${name} only follows the cluster: run this on ${servers}`;
   const refuse = (): Promise<never> => Promise.reject(new Error(refusal));
   const agreement: Agreement = { confirmed: refuse, submit: refuse };
@@ -367,7 +368,10 @@ function createAnswers(
     if (asked.kind === "store") {
       throw new Error(`${name} only follows the cluster: send changes to ${servers}`);
     }
-    if (asked.kind === "fleet") return document();
+    if (asked.kind === "fleet") {
+      const own = document();
+      return { ...own, following: { ...own.following, servers: names } };
+    }
     const isKept = (revision: number | null): boolean => revision === currentNumber(store.state);
     if (asked.kind === "files") return isKept(asked.revision) ? changes.answer(asked) : refuse();
     const { kind } = asked;

@@ -139,9 +139,15 @@ export function createRolloutService(options: RolloutOptions): RolloutService {
 }
 
 /** Throws if the request does not fit the present stage. */
-function wantedPercent({ number, rollout }: RolledOut, { percent, after }: MoveRequest): number {
+function wantedPercent(
+  { number, rollout }: RolledOut,
+  { percent, after, revision }: MoveRequest,
+): number {
   const { percent: now } = rollout;
   // An undefined value arrives as null.
+  if ((revision ?? number) !== number) {
+    throw new Error(`revision ${number} is being rolled out, not ${revision}: nothing was changed`);
+  }
   if ((after ?? now) !== now) {
     throw new Error(`${placeText(number, now)}, not ${after} %: nothing was changed`);
   }

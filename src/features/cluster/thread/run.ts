@@ -10,6 +10,7 @@ import type { EtcdCluster, RaftCluster } from "../../../config/node/cluster.ts";
 import type {
   ClusterDocument,
   ClusterQuestion,
+  RevisionFiles,
   ServerOptions,
 } from "../../../revision/documents.ts";
 import { CLUSTER_SOCKET_NAME } from "../../../revision/revision.ts";
@@ -134,7 +135,7 @@ export async function runBackend(
   const proposals = createProposals(store, post);
   const socket = join(stateFolder, CLUSTER_SOCKET_NAME);
   const closeOperators = await listenToOperators(socket, async (asked) => {
-    const question = asked as Question;
+    const question = await withFiles(backend.changes, asked as Question);
     if (question.kind === "change") await proposals.prepare(question);
     return answerOperator(backend, question, ended.resolve);
   });
@@ -196,6 +197,13 @@ function openLoad(name: string, opened: Promise<Backend>, notify: Post) {
 }
 
 type Question = VaultQuestion | ClusterQuestion | ReplicaQuestion | RecoverQuestion;
+
+/** A rollback names its files by a revision, so that the control thread need not handle their list. */
+async function withFiles(changes: ChangeService, question: Question): Promise<Question> {
+  if (question.kind !== "change" || !question.filesOf) return question;
+  const found = await changes.answer({ kind: "files", revision: question.filesOf });
+  return { ...question, files: (found as RevisionFiles).files };
+}
 
 async function answerRecover(
   backend: Backend,

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { diffTexts } from "../../../../src/features/cluster/line-diff.ts";
 
 const signs = (before: string, after: string): readonly string[] =>
-  diffTexts(before, after).map(({ sign, text }) => `${sign}${text}`);
+  [...diffTexts(before, after)].map(({ sign, text }) => `${sign}${text}`);
 
 test("a changed line is shown with its context", () => {
   const text = "a\nb\nc\nd\ne\nf\ng\nh\ni\n";
@@ -28,7 +28,7 @@ test("a difference makes one text of the other, with the fewest lines", () => {
   const text = fc.array(fc.constantFrom("a", "b", "c"), { minLength: 1, maxLength: 3 });
   fc.assert(
     fc.property(text, text, (a, b) => {
-      const lines = diffTexts(`${a.join("\n")}\n`, `${b.join("\n")}\n`);
+      const lines = [...diffTexts(`${a.join("\n")}\n`, `${b.join("\n")}\n`)];
       if (a.join() === b.join()) return assert.equal(lines.length, 0);
       // So short that everything is context.
       const side = (other: string) =>
@@ -38,6 +38,18 @@ test("a difference makes one text of the other, with the fewest lines", () => {
       assert.equal(common, longestCommon(a, b));
     }),
   );
+});
+
+test("each line has its numbers in both texts, also after lines that are left out", () => {
+  const a = Array.from({ length: 30 }, (_, i) => `line${i}`);
+  const b = a.toSpliced(25, 1).toSpliced(12, 1, "x").toSpliced(5, 0, "y", "z");
+  const lines = [...diffTexts(a.join("\n"), b.join("\n"))];
+  for (const { sign, text, before, after } of lines.filter((one) => one.sign !== "@")) {
+    assert.equal(a[before - 1], sign === "+" ? undefined : text);
+    assert.equal(b[after - 1], sign === "-" ? undefined : text);
+  }
+  const gaps = lines.filter(({ sign }) => sign === "@").map(({ text }) => text);
+  assert.deepEqual([gaps, lines.at(-1)?.before], [["line 3", "line 10", "line 23"], 29]);
 });
 
 test("with too many differences, all between the equal ends is shown as replaced", () => {

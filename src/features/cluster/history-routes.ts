@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Routes that compare revisions, and return to an earlier one. */
+import * as z from "zod";
+import { reasonOf } from "../../base/reason.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { noQuery, one, type RouteRequest, type RouteRow, route } from "../../http/route.ts";
+import type { ControlView } from "../../http/view.ts";
+import { currentRevision, revisionBefore } from "../../revision/changes.ts";
+import type { HistoryRow, PreviewDocument, RollbackDocument } from "../../revision/documents.ts";
+import { SHARED_CONFIG_NAME } from "../../revision/revision.ts";
+import { changesShape, rollbackShape } from "../../revision/schemas.ts";
+import { service as discovery } from "../discovery/service.ts";
+import { service as drain } from "../drain/service.ts";
+import { service as probes } from "../probes/service.ts";
+import {
+  answer,
+  author,
+  authorOf,
+  baseIn,
+  breaksReply,
+  noCluster,
+  noMajority,
+  reason,
+  resultReply,
+  revisionOf,
+} from "./replies.ts";
+import type { Health } from "./revision-jobs.ts";
+import type { LookupDocument } from "./revision-losses.ts";
+import { service } from "./service.ts";
+
+const params = { revision: "Number of the revision, or `latest` for the one in force." };
+const CHANGES = { name: "RevisionChanges", shape: changesShape };
+
+const changesQuery = z.strictObject({
+  from: z.coerce
+    .number()
+    .int()
+    .min(0)
+    .optional()
+    .describe("The revision to compare with; 0 has no files. Default: the one that it replaced."),
+  find: z.string().max(4096).default("").describe("Only files whose path contains this."),
+  limit: z.coerce.number().int().min(1).max(1000).default(50).describe("Files at most."),
+  cursor: z
+    .string()
+    .regex(/^\d{0,9}$/, "is not `next` of a reply")
+    .default("")
+    .describe("Where to go on: `next` of the previous reply."),
+});
+
+const rollbackBody = z.strictObject({
+  author,
+  reason,
+  withdraws: z
+    .int()
+    .min(1)
+    .optional()
+    .describe("The revision that is being rolled out. It is withdrawn first."),
+  force: z.boolean().optional().describe("Go on even if the files break changes by API."),
+});
+
+export const historyRoutes: readonly RouteRow[] = [
+  route({
+    id: "getRevisionChanges",
+    method: "GET",
+    role: "read",
+    path: "/api/v1/revisions/:revision/changes",
+    doc: "The names of the files in which a revision differs from another one.",
+    params,
+    query: changesQuery,
+    replies: [one(CHANGES, "The files."), noCluster],
+    handle: (view, query, request) => changesReply(view, request, query, false),
+  }),
+  route({
+    id: "getRevisionDiff",
+    method: "GET",
+    role: "admin",
+    path: "/api/v1/revisions/:revision/diff",
+    doc: "The lines in which a revision differs from another one.",
+    params,
+    query: changesQuery,
+    replies: [one(CHANGES, "The files with their lines."), noCluster],
+    handle: (view, query, request) => changesReply(view, request, query, true),
+  }),
+  route({
+    id: "previewRollback",
+    method: "GET",
+    role: "admin",
+    path: "/api/v1/revisions/:revision/rollback",
+    doc: "What a return to this revision would override, break and withdraw.",
+    params,
+    query: noQuery,
+    replies: [
+      one(
+        { name: "RollbackPreview", shape: rollbackShape },
+        "The effects. The header ETag has the number of the revision in force.",
+      ),
+      noCluster,
+    ],
+    handle: (view, _, request) =>
+      withRevision(view, request, async (target, history) => {
+        const plan = await planRollback(view, target, history, true);
+        return { ...jsonReply(plan), headers: { etag: `"${plan.inForce}"` } };
+      }),
+  }),
+  route({
+    id: "rollBack",
+    tagOf: "own",
+    method: "POST",
+    role: "admin",
+    path: "/api/v1/revisions/:revision/rollback",
+    doc: "Makes a new revision with the files of this one, unless the revision in force has the same.",
+    params,
+    query: noQuery,
+    body: rollbackBody,
+    replies: [
+      one("Revision", "The revision that is in force now."),
+      noCluster,
+      one("Problem", "A revision is being rolled out, and `withdraws` does not name it.", 409),
+      one("Problem", "Another revision is in force than that of `If-Match`.", 412),
+      one("Problem", "The files would break changes by API, see `errors`.", 422),
+      noMajority,
+    ],
+    handle: (view, _, request, body) =>
+      withRevision(view, request, async (target, history) =>
+        rollBack(view, request, body, await planRollback(view, target, history, false), history),
+      ),
+  }),
+];
+
+const missingReply = (revision: number | string): Reply =>
+  problemReply(404, `There is no revision ${revision}, or it is not kept any more.`);
+
+async function withRevision(
+  view: ControlView,
+  request: RouteRequest,
+  then: (revision: HistoryRow, history: readonly HistoryRow[]) => Promise<Reply>,
+): Promise<Reply> {
+  const text = request.params["revision"]!;
+  if (text !== "latest" && !/^[1-9]\d{0,8}$/.test(text)) {
+    return fieldReply("revision", `${JSON.stringify(text)} is no number of a revision.`);
+  }
+  return answer(view.get(service), { kind: "history" }, (history) => {
+    const found =
+      text === "latest" ? currentRevision(history) : history.find((row) => row.number === +text);
+    if (found === undefined) return missingReply(text);
+    return then(found, history).catch((error) => problemReply(404, `${reasonOf(error)}.`));
+  });
+}
+
+function changesReply(
+  view: ControlView,
+  request: RouteRequest,
+  { find, limit, cursor, ...query }: z.infer<typeof changesQuery>,
+  hasLines: boolean,
+): Promise<Reply> {
+  return withRevision(view, request, async ({ number: to, tree: after }, history) => {
+    const { from = revisionBefore(history, to) } = query;
+    const before = from === 0 ? "" : history.find(({ number }) => number === from)?.tree;
+    if (before === undefined) return missingReply(from);
+    const job = { before, after, find, limit, offset: Number(cursor), hasLines };
+    return jsonReply({ from, to, ...(await view.get(service).compare("diff", job)) });
+  });
+}
+
+/** As with the command, what cannot be found out is reported, and stops nothing. */
+async function planRollback(
+  view: ControlView,
+  target: HistoryRow,
+  history: readonly HistoryRow[],
+  wantsLosses: boolean,
+): Promise<RollbackDocument> {
+  const cluster = view.get(service);
+  const inForce = currentRevision(history)!;
+  const { number, rollout: { percent = 0 } = {} } = history.at(-1)!;
+  const trees = { before: inForce.tree, after: target.tree };
+  const changes = await cluster.compare("changes", trees);
+  const doubts: string[] = [];
+  const preview = await cluster.preview(changes);
+  const effects = preview.kind === "answer" ? (preview.value as PreviewDocument) : null;
+  if (effects === null || effects.missing.length > 0) {
+    const why = preview.kind === "answer" ? "this server lacks a file" : preview.detail;
+    doubts.push(`cannot tell what the files override: ${why}`);
+  }
+  let losses: readonly string[] = [];
+  try {
+    if (wantsLosses && changes.has(SHARED_CONFIG_NAME)) {
+      losses = await cluster.compare("losses", { ...trees, ...(await healthOf(view)) });
+    }
+  } catch (error) {
+    doubts.push(`cannot tell whether names lose addresses: ${reasonOf(error)}`);
+  }
+  return {
+    revision: target.number,
+    inForce: inForce.number,
+    changedFiles: changes.size,
+    withdraws: percent > 0 && percent < 100 ? { revision: number, percent } : null,
+    overridden: effects?.overridden ?? [],
+    broken: effects?.broken ?? [],
+    losses,
+    doubts,
+  };
+}
+
+async function healthOf(view: ControlView): Promise<Health> {
+  const lookups = ((await view.get(discovery).running())?.lookups() ??
+    []) as readonly LookupDocument[];
+  return { endpoints: view.get(probes).endpoints(), forced: view.get(drain).forced(), lookups };
+}
+
+async function rollBack(
+  view: ControlView,
+  { caller, ifMatch }: RouteRequest,
+  body: z.infer<typeof rollbackBody>,
+  { revision, inForce, changedFiles, withdraws, broken }: RollbackDocument,
+  history: readonly HistoryRow[],
+): Promise<Reply> {
+  const cluster = view.get(service);
+  const base = baseIn(ifMatch) ?? inForce;
+  if (typeof base !== "number") return base;
+  if (base !== inForce) return resultReply(base, { kind: "conflict", current: inForce });
+  if (withdraws !== null && (withdraws.revision !== body.withdraws || body.withdraws === revision))
+    return resultReply(base, { kind: "busy", ...withdraws });
+  if (broken.length > 0 && !body.force) return breaksReply(broken);
+  const who = {
+    author: authorOf(body.author, caller),
+    reason: body.reason || `return to revision ${revision}`,
+  };
+  if (withdraws !== null) {
+    const move = { kind: "move", percent: 0, revision: withdraws.revision, ...who } as const;
+    const moved = await answer(cluster, move, jsonReply);
+    if (moved.status !== 200) return moved;
+  }
+  if (changedFiles === 0) {
+    return { ...jsonReply(revisionOf(currentRevision(history)!)), headers: { etag: `"${base}"` } };
+  }
+  const files = { files: [], contents: [], filesOf: revision };
+  return answer(cluster, { kind: "change", base, ...who, ...files }, (result) =>
+    resultReply(base, result),
+  );
+}

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the routes of a cluster share: fields of requests, and replies from answers of its thread. */
+import * as z from "zod";
+import { AUTHOR_MAX, isPlainText, REASON_MAX } from "../../control/forced-order.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import { one } from "../../http/route.ts";
+import type {
+  ChangeResult,
+  ClusterAnswers,
+  ClusterQuestion,
+  ClusterReply,
+  HistoryRow,
+  RevisionDocument,
+} from "../../revision/documents.ts";
+import { busyText } from "../../revision/rollout.ts";
+import type { ClusterAccess } from "./service.ts";
+
+export const author = z
+  .string()
+  .max(AUTHOR_MAX)
+  .refine(isPlainText, "has control characters")
+  .default("")
+  .describe("Name of the person or program that makes the change.");
+
+export const reason = z
+  .string()
+  .max(REASON_MAX)
+  .refine(isPlainText, "has control characters")
+  .default("")
+  .describe("Reason, which the history shows.");
+
+export const noCluster = one(
+  "Problem",
+  "This server has no cluster, or there is no such thing.",
+  404,
+);
+export const noMajority = one(
+  "Problem",
+  "No majority of the servers can be reached, see `detail`.",
+  503,
+);
+
+/** The answer of the cluster as a reply; `status` is that of a refusal. */
+export async function answer<K extends ClusterQuestion["kind"]>(
+  cluster: ClusterAccess,
+  question: Extract<ClusterQuestion, { readonly kind: K }>,
+  reply: (value: ClusterAnswers[K]) => Reply | Promise<Reply>,
+  status = 503,
+): Promise<Reply> {
+  const outcome: ClusterReply = await cluster.ask(question);
+  if (outcome.kind === "answer") return reply(outcome.value as ClusterAnswers[K]);
+  return problemReply(outcome.kind === "refused" ? status : 404, `${outcome.detail}.`);
+}
+
+/** The name that the client gives is shown beside its verified identity. */
+export function authorOf(name: string, caller: string): string {
+  if (caller === "") return name;
+  return name === "" ? caller : `${name} (${caller})`;
+}
+
+export function revisionOf({
+  number,
+  atMs,
+  author,
+  reason,
+  rollout,
+}: HistoryRow): RevisionDocument {
+  const about = { number, at: new Date(atMs).toISOString(), author, reason };
+  if (rollout === undefined) return about;
+  return { ...about, rollout: { percent: rollout.percent, why: rollout.why } };
+}
+
+export function resultReply(base: number, result: ChangeResult): Reply {
+  if (result.kind === "conflict") {
+    const detail = `Revision ${result.current} was made meanwhile, and the change is for revision ${base}.`;
+    return problemReply(412, detail);
+  }
+  if (result.kind === "busy") {
+    const { revision, percent } = result;
+    return problemReply(409, `${busyText(revision, percent)}.`);
+  }
+  const { revision } = result;
+  return { ...jsonReply(revisionOf(revision)), headers: { etag: `"${revision.number}"` } };
+}
+
+const BREAKS = "The files would break changes by API. Change these resources first, or use force.";
+
+export function breaksReply(broken: readonly string[]): Reply {
+  const errors = broken.map((detail) => ({ field: "force", detail }));
+  return problemReply(422, BREAKS, broken, errors);
+}
+
+/** The revision that If-Match names; null for any. A reply if the header is not valid. */
+export function baseIn(ifMatch: string | undefined): number | null | Reply {
+  if (ifMatch === undefined || ifMatch.trim() === "*") return null;
+  const given = /^\s*"(\d{1,9})"\s*$/.exec(ifMatch)?.[1];
+  if (given !== undefined) return Number(given);
+  return fieldReply("If-Match", 'If-Match must be the ETag of a revision, such as "7", or *.');
+}

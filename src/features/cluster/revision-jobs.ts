@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Compares two revisions that this server has. A revision may have 100,000 files, and a file a million
+ * lines, so these jobs run in a thread of the compiler, and their results are bounded.
+ */
+import { readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import type { ChangesDocument } from "../../revision/documents.ts";
+import {
+  FILES_FOLDER,
+  type FileDigest,
+  parseTree,
+  SHARED_CONFIG_NAME,
+  type Tree,
+  type TreeChanges,
+  treeChanges,
+} from "../../revision/revision.ts";
+import { diffTexts } from "./line-diff.ts";
+import type { LossRequest } from "./revision-losses.ts";
+import { digestOf } from "./thread/files.ts";
+
+/** The digests of two lists of files; "" before the first revision. */
+export interface TwoTrees {
+  readonly before: FileDigest;
+  readonly after: FileDigest;
+}
+
+export interface DiffJob extends TwoTrees {
+  /** A part of the path. */
+  readonly find: string;
+  /** Files before the page. */
+  readonly offset: number;
+  readonly limit: number;
+  readonly hasLines: boolean;
+}
+
+export type Health = Pick<LossRequest, "endpoints" | "forced" | "lookups">;
+
+type ChangedFile = ChangesDocument["files"][number];
+
+/** Of one file. A page ends with the file that reaches one of these in sum. */
+export const LINES_MAX = 1000;
+const SIZE_MAX = 64 * 1024 * 1024;
+/** Characters of a line. */
+const WIDTH_MAX = 1000;
+const LOSSES_MAX = 100;
+
+/** Each gets the state folder first. */
+export const revisionJobs = { changes, diff, losses };
+export type RevisionJobs = typeof revisionJobs;
+
+export interface RevisionTask {
+  readonly kind: keyof RevisionJobs;
+  readonly stateFolder: string;
+  readonly job: unknown;
+}
+
+function changes(folder: string, { before, after }: TwoTrees): TreeChanges {
+  return treeChanges(treeOf(folder, before), treeOf(folder, after));
+}
+
+function diff(folder: string, job: DiffJob): Omit<ChangesDocument, "from" | "to"> {
+  const old = treeOf(folder, job.before);
+  const changed = treeChanges(old, treeOf(folder, job.after));
+  const find = job.find.toLowerCase();
+  const sorted = [...changed.keys()].filter((path) => path.toLowerCase().includes(find)).sort();
+  const at = sorted.indexOf(SHARED_CONFIG_NAME);
+  const paths = at < 0 ? sorted : [SHARED_CONFIG_NAME, ...sorted.toSpliced(at, 1)];
+  const files: ChangedFile[] = [];
+  let [lines, octets] = [0, 0];
+  for (const path of paths.slice(job.offset, job.offset + job.limit)) {
+    const digests = [old.get(path) ?? "", changed.get(path) ?? ""] as const;
+    const change = digests[0] === "" ? "added" : digests[1] === "" ? "removed" : "changed";
+    const content = job.hasLines ? contentOf(folder, digests) : null;
+    files.push({ path, change, ...content });
+    lines += content?.lines?.length ?? 0;
+    octets += Math.max(content?.sizeBefore ?? 0, content?.sizeAfter ?? 0);
+    if (lines >= LINES_MAX || octets >= SIZE_MAX) break;
+  }
+  const end = job.offset + files.length;
+  return { count: paths.length, files, next: end < paths.length ? String(end) : "" };
+}
+
+function contentOf(
+  folder: string,
+  digests: readonly FileDigest[],
+): Omit<ChangedFile, "path" | "change"> {
+  const [sizeBefore = 0, sizeAfter = 0] = digests.map((one) =>
+    one === "" ? 0 : ofKept(() => statSync(join(folder, FILES_FOLDER, one)).size),
+  );
+  const sizes = { sizeBefore, sizeAfter };
+  if (Math.max(sizeBefore, sizeAfter) > SIZE_MAX) return { ...sizes, shown: "large" };
+  const both = digests.map((one) => read(folder, one));
+  if (both.some((octets) => octets.includes(0))) return { ...sizes, shown: "binary" };
+  const lines = [];
+  let [added, removed, count] = [0, 0, 0];
+  for (const line of diffTexts(both[0]!.toString(), both[1]!.toString())) {
+    if (line.sign === "+") added += 1;
+    if (line.sign === "-") removed += 1;
+    count += 1;
+    if (count > LINES_MAX) continue;
+    const { text } = line;
+    lines.push(text.length > WIDTH_MAX ? { ...line, text: `${text.slice(0, WIDTH_MAX)} …` } : line);
+  }
+  return { ...sizes, shown: count > LINES_MAX ? "part" : "all", added, removed, lines };
+}
+
+/** One line for each name that would lose addresses. */
+async function losses(folder: string, job: TwoTrees & Health): Promise<readonly string[]> {
+  const { revisionLosses } = await import("./revision-losses.ts");
+  const found = await revisionLosses({
+    ...job,
+    before: [...treeOf(folder, job.before)],
+    after: [...treeOf(folder, job.after)],
+    read: async (digest) => read(folder, digest),
+  });
+  if ("error" in found) throw new Error(found.error);
+  const rest = found.length > LOSSES_MAX ? [`and ${found.length - LOSSES_MAX} more`] : [];
+  return [...found.slice(0, LOSSES_MAX).map(({ text }) => text), ...rest];
+}
+
+function treeOf(folder: string, digest: FileDigest): Tree {
+  return parseTree(read(folder, digest).toString()) ?? new Map();
+}
+
+function read(folder: string, digest: FileDigest): Buffer {
+  if (digest === "") return Buffer.alloc(0);
+  const octets = ofKept(() => readFileSync(join(folder, FILES_FOLDER, digest)));
+  if (digestOf(octets) !== digest) throw new Error(`the file with the digest ${digest} is damaged`);
+  return octets;
+}
+
+/** A follower gets no files of earlier revisions. */
+function ofKept<T>(look: () => T): T {
+  try {
+    return look();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+    throw new Error("this server does not have the files of both revisions: ask another one");
+  }
+}

@@ -1,0 +1,332 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The view Cluster in a real browser, with three servers and a follower. */
+import assert from "node:assert/strict";
+import { hash } from "node:crypto";
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import type { Page } from "playwright-core";
+import type { StagesRequest } from "../../src/revision/documents.ts";
+import {
+  assertSoundEverywhere,
+  NASTY,
+  openConsole,
+  sees,
+  skipBrowser,
+} from "../support/browser.ts";
+import { createCluster, isWhole } from "../support/cluster.ts";
+import {
+  countryMmdb,
+  createSite,
+  httpRequest,
+  startTestDaemon,
+  until,
+  zoneText,
+} from "../support/daemon.ts";
+import { ask } from "../support/daemon-client.ts";
+import { makeSubscriber } from "../support/follow.ts";
+import { freePort } from "../support/ports.ts";
+
+const TOKEN = "an-admin-token-of-this-test";
+const NAMES = ["ns1", "ns2", "ns3", "edge1"];
+const STAGED = { stages: [20, 60, 100], stageSecs: 3600 };
+
+/** The files of a revision in which `www` and `mail` have these last bytes. */
+function filesOf(www: number, mail: number, more = ""): Record<string, string> {
+  const config = [
+    "pops:",
+    "  fra: { latitude: 50.11, longitude: 8.68 }",
+    "maps:",
+    "  world: { country: country.mmdb, default: EU }",
+    "pools:",
+    "  web:",
+    "    endpoints:",
+    `      fra1: { pop: fra, v4: 192.0.2.${www}${more} }`,
+    "policies:",
+    "  www: { pools: [web], ttlSecs: 60 }",
+    "zones:",
+    "  example.org:",
+    "    file: example.org.zone",
+    "    steer: { www: www }",
+  ];
+  return {
+    "azimuth.yaml": `${config.join("\n")}\n`,
+    "example.org.zone": zoneText(1, "@ MX 10 mail", `mail A 192.0.2.${mail}`, `; ${NASTY}`),
+  };
+}
+
+async function startCluster(t: TestContext) {
+  const ports = new Map<string, number>();
+  for (const name of NAMES) ports.set(name, await freePort());
+  const cluster = await createCluster(
+    {
+      folder: mkdtempSync(join(tmpdir(), "azimuth-console-")),
+      names: NAMES.slice(0, 3),
+      profile: "wan",
+      api: (name) => `127.0.0.1:${ports.get(name)}`,
+      more: () => [
+        'resolvers: ["127.0.0.1:9"]',
+        `apiAccess: { tokens: { ada: { role: admin, sha256: "${hash("sha256", TOKEN)}" } } }`,
+      ],
+    },
+    ["edge1"],
+  );
+  t.after(() => cluster.endAll());
+  makeSubscriber(cluster, "edge1", { follow: ["ns1", "ns2"] });
+  for (const name of NAMES) {
+    writeFileSync(
+      join(cluster.folder(name), "country.mmdb"),
+      countryMmdb({ "44.0.0.0/8": "DE", "2a00::/16": "DE" }),
+    );
+    cluster.start(name);
+  }
+  await cluster.until("ns1", isWhole);
+  const dig = async (name: string, owner: string, subnet?: string) =>
+    (await ask({ host: "127.0.0.1", port: cluster.port(name) }, owner, "A", subnet)).join();
+  return {
+    ...cluster,
+    url: (name: string) => `http://127.0.0.1:${ports.get(name)}`,
+    /** As another admin. */
+    async apply(texts: Record<string, string>, reason: string, staged?: StagesRequest) {
+      const contents = Object.values(texts).map((text) => Buffer.from(text));
+      const files = Object.keys(texts).map(
+        (path, i) => [path, hash("sha256", contents[i])] as const,
+      );
+      const base =
+        (await cluster.ask("ns2", { kind: "files", revision: null })).revision?.number ?? 0;
+      const change = { base, author: "bob", reason, files, contents, staged };
+      assert.equal((await cluster.ask("ns2", { kind: "change", ...change })).kind, "accepted");
+    },
+    /** Waits until so many of 50 networks get this address, on a server and on the follower. */
+    async untilShare(address: string, least: number, most: number) {
+      for (const name of ["ns2", "edge1"]) {
+        await until(`${name} gives ${address} to ${least} to ${most} networks`, async () => {
+          let count = 0;
+          for (let i = 0; i < 50; i += 1)
+            count += Number((await dig(name, "www.example.org", `44.${i}.7.0/24`)) === address);
+          return count >= least && count <= most;
+        });
+      }
+    },
+    async untilMail(address: string) {
+      for (const name of ["ns2", "edge1"])
+        await until(address, async () => (await dig(name, "mail.example.org")) === address);
+    },
+  };
+}
+
+type Cluster = Awaited<ReturnType<typeof startCluster>>;
+
+const press = (page: Page, name: string | RegExp) => page.getByRole("button", { name }).click();
+const follow = (page: Page, name: string) =>
+  page.getByRole("link", { name, exact: true }).first().click();
+const row = (page: Page, name: string) => page.getByRole("row", { name: new RegExp(`^${name}`) });
+
+async function confirm(page: Page, button: string, reason?: string): Promise<void> {
+  const dialog = page.getByRole("dialog");
+  if (reason !== undefined) await dialog.getByLabel("Reason").fill(reason);
+  await dialog.getByRole("button", { name: button, exact: true }).click();
+}
+
+test("a cluster of three with a follower", { skip: skipBrowser }, async (t) => {
+  const cluster = await startCluster(t);
+  await cluster.apply(filesOf(1, 25), "first configuration");
+  await cluster.apply(filesOf(1, 26), NASTY);
+  const page = await openConsole(
+    { atEnd: (end) => t.after(end) },
+    `${cluster.url("ns1")}/#/cluster`,
+    {
+      // What a person types when the browser asks.
+      httpCredentials: { username: "", password: TOKEN },
+    },
+  );
+  // Each step needs what the one before has left.
+  let skip = false;
+  for (const [name, step] of Object.entries(STEPS)) {
+    await t.test(name, { skip }, async () => {
+      skip = true;
+      await step(page, cluster);
+      skip = false;
+    });
+  }
+});
+
+const STEPS = {
+  "servers and followers show what they serve": showServers,
+  "without admin there are names of files and no buttons, until the person signs in": signIn,
+  "a person follows, promotes and aborts a rollout": followRollout,
+  "an abort does not hit a rollout that began meanwhile": abortLate,
+  "a rollback shows its effects, and meets another admin": rollBack,
+  "a rollback withdraws the rollout that it has shown": rollBackRollout,
+  "a follower says where changes are made": showFollower,
+  "dead servers come first, and the majority is counted": loseServers,
+};
+
+async function showServers(page: Page, cluster: Cluster): Promise<void> {
+  for (const name of NAMES) await sees(row(page, name), /up to date\s+\w+\s+2 /);
+  await sees(page, /Possible\s+ns\d leads.*3 of 3\s+1 more may fail/s);
+  await assertSoundEverywhere(page);
+  await page.getByLabel("Find a follower").fill("nobody");
+  await sees(page, /No server matches/);
+  await page.getByLabel("Find a follower").fill("EDGE");
+  await sees(row(page, "edge1"), /up to date/);
+  await follow(page, "Rollout");
+  await sees(page, /No rollout yet/);
+  await cluster.apply(filesOf(2, 26), "new machine in fra", STAGED);
+}
+
+async function signIn(page: Page, cluster: Cluster): Promise<void> {
+  await sees(page, /Promote and abort need the role admin, and you have the role operate/);
+  await sees(page, /1 file differs from revision 2\.\s+azimuth\.yaml/);
+  assert.doesNotMatch(await page.locator("main").innerText(), /192\.0\.2/);
+  assert.equal(await page.getByRole("button", { name: /Abort|Promote/ }).count(), 0);
+  assert.equal((await httpRequest(`${cluster.url("ns1")}/api/v1/revisions/3/diff`)).status, 403);
+  await assertSoundEverywhere(page);
+  await follow(page, "Sign in");
+  await sees(page, /token ada, role admin/);
+  assert.equal(new URL(page.url()).hash, "#/cluster/rollout");
+}
+
+async function followRollout(page: Page, cluster: Cluster): Promise<void> {
+  await follow(page, "Servers");
+  await sees(page, /Revision 3 is being rolled out: 20 %/);
+  await follow(page, "Follow the rollout");
+  await cluster.untilShare("192.0.2.2", 1, 19);
+  await sees(page.getByRole("table", { name: "Guards" }), /ns2\s+holds\s+SERVFAIL answers/);
+  await sees(page, /Policies that it changes\s+www/);
+  await sees(
+    page,
+    /8\s+-\s+fra1: \{ pop: fra, v4: 192.0.2.1 \}\s+8\s+\+\s+fra1: \{ pop: fra, v4: 192.0.2.2 \}/,
+  );
+  await press(page, "Promote to 60 %");
+  await assertSoundEverywhere(page);
+  await confirm(page, "Promote to 60 %", "looks fine");
+  await sees(page, /60 % of the clients get revision 3.*by token ada: looks fine/s);
+  await cluster.untilShare("192.0.2.2", 20, 45);
+  await assertSoundEverywhere(page);
+  await press(page, "Abort");
+  await confirm(page, "Abort the rollout", "slow & 100% wrong");
+  await sees(
+    page,
+    /Revision 3 was withdrawn.*token ada: slow & 100% wrong.*Revision 2 is in force/s,
+  );
+  await cluster.untilShare("192.0.2.1", 50, 50);
+  await assertSoundEverywhere(page);
+}
+
+async function abortLate(page: Page, cluster: Cluster): Promise<void> {
+  await cluster.apply(filesOf(3, 26), "second try", STAGED);
+  await sees(page, /clients get revision 4/);
+  await press(page, "Abort");
+  await cluster.ask("ns2", { kind: "move", percent: 0, author: "bob", reason: "" });
+  await cluster.apply(filesOf(4, 26), "third try", STAGED);
+  await confirm(page, "Abort the rollout", "typed");
+  await sees(page.getByRole("dialog"), /bob has begun that of revision 5: third try/);
+  assert.equal((await cluster.ask("ns1", { kind: "rollout" })).percent, 20);
+  await press(page, "Cancel");
+  await sees(page, /clients get revision 5/);
+  await press(page, "Promote to all");
+  await confirm(page, "Promote to 100 %");
+  await sees(page, /Revision 5 has reached all clients.*Roll back to revision 2/s);
+  await cluster.untilShare("192.0.2.4", 50, 50);
+}
+
+async function rollBack(page: Page, cluster: Cluster): Promise<void> {
+  const path = "/api/v1/zones/example.org/records/mail.example.org/A";
+  const put = await httpRequest(cluster.url("ns1") + path, "PUT", undefined, {
+    data: ["192.0.2.99"],
+  });
+  assert.ok(put.status < 300, put.text);
+  await follow(page, "History");
+  await sees(row(page, "Revision 5"), /in force\s+third try\s+bob/);
+  await sees(row(page, "Revision 3"), /withdrawn.*slow/s);
+  await assertSoundEverywhere(page);
+  await follow(page, "Revision 2");
+  await sees(page, /-\s+mail A 192.0.2.25\s+6\s+\+\s+mail A 192.0.2.26.*<img src/s);
+  await assertSoundEverywhere(page);
+  await page.getByLabel("Compare with").selectOption("5");
+  await sees(page, /from revision 5.*-\s+fra1: \{ pop: fra, v4: 192.0.2.4/s);
+  await page.goBack();
+  await press(page, "Roll back to revision 1");
+  const dialog = page.getByRole("dialog");
+  await sees(dialog, /files override\s+mail.example.org. A \(192.0.2.99\).*2 files differ/s);
+  await cluster.apply(filesOf(4, 26, ', v6: "2001:db8::4"'), "add IPv6");
+  await cluster.until("ns1", ({ revision }) => revision === 6);
+  await confirm(page, "Roll back", "mail is broken");
+  await sees(dialog, /bob has made revision 6 meanwhile: add IPv6/);
+  await sees(
+    dialog,
+    /replaces revision 6.*lose addresses\s+www.example.org.*no IPv6 address.*files differ/s,
+  );
+  await assertSoundEverywhere(page);
+  await confirm(page, "Roll back");
+  await sees(row(page, "Revision 7"), /in force\s+mail is broken\s+token ada/);
+  await cluster.untilMail("192.0.2.25");
+  const [soa] = await ask({ host: "127.0.0.1", port: cluster.port("ns2") }, "example.org", "SOA");
+  assert.ok(Number(soa.split(" ")[2]) > 1, soa);
+  await cluster.untilShare("192.0.2.1", 50, 50);
+}
+
+async function rollBackRollout(page: Page, cluster: Cluster): Promise<void> {
+  await press(page, "Roll back to revision 2");
+  const dialog = page.getByRole("dialog");
+  await sees(dialog, /replaces revision 7/);
+  await cluster.apply(filesOf(5, 25), "fourth try", STAGED);
+  await cluster.until("ns1", ({ rollout }) => rollout?.revision === 8);
+  await confirm(page, "Roll back");
+  await sees(dialog, /Revision 8, which 20 % of the clients have.*bob has made revision 8/s);
+  assert.equal((await cluster.ask("ns1", { kind: "rollout" })).percent, 20);
+  await confirm(page, "Roll back");
+  await sees(row(page, "Revision 9"), /in force\s+return to revision 2/);
+  await sees(row(page, "Revision 8"), /withdrawn/);
+  await cluster.untilMail("192.0.2.26");
+}
+
+async function showFollower(page: Page, cluster: Cluster): Promise<void> {
+  await page.goto(`${cluster.url("edge1")}/#/cluster`);
+  await sees(page, /Follows\s+ns[12].*up to date.*are made on ns1 or ns2/s);
+  await assertSoundEverywhere(page);
+  await follow(page, "History");
+  await follow(page, "Revision 9");
+  await sees(page, /return to revision 2.*whole history/s);
+  await assertSoundEverywhere(page);
+}
+
+async function loseServers(page: Page, cluster: Cluster): Promise<void> {
+  await page.goto(`${cluster.url("ns1")}/#/cluster`);
+  await cluster.end("ns3");
+  await cluster.end("edge1");
+  const first = page.getByRole("table", { name: "Servers" }).getByRole("row").nth(1);
+  await sees(first, /^ns3\s+unreachable/);
+  await sees(page, /Possible.*2 of 3\s+No more may fail/s);
+  await sees(row(page, "edge1"), /unreachable/);
+  await cluster.until("ns1", ({ trouble }) => trouble === "");
+  const broken = { ...filesOf(1, 26), "example.org.zone": zoneText(9, "mail A 300") };
+  await cluster.apply(broken, "a mistake");
+  await sees(row(page, "ns2"), /refuses revision 10.*example\.org\.zone:5/s);
+  await assertSoundEverywhere(page);
+  await cluster.end("ns2");
+  await sees(page, /No change is possible.*Not possible.*1 of 3\s+No majority/s);
+  await assertSoundEverywhere(page);
+}
+
+test("a single server shows itself, and reloads", { skip: skipBrowser }, async (t) => {
+  const site = createSite(t, { zones: { "example.org": { file: "a.zone" } } });
+  site.write("a.zone", zoneText(1));
+  const server = await startTestDaemon(site);
+  const url = server.daemon.api.find((one) => one.startsWith("http://"));
+  const page = await openConsole(site, `${url}/#/cluster/history`);
+  await sees(page, /works alone.*State\s+ready.*Table memory/s);
+  await press(page, "Reload");
+  await sees(page, /were read again/);
+  await page.getByText(/^\d+ threads$/).click();
+  await sees(row(page, "udp-0"), /running/);
+  await assertSoundEverywhere(page);
+  site.write("a.zone", zoneText(2, "www A 300"));
+  await press(page, "Reload");
+  await sees(page, /Errors of the last reload.*a\.zone:5/s);
+  await assertSoundEverywhere(page);
+  await follow(page, "Sign in");
+  await sees(page, /This server has no tokens/);
+});
