@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { reasonOf } from "../base/reason.ts";
 import type { NodeConfig } from "../config/node.ts";
 import type { AuditDocument, Status } from "../control/documents.ts";
+import { warned } from "../control/symptom.ts";
 import type { TransferReport } from "../dataplane/transfer-link.ts";
 import { service as statusService } from "../features/status/service.ts";
 import { CONTROL_SOCKET_NAME } from "../http/socket.ts";
@@ -66,10 +67,13 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
   let credentials: ApiCredentials | null = null;
   let addresses: readonly string[] = [];
   const audit = openAuditFile(stateFolder);
+  let auditFailure: readonly string[] = [];
   const onChange = (entry: AuditDocument): void => {
     try {
       audit.append(entry);
+      auditFailure = [];
     } catch (error) {
+      auditFailure = [`the audit log lacks the last change: ${reasonOf(error)}`];
       // Here at least it is complete.
       log.error({ ...entry, reason: reasonOf(error) }, "the audit log cannot be written");
     }
@@ -110,6 +114,7 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
       if (report.kind === "update-denied") onChange(deniedUpdate(report));
     },
     warnings: () => missing,
+    symptoms: () => [...warned("listeners", missing), ...warned("disk", auditFailure)],
     statusPart() {
       const url = addresses.find((one) => one.startsWith("http"));
       if (url === undefined || credentials === null) return { api: null };

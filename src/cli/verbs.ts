@@ -68,7 +68,7 @@ export const commandSets: readonly Commands[] = [
 
 /** Order of the help and the reference, by first word. `*` is every command that is not named. */
 const ORDER =
-  `serve agent announce check explain what-if test select compile status top zones zone acme
+  `serve agent announce check explain what-if test select compile status troubles top zones zone acme
   database endpoints endpoint pool policy steer resource drain undrain resume force apply rollback rollout history diff fleet transitions
   audit reload stop upgrade backup restore import export * completion version`.split(/\s+/);
 

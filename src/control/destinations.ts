@@ -313,9 +313,9 @@ function reasonOfShares(
   return { why: "weight", detail: `shares: ${parts.join(", ")}` };
 }
 
-const PENDING = "no endpoint is known yet: SERVFAIL";
+export const PENDING = "no endpoint is known yet: SERVFAIL";
 
-const ALL_DOWN: Readonly<Record<Policy["allDown"], string>> = {
+export const ALL_DOWN: Readonly<Record<Policy["allDown"], string>> = {
   all: "no endpoint is healthy, so all are answered",
   none: "no endpoint is healthy, so there is no address in the answer",
   servfail: "no endpoint is healthy, so the answer is SERVFAIL",

@@ -39,6 +39,7 @@ export const features = [
   "redirect",
   "overview",
   "steering",
+  "troubles",
   "upgrade",
   "recovery",
   "import",

@@ -8,6 +8,7 @@
 
 import type { HistoryPoints, ReloadResult, Status, ZoneStatus } from "../control/documents.ts";
 import type { Configured } from "../control/event.ts";
+import { type Symptom, warned } from "../control/symptom.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import type { ProberReport } from "../health/types.ts";
 import type { ServiceKey } from "../http/view.ts";
@@ -65,6 +66,8 @@ export interface Service extends StoreUser {
   metrics?(): readonly Family[];
   /** For `/readyz` and the status: problems that are no reason to take the server out of service. */
   warnings?(): readonly string[];
+  /** For the list of troubles, every few seconds: all that `warnings` has, and what else is wrong. */
+  symptoms?(): Iterable<Symptom> | Promise<Iterable<Symptom>>;
   /** Its fields of the status document. */
   statusPart?(): Partial<Status>;
   /** Its fields of the status of a zone. */
@@ -148,7 +151,9 @@ export function defineService<S extends Service>(
 }
 
 /** All services as one: each hook calls that of every service. */
-export interface Services extends Required<Omit<Service, "tracer">> {
+export interface Services extends Required<Omit<Service, "tracer" | "symptoms">> {
+  /** One list for each service. Of a service without that hook, its warnings. */
+  symptoms(): Promise<readonly Iterable<Symptom>[]>;
   /** Creates the services. Hooks reach none of them until all exist. */
   open(definitions: readonly ServiceDefinition[], host: Host): void;
   /** During its creation a service can get only those before it in the list. */
@@ -184,6 +189,10 @@ export function createServices(): Services {
     onTransition: (transition) => each((one) => one.onTransition?.(transition)),
     metrics: () => all.flatMap((one) => one.metrics?.() ?? []),
     warnings: () => all.flatMap((one) => one.warnings?.() ?? []),
+    symptoms: () =>
+      Promise.all(
+        all.map(async (one) => one.symptoms?.() ?? warned("other", one.warnings?.() ?? [])),
+      ),
     statusPart: () => Object.assign({}, ...all.map((one) => one.statusPart?.())),
     zonePart: (apex) => Object.assign({}, ...all.map((one) => one.zonePart?.(apex))),
     reportPart() {

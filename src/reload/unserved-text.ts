@@ -23,6 +23,12 @@ export function faultLine({ key, place, detail }: Fault): string {
   return `${at} ${severity} ${key} ${detail}`.trim();
 }
 
+/** `file:line:column: detail`, for people. */
+export function faultText({ place, detail }: Fault): string {
+  const at = place.line === 0 ? place.file : `${place.file}:${place.line}:${place.column}`;
+  return at === "" || detail.startsWith(at) ? detail : `${at}: ${detail}`;
+}
+
 /** Whether a change of rows may repair it. */
 export function mayBeOfRows(fault: Fault): boolean {
   const { key, place, detail } = fault;

@@ -88,7 +88,10 @@ export function cdnFiles(): Record<string, string | Uint8Array> {
   return {
     "example.org.zone": zoneText(2026010101, ...mail, "shop CNAME www", "api A 192.0.2.201"),
     "example.net.zone": zoneText(7, ...mail, "www CNAME www.example.org."),
-    "country.mmdb": countryMmdb(Object.fromEntries(networks)),
+    "country.mmdb": countryMmdb(
+      { ...Object.fromEntries(networks), "2a00:1::/32": "DE" },
+      Math.floor(Date.now() / 1000),
+    ),
   };
 }
 

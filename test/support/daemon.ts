@@ -126,12 +126,15 @@ export function zoneText(serial: number, ...lines: readonly string[]): string {
 }
 
 /** A country database of the flat shape from `prefix: code`. */
-export function countryMmdb(rows: Readonly<Record<string, string>>): Uint8Array {
+export function countryMmdb(
+  rows: Readonly<Record<string, string>>,
+  buildEpochSecs?: number,
+): Uint8Array {
   const networks = Object.entries(rows).map(([prefix, code]) => ({
     prefix,
     data: { country_code: code } as MmdbValue,
   }));
-  return writeMmdb({ databaseType: "ipvAll country", networks });
+  return writeMmdb({ databaseType: "ipvAll country", networks, buildEpochSecs });
 }
 
 export interface TestDaemon {

@@ -592,6 +592,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   ],
   // Regions and policies are shown with their traffic.
   "features/overview": ["features/impact"],
+  // A trouble names the traffic that it affects.
+  "features/troubles": ["features/impact"],
   // A dry run prints what moves.
   "features/resources": ["features/what-if"],
 };

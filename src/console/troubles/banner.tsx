@@ -1,6 +1,184 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Troubles. */
+/** The top of every view: one quiet line, or what is broken. It is green only while it knows. */
+import { useEffect, useRef, useState } from "preact/hooks";
+import { href } from "../data/address.ts";
+import { useCaller } from "../data/caller.ts";
+import { answeredAtMs } from "../data/documents.ts";
+import { useNow } from "../parts/values.tsx";
+import { agoText } from "../parts/words.ts";
+import { TROUBLES, type Trouble, type TroublesDocument, useTroubles } from "./data.ts";
+import { Since, TroubleItem } from "./trouble.tsx";
+import { newsKey, newsText, placeOf, summaryText } from "./words.ts";
+
+type State = "critical" | "warning" | "calm" | "unknown";
+type Extent = "folded" | "worst" | "all";
+
+/** Troubles that are open at first. */
+const OPEN = 3;
+/** Then a screen reader has said it. Milliseconds. */
+const ANNOUNCED_MS = 15_000;
+
+/** The colour of the icon of the tab, and its sign in a square of 16. */
+const ICONS: Readonly<Record<State, readonly [string, string]>> = {
+  critical: ["#cf221b", "M5 5l6 6M11 5l-6 6"],
+  warning: ["#c77700", "M8 4v4.5M8 11.5v.5"],
+  calm: ["#1e8e4f", "m4.5 8.5 2.5 2.5 4.5-5.5"],
+  unknown: ["#66738a", "M4.5 8h7"],
+};
+
+function stateOf(troubles: readonly Trouble[]): State {
+  const worst = troubles[0]?.severity ?? "notice";
+  if (worst !== "notice") return worst;
+  return troubles.some(({ kind }) => kind === "endpoints-unknown") ? "unknown" : "calm";
+}
 
 export function Troubles() {
-  return null;
+  const { data, error } = useTroubles();
+  const { isLimited } = useCaller();
+  const [extent, setExtent] = useState<Extent>("worst");
+  const troubles = data?.troubles ?? [];
+  const known = data === undefined ? "unknown" : stateOf(troubles);
+  const isBroken = known === "critical" || known === "warning";
+  const state = error === null ? known : "unknown";
+  const news = useNews(data);
+  useIcon(state);
+  const open = isBroken
+    ? troubles.filter(({ severity }) => severity !== "notice").slice(0, OPEN)
+    : [];
+  const shown = extent === "all" ? troubles : extent === "worst" ? open : [];
+  const calmText = `No troubles${isLimited ? " in your zones" : ""}${known === "unknown" ? " known" : ""}`;
+  const text = isBroken
+    ? summaryText(troubles)
+    : data === undefined
+      ? "Looking for troubles…"
+      : calmText;
+  return (
+    <section class={`troubles troubles-${state}`} aria-label="Troubles">
+      <div class={`troubles-line ${data === undefined && error === null ? "loading" : ""}`}>
+        <svg viewBox="0 0 16 16" aria-hidden="true">
+          <circle cx="8" cy="8" r="8" />
+          <path d={ICONS[state][1]} />
+        </svg>
+        <strong>{error === null ? text : `Troubles are not known. ${error.message}`}</strong>
+        {isBroken && extent === "folded" && <span>{troubles[0]!.title}</span>}
+        {!isBroken && extent !== "all" && <Notices notices={troubles} />}
+        {data && <Server of={data} isCurrent={error === null} />}
+        {troubles.length > 0 && (
+          <Buttons
+            extent={extent}
+            hidden={troubles.length - open.length}
+            isBroken={isBroken}
+            set={setExtent}
+          />
+        )}
+      </div>
+      {shown.length > 0 && (
+        <ol class={`troubles-list troubles-${extent}`}>
+          {shown.map((one) => (
+            <TroubleItem
+              key={one.id}
+              trouble={one}
+              isWhole={extent === "all"}
+              isLimited={isLimited}
+            />
+          ))}
+        </ol>
+      )}
+      {news !== "" && (
+        <p key={news} class="unseen" role="alert">
+          {news}
+        </p>
+      )}
+    </section>
+  );
+}
+
+function Buttons(props: {
+  extent: Extent;
+  hidden: number;
+  isBroken: boolean;
+  set(to: Extent): void;
+}) {
+  const { extent, hidden, isBroken, set } = props;
+  const more = isBroken && hidden > 0 ? `Show ${hidden} more` : "Details";
+  return (
+    <span class="troubles-buttons">
+      <button
+        type="button"
+        class="small"
+        aria-expanded={extent === "all"}
+        onClick={() => set(extent === "all" ? "worst" : "all")}
+      >
+        {extent === "all" ? "Show less" : more}
+      </button>
+      {isBroken && (
+        <button
+          type="button"
+          class="small"
+          onClick={() => set(extent === "folded" ? "worst" : "folded")}
+        >
+          {extent === "folded" ? "Unfold" : "Fold"}
+        </button>
+      )}
+    </span>
+  );
+}
+
+function Notices({ notices }: { notices: readonly Trouble[] }) {
+  return (
+    <>
+      {notices.slice(0, 2).map((one) => {
+        const place = placeOf(one.kind, one.subject);
+        return (
+          <span key={one.id} class="troubles-notice">
+            {place ? <a href={href(place.parts, place.query)}>{one.title}</a> : one.title}{" "}
+            <Since trouble={one} />
+          </span>
+        );
+      })}
+      {notices.length > 2 && <span>and {notices.length - 2} more</span>}
+    </>
+  );
+}
+
+function Server({ of, isCurrent }: { of: TroublesDocument; isCurrent: boolean }) {
+  const ageMs = useNow(5000) - answeredAtMs(TROUBLES);
+  const parts = [
+    isCurrent ? `${of.server} is ${of.isReady ? "ready" : "not ready"}` : "",
+    of.version === "" ? "" : `version ${of.version}`,
+    `updated ${agoText(-ageMs)}`,
+  ];
+  return <span class="troubles-server">{parts.filter((one) => one !== "").join(" · ")}</span>;
+}
+
+/** What has not been announced yet. It does not change with polls or as time passes. */
+function useNews(document: TroublesDocument | undefined): string {
+  const known = useRef<ReadonlySet<string>>(new Set());
+  const [news, setNews] = useState("");
+  useEffect(() => {
+    if (document === undefined) return;
+    const text = newsText(document.troubles, known.current);
+    known.current = new Set(document.troubles.map(newsKey));
+    if (text !== "" || document.troubles.length === 0) setNews(text);
+  }, [document]);
+  useEffect(() => {
+    const timer = setTimeout(() => setNews(""), ANNOUNCED_MS);
+    return () => clearTimeout(timer);
+  }, [news]);
+  return news;
+}
+
+/** A hidden page asks for nothing, so it must not stay green. */
+function useIcon(state: State): void {
+  useEffect(() => {
+    const draw = (): void => {
+      const [colour, sign] = ICONS[document.hidden && state === "calm" ? "unknown" : state];
+      const svg = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16"><circle cx="8" cy="8" r="8" fill="${colour}"/><path d="${sign}" fill="none" stroke="#fff" stroke-width="2" stroke-linecap="round"/></svg>`;
+      const link = document.querySelector("link[rel=icon]");
+      link?.setAttribute("href", `data:image/svg+xml,${encodeURIComponent(svg)}`);
+    };
+    draw();
+    document.addEventListener("visibilitychange", draw);
+    return () => document.removeEventListener("visibilitychange", draw);
+  }, [state]);
 }

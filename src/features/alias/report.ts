@@ -10,7 +10,8 @@ import type { Host, Service } from "../../reload/service.ts";
 type AliasStatus = NonNullable<ZoneStatus["aliases"]>[number];
 type State = Resolved["state"];
 
-export interface Report extends Required<Pick<Service, "metrics" | "warnings" | "zonePart">> {
+export interface Report
+  extends Required<Pick<Service, "metrics" | "warnings" | "symptoms" | "zonePart">> {
   noteChanges(): void;
   /** Those that no zone of this server answers. */
   targets(): readonly Ranked<AliasStatus>[];
@@ -56,6 +57,17 @@ export function createReport(
         ...warning(inState("failed"), "are answered with SERVFAIL"),
         ...warning(inState("stale"), "are answered with their last addresses"),
       ];
+    },
+    *symptoms() {
+      noteChanges();
+      for (const state of ["failed", "stale"] as const) {
+        const bad = new Map(inState(state));
+        for (const [subject, ids] of bad.size === 0 ? [] : aliases.zones) {
+          const own = new Set(ids.map((id) => aliasOf(id)!.target).filter((one) => bad.has(one)));
+          const details = Array.from(own, (target) => `${target}: ${bad.get(target)!.notes[0]}`);
+          if (own.size > 0) yield { kind: `alias-${state}`, subject, details };
+        }
+      }
     },
     metrics() {
       noteChanges();

@@ -54,6 +54,7 @@ export const service = defineService("alias", (host: Host): Service & Pick<Repor
     targets: report.targets,
     metrics: report.metrics,
     warnings: report.warnings,
+    symptoms: report.symptoms,
     zonePart: report.zonePart,
     rowsOfDeletion: async (apex) => serials.rowsOfDeletion(apex),
   };

@@ -12,6 +12,7 @@ import type {
   ForcedStatus,
 } from "../../control/documents.ts";
 import type { ControlCore } from "../../control/state.ts";
+import { warned } from "../../control/symptom.ts";
 import { defineService } from "../../reload/service.ts";
 import { type Family, gauge } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
@@ -44,6 +45,11 @@ export const service = defineService("anycast", (host) => {
   return {
     tick: anycast.tick,
     metrics: anycast.metrics,
+    symptoms() {
+      const { state = "announced", reason = "" } = anycast.status() ?? {};
+      const isWanted = (forcedState(host.loop.core) ?? "up") !== "up" && state === "withdrawn";
+      return warned("anycast", state === "announced" || isWanted ? [] : [reason || state]);
+    },
     statusPart: () => ({ anycast: anycast.status() }),
     /** The reply to `azimuth announce`; null if the server has no anycast prefixes. */
     report(report: AnycastReport): AnycastOrder | null {

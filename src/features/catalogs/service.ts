@@ -5,9 +5,11 @@
  * They list the zones of the files and of the API, on which all servers agree. Members of received
  * catalogs are left out: each server learns those by itself, and one that is behind would remove them.
  */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { reasonOf } from "../../base/reason.ts";
 import { withChanges } from "../../base/sorted-list.ts";
+import { warned } from "../../control/symptom.ts";
 import { defineService, type Host, type Service } from "../../reload/service.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import type { DesiredState, ProducedCatalog, Zone } from "../../resource/types.ts";
@@ -38,6 +40,9 @@ export const service = defineService("catalogs", (host): Service => {
     },
     tick: writer.retry,
     stopping: writer.stop,
+    symptoms() {
+      return warned("catalogs", this.warnings!());
+    },
     warnings() {
       const { catalogs = [] } = configuration.state.loaded.state;
       const taken = catalogs.filter(({ apex }) => zoneAt(own(), apex) !== undefined);

@@ -2,6 +2,7 @@
 /** Connects the parts of the cluster that run in the control thread (control/). */
 
 import { createPool } from "../../compile/pool.ts";
+import { type Symptom, warned } from "../../control/symptom.ts";
 import { defineService, type Host, type Service } from "../../reload/service.ts";
 import type { ClusterQuestion, ClusterReply } from "../../revision/documents.ts";
 import type { Tree, TreeChanges } from "../../revision/revision.ts";
@@ -68,6 +69,7 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   );
   const load = exchangeLoad(host);
   let pool: ReturnType<typeof createPool> | undefined;
+  const ofFleet = fleetSymptoms(host, cluster.ask);
   return {
     extend: staged.extend,
     onCommand(command) {
@@ -101,6 +103,11 @@ export const service = defineService("cluster", (host): ClusterAccess => {
       pool ??= createPool(host.entries.compiler);
       return pool.run({ kind, stateFolder, job } satisfies RevisionTask, { name: "revisions" });
     },
+    symptoms: async () => [
+      ...certificates.symptoms(),
+      ...warned("cluster", [...(signedZones?.warnings() ?? []), ...load.warnings()]),
+      ...(await ofFleet()),
+    ],
     standing: cluster.standing,
     ask: cluster.ask,
     preview: async (changes) => (await import("./control/preview.ts")).preview(host, changes),
@@ -126,5 +133,14 @@ function exchangeLoad(host: Host): LoadExchange {
         exchange = createLoadExchange({ ...host, name });
       });
     },
+  };
+}
+
+function fleetSymptoms(host: Host, ask: ClusterAccess["ask"]): () => Promise<readonly Symptom[]> {
+  let watch: Promise<() => Promise<readonly Symptom[]>> | undefined;
+  return async () => {
+    if (!host.data.node.cluster) return [];
+    watch ??= import("./control/symptoms.ts").then(({ watchFleet }) => watchFleet(host, ask));
+    return (await watch)();
   };
 }

@@ -23,8 +23,10 @@ import type {
   DatabaseRequest,
   DatabaseStatus,
 } from "../../control/databases.ts";
+import { type Symptom, warned } from "../../control/symptom.ts";
 import { defineService } from "../../reload/service.ts";
 import type { GeoMap } from "../../resource/types.ts";
+import { defaultCountryFile } from "../../system/default-country.ts";
 import { receiveFile } from "../../system/receive-file.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { Family } from "../../telemetry/metrics.ts";
@@ -58,6 +60,7 @@ export interface Databases {
   put(offer: DatabaseOffer): Promise<DatabaseReply>;
   change(request: DatabaseRequest): Promise<DatabaseReply>;
   warnings(): readonly string[];
+  symptoms(): readonly Symptom[];
   metrics(): readonly Family[];
   close(): Promise<void>;
 }
@@ -139,6 +142,9 @@ export function createDatabases(options: DatabasesOptions): Databases {
         action === "update" ? work.update(database, options) : work.rollback(database),
       ),
     warnings: () => [...notes].flatMap(([id, note]) => warningOf(id, note)),
+    symptoms() {
+      return warned("databases", [...this.warnings(), ...oldOnes(ages(files, now()))]);
+    },
     metrics: () => [ages(files, now()), ...familiesOf(notes)],
     close: work.close,
   };
@@ -212,6 +218,16 @@ function databasesOf({ cityFile, countryFile, asnFile }: GeoMap): readonly strin
 function warningOf(id: string, { error, state, detail }: DatabaseNote): readonly string[] {
   if (error !== "") return [`database ${id} could not be updated: ${error}`];
   return state === "refused" ? [`a new version of database ${id} was refused: ${detail}`] : [];
+}
+
+const OLD_DAYS = 45;
+
+/** Not the one that comes with the program, which only an upgrade renews. */
+function oldOnes({ samples }: Family): readonly string[] {
+  return samples.flatMap(({ labels: { file = "" }, value }) => {
+    const days = Math.floor(value / 86_400);
+    return days > OLD_DAYS && file !== defaultCountryFile() ? `${file} is ${days} days old` : [];
+  });
 }
 
 function familiesOf(notes: ReadonlyMap<string, DatabaseNote>): readonly Family[] {

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Sources and lookups as documents, warnings, metrics and transitions. */
+
 import type { Cut } from "../../control/outside-limits.ts";
+import type { Symptom } from "../../control/symptom.ts";
 import { allowedPart } from "../../discovery/addresses.ts";
 import { type Known, lookupKey, lookupText } from "../../discovery/lookups.ts";
 import { membersOf } from "../../discovery/members.ts";
@@ -27,6 +29,8 @@ export interface Report {
   /** Of host names. */
   readonly hosts: { readonly total: number; readonly failing: number; readonly refused: number };
   readonly warnings: readonly string[];
+  /** Those of `warnings` that are not about a source. */
+  readonly hostWarnings: readonly string[];
 }
 
 /** Examples in one line, and lines of one kind. */
@@ -122,15 +126,18 @@ export function reportOf(view: View): Report {
     "endpoint" in cut.from ? `endpoint ${cut.from.endpoint}: ${cutText(cut)}` : [],
   );
   const ofSources = sources.flatMap(sourceWarnings);
-  const warnings = [
-    ...ofSources.slice(0, 3 * NAMED_MAX),
-    ofSources.length > 3 * NAMED_MAX ? "more sources have warnings: see `azimuth sources`" : [],
+  const hostWarnings = [
     failing.length > 0 ? `lookups fail, and their last addresses stay: ${someOf(failing)}` : [],
     refused.length > 0 ? `allowAddresses does not allow these addresses: ${someOf(refused)}` : [],
     cuts.length > 0 ? someOf(cuts) : [],
   ].flat();
+  const warnings = [
+    ...ofSources.slice(0, 3 * NAMED_MAX),
+    ofSources.length > 3 * NAMED_MAX ? "more sources have warnings: see `azimuth sources`" : [],
+    ...hostWarnings,
+  ].flat();
   const counts = { total: hosts.length, failing: failing.length, refused: refused.length };
-  return { sources, hosts: counts, warnings };
+  return { sources, hosts: counts, warnings, hostWarnings };
 }
 
 function sourceWarnings({ source, status, reason, warnings, targets, held }: SourceStatus) {
@@ -144,6 +151,15 @@ function sourceWarnings({ source, status, reason, warnings, targets, held }: Sou
     ok: [],
   }[status];
   return [...own, ...warnings.map((one) => `source ${source}: ${one}`)];
+}
+
+export function sourceSymptoms(one: SourceStatus): readonly Symptom[] {
+  const { source: subject, status, reason, since, warnings: details } = one;
+  const all: Symptom[] =
+    details.length > 0 ? [{ kind: "source-incomplete", subject, details }] : [];
+  if (status !== "failing" && status !== "held") return all;
+  const sinceMs = since === null ? undefined : Date.parse(since);
+  return [{ kind: `source-${status}`, subject, details: [reason], sinceMs }, ...all];
 }
 
 export function familiesOf({ sources, hosts }: Report, isOwn: boolean): readonly Family[] {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The parts of discovery that only a server with lookups loads: the looker, and all that reports. */
+import { type Symptom, warned } from "../../control/symptom.ts";
 import { lookupKey } from "../../discovery/lookups.ts";
 import type { Host } from "../../reload/service.ts";
 import { resourceOf } from "../../resource/changes.ts";
@@ -17,6 +18,7 @@ import {
   lookupStatus,
   type Report,
   reportOf,
+  sourceSymptoms,
   type View,
 } from "./reports.ts";
 import type { LookupStatus, SourceStatus } from "./schemas.ts";
@@ -32,6 +34,7 @@ export interface Running {
   /** Those that concern only this server. */
   ownWarnings(): readonly string[];
   warnings(): readonly string[];
+  symptoms(): readonly Symptom[];
   metrics(): readonly Family[];
   tick(): void;
 }
@@ -39,6 +42,8 @@ export interface Running {
 /** Both in milliseconds. */
 const REPORT_MS = 1000;
 const GONE_CHECK_MS = 60_000;
+
+const EXCESS = `more than ${LOOKUPS_MAX} names are to be looked up, and the others have no addresses`;
 
 export function createRunning(host: Host, answers: Answers, duty: () => Duty): Running {
   const { loop, now } = host;
@@ -71,6 +76,7 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
   };
   const whyOwn = () => (expander.wanted().size > 0 ? looker.whyOwn() : null);
   const ownWarnings = () => warningsOf(whyOwn(), signed.zones());
+  const excess = () => (expander.excess() > 0 ? [EXCESS] : []);
   const transitions = createTransitions();
   const endGone = createEnder(host, duty);
   let reportAt = 0;
@@ -87,10 +93,11 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
       return acceptList(host, answers, looker, lookupKey(lookup));
     },
     ownWarnings,
-    warnings() {
-      const excess = `more than ${LOOKUPS_MAX} names are to be looked up, and the others have no addresses`;
-      return [...ownWarnings(), ...report().warnings, ...(expander.excess() > 0 ? [excess] : [])];
-    },
+    warnings: () => [...ownWarnings(), ...report().warnings, ...excess()],
+    symptoms: () => [
+      ...warned("lookups", [...ownWarnings(), ...report().hostWarnings, ...excess()]),
+      ...report().sources.flatMap(sourceSymptoms),
+    ],
     metrics: () => familiesOf(report(), whyOwn() !== null),
     tick() {
       looker.tick();

@@ -72,6 +72,7 @@ export const service = defineService("discovery", (host): Discovery => {
       if (host.configuration.state.isConfigured && !isStopping) running?.tick();
     },
     warnings: () => running?.warnings() ?? [],
+    symptoms: () => running?.symptoms() ?? [],
     reportPart: () => (running === null ? {} : { warnings: running.ownWarnings() }),
     metrics: () => running?.metrics() ?? [],
     stopping() {

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The warnings and metrics of signing. Their number does not grow with that of the zones. */
+import type { Symptom } from "../../control/symptom.ts";
 import type { ServerReport } from "../../revision/served.ts";
 import { dateText } from "../../sign/key-status.ts";
 import { counter, type Family, gauge } from "../../telemetry/metrics.ts";
@@ -30,6 +31,25 @@ export function zoneWarnings(troubled: Watch["troubled"]): string[] {
     ),
     ...warning("signed zones without the option dnssec", (one) => one.lacksOption, NO_OPTION),
   ];
+}
+
+const KINDS = {
+  expired: "signatures-expired",
+  critical: "signatures-expiring",
+  expiring: "signatures-overdue",
+  failing: "signing-fails",
+  unsigned: "signing-fails",
+} as const;
+
+export function* zoneSymptoms(zones: Watch["zones"]): Generator<Symptom> {
+  for (const [subject, { condition, problem, lacksOption, hasAction, expiresAt }] of zones) {
+    if (condition !== "ok") {
+      const sinceMs = condition === "expired" ? 1000 * expiresAt : undefined;
+      yield { kind: KINDS[condition], subject, details: [problem], sinceMs };
+    }
+    if (lacksOption) yield { kind: "signing-unconfigured", subject, details: [] };
+    if (hasAction) yield { kind: "ds-awaited", subject, details: [] };
+  }
 }
 
 const WITNESSES: Readonly<Record<Doubt["witness"], string>> = {

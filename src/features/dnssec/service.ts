@@ -95,6 +95,7 @@ export const service = defineService("dnssec", (host): DnssecService => {
     tick: () => dnssec?.tick(),
     metrics: () => dnssec?.metrics() ?? [],
     warnings: () => dnssec?.warnings() ?? [],
+    symptoms: () => dnssec?.symptoms() ?? [],
     reportPart: () => dnssec?.reportPart() ?? { signing: isSigner(host) ? "signer" : "receiver" },
     zonePart: (apex) => dnssec?.zonePart(apex) ?? {},
     rowsOfDeletion: async (apex) =>

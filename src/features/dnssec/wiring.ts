@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Connects the clock, the keys, their steps and the signing stage, on a server that has signed zones. */
+
 import type { Fault } from "../../base/faults.ts";
 import type { SortedList } from "../../base/sorted-list.ts";
 import { signingOf } from "../../config/node/section.ts";
 import type { ControlCore } from "../../control/state.ts";
+import { warned } from "../../control/symptom.ts";
 import { nameToText } from "../../dns/names.ts";
 import type { Host, Service } from "../../reload/service.ts";
 import type { SigningOrder } from "../../reload/signing.ts";
@@ -14,7 +16,13 @@ import { dateText } from "../../sign/key-status.ts";
 import { type KeptClock, openClock } from "./clock-file.ts";
 import { type Keyring, openKeyring } from "./keyring.ts";
 import { createOrders, type Orders, wantsSigning } from "./orders.ts";
-import { createExpiryReport, dnssecFamilies, doubtText, zoneWarnings } from "./reports.ts";
+import {
+  createExpiryReport,
+  dnssecFamilies,
+  doubtText,
+  zoneSymptoms,
+  zoneWarnings,
+} from "./reports.ts";
 import { KEYS_LATE, standingOf, type ZoneFacts } from "./standing.ts";
 import { createStepper, type Stepper } from "./stepper.ts";
 import { createWatch, type Watch } from "./watch.ts";
@@ -22,7 +30,7 @@ import { createWatch, type Watch } from "./watch.ts";
 type Hooks = Pick<
   Required<Service>,
   | ("configured" | "tick" | "onCommand" | "onStore" | "storeLags" | "close")
-  | ("metrics" | "warnings" | "reportPart" | "zonePart" | "rowsOfDeletion")
+  | ("metrics" | "warnings" | "symptoms" | "reportPart" | "zonePart" | "rowsOfDeletion")
 >;
 
 export interface Parts {
@@ -84,10 +92,10 @@ export function openDnssec(host: Host, wanted: Wanted): Dnssec {
       return { ...stepper.reportPart(), ...signedUntil(), ...own };
     },
     rowsOfDeletion: stepper.rowsOfDeletion,
-    warnings() {
-      const doubt = clock.doubt();
-      const ofClock = doubt === null ? [] : [doubtText(doubt)];
-      return [...zoneWarnings(watch.troubled), ...ofClock, ...keyring.warnings()];
+    warnings: () => [...zoneWarnings(watch.troubled), ...otherWarnings(parts)],
+    *symptoms() {
+      yield* warned("signing", otherWarnings(parts));
+      yield* zoneSymptoms(watch.zones);
     },
     metrics() {
       const { signing, publisher } = host.loop;
@@ -113,6 +121,11 @@ export function openDnssec(host: Host, wanted: Wanted): Dnssec {
       await clock.save(true);
     },
   };
+}
+
+function otherWarnings({ clock, keyring }: Parts): readonly string[] {
+  const doubt = clock.doubt();
+  return [...(doubt === null ? [] : [doubtText(doubt)]), ...keyring.warnings()];
 }
 
 function openParts(host: Host): Parts {

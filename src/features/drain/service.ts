@@ -50,6 +50,7 @@ import type { Log } from "../../telemetry/log.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 import type { ControlData, ControlReport } from "../../threads/messages.ts";
 import { FORCED_FILE_NAME, readForced, writeForced } from "./file.ts";
+import { forcedSymptoms } from "./symptoms.ts";
 
 export interface ForcedService {
   /** Ends what is over, follows a clock that was set, saves what could not be saved. */
@@ -120,6 +121,7 @@ export const service = defineService("drain", (host): DrainService => {
     tick: local.tick,
     stopping: local.close,
     statusPart: () => ({ forced: listed() }),
+    symptoms: () => forcedSymptoms(listed(), Date.now()),
     local,
     forced: listed,
     force: (request) => force(request),

@@ -18,6 +18,7 @@ import { routes as explain_routes } from "../explain/routes.ts";
 import { routes as redirect_routes } from "../redirect/routes.ts";
 import { routes as overview_routes } from "../overview/routes.ts";
 import { routes as steering_routes } from "../steering/routes.ts";
+import { routes as troubles_routes } from "../troubles/routes.ts";
 import { routes as upgrade_routes } from "../upgrade/routes.ts";
 
 export const routes = [
@@ -40,5 +41,6 @@ export const routes = [
   redirect_routes,
   overview_routes,
   steering_routes,
+  troubles_routes,
   upgrade_routes,
 ] as const;

@@ -27,6 +27,7 @@ import { service as explain_service } from "../explain/service.ts";
 import { service as redirect_service } from "../redirect/service.ts";
 import { service as overview_service } from "../overview/service.ts";
 import { service as steering_service } from "../steering/service.ts";
+import { service as troubles_service } from "../troubles/service.ts";
 import { service as upgrade_service } from "../upgrade/service.ts";
 
 export const services = [
@@ -58,5 +59,6 @@ export const services = [
   redirect_service,
   overview_service,
   steering_service,
+  troubles_service,
   upgrade_service,
 ] as const;

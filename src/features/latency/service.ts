@@ -4,6 +4,7 @@
  * with the results (src/control/latencies.ts). The address of a user is discarded as soon as its
  * region is known.
  */
+
 import { addressText } from "../../base/address.ts";
 import { serverPlace } from "../../config/site.ts";
 import type { LatencyDocument } from "../../control/documents.ts";
@@ -18,6 +19,7 @@ import {
   settleLatencies,
 } from "../../control/latencies.ts";
 import { probeDocuments, probeLatencies } from "../../control/probe-latencies.ts";
+import { warned } from "../../control/symptom.ts";
 import { parsePrefix } from "../../geo/prefix.ts";
 import type { LoadReading, PlacedLatencies } from "../../health/types.ts";
 import { leaseHost } from "../../reload/leases.ts";
@@ -87,6 +89,7 @@ export const service = defineService("latency", (host) => {
     onCommand: reachability.onCommand,
     metrics: reachability.metrics,
     warnings: reachability.warnings,
+    symptoms: () => warned("browsers", reachability.warnings()),
     configured(loaded, state) {
       latencies.configured(loaded.node.location ?? null, state);
       reachability.configured(loaded, state);

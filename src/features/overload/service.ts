@@ -6,9 +6,11 @@
  * Each server learns for itself, also in a cluster: with anycast they have different resolvers. The list
  * stays in shared memory while this thread is restarted.
  */
+
 import { randomInt } from "node:crypto";
 import { type OverloadConfig, overloadOf } from "../../config/node.ts";
 import type { BusiestDocument, OverloadStatus } from "../../control/documents.ts";
+import type { Symptom } from "../../control/symptom.ts";
 import { writePriority, writeRegulars } from "../../dataplane/overload.ts";
 import { defineService, type Host, type Service } from "../../reload/service.ts";
 import { logProblem } from "../../state/state-file.ts";
@@ -61,6 +63,7 @@ export function createOverloadService(host: OverloadHost): OverloadService {
     statusPart: () => ({
       overload: { refusal: refusal(), regularNetworks: list.size(), last: lastOf(watch, host) },
     }),
+    symptoms: () => (watch.isActive() ? [symptomOf(lastOf(watch, host)!)] : []),
     metrics: () => familiesOf(watch, list.size()),
     close: list.close,
   };
@@ -125,6 +128,22 @@ function lastOf(watch: OverloadWatch, { timeText }: OverloadHost): OverloadStatu
   if (last === null) return null;
   const until = watch.isActive() ? null : timeText(last.lastDropAt);
   return { since: timeText(last.since), until, dropped: last.dropped, ...watch.causes() };
+}
+
+function symptomOf({
+  since,
+  dropped,
+  zones,
+  networks,
+}: NonNullable<OverloadStatus["last"]>): Symptom {
+  const largest = (what: string, causes: readonly Cause[]) =>
+    causes.slice(0, 2).map((one) => `${one.queriesPerSecond} queries/s ${what} ${one.name}`);
+  const details = [
+    `${dropped} queries were dropped`,
+    ...largest("for", zones),
+    ...largest("from", networks),
+  ];
+  return { kind: "overload", subject: "", details, sinceMs: Date.parse(since) };
 }
 
 function familiesOf(watch: OverloadWatch, regulars: number): readonly Family[] {

@@ -7,6 +7,7 @@ import { type DoubtedSite, doubtedSites, doubtText } from "../../control/estimat
 import { subjectText } from "../../control/forced.ts";
 import { loadOf, resourcesOf } from "../../control/loads.ts";
 import { type ControlCore, served } from "../../control/state.ts";
+import { warned } from "../../control/symptom.ts";
 import { delayOf } from "../../health/delay.ts";
 import { addressWithPort, probeIdOf } from "../../health/targets.ts";
 import type { Track } from "../../health/track.ts";
@@ -22,6 +23,7 @@ import { countChanges, endpointFamilies } from "./metrics.ts";
 import { createObserved, type Observed } from "./observed.ts";
 import { createSavedDelays } from "./saved-delays.ts";
 import { createSavedHealth } from "./saved-health.ts";
+import { endpointSymptoms } from "./symptoms.ts";
 import { createProbeWatch } from "./watch.ts";
 
 export interface EndpointFilter {
@@ -65,6 +67,11 @@ export const service = defineService("probes", (host): ProbeService => {
       ...observed.families(),
     ],
     warnings: () => [...watch.warnings(), ...unresolvedWarnings(served(core).desired.pools)],
+    symptoms: () => [
+      ...warned("probes", watch.warnings()),
+      ...warned("lookups", unresolvedWarnings(served(core).desired.pools)),
+      ...endpointSymptoms(core, observed, Date.now()),
+    ],
     stopping: delays.close,
     close: health.close,
     listEndpoints(filter) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Status and metrics of the resolvers of forwarded zones, as the transfer thread reports them. */
 
+import { warned } from "../../control/symptom.ts";
 import { type UpstreamStatus, upstreamStatuses } from "../../control/upstreams.ts";
 import { defineService, type Service } from "../../reload/service.ts";
 import type { Family } from "../../telemetry/metrics.ts";
@@ -12,10 +13,19 @@ export const service = defineService("resolve", ({ loop }): Service => {
     onTransfer(report) {
       if (report.kind === "upstreams") reported = report.list;
     },
+    symptoms() {
+      const failing = reported.some(isFailing) ? upstreams().filter(isFailing) : [];
+      return warned(
+        "upstreams",
+        failing.map(({ upstream, error }) => `${upstream}: ${error}`),
+      );
+    },
     statusPart: () => ({ upstreams: upstreams() }),
     metrics: () => upstreamFamilies(upstreams()),
   };
 });
+
+const isFailing = ({ state }: UpstreamStatus): boolean => state !== "closed";
 
 function upstreamFamilies(all: readonly UpstreamStatus[]): readonly Family[] {
   const queries = all.flatMap(({ upstream, answered, failed }) => [

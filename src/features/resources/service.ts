@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steering resources in the control thread: adds those of the store to the desired state, reads and changes them. */
+import { warned } from "../../control/symptom.ts";
 import { defineService, type Service } from "../../reload/service.ts";
 import type { StoreChanges } from "../../reload/store.ts";
 import type { ResourceKey, ResourceKind } from "../../resource/overlay/keys.ts";
@@ -64,6 +65,9 @@ export const service = defineService("resources", (host): Resources => {
     },
     warnings: () =>
       [(host.store.trouble() ? null : stored.trouble()) ?? [], upkeep.warnings()].flat(),
+    symptoms() {
+      return warned("stored-changes", this.warnings!());
+    },
     readStore,
     onStore,
     storeLags: stored.lags,

@@ -13,6 +13,7 @@ import {
   type ShareWatch,
   watchShares,
 } from "../../control/shares.ts";
+import { type Symptom, warned } from "../../control/symptom.ts";
 import { counterBlock } from "../../dataplane/memory.ts";
 import { answersByCell, answersByPart, watchTallies } from "../../dataplane/tallies.ts";
 import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
@@ -41,6 +42,7 @@ export const service = defineService("shares", ({ data, loop, now, transitions }
     },
     metrics: () => [...metrics(), ...estimate.metrics()],
     warnings: estimate.warnings,
+    symptoms: () => [...warned("load-doubted", estimate.warnings()), ...symptomsOf(differences())],
     statusPart: () => ({
       shares: differences().map(({ differs: _differs, ...share }) => share),
       ...estimate.statusPart(),
@@ -86,6 +88,15 @@ export function createAnswerCounter(
     differences: () => popShares(core, caughtUp()).filter(({ differs }) => differs),
     metrics: () => familiesOf(popShares(core, caughtUp())),
   };
+}
+
+function symptomsOf(differences: readonly PopShare[]): readonly Symptom[] {
+  const percent = (part: number): string => `${Math.round(100 * part)} %`;
+  return [...Map.groupBy(differences, ({ policy }) => policy)].map(([subject, pops]) => ({
+    kind: "share-differs",
+    subject,
+    details: pops.map((one) => `${one.pop} gets ${percent(one.given)}, not ${percent(one.wanted)}`),
+  }));
 }
 
 function familiesOf(shares: readonly PopShare[]): readonly Family[] {

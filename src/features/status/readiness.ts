@@ -42,7 +42,18 @@ export function readiness(
   threads: readonly ThreadReport[],
   unserved: string | null,
 ): Condition {
-  const { memory, data, services } = host;
+  const warnings = [...host.services.warnings()];
+  if (threads.some(({ name, state }) => name === "raft" && state === "restarting")) {
+    warnings.push("raft is being restarted: see azimuth fleet");
+  }
+  return { ...condition(whyNotReady(host, threads, unserved)), warnings };
+}
+
+export function whyNotReady(
+  { memory, data }: Pick<Host, "memory" | "data">,
+  threads: readonly ThreadReport[],
+  unserved: string | null,
+): readonly string[] {
   const reasons = unserved === null ? [] : [unserved];
   const epoch = currentEpoch(memory.control);
   for (const { name, reader } of data.readers) {
@@ -53,14 +64,11 @@ export function readiness(
       reasons.push(`${name} is ${epoch - observed} epochs behind`);
     }
   }
-  const lesser = [...services.warnings()];
   for (const { name, state } of threads) {
-    if (state !== "restarting") continue;
     // Answers do not need the cluster, and its failure may be the same on all servers.
-    if (name === "raft") lesser.push("raft is being restarted: see azimuth fleet");
-    else reasons.push(`${name} is being restarted`);
+    if (state === "restarting" && name !== "raft") reasons.push(`${name} is being restarted`);
   }
-  return { ...condition(reasons), warnings: lesser };
+  return reasons;
 }
 
 const UNREADABLE =

@@ -22,7 +22,7 @@ import { digestText } from "../../table/digest.ts";
 import { currentEpoch, observedBy } from "../../table/publish.ts";
 import { exposition } from "../../telemetry/metrics.ts";
 import { type Reported, servedZones, serverMetrics, staleSince } from "./metrics.ts";
-import { dataWarnings, live, readiness } from "./readiness.ts";
+import { dataWarnings, live, readiness, whyNotReady } from "./readiness.ts";
 import { xdpDocument, xdpWarnings } from "./xdp.ts";
 
 export interface StatusService extends Service {
@@ -40,6 +40,7 @@ export const service = defineService("status", (host): StatusService => {
   const { state } = host.configuration;
   let reported: Reported = { listen: data.listen, missing: data.missing, threads: [], xdp: null };
   const seen: Seen = { epochs: new Map(), queries: new Map(), epochAtPoll: 0 };
+  const restartedAt = new Map<string, number>();
   const whyUnserved = createZoneReadiness({
     memory,
     loop,
@@ -49,8 +50,10 @@ export const service = defineService("status", (host): StatusService => {
   });
   return {
     onCommand(command) {
-      if (command.kind === "threads") reported = { ...reported, threads: command.threads };
-      else if (command.kind === "xdp") reported = { ...reported, xdp: command.status };
+      if (command.kind === "threads") {
+        noteRestarts(restartedAt, reported.threads, command.threads);
+        reported = { ...reported, threads: command.threads };
+      } else if (command.kind === "xdp") reported = { ...reported, xdp: command.status };
       else if (command.kind === "listening") {
         reported = { ...reported, listen: command.listen, missing: command.missing };
       }
@@ -62,6 +65,11 @@ export const service = defineService("status", (host): StatusService => {
     },
     metrics: () => serverMetrics(host, reported),
     warnings: () => [...dataWarnings(host), ...reported.missing, ...xdpWarnings(reported.xdp)],
+    async symptoms() {
+      const { serverSymptoms } = await import("./symptoms.ts");
+      const reasons = whyNotReady(host, reported.threads, whyUnserved());
+      return serverSymptoms(host, { reported, reasons, restartedAt });
+    },
     metricsText: () => exposition(services.metrics()),
     live: () => live(host),
     ready: () => readiness(host, reported.threads, whyUnserved()),
@@ -71,6 +79,20 @@ export const service = defineService("status", (host): StatusService => {
     },
   };
 });
+
+/** `times`: UNIX time in milliseconds of the last restart, by thread. */
+function noteRestarts(
+  times: Map<string, number>,
+  before: readonly ThreadReport[],
+  after: readonly ThreadReport[],
+): void {
+  for (const { name, state, restarts } of after) {
+    // A new control thread knows only of its own restart that it was just now.
+    const known =
+      before.find((one) => one.name === name)?.restarts ?? (name === "control" ? 0 : restarts);
+    if (state === "restarting" || restarts > known) times.set(name, Date.now());
+  }
+}
 
 /** The last known epoch and number of queries of each reader, by its number. */
 interface Seen {

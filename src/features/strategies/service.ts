@@ -12,6 +12,7 @@ import {
   strategyQuestions,
   wantedStrategies,
 } from "../../control/strategies.ts";
+import { type Symptom, warned } from "../../control/symptom.ts";
 import type { Loop } from "../../reload/loop.ts";
 import { defineService } from "../../reload/service.ts";
 import type { Log } from "../../telemetry/log.ts";
@@ -35,6 +36,7 @@ export interface Strategies {
   /** To be called often; does something every few seconds. */
   tick(): void;
   warnings(): readonly string[];
+  symptoms(): readonly Symptom[];
   /** Names and digests of the files whose strategies policies use, to compare servers by. */
   versions(): string;
   metrics(): readonly Family[];
@@ -103,6 +105,9 @@ export function createStrategies(options: StrategiesOptions): Strategies {
       ),
       ...s.missing.map((name) => `there is no strategy ${name}; the scorer decides instead`),
     ],
+    symptoms() {
+      return warned("strategies", this.warnings());
+    },
     versions() {
       const accepted = [...s.files.values()].flatMap((file) => file.accepted ?? []);
       if (accepted.length === 0) return "";

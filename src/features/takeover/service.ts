@@ -3,8 +3,10 @@
  * Takes changes into the store that were kept elsewhere: the journals of released versions, and the store
  * that a server had before it joined a cluster. Most servers have neither, and load none of that code.
  */
+
 import { existsSync } from "node:fs";
 import { reasonOf } from "../../base/reason.ts";
+import { warned } from "../../control/symptom.ts";
 import { defineService, type Host, type Service } from "../../reload/service.ts";
 import { hasOwnFile } from "../../resource/roles.ts";
 import type { ZoneSerial } from "../../revision/served.ts";
@@ -71,6 +73,7 @@ export const service = defineService("takeover", (host): Service => {
       );
     },
     warnings,
+    symptoms: () => warned("stored-changes", warnings()),
     reportPart: () => ({ warnings: warnings(), ...serialsOf(t) }),
   };
 });

@@ -5,6 +5,7 @@
  */
 
 import type { WebhookConfig } from "../../config/node/telemetry.ts";
+import { type Symptom, warned } from "../../control/symptom.ts";
 import { createAuthorities } from "../../net/authorities.ts";
 import { readWebhookSecret } from "../../reload/keyring.ts";
 import { defineService, type Service } from "../../reload/service.ts";
@@ -18,12 +19,15 @@ export interface Webhooks {
   configured(wanted: readonly WebhookConfig[]): void;
   onTransition(transition: Transition): void;
   metrics(): readonly Family[];
+  symptoms(): readonly Symptom[];
   close(): void;
 }
 
 interface Receiver {
   config: WebhookConfig;
   readonly queue: WebhookQueue;
+  /** Of the last request. */
+  hasFailed?: boolean;
 }
 
 /** The released fields, in their order; a transition may have more. */
@@ -64,7 +68,11 @@ export function createWebhooks(
     const { id } = config;
     const queue = createWebhookQueue({
       id,
-      post: (batch) => post(receiver.config, batch),
+      async post(batch) {
+        const failure = await post(receiver.config, batch);
+        receiver.hasFailed = failure !== null;
+        return failure;
+      },
       onFailure(reason, triesLeft) {
         if (triesLeft > 0) log.warn({ webhook: id, reason, triesLeft }, "a webhook failed");
         else log.error({ webhook: id, reason }, "a webhook failed too often: its changes are lost");
@@ -95,8 +103,18 @@ export function createWebhooks(
       }
     },
     metrics: () => [...receivers.values()].flatMap(({ queue }) => queue.families()),
+    symptoms: () => symptomsOf(receivers),
     close() {
       for (const { queue } of receivers.values()) queue.close();
     },
   };
+}
+
+/** Without the reason, which may have the URL, and so a secret. */
+function symptomsOf(receivers: ReadonlyMap<string, Receiver>): readonly Symptom[] {
+  const failing = [...receivers].filter(([, { hasFailed }]) => hasFailed);
+  return warned(
+    "webhooks",
+    failing.map(([id]) => `webhook ${id}: the log has the reason`),
+  );
 }

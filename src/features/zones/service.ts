@@ -32,6 +32,7 @@ import {
   type ZoneResource,
 } from "./resource.ts";
 import { createStatuses } from "./statuses.ts";
+import { zoneSymptoms } from "./symptoms.ts";
 
 export type RecordsChange = Omit<ZoneChange, "records"> & Partial<Pick<ZoneChange, "records">>;
 
@@ -100,6 +101,7 @@ export const service = defineService("zones", (host): ZoneService => {
     previewRevision: ({ state }) => ({ overridden: [], broken: host.storedZones.brokenBy(state) }),
     metrics: () => [...catalogFamilies(host), ...zoneFamilies(host, secondaries)],
     warnings: () => [...catalogs.warnings(), ...host.storedZones.warnings()],
+    symptoms: () => zoneSymptoms(host, secondaries),
     *zones(after = "", steeredMax = undefined) {
       const describe = createStatuses(host, secondaries, steeredMax);
       for (const { apex } of wantedAfter(after)) {

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+/** One trouble: what is broken, since when, whom it affects and what to do. */
+import type { ComponentChildren } from "preact";
+import type { Clients, Subject } from "../../features/troubles/schemas.ts";
+import { href } from "../data/address.ts";
+import { Marked, useNow } from "../parts/values.tsx";
+import {
+  countText,
+  durationText,
+  numberText,
+  rateText,
+  regionText,
+  timeText,
+} from "../parts/words.ts";
+import type { Trouble } from "./data.ts";
+import { namesText, placeOf, withLocalTimes } from "./words.ts";
+
+const LABELS = { critical: "Critical", warning: "Warning", notice: "Notice" } as const;
+/** Countries and examples that fit beside the cause. */
+const SHOWN = 3;
+
+interface Props {
+  readonly trouble: Trouble;
+  /** It shows all that the server has sent. */
+  readonly isWhole: boolean;
+  /** The token may open only zones. */
+  readonly isLimited: boolean;
+}
+
+function placeFor({ trouble, isLimited }: Props, subject: Subject) {
+  return isLimited && subject.kind !== "zone" ? null : placeOf(trouble.kind, subject);
+}
+
+function Linked(props: { of: Props; subject: Subject; children: ComponentChildren }) {
+  const place = placeFor(props.of, props.subject);
+  if (place === null) return <>{props.children}</>;
+  return <a href={href(place.parts, place.query)}>{props.children}</a>;
+}
+
+export function TroubleItem(props: Props) {
+  const { trouble, isWhole } = props;
+  const { severity, title, subject, details, examples, count, effect, clients, advice } = trouble;
+  const place = placeFor(props, subject);
+  const shown = examples.slice(0, isWhole ? undefined : SHOWN);
+  const causes = details.slice(0, isWhole ? undefined : SHOWN);
+  return (
+    <li class={`trouble trouble-${severity}`}>
+      <div class="trouble-what">
+        <p class="trouble-head">
+          <span class="trouble-label">{LABELS[severity]}</span>
+          <strong>
+            <Linked of={props} subject={subject}>
+              {title}
+            </Linked>
+          </strong>
+          <Since trouble={trouble} />
+        </p>
+        <ul class="trouble-causes">
+          {causes.map((text, i) => (
+            <li key={i}>{withLocalTimes(text)}</li>
+          ))}
+          {shown.map((one) => (
+            <li key={one.subject.id}>
+              <Linked of={props} subject={one.subject}>
+                {one.subject.id}
+              </Linked>
+              {one.detail !== "" && ` – ${withLocalTimes(one.detail)}`}
+            </li>
+          ))}
+          {shown.length > 0 && count > shown.length && (
+            <li>and {numberText(count - shown.length)} more</li>
+          )}
+        </ul>
+      </div>
+      <div class="trouble-effect">
+        {clients === null ? <p>{effect}</p> : <Affected clients={clients} of={props} />}
+      </div>
+      <p class="trouble-advice">
+        <Marked text={advice} />{" "}
+        {place && <a href={href(place.parts, place.query)}>{place.title}</a>}
+      </p>
+    </li>
+  );
+}
+
+export function Since({ trouble: { since, isSinceKnown } }: { trouble: Trouble }) {
+  const secs = Math.max(1, (useNow() - Date.parse(since)) / 1000);
+  const title = `Since ${timeText(since)}${isSinceKnown ? "" : " or earlier: its start is not known"}`;
+  return (
+    <time class="trouble-since" dateTime={since} title={title}>
+      for {isSinceKnown ? "" : "at least "}
+      {durationText(secs)}
+    </time>
+  );
+}
+
+function Affected({ clients, of: { trouble, isWhole } }: { clients: Clients; of: Props }) {
+  const { queriesPerSecond: rate, regionCount, names, nameCount, zoneCount } = clients;
+  const regions = clients.regions.slice(0, isWhole ? undefined : SHOWN);
+  const when = trouble.kind === "pop-down" ? " before it failed" : "";
+  const where = regionCount > 0 ? ` in ${countText(regionCount, "region")}` : "";
+  const zones = zoneCount > 1 ? `, in ${countText(zoneCount, "zone")}` : "";
+  return (
+    <>
+      <p>
+        Affects {nameCount > 0 ? namesText(names, nameCount) + zones : "no steered name"}
+        {rate ? `: ${rateText(rate).replace("/s", " queries/s")}${when}` : where}.
+      </p>
+      <ul class="trouble-regions">
+        {regions.map(({ region, queriesPerSecond, pops }) => (
+          <li key={region}>
+            <strong>{regionText(region)}</strong>
+            {queriesPerSecond ? ` ${rateText(queriesPerSecond)}` : ""} →{" "}
+            {pops.length === 0 ? "nothing healthy" : pops.join(", ")}
+          </li>
+        ))}
+      </ul>
+    </>
+  );
+}

@@ -1,0 +1,521 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The kinds of troubles with their words. Of equal severity, an earlier kind is listed first.
+ *
+ * In titles `{id}` is the subject, `{n}` the number of subjects, and `{count}`, `{total}` and `{all}` are
+ * the figures of the symptoms. Text between backticks is a command or a key.
+ */
+
+export const severities = ["critical", "warning", "notice"] as const;
+export type Severity = (typeof severities)[number];
+
+export const subjectKinds = [
+  "server",
+  "cluster",
+  "rollout",
+  "pop",
+  "pool",
+  "endpoint",
+  "policy",
+  "source",
+  "zone",
+  "file",
+  "forced",
+] as const;
+
+export interface KindRow {
+  readonly severity: Severity;
+  /** Not given: `server`. */
+  readonly of?: (typeof subjectKinds)[number];
+  readonly title: string;
+  /** The title for several subjects together. Not given: it has one subject. */
+  readonly many?: string;
+  /** Whom it affects. */
+  readonly effect: string;
+  readonly advice: string;
+  /** It is no trouble before it has lasted so long. After a start it may take a minute to show again. */
+  readonly afterSecs?: number;
+}
+
+type Rows = Readonly<Record<string, Omit<KindRow, "severity">>>;
+
+const STILL_ANSWERS = "Queries are answered as before.";
+const SEE_DNSSEC = "Remove the cause; `azimuth dnssec status` has the details.";
+const RENEW = "Renew the certificate. The file is read again by itself.";
+
+const critical = {
+  "pop-down": {
+    of: "pop",
+    title: "POP {id} is down",
+    many: "{n} POPs are down, with {count} of all {all} endpoints",
+    effect: "Clients are sent to other POPs, as long as there are any.",
+    advice: "Check the machines and the network there. Clients return when the probes pass.",
+  },
+  "policy-down": {
+    of: "policy",
+    title: "Policy {id} has no healthy endpoint left",
+    many: "{n} policies have no healthy endpoint left",
+    effect: "Clients may not reach the service.",
+    advice: "Bring an endpoint back or end a drain. If only the probes are wrong, force one up.",
+  },
+  "not-ready": {
+    title: "Server {id} is not ready",
+    effect: "Health checks fail, so load balancers and anycast take it out of service.",
+    advice: "After a start this ends by itself. Otherwise read the log of the server.",
+  },
+  "zone-failed": {
+    of: "zone",
+    title: "Zone {id} has no data",
+    many: "{n} zones have no data",
+    effect: "Queries get SERVFAIL.",
+    advice: "Correct the zone file, or check the primary of a secondary zone.",
+  },
+  "zone-expired": {
+    of: "zone",
+    title: "Secondary zone {id} has expired",
+    many: "{n} secondary zones have expired",
+    effect: "Queries get SERVFAIL.",
+    advice: "Check the primaries, then run `azimuth zone refresh`.",
+  },
+  "signatures-expired": {
+    of: "zone",
+    title: "The signatures of {id} have expired",
+    many: "The signatures of {n} zones have expired",
+    effect: "Validating resolvers reject the answers.",
+    advice: SEE_DNSSEC,
+  },
+  "signatures-expiring": {
+    of: "zone",
+    title: "The signatures of {id} expire soon",
+    many: "The signatures of {n} zones expire soon",
+    effect: "Validating resolvers will then reject the answers.",
+    advice: SEE_DNSSEC,
+  },
+  "signatures-missing": {
+    title: "Steered answers lack their signatures",
+    effect: "These queries get SERVFAIL.",
+    advice: "Run `azimuth dnssec status`, and report this as a bug.",
+  },
+  "alias-failed": {
+    of: "zone",
+    title: "ALIAS records of {id} cannot be resolved",
+    many: "ALIAS records of {n} zones cannot be resolved",
+    effect: "Queries for their addresses get SERVFAIL.",
+    advice: "Check the targets, and the resolvers in `node.resolvers`.",
+  },
+  overload: {
+    title: "Server {id} is overloaded",
+    effect: "Queries are dropped.",
+    advice: "Limit or filter the busiest zones and networks, or add servers.",
+  },
+  "pop-overloaded": {
+    of: "pop",
+    title: "POP {id} is overloaded, at {count} % of its capacity",
+    many: "{n} POPs are above their capacity",
+    effect: "Its clients may get slow service or none.",
+    advice: "Add capacity, or end a drain nearby.",
+    afterSecs: 10,
+  },
+  "no-leader": {
+    of: "cluster",
+    title: "The cluster takes no changes on this server",
+    effect: STILL_ANSWERS,
+    advice: "Bring back a majority of the servers, or the connections to them.",
+    afterSecs: 5,
+  },
+  "store-unreadable": {
+    title: "The store cannot be read",
+    effect: "Changes are refused, and the last state is served.",
+    advice: "Check the disk and the rights of the state folder, or restore a backup.",
+  },
+  "table-refused": {
+    title: "New data cannot be put into service",
+    effect: "The previous zones and steering are served.",
+    advice: "Remove the cause. If the table is full, raise `node.limits.tableMiB`.",
+  },
+  "certificate-expired": {
+    of: "file",
+    title: "The certificate {id} has expired",
+    many: "{n} certificates have expired",
+    effect: "New connections fail.",
+    advice: RENEW,
+  },
+} as const satisfies Rows;
+
+const warning = {
+  "configuration-refused": {
+    title: "The configuration was refused",
+    effect: "The changes in it are not served.",
+    advice: "Correct the file; `azimuth check` tests it.",
+  },
+  "policy-last-resort": {
+    of: "policy",
+    title: "Policy {id} is on its last resort",
+    many: "{n} policies are on their last resort",
+    effect: "Clients get the last pool that is left.",
+    advice: "Bring back endpoints of the first pools, and watch the load of the last one.",
+  },
+  "pop-degraded": {
+    of: "pop",
+    title: "POP {id} has lost {count} of {total} endpoints",
+    many: "{count} of all {all} endpoints are down, at {n} POPs",
+    effect: "Other endpoints take their clients.",
+    advice: "Check these machines. They get clients again when their probes pass.",
+  },
+  "pop-full": {
+    of: "pop",
+    title: "POP {id} is full, at {count} % of its capacity",
+    many: "{n} POPs are full",
+    effect: "Some of its clients are sent to POPs farther away.",
+    advice: "Add capacity there, or raise the target load of the pool.",
+    afterSecs: 10,
+  },
+  "endpoint-degraded": {
+    of: "endpoint",
+    title: "Endpoint {id} is partly down",
+    many: "{n} endpoints are partly down",
+    effect: "Some regions or one address family get other endpoints.",
+    advice: "Check the address or the network path that fails.",
+  },
+  "zone-stale": {
+    of: "zone",
+    title: "Zone {id} is served in an older version",
+    many: "{n} zones are served in an older version",
+    effect: "The latest changes are not served.",
+    advice: "Correct the zone file, or the zone on its primary.",
+  },
+  "zone-unrefreshed": {
+    of: "zone",
+    title: "Secondary zone {id} cannot be refreshed",
+    many: "{n} secondary zones cannot be refreshed",
+    effect: "The last version is served until it expires.",
+    advice: "Check the primaries, then run `azimuth zone refresh`.",
+    afterSecs: 5,
+  },
+  "server-unreachable": {
+    title: "Server {id} cannot be reached",
+    many: "{n} servers cannot be reached",
+    effect: "Changes do not arrive there. Without a majority, the cluster takes none.",
+    advice: "Check the machine and its network, or take it out of the cluster.",
+    afterSecs: 5,
+  },
+  "server-refuses": {
+    title: "Server {id} refuses revision {count}",
+    many: "{n} servers refuse the latest revision",
+    effect: "Clients get older answers there.",
+    advice: "Remove the cause on that server, or roll back.",
+  },
+  "server-behind": {
+    title: "Server {id} is not up to date",
+    many: "{n} servers are not up to date",
+    effect: "Clients get older answers there.",
+    advice: "Read the log of that server.",
+    afterSecs: 30,
+  },
+  "server-differs": {
+    title: "Server {id} differs from the others",
+    many: "{n} servers differ from the others",
+    effect: "Answers depend on the server that is asked.",
+    advice: "`azimuth fleet` says what to compare.",
+    afterSecs: 10,
+  },
+  "follower-absent": {
+    title: "Follower {id} is not connected",
+    many: "{n} followers are not connected",
+    effect: "Changes do not arrive there.",
+    advice: "Check the machine and its network. A follower is forgotten after 24 hours.",
+    afterSecs: 15,
+  },
+  "rollout-held": {
+    of: "rollout",
+    title: "A guard holds the rollout of revision {id}",
+    effect: "A part of the clients gets the revision. It is withdrawn if the guard keeps failing.",
+    advice: "Look at the guards, and abort the rollout if the revision is the cause.",
+  },
+  "rollout-withdrawn": {
+    of: "rollout",
+    title: "Revision {id} was withdrawn automatically",
+    effect: "All clients get the revision before it.",
+    advice: "Correct the change, and apply it again.",
+  },
+  disk: {
+    title: "The state folder cannot be written",
+    effect: "Changes may be refused, and a restart would serve older data.",
+    advice: "Free space on the disk, or correct the rights of the folder.",
+  },
+  "signatures-overdue": {
+    of: "zone",
+    title: "The signatures of {id} are not renewed",
+    many: "The signatures of {n} zones are not renewed",
+    effect: "The present signatures are served until they expire.",
+    advice: SEE_DNSSEC,
+  },
+  "signing-fails": {
+    of: "zone",
+    title: "Zone {id} cannot be signed",
+    many: "{n} zones cannot be signed",
+    effect: "The last signed version is served, or an unsigned one.",
+    advice: SEE_DNSSEC,
+  },
+  "signing-unconfigured": {
+    of: "zone",
+    title: "Zone {id} is signed, but lacks the option dnssec",
+    many: "{n} signed zones lack the option dnssec",
+    effect: "Signing goes on.",
+    advice: "Write `dnssec: on` to keep it signed, or `dnssec: off` to stop signing safely.",
+  },
+  signing: {
+    title: "Signing needs attention",
+    effect: "Signatures and keys may not be renewed.",
+    advice: SEE_DNSSEC,
+  },
+  "certificate-expiring": {
+    of: "file",
+    title: "The certificate {id} expires soon",
+    many: "{n} certificates expire soon",
+    effect: "New connections will then fail.",
+    advice: RENEW,
+  },
+  "endpoint-certificate": {
+    of: "endpoint",
+    title: "The certificate of endpoint {id} runs out",
+    many: "The certificates of {n} endpoints run out",
+    effect: "Clients reject an endpoint with an expired certificate.",
+    advice: "Renew the certificate on the machine.",
+  },
+  "file-refused": {
+    of: "file",
+    title: "The file {id} cannot be used",
+    many: "{n} files cannot be used",
+    effect: "The previous content stays in use, for keys only until the next restart.",
+    advice: "Correct or restore the file.",
+  },
+  "source-failing": {
+    of: "source",
+    title: "Source {id} fails",
+    many: "{n} sources fail",
+    effect: "The last list of endpoints is served.",
+    advice: "Check the source; `azimuth source try` asks it once.",
+  },
+  "source-held": {
+    of: "source",
+    title: "Source {id} has lost most of its endpoints",
+    many: "{n} sources have lost most of their endpoints",
+    effect: "Endpoints that are no longer listed are still served.",
+    advice: "If the new list is right, accept it with `azimuth source accept`.",
+  },
+  "source-incomplete": {
+    of: "source",
+    title: "Source {id} is not fully used",
+    many: "{n} sources are not fully used",
+    effect: "Some listed endpoints get no clients.",
+    advice: "Correct the list, or the settings of the source.",
+  },
+  lookups: {
+    title: "Lookups of endpoints need attention",
+    effect: "Endpoints may have old addresses, or none.",
+    advice: "Check the names, `allowAddresses`, and the resolvers in `node.resolvers`.",
+  },
+  "alias-stale": {
+    of: "zone",
+    title: "ALIAS records of {id} cannot be refreshed",
+    many: "ALIAS records of {n} zones cannot be refreshed",
+    effect: "Their last addresses are served.",
+    advice: "Check the targets, and the resolvers in `node.resolvers`.",
+  },
+  upstreams: {
+    title: "Resolvers of forwarded zones do not answer",
+    effect: "Other resolvers are asked. Without any, queries fail.",
+    advice: "Check these resolvers.",
+  },
+  anycast: {
+    title: "The anycast address of {id} is not announced",
+    effect: "Its clients go to other sites.",
+    advice: "Check `azimuth announce` and the BGP daemon.",
+    afterSecs: 10,
+  },
+  "slow-answers": {
+    title: "Server {id} answers slowly",
+    effect: "One answer in a hundred takes more than 10 ms.",
+    advice: "Check the processor time of the machine.",
+    afterSecs: 300,
+  },
+  probes: {
+    title: "Probes do not work as configured",
+    effect: "Failures of endpoints may go unnoticed.",
+    advice: "Check the network, the files and the rights of this server.",
+  },
+  "probe-observes": {
+    of: "endpoint",
+    title: "Endpoint {id} fails a probe that only observes",
+    many: "{n} endpoints fail probes that only observe",
+    effect: "Steering is not affected.",
+    advice: "Check the endpoint, or the probe.",
+  },
+  "load-unknown": {
+    of: "endpoint",
+    title: "Endpoint {id} does not report its load",
+    many: "{n} endpoints do not report their load",
+    effect: "Clients do not move away when such an endpoint is full.",
+    advice: "Check the agent or exporter on the machine.",
+    afterSecs: 60,
+  },
+  "load-doubted": {
+    title: "Load reports contradict the answers",
+    effect: "Clients may be shared badly.",
+    advice: "Check the exporter and its unit.",
+  },
+  "share-differs": {
+    of: "policy",
+    title: "Policy {id} does not share clients as planned",
+    many: "{n} policies do not share clients as planned",
+    effect: "A POP gets many more or fewer answers than its weight.",
+    advice: "Look for a few networks that send most of the queries.",
+    afterSecs: 1800,
+  },
+  browsers: {
+    title: "Reports of browsers need attention",
+    effect: "Some clients may be sent to POPs that they cannot reach.",
+    advice: "Check the network paths, and the limits of the map.",
+  },
+  strategies: {
+    title: "A strategy fails",
+    effect: "The last scores or the scorer decide instead.",
+    advice: "Correct the file of the strategy.",
+  },
+  databases: {
+    title: "A geographic database is not up to date",
+    effect: "Some clients may be placed in the wrong region.",
+    advice: "See `azimuth database list`, and run `azimuth database update`.",
+  },
+  catalogs: {
+    title: "A catalog zone is not fully in force",
+    effect: "Its member zones may be missing or outdated.",
+    advice: "`azimuth zones` has the details.",
+  },
+  "stored-changes": {
+    title: "Changes made at run time need attention",
+    effect: "Some of them may not be served.",
+    advice: "Bring the configuration and these changes into agreement.",
+  },
+  listeners: {
+    title: "Server {id} does not listen as configured",
+    effect: "Clients of a missing address get no answer. Without XDP the sockets answer.",
+    advice: "Check the addresses, ports and rights of the process.",
+  },
+  "saved-table": {
+    title: "Server {id} still serves its saved data",
+    effect: "Recent changes are not served.",
+    advice: "Read the log of the server, and check its connection to the cluster.",
+    afterSecs: 30,
+  },
+  "table-nearly-full": {
+    title: "The table memory is {count} % full",
+    effect: "Large changes may soon be refused.",
+    advice: "Raise `node.limits.tableMiB`, and restart the server.",
+    afterSecs: 60,
+  },
+  "thread-restarted": {
+    title: "A thread was restarted in the last hour",
+    effect: "Its work was interrupted.",
+    advice: "Read the log of the server, and report this as a bug.",
+  },
+  webhooks: {
+    title: "A webhook fails",
+    effect: "Its receiver misses changes of state.",
+    advice: "Check the receiver and its address.",
+  },
+  "server-warns": {
+    title: "Server {id} needs attention",
+    many: "{n} servers need attention",
+    effect: STILL_ANSWERS,
+    advice: "Run `azimuth troubles` on that server.",
+    afterSecs: 5,
+  },
+  cluster: {
+    of: "cluster",
+    title: "The cluster needs attention",
+    effect: STILL_ANSWERS,
+    advice: "`azimuth fleet` has the details.",
+  },
+  "forced-long": {
+    of: "forced",
+    title: "{id} has been forced for more than a day",
+    many: "{n} forced states are older than a day",
+    effect: "Probes do not decide there.",
+    advice: "End the forced state if it was forgotten.",
+  },
+  other: {
+    title: "Server {id} has warnings",
+    effect: STILL_ANSWERS,
+    advice: "Read the log of the server.",
+  },
+} as const satisfies Rows;
+
+const notice = {
+  rollout: {
+    of: "rollout",
+    title: "Revision {id} is being rolled out, now to {count} % of the clients",
+    effect: "The others get the revision before it.",
+    advice: "Wait, promote it, or abort it.",
+  },
+  drained: {
+    of: "forced",
+    title: "{id} is drained",
+    many: "{n} drains are in force",
+    effect: "Clients are sent elsewhere.",
+    advice: "End the drain when the work is done.",
+  },
+  forced: {
+    of: "forced",
+    title: "{id} has a forced state",
+    many: "{n} forced states are in force",
+    effect: "Probes do not decide there.",
+    advice: "End the forced state when it is no longer needed.",
+  },
+  "endpoint-waiting": {
+    of: "endpoint",
+    title: "Endpoint {id} is healthy again, and waits for clients",
+    many: "{n} endpoints are healthy again, and wait for clients",
+    effect: "Other endpoints serve meanwhile.",
+    advice: "Wait for the delay of the pool, or run `azimuth resume`.",
+  },
+  "endpoints-unknown": {
+    title: "The health of {count} of {total} endpoints is not known",
+    effect: "They get clients only if no healthy endpoint is left.",
+    advice: "This ends with the first results of their probes.",
+  },
+  "zones-loading": {
+    title: "Zones are being loaded: {count}",
+    effect: "Their saved versions are served, if there are any.",
+    advice: "This ends by itself.",
+  },
+  "ds-awaited": {
+    of: "zone",
+    title: "Zone {id} waits for a change of its DS record",
+    many: "{n} zones wait for a change of their DS records",
+    effect: "The next step of the keys waits for it.",
+    advice: "Change the DS record at the registrar.",
+  },
+  "restart-needed": {
+    title: "Some settings wait for a restart",
+    effect: "Their previous values are in force.",
+    advice: "Run `azimuth upgrade`, or restart the server.",
+  },
+  "configuration-warnings": {
+    title: "The configuration has warnings",
+    effect: "It is in force.",
+    advice: "`azimuth check` lists all of them.",
+  },
+} as const satisfies Rows;
+
+export type TroubleKind = keyof typeof critical | keyof typeof warning | keyof typeof notice;
+
+const rowsOf = (severity: Severity, rows: Rows) =>
+  Object.entries(rows).map(([kind, row]) => [kind as TroubleKind, { ...row, severity }] as const);
+
+export const troubleKinds: ReadonlyMap<TroubleKind, KindRow> = new Map([
+  ...rowsOf("critical", critical),
+  ...rowsOf("warning", warning),
+  ...rowsOf("notice", notice),
+]);

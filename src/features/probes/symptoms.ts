@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What is wrong with endpoints that are in service: certificates, load reports, probes that observe. */
+import { warnAtMs } from "../../base/expiry.ts";
+import { loadOf } from "../../control/loads.ts";
+import { type ControlCore, served } from "../../control/state.ts";
+import type { Symptom } from "../../control/symptom.ts";
+import { probeIdOf } from "../../health/targets.ts";
+import { shownEndpoints } from "../../steer/endpoints.ts";
+import type { Observed } from "./observed.ts";
+
+/** The certificates of endpoints are renewed by others, often late. */
+const WARN_MS_MAX = 7 * 86_400_000;
+
+export function* endpointSymptoms(
+  core: ControlCore,
+  observed: Observed,
+  nowMs: number,
+): Generator<Symptom> {
+  const { endpoints, targets, verdicts } = served(core);
+  const expiring = expiringTargets(core, nowMs);
+  const hasLoads = core.loadTable.plan.endpoints.size > 0;
+  if (expiring.size === 0 && !hasLoads && targets.observed.length === 0) return;
+  for (const [i, { id: subject }] of shownEndpoints(endpoints).entries()) {
+    const { v4, v6, whole } = targets.endpoints.get(subject) ?? {};
+    const [end] =
+      expiring.size === 0
+        ? []
+        : [v4, v6, whole].flat().flatMap((key) => expiring.get(key ?? "") ?? []);
+    if (end !== undefined) {
+      const isCritical = end.toMs < nowMs;
+      const details = [
+        `it ${isCritical ? "expired" : "expires"} at ${new Date(end.toMs).toISOString()}`,
+      ];
+      yield { kind: "endpoint-certificate", subject, details, isCritical, sinceMs: end.sinceMs };
+    }
+    // All else follows from its failure.
+    if (verdicts[i]?.status !== "up") continue;
+    const load = loadOf(core.loadTable, subject);
+    if (load !== null && load.fact === null) {
+      yield { kind: "load-unknown", subject, details: load.refusal ? [load.refusal.reason] : [] };
+    }
+    const details = observed
+      .of(subject)
+      .flatMap(({ target, track }) =>
+        track.status === "down" ? `${probeIdOf(target.probe)}: ${track.reason}` : [],
+      );
+    if (details.length > 0) yield { kind: "probe-observes", subject, details };
+  }
+}
+
+function expiringTargets({ tracks }: ControlCore, nowMs: number) {
+  const found = new Map<string, { readonly toMs: number; readonly sinceMs: number }>();
+  for (const [key, { certificate }] of tracks) {
+    if (certificate === null) continue;
+    const toMs = 1000 * certificate.toSecs;
+    const sinceMs = Math.max(toMs - WARN_MS_MAX, warnAtMs(1000 * certificate.fromSecs, toMs));
+    if (sinceMs <= nowMs) found.set(key, { toMs, sinceMs });
+  }
+  return found;
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What is wrong with the server itself, for the list of troubles. The feature zones reports the zones. */
+import { type Fault, severityOf } from "../../base/faults.ts";
+import { placeWarnings } from "../../control/places.ts";
+import { type Symptom, warned } from "../../control/symptom.ts";
+import { tableUse } from "../../dataplane/publisher.ts";
+import type { ConfigurationState } from "../../reload/configuration.ts";
+import { type Expiry, expiriesOf, expirySymptoms } from "../../reload/expiries.ts";
+import { refusedFiles } from "../../reload/refused-files.ts";
+import type { Host } from "../../reload/service.ts";
+import { faultText, JOINING, ONLY_SAVED, refusedText } from "../../reload/unserved-text.ts";
+import { type Reported, staleSince } from "./metrics.ts";
+import { xdpWarnings } from "./xdp.ts";
+
+export interface ServerFacts {
+  readonly reported: Reported;
+  /** Why it is not ready. */
+  readonly reasons: readonly string[];
+  /** UNIX time in milliseconds, by thread. */
+  readonly restartedAt: ReadonlyMap<string, number>;
+}
+
+const RESTART_SHOWN_MS = 3_600_000;
+const TABLE_USED_MAX = 0.7;
+
+export function serverSymptoms(host: Host, facts: ServerFacts): readonly Symptom[] {
+  const { reported, reasons, restartedAt } = facts;
+  const { core, publisher } = host.loop;
+  const { state } = host.configuration;
+  const restarts = [...restartedAt].filter(([, at]) => Date.now() < at + RESTART_SHOWN_MS);
+  const { total, free } = tableUse(publisher);
+  const figures = { count: Math.round(100 * (1 - free / total)) };
+  const isNearlyFull = figures.count > 100 * TABLE_USED_MAX && core.refusal.length === 0;
+  return [
+    ...warned("not-ready", reasons),
+    ...warned("store-unreadable", given(host.store.trouble())),
+    ...warned("table-refused", core.refusal.map(faultText)),
+    ...warned("disk", given(host.unsaved())),
+    ...warned("listeners", [...reported.missing, ...xdpWarnings(reported.xdp)]),
+    ...warned("cluster", [...(host.joining.isHolding() ? [JOINING] : []), ...placeWarnings(core)]),
+    ...warned(
+      "thread-restarted",
+      restarts.map(([name, at]) => `${name} at ${new Date(at).toISOString()}`),
+    ),
+    ...(isNearlyFull
+      ? [{ kind: "table-nearly-full", subject: "", details: [], figures } as const]
+      : []),
+    ...configurationSymptoms(host),
+    ...certificateSymptoms(state),
+  ];
+}
+
+const given = (text: string | null): readonly string[] => (text ? [text] : []);
+const isError = (fault: Fault): boolean => severityOf(fault) === "error";
+
+function configurationSymptoms({
+  configuration: { state },
+  loop: { core },
+  memory,
+}: Host): readonly Symptom[] {
+  const { faults, credentialFaults, isConfigured, isRefused, isHeld } = state;
+  const ofMaps = [...core.maps.values()].flatMap((map) => map.faults);
+  // The faults of a configuration that was refused are those of the file that is not in force.
+  const lesser = [
+    ...(isRefused ? [] : faults),
+    ...[...credentialFaults, ...ofMaps].filter((one) => !isError(one)),
+  ];
+  const details = [
+    ...(isConfigured ? [] : [refusedText(false)]),
+    ...faults.filter(isError).map(faultText),
+  ];
+  const refused = {
+    kind: "configuration-refused",
+    subject: "",
+    details,
+    isCritical: !isConfigured,
+  } as const;
+  const isOnlySaved = !isConfigured && !isRefused && !isHeld;
+  const savedAt = new Date(1000 * staleSince(memory));
+  const isOld = isConfigured && savedAt.getTime() > 0 && core.refusal.length === 0;
+  return [
+    ...(isRefused ? [refused] : []),
+    ...warned(
+      "saved-table",
+      isOnlySaved ? [ONLY_SAVED] : isOld ? [`saved at ${savedAt.toISOString()}`] : [],
+    ),
+    ...[...refusedFiles(state, core)].flatMap(([subject, why]) =>
+      why.length === 0 ? [] : [{ kind: "file-refused", subject, details: why } as const],
+    ),
+    ...warned(
+      "restart-needed",
+      state.unapplied.map((key) => `node.${key}`),
+    ),
+    ...warned("configuration-warnings", lesser.map(faultText)),
+  ];
+}
+
+/** By `credentialFaults`, which is another list whenever certificates were read again. */
+const expiries = new WeakMap<object, readonly (readonly [string, readonly Expiry[]])[]>();
+
+function certificateSymptoms({
+  loaded: { node },
+  credentialFaults,
+}: ConfigurationState): readonly Symptom[] {
+  const uses = { "DNS over TLS and HTTPS": node.tls.files, "the API": node.apiAccess?.files };
+  const known =
+    expiries.get(credentialFaults) ??
+    Object.entries(uses).map(
+      ([use, files]) =>
+        [use, expiriesOf({ certificate: files?.certificate ?? "", ca: "" })] as const,
+    );
+  expiries.set(credentialFaults, known);
+  return known.flatMap(([use, list]) => expirySymptoms(list, use, Date.now()));
+}

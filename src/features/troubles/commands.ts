@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth troubles`. */
+import { type Commands, withServer } from "../../terminal/command.ts";
+import { ask } from "../../terminal/request.ts";
+import { paint, printable } from "../../terminal/table.ts";
+import { ofServer } from "../../terminal/verb-rows.ts";
+import type { Clients, Trouble, TroublesDocument } from "./schemas.ts";
+
+export const commands: Commands = {
+  heading: "Observe",
+  verbs: [
+    {
+      name: "troubles",
+      summary: "show what is broken, and what to do",
+      doc: "Lists the troubles of the server and its cluster, the worst first: since when, whom they affect, and what to do.",
+      arguments: [],
+      options: ofServer,
+      negative: "the request was refused",
+      examples: [{ line: "azimuth troubles", doc: "the first command in an incident" }],
+      run: (call) =>
+        withServer(call, (server) =>
+          ask(server, {
+            path: "/api/v1/troubles",
+            read: () => (document) => (isTroubles(document) ? document : null),
+            print: troublesText,
+          }),
+        ),
+    },
+  ],
+};
+
+const isTroubles = (document: unknown): document is TroublesDocument =>
+  Array.isArray((document as Partial<TroublesDocument> | null)?.troubles);
+
+const STYLES = { critical: "bad", warning: "warn", notice: "dim" } as const;
+
+export function troublesText({ troubles }: TroublesDocument, colour: boolean): string {
+  if (troubles.length === 0) return "No troubles.\n";
+  const texts = troubles.map((one) => {
+    const head = paint(printable(`${one.severity}: ${one.title}`), STYLES[one.severity], colour);
+    return `${[head, ...linesOf(one).map((line) => `  ${printable(line)}`)].join("\n")}\n`;
+  });
+  return texts.join("\n");
+}
+
+function linesOf(trouble: Trouble): readonly string[] {
+  const { since, isSinceKnown, details, examples, effect, clients, advice } = trouble;
+  return [
+    `since ${since.slice(0, 19).replace("T", " ")}Z${isSinceKnown ? "" : " or earlier"}`,
+    ...details,
+    ...examples.map(({ subject, detail }) => (detail ? `${subject.id}: ${detail}` : subject.id)),
+    effect,
+    ...(clients === null ? [] : clientLines(clients)),
+    advice,
+  ];
+}
+
+function clientLines({ regions, names, nameCount }: Clients): readonly string[] {
+  const more = nameCount > names.length ? ` and ${nameCount - names.length} more` : "";
+  return [
+    ...regions.map(({ region, queriesPerSecond: rate, pops }) => {
+      const to = pops.length === 0 ? "no healthy endpoint" : pops.join(", ");
+      return `  ${region}${rate === null ? "" : `, ${rate} queries/s`}: now ${to}`;
+    }),
+    ...(names.length === 0 ? [] : [`  names: ${names.join(", ")}${more}`]),
+  ];
+}

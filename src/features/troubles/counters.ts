@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Symptoms that show only in the counters of the threads that answer. */
+import { type Symptom, warned } from "../../control/symptom.ts";
+import { counterBlock } from "../../dataplane/memory.ts";
+import { allAnswerTimes } from "../../dataplane/reader-counts.ts";
+import { DURATION_BOUNDS_MICROS } from "../../layout/counters.ts";
+import { COUNTER_VARIANTS_MISSING } from "../../layout/gen/counters.ts";
+import type { Host } from "../../reload/service.ts";
+
+/** Counts are compared over at least this time. Milliseconds. */
+const STEP_MS = 60_000;
+/** The first bucket of answers that took more than 10 ms. */
+const SLOW_FROM = DURATION_BOUNDS_MICROS.indexOf(10_000) + 1;
+/** Of fewer answers a single slow one is more than a hundredth. */
+const ANSWERS_MIN = 100;
+
+const sumOf = (counts: Float64Array): number => counts.reduce((sum, one) => sum + one, 0);
+
+export function watchCounters(host: Pick<Host, "memory" | "data" | "now">): () => Symptom[] {
+  const { memory, data, now } = host;
+  const read = () => {
+    const times = allAnswerTimes(memory, data.readers).subarray(
+      0,
+      DURATION_BOUNDS_MICROS.length + 1,
+    );
+    const unsigned = data.readers.reduce(
+      (sum, { reader }) => sum + counterBlock(memory.shared, reader)[COUNTER_VARIANTS_MISSING]!,
+      0,
+    );
+    return { at: now(), all: sumOf(times), slow: sumOf(times.subarray(SLOW_FROM)), unsigned };
+  };
+  let [older, newer] = [read(), read()];
+  return () => {
+    const last = read();
+    if (last.at >= newer.at + STEP_MS) [older, newer] = [newer, last];
+    const [all, slow] = [last.all - older.all, last.slow - older.slow];
+    const unsigned = last.unsigned - older.unsigned;
+    const isSlow = all >= ANSWERS_MIN && slow > all / 100;
+    return [
+      ...warned("slow-answers", isSlow ? [`${slow} of the last ${all} answers were slow`] : []),
+      ...warned("signatures-missing", unsigned > 0 ? [`${unsigned} in the last minutes`] : []),
+    ];
+  };
+}

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Reads from the plans in force which regions do not get what they would get on a good day. */
+import { createPopWeights, sharedBy } from "../../control/destinations.ts";
+import type { ControlCore, PolicyRecord } from "../../control/state.ts";
+import { planStates } from "../../layout/plan.ts";
+import { endpointFlags } from "../../layout/table.ts";
+import type { Line } from "../../steer/lines.ts";
+import type { RegionPlan } from "../../steer/region-plan.ts";
+
+/** Indices of regions. */
+export interface Survey {
+  readonly allDown: readonly number[];
+  readonly lastResort: readonly number[];
+  /** By group of a POP: regions that it would serve if it could. By group of all POPs: those it serves. */
+  readonly passed: ReadonlyMap<number, readonly number[]>;
+}
+
+const CALM: Survey = { allDown: [], lastResort: [], passed: new Map() };
+const surveys = new WeakMap<readonly RegionPlan[], Survey>();
+
+export function surveyOf(record: PolicyRecord): Survey {
+  const { plans } = record;
+  const known = surveys.get(plans);
+  if (known !== undefined) return known;
+  const survey = plans.every(({ state }) => state === planStates.NORMAL) ? CALM : readPlans(record);
+  surveys.set(plans, survey);
+  return survey;
+}
+
+function readPlans({ plans, structure: { lines, lineOf, groups } }: PolicyRecord): Survey {
+  const [allDown, lastResort] = [[] as number[], [] as number[]];
+  const passed = new Map<number, number[]>();
+  /** Most regions share their plans. */
+  const lists = new Map<RegionPlan, readonly number[][]>();
+  const listsOf = (plan: RegionPlan, line: Line): readonly number[][] => {
+    const isDown = plan.state === planStates.ALL_DOWN;
+    const serving = new Set(plan.entries.map(({ group }) => group));
+    const passedOver = [...new Set(plan.considered)].filter((one) =>
+      groups[one]!.pop === null ? serving.has(one) : isDown || !serving.has(one),
+    );
+    for (const group of passedOver) if (!passed.has(group)) passed.set(group, []);
+    const own = isDown ? [allDown] : isLastResort(plan, line) ? [lastResort] : [];
+    return [...own, ...passedOver.map((group) => passed.get(group)!)];
+  };
+  plans.forEach((plan, region) => {
+    if (plan.state === planStates.NORMAL) return;
+    if (!lists.has(plan)) lists.set(plan, listsOf(plan, lines[lineOf[region]!]!));
+    for (const list of lists.get(plan)!) list.push(region);
+  });
+  return { allDown, lastResort, passed };
+}
+
+/** Only the last of several pools serves, or those of other rows. */
+function isLastResort({ entries, state }: RegionPlan, { own, steps }: Line): boolean {
+  if (state !== planStates.DEGRADED || entries.length === 0 || steps !== undefined) return false;
+  const better = own.length > 1 ? own.slice(0, -1) : own;
+  return !entries.some(({ group }) => better.some(({ groups }) => groups.includes(group)));
+}
+
+/** Gives the parts of 1 that the POPs have in a plan. */
+export function createParts(core: Pick<ControlCore, "planned">) {
+  const weightsOf = createPopWeights(core);
+  const known = new Map<RegionPlan, ReadonlyMap<string, number>>();
+  const { V4, V6, OTHER } = endpointFlags;
+  return (plan: RegionPlan): ReadonlyMap<string, number> => {
+    if (!known.has(plan)) {
+      const all = [V4, V6, OTHER].values().map((flag) => weightsOf(plan, flag));
+      const weights = [...(all.find(({ size }) => size > 0) ?? [])];
+      const sum = weights.reduce((total, [, weight]) => total + weight, 0);
+      known.set(plan, new Map(weights.map(([pop, weight]) => [pop, weight / sum])));
+    }
+    return known.get(plan)!;
+  };
+}
+
+/** Less is the usual play of load sharing. */
+const MOVED_MIN = 0.05;
+
+/** Regions that load has moved away from a POP, each with the part of its clients. */
+export function* movedFrom(
+  { moved, plans, rows, structure }: PolicyRecord,
+  pop: string,
+  partsOf: ReturnType<typeof createParts>,
+): Generator<readonly [region: number, part: number]> {
+  for (const region of moved?.keys() ?? []) {
+    const [calm, row] = [plans[region]!, rows[region]!];
+    const usual = partsOf(calm).get(pop);
+    if (usual === undefined || sharedBy(row.by ?? structure.policy) !== "load") continue;
+    const part = usual - (partsOf(row).get(pop) ?? 0);
+    if (part >= MOVED_MIN) yield [region, part];
+  }
+}

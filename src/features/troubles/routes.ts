@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The route of troubles. */
+import { jsonReply } from "../../http/problem.ts";
+import { mayRead } from "../../http/rights.ts";
+import { noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
+import { troublesShape } from "./schemas.ts";
+import { service } from "./service.ts";
+
+const route = routeOf(service);
+
+export const routes: readonly RouteRow[] = [
+  route({
+    id: "getTroubles",
+    method: "GET",
+    role: "read",
+    rights: "own",
+    path: "/api/v1/troubles",
+    doc: "What is broken now, since when, whom it affects and what to do. A token with `rights` gets the troubles of its zones.",
+    query: noQuery,
+    replies: [one({ name: "Troubles", shape: troublesShape }, "The troubles, the worst first.")],
+    async handle(troubles, _, request) {
+      const isLimited = request.rights !== undefined;
+      return jsonReply(await troubles.list(isLimited ? (zone) => mayRead(request, zone) : null));
+    },
+  }),
+];

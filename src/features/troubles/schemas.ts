@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The document of troubles. */
+import * as z from "zod";
+import type { Plain } from "../../base/plain.ts";
+import { severities, subjectKinds } from "../../control/trouble-kinds.ts";
+
+const text = z.string();
+const texts = z.array(text);
+const count = z.int().nonnegative();
+const rate = z.number().nullable();
+
+const subjectShape = z.looseObject({
+  kind: text.describe(`One of ${subjectKinds.join(", ")}. Later versions may have more.`),
+  id: text.describe("Empty for the cluster, and for several subjects together."),
+});
+
+const clientsShape = z.looseObject({
+  queriesPerSecond: rate.describe(
+    "On this server; of a POP that is down, before it failed. Null if none were counted.",
+  ),
+  regions: z
+    .array(
+      z.looseObject({
+        region: text.describe("A country, such as `SA/BR`, or another region of a map."),
+        queriesPerSecond: rate,
+        pops: texts.describe("Where these clients go now; empty if they get no healthy endpoint."),
+      }),
+    )
+    .describe("The busiest five; without known traffic, the largest."),
+  regionCount: count,
+  names: texts.describe("The first five steered names."),
+  nameCount: count,
+  zones: texts.describe("The first five zones with such names."),
+  zoneCount: count,
+});
+
+const troubleShape = z.looseObject({
+  id: text.describe("It stays the same as long as the trouble lasts."),
+  kind: text.describe("Such as `pop-down` or `zone-stale`. Later versions may have more."),
+  severity: z.enum(severities).describe("`notice`: it is planned, or ends by itself."),
+  subject: subjectShape,
+  title: text,
+  details: texts.describe("The causes; empty for several subjects together."),
+  since: text.describe("ISO 8601 in UTC. Of several subjects, the earliest."),
+  isSinceKnown: z.boolean().describe("False: it was first seen then, and may have begun earlier."),
+  count: count.describe("Number of subjects."),
+  examples: z
+    .array(z.looseObject({ subject: subjectShape, detail: text }))
+    .describe("Of several subjects together: the first five."),
+  effect: text.describe("What follows from it."),
+  clients: clientsShape.nullable().describe("Whom it affects, if it concerns steering."),
+  advice: text.describe("What to do. Commands and keys are between backticks."),
+});
+
+export const troublesShape = z.looseObject({
+  server: text,
+  version: text.describe("Empty for a token that is limited to zones."),
+  isReady: z.boolean().describe("As by `/readyz`."),
+  troubles: z.array(troubleShape).describe("The worst first."),
+});
+
+export type TroublesDocument = Plain<z.infer<typeof troublesShape>>;
+export type Trouble = Plain<z.infer<typeof troubleShape>>;
+export type Subject = Trouble["subject"];
+export type Clients = Plain<z.infer<typeof clientsShape>>;

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The symptoms of POPs, endpoints and policies. What an operator has forced is no failure. */
+import { isHidden } from "../../base/alias-id.ts";
+import { ALL_DOWN, PENDING } from "../../control/destinations.ts";
+import { type ControlCore, type PolicyRecord, served } from "../../control/state.ts";
+import type { Symptom } from "../../control/symptom.ts";
+import { isBranch } from "../../resource/shares.ts";
+import { type IndexedEndpoint, shownEndpoints } from "../../steer/endpoints.ts";
+import { createParts, movedFrom, surveyOf } from "./plans.ts";
+
+export function* steeringSymptoms(core: ControlCore): Generator<Symptom> {
+  yield* healthSymptoms(core);
+  yield* policySymptoms(core);
+  yield* loadSymptoms(core);
+}
+
+interface PopHealth {
+  total: number;
+  /** Endpoints that take clients, or may. */
+  living: number;
+  readonly down: { readonly id: string; readonly reason: string }[];
+}
+
+function* healthSymptoms(core: ControlCore): Generator<Symptom> {
+  const { endpoints, verdicts } = served(core);
+  const pops = new Map<string, PopHealth>();
+  let [all, unknown] = [0, 0];
+  for (const [i, { id, pop, parent }] of shownEndpoints(endpoints).entries()) {
+    if (parent !== undefined) continue;
+    const own = pops.get(pop.id) ?? { total: 0, living: 0, down: [] };
+    pops.set(pop.id, own);
+    own.total += 1;
+    all += 1;
+    const { status = "unknown", forced = null, reason = "" } = verdicts[i] ?? {};
+    if (status !== "down" && status !== "draining") own.living += 1;
+    if (forced !== null) continue;
+    if (status === "down") own.down.push({ id, reason });
+    else if (status === "unknown") unknown += 1;
+    else if (status !== "up") {
+      const kind = status === "degraded" ? "endpoint-degraded" : "endpoint-waiting";
+      yield { kind, subject: id, details: reason === "" ? [] : [reason] };
+    }
+  }
+  for (const [subject, health] of pops) {
+    if (health.down.length > 0) yield popSymptom(subject, health, all);
+  }
+  const figures = { count: unknown, total: all };
+  if (unknown > 0) yield { kind: "endpoints-unknown", subject: "", details: [], figures };
+}
+
+function popSymptom(subject: string, { total, living, down }: PopHealth, all: number): Symptom {
+  const details = [...Map.groupBy(down, ({ reason }) => reason)].map(([reason, same]) => {
+    const ids = same.length > 3 ? `${same.length} endpoints` : same.map(({ id }) => id).join(", ");
+    return reason === "" ? ids : `${ids}: ${reason}`;
+  });
+  const figures = { count: down.length, total, all };
+  if (living === 0) return { kind: "pop-down", subject, details, figures };
+  return { kind: "pop-degraded", subject, details, figures, isCritical: down.length > 2 * living };
+}
+
+function* policySymptoms({ policies }: ControlCore): Generator<Symptom> {
+  for (const [subject, record] of policies) {
+    if (isBranch(subject) || isHidden(subject)) continue;
+    const { allDown, lastResort } = surveyOf(record);
+    const { policy, regions, groups } = record.structure;
+    const where = ({ length }: readonly number[]): string =>
+      length === regions.length ? "" : `in ${length} of ${regions.length} regions `;
+    if (allDown.length > 0) {
+      const isUnknown = policy.isPending && record.plans[allDown[0]!]!.entries.length === 0;
+      const details = [where(allDown) + (isUnknown ? PENDING : ALL_DOWN[policy.allDown])];
+      yield { kind: "policy-down", subject, details };
+    } else if (lastResort.length > 0) {
+      const { pool } = groups[record.plans[lastResort[0]!]!.entries[0]!.group]!;
+      const details = [`${where(lastResort)}only pool ${pool} is left`];
+      yield { kind: "policy-last-resort", subject, details };
+    }
+  }
+}
+
+/** A POP that sends clients away is held at about the target of its pool. */
+const NEAR_TARGET = 0.85;
+
+function loadSymptoms(core: ControlCore): readonly Symptom[] {
+  if (core.loads.size === 0) return [];
+  const { endpoints: index, verdicts } = core.planned;
+  /** By POP: its fullest pool of those near their target. */
+  const fullest = new Map<string, { readonly pool: string; readonly ratio: number }>();
+  for (const [pool, { service, targetRatio }] of index.pools) {
+    for (const { pop, endpoints } of service) {
+      const serving = endpoints.filter((i) => ["up", "degraded"].includes(verdicts[i]!.status));
+      const ratio = ratioOf(
+        core,
+        serving.map((i) => index.endpoints[i]!),
+      );
+      const least = fullest.get(pop.id)?.ratio ?? NEAR_TARGET * targetRatio;
+      if (ratio > least) fullest.set(pop.id, { pool, ratio });
+    }
+  }
+  const partsOf = createParts(core);
+  return [...fullest].flatMap(([subject, { pool, ratio }]): Symptom[] => {
+    const figures = { count: Math.round(100 * ratio) };
+    const about = { subject, details: [`in pool ${pool}`], figures };
+    if (ratio > 1) return [{ kind: "pop-overloaded", ...about }];
+    const isLeft = (one: PolicyRecord) => !movedFrom(one, subject, partsOf).next().done;
+    return core.policies.values().some(isLeft) ? [{ kind: "pop-full", ...about }] : [];
+  });
+}
+
+/** Load ÷ capacity of the scarcest resource; 0 without reports. */
+function ratioOf({ loads }: ControlCore, endpoints: readonly IndexedEndpoint[]): number {
+  const sums = new Map<string, readonly [load: number, capacity: number]>();
+  for (const { id, endpoint } of endpoints) {
+    const fact = loads.get(id);
+    if (fact === undefined) continue;
+    const main = { load: fact.load, capacity: fact.capacity || endpoint.capacity };
+    for (const [resource, one] of Object.entries({ "": main, ...fact.resources })) {
+      const [load, capacity] = sums.get(resource) ?? [0, 0];
+      if (one.capacity > 0) sums.set(resource, [load + one.load, capacity + one.capacity]);
+    }
+  }
+  return Math.max(0, ...sums.values().map(([load, capacity]) => load / capacity));
+}

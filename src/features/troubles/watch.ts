@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Asks all services for their symptoms: every few seconds, after a change of state, and for a request.
+ * These looks only note onsets. Words and the affected clients are made for requests alone.
+ */
+import { reasonOf } from "../../base/reason.ts";
+import type { Symptom } from "../../control/symptom.ts";
+import type { Traffic } from "../../control/traffic.ts";
+import { finishInSlices } from "../../http/work-queue.ts";
+import type { Host } from "../../reload/service.ts";
+import { logProblem } from "../../state/state-file.ts";
+import { scheduleWrites } from "../../state/write-schedule.ts";
+import { version } from "../../system/version.ts";
+import { service as impact } from "../impact/service.ts";
+import { clientsOf } from "./clients.ts";
+import { watchCounters } from "./counters.ts";
+import { createEarlierTraffic } from "./earlier.ts";
+import { readOnsets, TROUBLES_FILE_NAME, writeOnsets } from "./file.ts";
+import { troublesOf } from "./list.ts";
+import { createOnsets, type Onsets } from "./onsets.ts";
+import type { TroublesDocument } from "./schemas.ts";
+import { steeringSymptoms } from "./steering.ts";
+
+export interface Watch {
+  tick(): void;
+  /** Something has changed its state. */
+  hurry(): void;
+  list(mayRead: ((zone: string) => boolean) | null): Promise<TroublesDocument>;
+  close(): Promise<void>;
+}
+
+/** From one look to the next: the least time, and more for each symptom. Milliseconds. */
+const PAUSES = {
+  calm: [5000, 1],
+  hurried: [500, 0.2],
+  asked: [0, 0.1],
+} as const;
+const WRITE_MS = 10_000;
+
+export function createWatch(host: Host): Watch {
+  const { loop, services, data, log, now } = host;
+  const { core } = loop;
+  const { traffic } = services.get(impact);
+  const earlier = createEarlierTraffic(core, traffic);
+  const counters = watchCounters(host);
+  const saved = readOnsets(host.stateFolder);
+  logProblem(asWarnings(host), TROUBLES_FILE_NAME, saved);
+  const onsets = createOnsets({ saved: new Map(saved.rows), trafficOf: earlier.of });
+  const writes = saveOnsets(host, onsets, saved.rows.length > 0);
+  const openedAt = now();
+  let [lookedAt, isHurried] = [Number.NEGATIVE_INFINITY, false];
+  let looking: Promise<void> | null = null;
+
+  const isDue = ([least, each]: readonly [number, number]): boolean => {
+    const symptoms = [...onsets.book().values()].reduce((sum, { size }) => sum + size, 0);
+    return now() >= lookedAt + least + each * symptoms;
+  };
+  const look = async (): Promise<void> => {
+    isHurried = false;
+    try {
+      const lists = [steeringSymptoms(core), counters(), ...(await services.symptoms())];
+      await finishInSlices(onsets.note(chain(lists), Date.now(), now() - openedAt));
+      earlier.remember(now());
+    } finally {
+      [lookedAt, looking] = [now(), null];
+    }
+  };
+  return {
+    tick() {
+      writes.tick();
+      if (looking !== null || !isDue(isHurried ? PAUSES.hurried : PAUSES.calm)) return;
+      looking = look();
+      looking.catch((error) =>
+        log.error({ reason: reasonOf(error) }, "a look for troubles failed"),
+      );
+    },
+    hurry() {
+      isHurried = true;
+    },
+    async list(mayRead) {
+      // A look that is under way may have missed the change that the client has just made.
+      await looking;
+      if (isDue(PAUSES.asked)) await (looking ??= look());
+      const [server, book] = [data.node.name, onsets.book()];
+      let read: Traffic | undefined;
+      const troubles = await finishInSlices(
+        troublesOf(book, {
+          server,
+          nowMs: Date.now(),
+          mayRead,
+          clientsOf: (noted) => clientsOf(core, () => (read ??= traffic()), noted, mayRead),
+        }),
+      );
+      return { server, version: mayRead ? "" : version, isReady: !book.has("not-ready"), troubles };
+    },
+    close: writes.close,
+  };
+}
+
+function* chain(lists: readonly Iterable<Symptom>[]): Generator<Symptom> {
+  for (const list of lists) yield* list;
+}
+
+/** A server that never had a trouble writes no file. */
+function saveOnsets(host: Host, onsets: Onsets, hasFile: boolean) {
+  let written = onsets.version();
+  return scheduleWrites({
+    name: TROUBLES_FILE_NAME,
+    log: asWarnings(host),
+    now: host.now,
+    intervalMs: () => WRITE_MS,
+    isNeeded: () => written !== onsets.version(),
+    async write() {
+      const [present, rows] = [onsets.version(), onsets.rows()];
+      hasFile ||= rows.size > 0;
+      if (hasFile) await writeOnsets(host.stateFolder, rows);
+      written = present;
+    },
+  });
+}
+
+/** Onsets are for people only, so their loss is no error. */
+function asWarnings({ log }: Host) {
+  return { error: (details: object, message: string) => log.warn(details, message) };
+}

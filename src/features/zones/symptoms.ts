@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Zones that are not served as they should be, for the list of troubles. */
+import { mainFault } from "../../base/faults.ts";
+import { type Symptom, warned } from "../../control/symptom.ts";
+import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
+import type { Host } from "../../reload/service.ts";
+import { faultText } from "../../reload/unserved-text.ts";
+import { phaseOf } from "../../reload/zone-counts.ts";
+
+export function* zoneSymptoms(
+  { loop, catalogs, storedZones }: Host,
+  secondaries: ReadonlyMap<string, SecondaryStatus>,
+): Generator<Symptom> {
+  yield* warned("catalogs", catalogs.warnings());
+  yield* warned("stored-changes", storedZones.warnings());
+  const { unsettled } = loop.core.zones;
+  let count = 0;
+  for (const record of unsettled.values()) {
+    const [subject, phase] = [record.zone.apex, phaseOf(loop, record)];
+    if (record.zone.forward !== undefined || phase === "loaded") continue;
+    const { lastError = null, expiresAt = null } = secondaries.get(subject) ?? {};
+    if (phase === "loading" && lastError === null) {
+      count += 1;
+      continue;
+    }
+    const fault = mainFault(record.phase === "loaded" ? loop.core.refusal : record.faults);
+    const details = lastError !== null ? [lastError] : fault ? [faultText(fault)] : [];
+    const hasEnded = phase === "expired" && expiresAt !== null && expiresAt <= Date.now();
+    const kind =
+      phase !== "loading"
+        ? (`zone-${phase}` as const)
+        : record.inForce
+          ? "zone-unrefreshed"
+          : "zone-failed";
+    yield { kind, subject, details, sinceMs: hasEnded ? expiresAt : undefined };
+  }
+  if (count > 0) yield { kind: "zones-loading", subject: "", details: [], figures: { count } };
+  for (const { apex: subject, lastError, expiresAt } of secondaries.values()) {
+    if (lastError === null || unsettled.has(subject)) continue;
+    const end = expiresAt === null ? [] : [`it expires at ${new Date(expiresAt).toISOString()}`];
+    yield { kind: "zone-unrefreshed", subject, details: [[lastError, ...end].join("; ")] };
+  }
+}
