@@ -347,6 +347,7 @@ function addRoute(
       user: headers[USER_HEADER]?.toString(),
       ifMatch: headers["if-match"],
       ifNoneMatch: headers["if-none-match"],
+      isGone: () => request.raw.socket.destroyed,
       ...document,
       ...(upload === undefined ? {} : { upload: uploadOf(request, reply) }),
     };

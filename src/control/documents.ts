@@ -14,6 +14,7 @@
 import type * as z from "zod";
 import type { Plain } from "../base/plain.ts";
 import type { ZoneDiff } from "../zone/diff.ts";
+import type { RRset } from "../zone/records.ts";
 import type { ForcedOrder } from "./forced-order.ts";
 import type { impactShape } from "./schema-impact.ts";
 import type { busiestShape, trafficShape } from "./schema-traffic.ts";
@@ -178,6 +179,11 @@ export interface ChangeResult {
   readonly outcome: "done" | "conflict" | "refused" | "unavailable";
   /** Why it was not done; "" if it was. */
   readonly reason: string;
+  /** What `reason` is about, if that is a part of a set. Without `set` it is not known of which one. */
+  readonly about?: {
+    readonly field: "name" | "type" | "data" | "ifTag";
+    readonly set?: Pick<RRset, "owner" | "type">;
+  };
   /** Of the version that has the change; 0 if it was not done. */
   readonly serial: number;
   /** What it has changed, or would in a dry run; the SOA only if more than its serial differs. */

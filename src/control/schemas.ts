@@ -542,6 +542,7 @@ export const zoneVersionShape = z.looseObject({
     .describe("Servers that could not be reached. They get the change when they are back."),
   removed: z.array(recordSetShape).optional().describe("Of a dry run: RRsets before the change."),
   added: z.array(recordSetShape).optional().describe("Of a dry run: RRsets after the change."),
+  tags: texts.optional().describe("If a change has `ifTag`: the new tag of each of `changes`."),
 });
 
 export const challengeShape = z.looseObject({

@@ -100,6 +100,8 @@ export interface ZoneChange {
   readonly sets: readonly RRset[];
   /** None of the sets may exist yet. */
   readonly onlyNew?: boolean;
+  /** Sets that must have this `baseOf` now. */
+  readonly expected?: readonly (Pick<RRset, "owner" | "type"> & { readonly tag: string })[];
   /** Single records, as in the update section of an UPDATE (RFC 2136 §2.5). */
   readonly records: readonly ResourceRecord[];
   /** The client, for the log. */

@@ -16,7 +16,13 @@ export function aliasPolicies(
   root: number,
   numbers: Uint32Array,
 ): readonly string[] | undefined {
-  if (numbers.length === 0) return undefined;
+  // Hidden ids sort last.
+  const [last = ""] = policyIds(views, root, numbers.subarray(-1));
+  return isHidden(last) ? policyIds(views, root, numbers) : undefined;
+}
+
+export function policyIds(views: TableViews, root: number, numbers: Uint32Array): string[] {
+  if (numbers.length === 0) return [];
   const { u32 } = views;
   const steering = u32[(root + layout.SEGMENT_SIZE + layout.DIRECTORY_STEERING) >> 2]!;
   const first = steering + u32[(steering + layout.SEGMENT_SIZE + layout.STEERING_POLICIES) >> 2]!;
@@ -25,8 +31,7 @@ export function aliasPolicies(
       views,
       steering + u32[(first + number * layout.POLICY_SIZE + layout.POLICY_NAME) >> 2]!,
     );
-  // Hidden ids sort last.
-  return isHidden(idOf(numbers.at(-1)!)) ? Array.from(numbers, idOf) : undefined;
+  return Array.from(numbers, idOf);
 }
 
 /** The node as it was written: with its ALIAS record in the place of the steered addresses. */

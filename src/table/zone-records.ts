@@ -94,7 +94,7 @@ export function apexShard(zone: Pick<ZonePlace, "apex" | "shardBits">): number {
   return ownerShard(zone, zone.apex);
 }
 
-function ownerShard({ shardBits }: Pick<ZonePlace, "shardBits">, owner: Uint8Array): number {
+export function ownerShard({ shardBits }: Pick<ZonePlace, "shardBits">, owner: Uint8Array): number {
   return shardOf(mixHash(nameHash(owner, 0, owner.length)), shardBits);
 }
 

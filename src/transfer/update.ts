@@ -51,7 +51,7 @@ const NO_DIFF: ZoneDiff = { removed: [], added: [] };
 const BESIDE_CNAME: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC, Type.KEY]);
 
 /** U5. */
-const SIGNER_TYPES: ReadonlySet<number> = new Set([
+export const SIGNER_TYPES: ReadonlySet<number> = new Set([
   Type.RRSIG,
   Type.NSEC,
   Type.NSEC3,

@@ -65,6 +65,8 @@ export interface RequestOptions {
   readonly ifMatch?: string | undefined;
   /** The change is made only if the thing does not exist. */
   readonly ifNew?: boolean;
+  /** Closes the connection, which ends a long search on the server. */
+  readonly signal?: AbortSignal;
 }
 
 export type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
@@ -73,13 +75,14 @@ export type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
 export async function request<T>(
   method: Method,
   path: string,
-  { body, ifMatch = "", ifNew = false }: RequestOptions = {},
+  { body, ifMatch = "", ifNew = false, signal }: RequestOptions = {},
 ): Promise<Answer<T>> {
   const sent = new Headers({ accept: "application/json" });
   if (body !== undefined) sent.set("content-type", "application/json");
   if (ifMatch !== "") sent.set("if-match", ifMatch);
   if (ifNew) sent.set("if-none-match", "*");
   const isRead = method === "GET";
+  const timeout = AbortSignal.timeout(isRead ? READ_TIMEOUT_MS : CHANGE_TIMEOUT_MS);
   let reply: Response;
   let text: string;
   try {
@@ -87,7 +90,7 @@ export async function request<T>(
       method,
       headers: sent,
       body: body === undefined ? null : JSON.stringify(body),
-      signal: AbortSignal.timeout(isRead ? READ_TIMEOUT_MS : CHANGE_TIMEOUT_MS),
+      signal: signal ? AbortSignal.any([signal, timeout]) : timeout,
     });
     text = await reply.text();
   } catch {

@@ -43,6 +43,8 @@ interface Entry {
   running: Promise<void> | null;
   /** A change was made while the request was under way. */
   isBehind: boolean;
+  /** D1, for the request that is under way. */
+  readonly unwanted: AbortController;
 }
 
 const entries = new Map<string, Entry>();
@@ -55,7 +57,7 @@ function isSame(a: Answer<unknown>, b: Answer<unknown>): boolean {
 async function ask(path: string, entry: Entry): Promise<void> {
   const before = [entry.answer, entry.error?.message];
   try {
-    const answer = await request("GET", path);
+    const answer = await request("GET", path, { signal: entry.unwanted.signal });
     if (entry.answer === undefined || !isSame(answer, entry.answer)) entry.answer = answer;
     entry.error = null;
     entry.answeredAtMs = Date.now();
@@ -93,6 +95,12 @@ function load(path: string, entry: Entry): Promise<void> {
   return entry.running;
 }
 
+/** Asks again for a document that is shown. */
+export function reload(path: string): void {
+  const entry = entries.get(path);
+  if (entry !== undefined) void load(path, entry);
+}
+
 /** Asks again for all that is shown. */
 export async function refresh(): Promise<void> {
   await Promise.all([...entries].map(([path, entry]) => load(path, entry)));
@@ -125,6 +133,7 @@ function subscribe(path: string, everyMs: number, listener: () => void): () => v
     timer: 0,
     running: null,
     isBehind: false,
+    unwanted: new AbortController(),
   };
   entries.set(path, entry);
   const isKeener = everyMs < Math.min(...entry.listeners.values());
@@ -136,6 +145,7 @@ function subscribe(path: string, everyMs: number, listener: () => void): () => v
     entry.listeners.delete(listener);
     if (entry.listeners.size > 0) return;
     clearTimeout(entry.timer);
+    entry.unwanted.abort();
     entries.delete(path);
   };
 }

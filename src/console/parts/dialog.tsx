@@ -76,11 +76,15 @@ const MESSAGE_MS = 8000;
 let setMessages: (change: (all: readonly Message[]) => readonly Message[]) => void = () => {};
 
 /** Says what was done. With `undo` it has that button, and stays until it is dismissed or pushed out. */
-export function tell(text: string, undo?: () => Promise<unknown>): void {
+export function tell(
+  text: string,
+  undo?: () => Promise<unknown>,
+  stays = undo !== undefined,
+): void {
   lastId += 1;
   const message = { id: lastId, text, undo };
   setMessages((all) => [...all, message].slice(-MESSAGES_MAX));
-  if (undo === undefined) setTimeout(() => dismiss(message), MESSAGE_MS);
+  if (!stays) setTimeout(() => dismiss(message), MESSAGE_MS);
 }
 
 function dismiss(message: Message): void {

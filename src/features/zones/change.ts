@@ -14,7 +14,7 @@ import { severityOf } from "../../base/faults.ts";
 import { steeredIndex, steeredKind, steeredOwner } from "../../compile/steered-owners.ts";
 import type { ChangeResult } from "../../control/documents.ts";
 import type { WantedZone, ZoneChange } from "../../dataplane/transfer-link.ts";
-import { Class, Rcode, rcodeText, Type, typeText } from "../../dns/iana.ts";
+import { Class, isMetaType, Rcode, rcodeText, Type, typeText } from "../../dns/iana.ts";
 import type { ResourceRecord } from "../../dns/message.ts";
 import { equalName, lowerName, nameToText, parentName } from "../../dns/names.ts";
 import { equalRdata, rdataNames } from "../../dns/rdata.ts";
@@ -25,7 +25,7 @@ import { baseOf } from "../../store/zone-rows.ts";
 import { isSteeredAway, rrsetText } from "../../store/zone-rule.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { patchRRsets } from "../../transfer/steps.ts";
-import { evaluateUpdate, type UpdateView } from "../../transfer/update.ts";
+import { evaluateUpdate, SIGNER_TYPES, type UpdateView } from "../../transfer/update.ts";
 import { aliasError, aliasKey, tooManyAliases } from "../../zone/aliases.ts";
 import { checkZone } from "../../zone/check.ts";
 import type { ZoneDiff } from "../../zone/diff.ts";
@@ -72,12 +72,21 @@ export function evaluateChange(
   const before = steeringOf(setting.zone.steeredNames);
   const steering = request.steered === undefined ? before : steeringOf(request.steered);
   const view = withoutResting(stored, before, steering);
-  const closed = request.guard?.(view) ?? whyClosed(setting, request, before, steering);
+  const closed = request.guard?.(view) ?? whyClosed(setting, request);
   if (closed !== null) return refuse(Rcode.REFUSED, closed);
+  const steered = findSteered(request, before, steering);
+  if (steered !== null) return steered;
   const serial = stored.serial();
   if (dependsOnSerial(request)) stored.readSerial();
   if (request.serial !== null && request.serial !== serial) {
     return refuse(Rcode.NXRRSET, `the serial is ${serial}, not ${request.serial}`, "conflict");
+  }
+  const other = request.expected?.find(
+    (one) => baseOf(view.rrset(one.owner, one.type)) !== one.tag,
+  );
+  if (other !== undefined) {
+    const reason = `${rrsetText(other)} has changed since you read it`;
+    return { ...refuse(Rcode.NXRRSET, reason, "conflict"), about: aboutSet(other, "ifTag") };
   }
   const sets = setsOf(view, request);
   const twice = findTwice(sets);
@@ -87,17 +96,17 @@ export function evaluateChange(
   if (taken) return refuse(Rcode.YXRRSET, `${rrsetText(taken)} exists already`, "conflict");
   const records = [...recordsOfSets(view, sets), ...request.records];
   const { rcode, diff } = evaluateUpdate(view, request.prerequisites, records, request.isStrict);
-  if (rcode !== Rcode.NOERROR) return refuse(rcode, REASONS[rcode] ?? rcodeText(rcode));
+  if (rcode !== Rcode.NOERROR) return refusalOfUpdate(rcode, records);
   const after = withDiff(view, diff);
   const undone = request.isStrict
     ? (findUndone(after, records) ?? findHidden(after, sets, setting.isZone))
     : null;
-  if (undone !== null) return refuse(Rcode.REFUSED, undone);
+  if (undone !== null) return undone;
   const soa = diff.added.find(({ type }) => type === Type.SOA);
   const done = { rcode, outcome: "done", reason: "", diff: withoutSerial(diff) } as const;
   if (soa === undefined) return { ...done, serial, isChange: false };
   const wrong = findError(setting, { stored, after, diff, steering });
-  if (wrong !== null) return refuse(Rcode.SERVFAIL, wrong);
+  if (wrong !== null) return { ...refuse(Rcode.SERVFAIL, wrong), about: { field: "data" } };
   if (!request.dryRun) stored.apply(diff);
   return { ...done, serial: soaSerial(soa.rdatas[0]!), isChange: !request.dryRun };
 }
@@ -107,6 +116,26 @@ export const refuse = (
   reason: string,
   outcome: ChangeResult["outcome"] = "refused",
 ): Applied => ({ rcode, outcome, serial: 0, reason, isChange: false });
+
+type About = NonNullable<ChangeResult["about"]>;
+type SetKey = NonNullable<About["set"]>;
+
+function aboutSet({ owner, type }: SetKey, field: About["field"]): About {
+  return { field, set: { owner: lowerName(owner), type } };
+}
+
+function refuseSet(set: SetKey, field: About["field"], reason: string): Applied {
+  return { ...refuse(Rcode.REFUSED, reason), about: aboutSet(set, field) };
+}
+
+function refusalOfUpdate(rcode: number, records: readonly ResourceRecord[]): Applied {
+  const refusal = refuse(rcode, REASONS[rcode] ?? rcodeText(rcode));
+  const odd = records.find(
+    ({ type, class: cls }) => cls === Class.IN && (SIGNER_TYPES.has(type) || isMetaType(type)),
+  );
+  const field = rcode === Rcode.FORMERR ? "data" : "name";
+  return { ...refusal, about: odd === undefined ? { field } : aboutSet(odd, "type") };
+}
 
 /** The RCODEs of `evaluateUpdate` in words, for clients of the API. */
 const REASONS: Readonly<Record<number, string>> = {
@@ -126,18 +155,25 @@ function steeringOf(names: SteeredNames = []): Steering {
   return { names, typesOf };
 }
 
-/** Why it may not be made; null if it may. `before`, `after`: the steering that goes with it. */
+/** Why it may not be made; null if it may. */
 function whyClosed(
   { isSigned, zone }: Setting,
   { sets, records, pin }: ChangeRequest,
-  before: Steering,
-  after: Steering,
 ): string | null {
   if (zone.transfer.isProduced) return "the zone is a catalog, which follows the list of zones";
   // Keys alone sign nothing, and an update may have brought them: the next one may remove them.
   if (isSigned && !(pin && sets.length + records.length === 0)) {
     return "the zone is signed elsewhere, and its signatures would no longer hold";
   }
+  return null;
+}
+
+/** The refusal of a change of what a policy answers. `before`, `after`: the steering that goes with it. */
+function findSteered(
+  { sets, records }: ChangeRequest,
+  before: Steering,
+  after: Steering,
+): Applied | null {
   if (after.names.length === 0) return null;
   const steered = [...sets, ...records].find((one) => {
     const [was, is] = [before.typesOf(lowerName(one.owner)), after.typesOf(lowerName(one.owner))];
@@ -149,7 +185,7 @@ function whyClosed(
   if (steered === undefined) return null;
   const name = nameToText(steered.owner);
   const types = after.typesOf(lowerName(steered.owner)).map(typeText).join(", ");
-  return `${name} is answered by a policy (${types})`;
+  return refuseSet(steered, "name", `${name} is answered by a policy (${types})`);
 }
 
 function dependsOnSerial({
@@ -214,32 +250,42 @@ function recordsOfSets(view: UpdateView, sets: readonly RRset[]): readonly Resou
   return [...removals, ...changes];
 }
 
-/** A change that was asked for and not made, in words; null if all were. */
-function findUndone(after: UpdateView, records: readonly ResourceRecord[]): string | null {
+/** The refusal of a change that was asked for and not made; null if all were. */
+function findUndone(after: UpdateView, records: readonly ResourceRecord[]): Applied | null {
   for (const { owner, type, class: cls, rdata } of records) {
     const now = after.rrset(lowerName(owner), type)?.rdatas ?? [];
-    const text = rrsetText({ owner, type });
+    const set = { owner, type };
+    const text = rrsetText(set);
     const has = now.some((one) => equalRdata(type, one, rdata));
     if (cls === Class.IN && !has) {
       return type === Type.SOA
-        ? "the new SOA needs a newer serial, and is allowed at the apex only"
-        : `${text} cannot be added beside a CNAME, nor a CNAME beside other records`;
+        ? refuseSet(
+            set,
+            "data",
+            "the new SOA needs a newer serial, and is allowed at the apex only",
+          )
+        : refuseSet(
+            set,
+            "name",
+            `${text} cannot be added beside a CNAME, nor a CNAME beside other records`,
+          );
     }
     const isGone = cls === Class.ANY ? now.length === 0 : !has;
-    if (cls !== Class.IN && !isGone) return `${text} cannot be removed: the zone needs it`;
+    if (cls !== Class.IN && !isGone)
+      return refuseSet(set, "name", `${text} cannot be removed: the zone needs it`);
   }
   return null;
 }
 
 /**
- * A set that no query would get, in words; null if there is none. At and below a zone cut a zone
+ * The refusal of a set that no query would get; null if there is none. At and below a zone cut a zone
  * serves only the delegation and the addresses of name servers (RFC 1034 §4.2.1).
  */
 function findHidden(
   after: UpdateView,
   sets: readonly RRset[],
   isZone: (name: Uint8Array) => boolean,
-): string | null {
+): Applied | null {
   for (const set of sets.filter(({ rdatas }) => rdatas.length > 0)) {
     const { owner, type } = set;
     const isAddress = type === Type.A || type === Type.AAAA;
@@ -248,11 +294,13 @@ function findHidden(
       const servers = after.rrset(cut, Type.NS)?.rdatas ?? [];
       if (isZone(cut)) {
         if (isAddress && servers.some((one) => equalName(lowerName(one), owner))) continue;
-        return `${rrsetText(set)} belongs into the zone ${nameToText(cut)} of this server`;
+        const reason = `${rrsetText(set)} belongs into the zone ${nameToText(cut)} of this server`;
+        return refuseSet(set, "name", reason);
       }
       // Any address may be glue, for another delegation too.
       if (servers.length > 0 && !isAddress) {
-        return `${rrsetText(set)} would not be served: ${nameToText(cut)} is delegated`;
+        const reason = `${rrsetText(set)} would not be served: ${nameToText(cut)} is delegated`;
+        return refuseSet(set, "name", reason);
       }
     }
   }

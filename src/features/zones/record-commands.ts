@@ -44,7 +44,14 @@ export const recordVerbs: readonly Verb[] = [
     summary: "print the records of a zone, a name or a type",
     doc: "Prints one line for each record, as in a master file. Steered names are not among them.",
     arguments: [apex, { ...name, required: false }],
-    options: [{ flags: "--type <type>", doc: "Only this type.", check: typeCheck }, ...ofServer],
+    options: [
+      { flags: "--type <type>", doc: "Only this type.", check: typeCheck },
+      {
+        flags: "--find <text>",
+        doc: "Only sets with this text in their name or data, sorted by name.",
+      },
+      ...ofServer,
+    ],
     negative: "there is no such zone",
     examples: [{ line: "azimuth record list example.org --type MX", doc: "all mail servers" }],
     run: lazy(async () => (await handlers()).runRecordList),

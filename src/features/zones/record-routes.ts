@@ -4,14 +4,20 @@
  * checked, stored and sent to secondaries in the same way.
  *
  * The serial of the zone is the ETag of its records. With `If-Match` a change is made only if the
- * zone has not changed since (RFC 9110 §13.1.1).
+ * zone has not changed since (RFC 9110 §13.1.1). With `ifTag` only the set itself must be unchanged.
  */
 import * as z from "zod";
 import type { ChangeResult, RecordSet } from "../../control/documents.ts";
-import { Class, typeNumber } from "../../dns/iana.ts";
-import { nameFromText } from "../../dns/names.ts";
+import { Class, Type, typeNumber } from "../../dns/iana.ts";
+import { lowerName, nameFromText } from "../../dns/names.ts";
 import { pageQuery, partReply } from "../../http/paging.ts";
-import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import {
+  type FieldError,
+  fieldReply,
+  jsonReply,
+  problemReply,
+  type Reply,
+} from "../../http/problem.ts";
 import { refuseWrite } from "../../http/rights.ts";
 import {
   errorsReply,
@@ -22,7 +28,9 @@ import {
   type RouteRow,
   routeOf,
 } from "../../http/route.ts";
-import type { RRset } from "../../zone/records.ts";
+import { inSlices } from "../../http/work-queue.ts";
+import { baseOf } from "../../store/zone-rows.ts";
+import { type RRset, rrsetKey } from "../../zone/records.ts";
 import {
   dataShape,
   domainName,
@@ -51,9 +59,17 @@ const recordsQuery = pageQuery.extend({
     ),
 });
 
+const ifTag = z
+  .string()
+  .max(64)
+  .optional()
+  .describe(
+    "Nothing changes unless the set has this `tag` now, as the search gives it; empty for a set that does not exist. A SOA with it needs no newer serial.",
+  );
+
 const changesBody = z.strictObject({
   changes: z
-    .array(dataShape.extend(namedShape.shape))
+    .array(dataShape.extend(namedShape.shape).extend({ ifTag }))
     .min(1)
     .max(CHANGES_MAX)
     .describe("RRsets as they are to be. One with empty `data` is deleted."),
@@ -89,7 +105,7 @@ const changing = {
     NO_ZONE,
     one(
       "Problem",
-      "`If-Match` is not the serial of the zone, or a set exists and `If-None-Match` is `*`.",
+      "`If-Match` is not the serial of the zone, `ifTag` is not that of a set, or a set exists and `If-None-Match` is `*`.",
       412,
     ),
     one("Problem", "The zone cannot be changed so, see `detail`. Nothing has changed.", 422),
@@ -215,6 +231,8 @@ interface Asked {
   readonly request: RouteRequest;
 }
 
+type Change = RecordSet & { readonly ifTag?: string | undefined };
+
 type Named = z.infer<typeof namedShape>;
 
 /** Calls `handle` with the parameters of SET_PATH, if they are valid. */
@@ -252,7 +270,7 @@ const plainField = (_: number, field: string): string => field;
  */
 function change(
   { zones, query, request }: Asked,
-  changes: readonly RecordSet[],
+  changes: readonly Change[],
   fieldOf = plainField,
   singly?: number,
 ): Reply | Promise<Reply> {
@@ -263,17 +281,52 @@ function change(
     if ("errors" in read) return errorsReply("A record is not valid.", read.errors);
     const forbidden = refuseWrite(request, apex, read.sets);
     if (forbidden !== null) return forbidden;
+    const expected = changes.flatMap((one) =>
+      one.ifTag === undefined ? [] : { ...keyOf(one), tag: one.ifTag },
+    );
     const dryRun = query.dryRun === "true";
     const done = await zones.changeRecords(apex, {
       ...(singly === undefined ? read : recordsOf(read.sets, singly)),
       serial: serial ?? null,
+      expected,
+      anySerial: expected.some(({ type }) => type === Type.SOA),
       onlyNew: request.ifNoneMatch !== undefined,
       by: request.caller,
       dryRun,
     });
     if (done === null) return problemReply(404, `There is no zone ${request.params["zone"]}.`);
-    return resultReply(zones, apex, done, dryRun);
+    if (done.outcome !== "done") {
+      const errors = errorsOf(done, changes, fieldOf);
+      return problemReply(STATUSES[done.outcome], `${done.reason}.`, undefined, errors);
+    }
+    const tags = expected.length === 0 ? undefined : await tagsOf(changes, read.sets);
+    return doneReply(zones, apex, { ...done, tags }, dryRun);
   });
+}
+
+function keyOf({ name, type }: Named): Pick<RRset, "owner" | "type"> {
+  return { owner: lowerName(nameFromText(name)!), type: typeNumber(type) };
+}
+
+/** The field that a refusal is about, if it is about one. */
+function errorsOf(
+  { about, reason }: ChangeResult,
+  changes: readonly Change[],
+  fieldOf: typeof plainField,
+): readonly FieldError[] | undefined {
+  if (about === undefined) return undefined;
+  const key = about.set && rrsetKey(about.set);
+  const isMeant = (one: Change): boolean =>
+    key === undefined ? one.data.length > 0 : rrsetKey(keyOf(one)) === key;
+  const index = changes.findLastIndex(isMeant);
+  const isSure = index >= 0 && (key !== undefined || changes.findIndex(isMeant) === index);
+  return isSure ? [{ field: fieldOf(index, about.field), detail: reason }] : undefined;
+}
+
+async function tagsOf(changes: readonly Change[], sets: readonly RRset[]): Promise<string[]> {
+  const tags = new Map<string, string>();
+  await inSlices(sets, (set) => void tags.set(rrsetKey(set), baseOf(set)));
+  return changes.map((one) => tags.get(rrsetKey(keyOf(one)))!);
 }
 
 function recordsOf(sets: readonly RRset[], cls: number): Pick<RecordsChange, "sets" | "records"> {
@@ -285,8 +338,12 @@ function recordsOf(sets: readonly RRset[], cls: number): Pick<RecordsChange, "se
 
 const STATUSES = { conflict: 412, refused: 422, unavailable: 503 } as const;
 
-function resultReply(zones: ZoneService, zone: string, done: ChangeResult, dryRun: boolean): Reply {
-  if (done.outcome !== "done") return problemReply(STATUSES[done.outcome], `${done.reason}.`);
+function doneReply(
+  zones: ZoneService,
+  zone: string,
+  done: ChangeResult & { readonly tags: readonly string[] | undefined },
+  dryRun: boolean,
+): Reply {
   const { serial, unserved = [], diff: { removed, added } = { removed: [], added: [] } } = done;
   const reply = jsonReply({
     zone,
@@ -295,6 +352,7 @@ function resultReply(zones: ZoneService, zone: string, done: ChangeResult, dryRu
     ...(removed.length + added.length === 0 && { unchanged: true }),
     ...(unserved.length > 0 && { absent: unserved.map(({ name }) => name) }),
     ...(dryRun && { removed: removed.map(setOf), added: added.map(setOf) }),
+    tags: done.tags,
   });
   return dryRun ? reply : { ...reply, headers: { etag: `"${serial}"` } };
 }

@@ -19,16 +19,23 @@ import { exitCodes } from "../../terminal/verb-rows.ts";
 import { zonePath } from "./run.ts";
 import { absentText, DRY_RUN_TEXT } from "./text.ts";
 
-type RecordCall = Call<{ readonly type?: string; readonly ttl?: string; readonly dryRun?: true }>;
+type RecordCall = Call<{
+  readonly type?: string;
+  readonly find?: string;
+  readonly ttl?: string;
+  readonly dryRun?: true;
+}>;
 type Version = z.infer<typeof zoneVersionShape>;
 
 export function runRecordList(call: RecordCall): Outcome | Promise<Outcome> {
   const [zone, written] = call.args as [string, string | undefined];
   const name = written === undefined ? undefined : absoluteName(written, zone);
   if (name === null) return noName(written!);
-  const { type } = call.options;
-  const query = new URLSearchParams({ ...(name && { name }), ...(type && { type }) });
-  return withServer(call, (server) => printList(server, `${zonePath(zone)}/records?${query}`));
+  const { type, find } = call.options;
+  const search = find ? { find, limit: "1000" } : null;
+  const query = new URLSearchParams({ ...(name && { name }), ...(type && { type }), ...search });
+  const path = `${zonePath(zone)}/${find ? "search" : "records"}?${query}`;
+  return withServer(call, (server) => printList(server, path));
 }
 
 async function printList(server: ServerContext, first: string): Promise<number> {
@@ -38,7 +45,7 @@ async function printList(server: ServerContext, first: string): Promise<number> 
     if (reply.kind !== "document") return printRefusal(server, reply);
     const sets = recordSetShape.array().safeParse(reply.document).data;
     if (sets === undefined) return printUnreadable(server);
-    if (server.json) all.push(...sets);
+    if (server.json) all.push(...sets.filter(({ data }) => data.length > 0));
     else server.terminal.out(sets.flatMap(linesOf).join(""));
     path = reply.next;
   }

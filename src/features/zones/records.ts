@@ -8,19 +8,29 @@
  * shards, the order changes, and an old cursor starts from the beginning.
  */
 
+import { createHash } from "node:crypto";
 import type { RecordPart, RecordSet, RecordsQuery } from "../../control/documents.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import { typeNumber, typeText } from "../../dns/iana.ts";
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { rdataToText } from "../../dns/rdata.ts";
+import { isSecondary } from "../../resource/roles.ts";
 import { namesIn } from "../../resource/steered-names.ts";
-import type { SteeredNames } from "../../resource/types.ts";
-import { writtenNode } from "../../table/alias-nodes.ts";
+import type { SteeredNames, Zone } from "../../resource/types.ts";
+import { policyIds, writtenNode } from "../../table/alias-nodes.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { readShard } from "../../table/shard-nodes.ts";
-import { copiedRRsets, sourceZone, zoneNode, zoneSoa } from "../../table/zone-records.ts";
+import { sourceOf } from "../../table/table-image.ts";
+import {
+  copiedRRsets,
+  servedZone,
+  sourceZone,
+  zoneNode,
+  zoneSoa,
+} from "../../table/zone-records.ts";
 import { masterFile } from "../../zone/master.ts";
 import type { RRset } from "../../zone/records.ts";
+import type { RecordState } from "./schemas.ts";
 
 /** A part ends after so many names, however few of them have the type that is asked for. */
 const FILTERED_NAMES_MAX = 10_000;
@@ -66,6 +76,23 @@ export function readRecords(
     }
   }
   return { serial, sets, next: null };
+}
+
+/** Null if the zone has no data. */
+export function recordState(
+  { table, control }: Pick<Memory, "table" | "control">,
+  zone: Zone,
+): Omit<RecordState, "defaultTtl"> | null {
+  const root = currentRoot(control);
+  const served = servedZone(table, root, nameFromText(zone.apex)!);
+  if (served === null) return null;
+  const { serial, signed: isSignedElsewhere } = sourceOf(served);
+  const policies = policyIds(table, root, served.policies).join();
+  const digest = createHash("sha256").update(served.shardDigests).update(policies).digest("hex");
+  const state = { serial, digest: digest.slice(0, 16), signed: served.signed };
+  if (isSecondary(zone)) return { ...state, readOnly: "secondary" };
+  if (zone.transfer.isProduced) return { ...state, readOnly: "catalog" };
+  return isSignedElsewhere ? { ...state, readOnly: "signed-elsewhere" } : state;
 }
 
 /** The zone as it is now, as pieces of a master file that can be read later; null without data. */

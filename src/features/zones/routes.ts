@@ -22,6 +22,7 @@ import { inSlices } from "../../http/work-queue.ts";
 import { recordRoutes } from "./record-routes.ts";
 import { NO_ZONE, unicodeOf, zoneParam } from "./requests.ts";
 import { resourceRoutes } from "./resource-routes.ts";
+import { searchRoutes } from "./search-routes.ts";
 import { service, type ZoneService } from "./service.ts";
 
 const route = routeOf(service);
@@ -76,6 +77,7 @@ export const routes: readonly RouteRow[] = [
   }),
   ...zoneActions.map(zoneActionRoute),
   ...recordRoutes,
+  ...searchRoutes,
   ...resourceRoutes,
 ];
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The settings and attributes of a zone as clients write and read them. */
+/** The settings, attributes and found records of a zone as clients write and read them. */
 import * as z from "zod";
+import type { Plain } from "../../base/plain.ts";
+import { recordSetShape } from "../../control/schemas.ts";
 import { reference } from "../../resource/fields.ts";
 import { LIST_MAX, transferShape } from "../../resource/schema-transfer.ts";
 
@@ -61,3 +63,35 @@ export const resourceDocument = {
 };
 
 export type ResourceDocument = z.infer<typeof resourceDocument.shape>;
+
+export const recordRowDocument = {
+  name: "RecordRow",
+  shape: recordSetShape.extend({
+    tag: z.string().optional().describe("Digest of TTL and data, for `ifTag` of a change."),
+    policy: z
+      .string()
+      .optional()
+      .describe("Of a steered name and type, which has no `data` and no `ttl` of its own."),
+    bySigning: z.boolean().optional().describe("Signing has made it."),
+    unicode: z.string().optional().describe("The name as people write it, if it has Punycode."),
+    denied: z.boolean().optional().describe("The `rights` of the caller do not include this set."),
+  }),
+};
+
+export type RecordRow = Plain<z.infer<typeof recordRowDocument.shape>>;
+
+export const recordStateDocument = {
+  name: "RecordState",
+  shape: z.looseObject({
+    serial: z.int().nonnegative().describe("As in the ETag of the records."),
+    digest: z.string().describe("Also changes with steered names and signatures."),
+    defaultTtl: z.int().nonnegative().describe("Seconds, for a new set that is given none."),
+    signed: z.boolean().describe("The zone is served with signatures."),
+    readOnly: z
+      .enum(["secondary", "catalog", "signed-elsewhere"])
+      .optional()
+      .describe("Why nobody can change the records."),
+  }),
+};
+
+export type RecordState = Plain<z.infer<typeof recordStateDocument.shape>>;

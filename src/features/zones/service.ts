@@ -22,7 +22,8 @@ import { createZoneActions } from "./actions.ts";
 import { createHandover } from "./handover.ts";
 import { catalogFamilies, zoneFamilies } from "./metrics.ts";
 import { createRebases } from "./rebases.ts";
-import { readRecords, zoneFile } from "./records.ts";
+import type { Found, Search } from "./record-search.ts";
+import { readRecords, recordState, zoneFile } from "./records.ts";
 import {
   describeZone,
   type NewZone,
@@ -31,6 +32,7 @@ import {
   type ZoneProperties,
   type ZoneResource,
 } from "./resource.ts";
+import type { RecordState } from "./schemas.ts";
 import { createStatuses } from "./statuses.ts";
 import { zoneSymptoms } from "./symptoms.ts";
 
@@ -62,6 +64,9 @@ export interface ZoneService extends Service {
   zoneAction(zone: string, action: ZoneAction): Promise<Condition | null>;
   /** A part of the records that a zone serves; null if it has no data. */
   records(zone: string, query: RecordsQuery): RecordPart | null;
+  /** Work for `finishInSlices`; its result is null if the zone has no data. */
+  searchRecords(search: Search): Promise<Generator<void, Found | null>>;
+  recordState(zone: string): RecordState | null;
   /** Resolves when the change is served, or refused; null if there is no such zone. */
   changeRecords(zone: string, change: RecordsChange): Promise<ChangeResult | null>;
   /** What a signed zone serves for this serial of its records; undefined for other zones. */
@@ -120,9 +125,8 @@ export const service = defineService("zones", (host): ZoneService => {
     createZone: async (...given) => (await changes()).createZone(host, ...given),
     changeZone: async (...given) => (await changes()).changeZone(host, ...given),
     deleteZone: async (...given) => (await changes()).deleteZone(host, ...given),
-    defaultTtl: () => desired().zoneTemplate?.ttlSecs ?? TEMPLATE_TTL_SECS,
     zoneAction: actions.order,
-    records: (zone, query) => readRecords(memory, zone, query),
+    ...recordReaders(host),
     changeRecords: async (zone, change) =>
       loop.core.zones.has(zone) ? transfer.change(zone, { records: [], ...change }) : null,
     servedSerial(zone, serial) {
@@ -132,6 +136,21 @@ export const service = defineService("zones", (host): ZoneService => {
     zoneFile: (zone) => zoneFile(memory, zone, loop.core.zones.get(zone)?.zone.steered),
   };
 });
+
+function recordReaders({ memory, loop, configuration }: Host) {
+  const defaultTtl = () => configuration.desired().zoneTemplate?.ttlSecs ?? TEMPLATE_TTL_SECS;
+  return {
+    defaultTtl,
+    records: (zone, query) => readRecords(memory, zone, query),
+    searchRecords: async (search) =>
+      (await import("./record-search.ts")).searchRecords(memory, search),
+    recordState(apex) {
+      const zone = loop.core.zones.get(apex)?.zone;
+      const state = zone && recordState(memory, zone);
+      return state ? { ...state, defaultTtl: defaultTtl() } : null;
+    },
+  } satisfies Partial<ZoneService>;
+}
 
 /** At a start without a table all zones wait, and no request does. */
 const UNPUBLISHED_MAX = 1000;

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The fields of a set: name, type, TTL, and those of each record. */
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { Field } from "../parts/form.tsx";
+import { type Draft, fieldOf } from "./draft.ts";
+import { isSingle, newValue, partsOf, TYPES, typedIn, type Value } from "./types.ts";
+
+const OTHER = "Other…";
+
+interface FieldsProps {
+  readonly draft: Draft;
+  readonly edit: (change: (now: Draft) => Partial<Draft>) => void;
+}
+
+export function Head({ draft, edit, usualTtl }: FieldsProps & { readonly usualTtl: string }) {
+  const [isOther, setOther] = useState(!TYPES.includes(draft.type));
+  const choose = (type: string): void => {
+    setOther(type === OTHER);
+    edit(() => ({ type: type === OTHER ? "" : type }));
+  };
+  return (
+    <div class="rec-fields">
+      <div class="rec-wide">
+        <Field
+          label="Name"
+          name="name"
+          placeholder="e.g. www, or @ for the zone itself"
+          value={draft.name}
+          onInput={(name) => edit(() => ({ name }))}
+        />
+      </div>
+      <div class="rec-narrow">
+        <Field
+          label="Type"
+          name={isOther ? "choice" : "type"}
+          choices={[...TYPES, OTHER]}
+          value={isOther ? OTHER : draft.type}
+          onInput={choose}
+        />
+      </div>
+      {isOther && (
+        <div class="rec-narrow">
+          <Field
+            label="Other type"
+            name="type"
+            placeholder="e.g. TYPE65280"
+            value={draft.type}
+            onInput={(type) => edit(() => ({ type }))}
+          />
+        </div>
+      )}
+      <div class="rec-narrow">
+        <Field
+          label="TTL"
+          name="ttl"
+          placeholder={usualTtl}
+          value={draft.ttl}
+          onInput={(ttl) => edit(() => ({ ttl }))}
+        />
+      </div>
+    </div>
+  );
+}
+
+export function Values({ draft, edit }: FieldsProps) {
+  const type = draft.type.trim().toUpperCase();
+  const list = useRef<HTMLDivElement>(null);
+  const [focus, setFocus] = useState<{ readonly at: number } | null>(null);
+  useLayoutEffect(() => {
+    if (focus !== null)
+      list.current!.children[focus.at]?.querySelector<HTMLElement>("input, textarea")?.focus();
+  }, [focus]);
+  const put = ({ id }: Value, key: string, text: string): void =>
+    edit(({ values }) => ({
+      values: values.map((one) =>
+        one.id === id
+          ? { id, isOpaque: one.isOpaque === true, typed: { ...one.typed, [key]: text } }
+          : one,
+      ),
+    }));
+  const remove = (at: number): void => {
+    edit(({ values }) => ({ values: values.toSpliced(at, 1) }));
+    setFocus({ at: Math.max(0, at - 1) });
+  };
+  const add = (): void => {
+    edit(({ values }) => ({ values: [...values, newValue()] }));
+    setFocus({ at: draft.values.length });
+  };
+  return (
+    <div class="rec-values" ref={list}>
+      {draft.values.map((value, i) => (
+        <fieldset key={value.id} class="rec-fields" aria-label={`Record ${i + 1}`}>
+          {partsOf(type, value).map((part) => (
+            <div key={part.key} class={part.width === "narrow" ? "rec-narrow" : "rec-wide"}>
+              <Field
+                label={part.label}
+                name={fieldOf(value, part.key)}
+                placeholder={part.example ? `e.g. ${part.example}` : ""}
+                value={typedIn(value, part)}
+                onInput={(text) => put(value, part.key, text)}
+                {...(part.suggestions && { suggestions: part.suggestions })}
+                {...(part.width === "lines" && { rows: rowsFor(typedIn(value, part)) })}
+              />
+            </div>
+          ))}
+          {draft.values.length > 1 && (
+            <button
+              type="button"
+              class="quiet rec-remove"
+              aria-label={`Remove record ${i + 1}`}
+              onClick={() => remove(i)}
+            >
+              ×
+            </button>
+          )}
+        </fieldset>
+      ))}
+      {!isSingle(type) && (
+        <button type="button" class="link" onClick={add}>
+          + Another value
+        </button>
+      )}
+    </div>
+  );
+}
+
+const rowsFor = ({ length }: string): number => Math.min(6, 1 + Math.floor(length / 80));
