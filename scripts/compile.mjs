@@ -37,6 +37,7 @@ const ENTRIES = [
   "workers/store.ts",
   "workers/verifier.ts",
   "workers/trial.ts",
+  "workers/impact.ts",
 ];
 
 /** Packages that find files of their own by their place, and what is used only where it is installed. */

@@ -12,6 +12,7 @@ import { endpointFlags } from "../layout/table.ts";
 import { isBranch, wayOfBranch } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
 import { type Absent, absentAt, seenStrengths } from "../steer/absent.ts";
+import type { IndexedEndpoint } from "../steer/endpoints.ts";
 import { partsOfBranches } from "../steer/forks.ts";
 import type { PolicyStructure } from "../steer/lines.ts";
 import type { RegionBranch, RegionPlan } from "../steer/region-plan.ts";
@@ -117,7 +118,8 @@ function describe(
   return { pops, ...reason };
 }
 
-function textOf({ state, entries, considered, gates, branches }: RegionPlan): string {
+/** Equal for plans that are equal for clients, and for the reasons that are shown. */
+export function textOf({ state, entries, considered, gates, branches }: RegionPlan): string {
   if (branches !== undefined) {
     return branches
       .map((one) => `${one.state}.${one.families}.${one.weight}(${textOf(one.plan)})`)
@@ -136,7 +138,15 @@ const FAMILIES = [
  * Gives the weights of POPs in a plan, for answers of the endpointFlags `flag`. What a group gives to each
  * POP is summed up once.
  */
-export function createPopWeights({ planned }: Pick<ControlCore, "planned">) {
+export function createPopWeights(core: Pick<ControlCore, "planned">) {
+  return createWeights(core, ({ pop }) => pop.id);
+}
+
+/** The same for other sets of endpoints than POPs. */
+export function createWeights(
+  { planned }: Pick<ControlCore, "planned">,
+  setOf: (endpoint: IndexedEndpoint) => string,
+) {
   const { endpoints, groups, strengths } = planned;
   const sums = new Map<string, ReadonlyMap<string, number>>();
   const weightsOf = (group: number, flags: number): ReadonlyMap<string, number> => {
@@ -147,11 +157,9 @@ export function createPopWeights({ planned }: Pick<ControlCore, "planned">) {
     groups[group]!.endpoints.forEach((one, i) => {
       const { ramp, answers, part } = strengths[group]!.shares[i]!;
       if ((answers & flags) === 0) return;
-      const { pop, endpoint } = endpoints.endpoints[one]!;
-      weights.set(
-        pop.id,
-        (weights.get(pop.id) ?? 0) + (part ?? Math.max(1, endpoint.weight) * ramp),
-      );
+      const own = endpoints.endpoints[one]!;
+      const weight = part ?? Math.max(1, own.endpoint.weight) * ramp;
+      weights.set(setOf(own), (weights.get(setOf(own)) ?? 0) + weight);
     });
     sums.set(key, weights);
     return weights;
@@ -182,7 +190,7 @@ export function createPopWeights({ planned }: Pick<ControlCore, "planned">) {
 
 /** The rows of a policy; its branches have their own rows as plans, with all that load has changed. */
 export function rowsInForce(
-  policies: ControlCore["policies"],
+  policies: ReadonlyMap<string, PolicyRecord>,
   { structure, rows }: PolicyRecord,
 ): readonly RegionPlan[] {
   if (structure.branches === undefined) return rows;

@@ -135,7 +135,7 @@ const LEFT_WORDS = ["no endpoint", "only endpoints that are down", "only drainin
 const FAMILIES = [
   { flag: endpointFlags.V4, name: "IPv4" },
   { flag: endpointFlags.V6, name: "IPv6" },
-];
+] as const;
 
 /** Moves of one policy's regions, and what is left for the clients who lose. */
 function compare(
@@ -149,25 +149,22 @@ function compare(
   const moves = new Map<string, Omit<Preview["moves"][number], "policy"> & { regions: string[] }>();
   /** By what is left: regions that lose. */
   const left = new Map<string, number[]>();
-  const planners = [before, after].map((strengths) => ({
-    strengths,
-    planOf: createPlanner(structure, strengths, now),
-  }));
-  structure.regions.forEach(({ name }, region) => {
-    const [old, next] = planners.map(({ strengths, planOf }) => {
+  const sides = [before, after].map((strengths) => {
+    const planOf = createPlanner(structure, strengths, now);
+    /** A group may have thousands of endpoints, and is the same for thousands of regions. */
+    const known = new Map<string, Served>();
+    return (region: number): Served => {
       const plan = planOf(region);
-      const entries = answering(structure, plan);
-      const level = serviceOf(plan, entries, strengths);
-      const levels = FAMILIES.map(({ flag }) =>
-        ((plan.failed ?? 0) & flag) === 0
-          ? serviceOf(plan, only(entries, flag), strengths)
-          : service.DOWN,
-      );
-      const isSecond = plan.left !== undefined;
-      return { ...placesOf(structure, entries, strengths, index), level, levels, isSecond };
-    });
-    // Clients of a second name still have the first one, with the POP that is left out here.
-    for (const words of next!.isSecond ? [] : leftWords(old!, next!)) {
+      const groups = plan.entries.map(({ group, families }) => `${group}.${families}`);
+      const key = `${plan.state} ${plan.failed} ${plan.left === undefined} ${groups.join()}`;
+      const found = known.get(key) ?? servedBy(structure, plan, strengths, index);
+      known.set(key, found);
+      return found;
+    };
+  });
+  structure.regions.forEach(({ name }, region) => {
+    const [old, next] = sides.map((servedAt) => servedAt(region));
+    for (const words of lossesOf(old!, next!).map(leftWords)) {
       const losing = left.get(words) ?? [];
       left.set(words, losing);
       losing.push(region);
@@ -186,7 +183,12 @@ function compare(
   return { policy, losses, moves: sorted.map((move) => ({ policy, ...move })) };
 }
 
-interface Served {
+/** What the clients of a region get. */
+export interface Served {
+  readonly pops: readonly string[];
+  readonly pools: readonly string[];
+  /** The plan leaves out its best POPs. */
+  readonly isSecond: boolean;
   /** One of `service`. */
   readonly level: number;
   /** The same for each of FAMILIES. */
@@ -195,15 +197,45 @@ interface Served {
   readonly named: boolean;
 }
 
+export function servedBy(
+  structure: PolicyRecord["structure"],
+  plan: RegionPlan,
+  strengths: readonly Strength[],
+  index: EndpointIndex,
+): Served {
+  const entries = answering(structure, plan);
+  const level = serviceOf(plan, entries, strengths);
+  const levels = FAMILIES.map(({ flag }) =>
+    ((plan.failed ?? 0) & flag) === 0
+      ? serviceOf(plan, only(entries, flag), strengths)
+      : service.DOWN,
+  );
+  const isSecond = plan.left !== undefined;
+  return { ...placesOf(structure, entries, strengths, index), level, levels, isSecond };
+}
+
+interface Loss {
+  /** What is left: one of `service`. */
+  readonly level: number;
+  /** Null: in all answers. */
+  readonly family: "IPv4" | "IPv6" | null;
+}
+
 /** What is left for clients who had better; nothing if they lose nothing. */
-function leftWords(old: Served, next: Served): readonly string[] {
-  if (next.level < old.level) return [LEFT_WORDS[next.level]!];
+export function lossesOf(old: Served, next: Served): readonly Loss[] {
+  // Clients of a second name still have the first one, with the POP that is left out here.
+  if (next.isSecond) return [];
+  if (next.level < old.level) return [{ level: next.level, family: null }];
   const levelOf = ({ level, levels, named }: Served, i: number) => (named ? level : levels[i]!);
-  return FAMILIES.flatMap(({ name }, i) => {
-    const left = levelOf(next, i);
-    if (left >= levelOf(old, i)) return [];
-    return [left === service.NONE ? `no ${name} address` : `${LEFT_WORDS[left]} for ${name}`];
+  return FAMILIES.flatMap(({ name: family }, i) => {
+    const level = levelOf(next, i);
+    return level < levelOf(old, i) ? [{ level, family }] : [];
   });
+}
+
+function leftWords({ level, family }: Loss): string {
+  if (family === null) return LEFT_WORDS[level]!;
+  return level === service.NONE ? `no ${family} address` : `${LEFT_WORDS[level]} for ${family}`;
 }
 
 /** Whose clients, by rows of `match`: `default` stands for those that no other row has. */

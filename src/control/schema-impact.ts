@@ -32,11 +32,15 @@ const moveShape = z.looseObject({
   regions: z
     .array(z.looseObject({ region: text, queriesPerSecond: rate }))
     .describe("The first ten: by traffic, and else by the size of their networks."),
+  family: z.enum(["IPv4", "IPv6"]).nullable().describe("Set if `left` is about one family alone."),
 });
 
 const stateShape = z.looseObject({
   queriesPerSecond: rate,
-  fullRatio: z.number().nullable().describe("Load ÷ capacity; null if either is not known."),
+  fullRatio: z
+    .number()
+    .nullable()
+    .describe("Load ÷ capacity, at a POP of its fullest pool; null if either is not known."),
 });
 
 const sides = { before: stateShape, after: stateShape };
@@ -48,14 +52,18 @@ export const impactShape = z.looseObject({
   ),
   queriesPerSecond: rate.describe("All steered queries."),
   moved: sumShape.describe("Clients that go to another POP or pool."),
-  lost: sumShape.describe("Clients that are left without an endpoint in service."),
+  lost: sumShape.describe(
+    "Clients that are left without an endpoint in service, be it in one address family.",
+  ),
   moves: z
     .array(moveShape)
     .describe("Those with `left` first, then by traffic, then by the size of the networks."),
   moreMoves: sumShape.extend({ moves: count }).describe("The sum of what `moves` leaves out."),
   pops: z
     .array(z.looseObject({ pop: text, ...sides }))
-    .describe("POPs whose traffic or capacity changes: full ones first, then by their gain."),
+    .describe(
+      "POPs whose traffic or capacity changes: those that get full first, then the largest changes.",
+    ),
   morePops: count,
   endpoints: z
     .array(z.looseObject({ endpoint: text, pop: text, ...sides }))

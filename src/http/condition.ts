@@ -51,7 +51,7 @@ async function handleTagged(
     // A change without a condition needs no ETag in its reply.
     const isWanted = reply.status < 300 && (method === "GET" || ifMatch !== undefined);
     const tag = isWanted ? tagOf?.(view, request) : null;
-    return tag ? { ...reply, headers: { ...reply.headers, etag: tag } } : reply;
+    return tag ? { ...reply, headers: { etag: tag, ...reply.headers } } : reply;
   };
   if (method === "GET" || ifMatch === undefined || ifMatch.trim() === "*") return handle();
   const wanted = tagsIn(ifMatch);

@@ -98,6 +98,7 @@ export interface ThreadEntries {
   readonly strategy: URL;
   readonly database: URL;
   readonly trial: URL;
+  readonly impact: URL;
   readonly discovery: URL;
 }
 

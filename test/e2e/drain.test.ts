@@ -94,6 +94,7 @@ test("a POP is drained, over a restart too, and comes back by itself or by a ver
     assert.equal(code, 0, out);
     assert.match(out, /^pop:fra would be draining/);
     assert.match(out, /^nearest +fra +iad +.*EU/m);
+    assert.match(out, /^POLICY +FROM +TO +QUERIES\/S +REGIONS$/m);
     assert.equal(await german(server), FRA);
     assert.deepEqual((await server.api("/api/v1/forced")).body, []);
   });

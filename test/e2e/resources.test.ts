@@ -149,6 +149,7 @@ test("steering resources", async (t) => {
     const { code, text } = await command("policy", "set", "web", "pool=spare", "--dry-run");
     assert.equal(code, 0, text);
     assert.match(text, /www\.example\.org\. \(policy web\): 100\.0 % of the clients move/);
+    assert.match(text, /^POLICY +FROM +TO +QUERIES\/S +REGIONS$/m);
     assert.equal(await address(), "192.0.2.2");
   });
 

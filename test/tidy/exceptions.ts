@@ -401,6 +401,15 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/discovery/pace.ts": "test/slow/discovery-looker.test.ts runs it on a real store",
   "src/features/discovery/writer.ts": "test/slow/discovery-looker.test.ts runs it on a real store",
   "src/features/discovery/sources/index.ts": "a table; test/slow/discovery.test.ts loads by it",
+  "workers/impact.ts": "a thread entry; test/e2e/drain.test.ts makes a dry run",
+  "src/threads/run-once.ts": "test/e2e/drain.test.ts makes a dry run",
+  "src/features/drain/dry-run.ts": "test/e2e/drain.test.ts makes a dry run",
+  "src/features/impact/job.ts": "test/unit/features/impact/predict.test.ts uses it",
+  "src/features/impact/scene.ts": "test/unit/features/impact/predict.test.ts uses it",
+  "src/features/impact/demand.ts": "test/unit/features/impact/predict.test.ts uses it",
+  "src/features/impact/moves.ts": "test/unit/features/impact/predict.test.ts uses it",
+  "src/features/impact/receivers.ts": "test/unit/features/impact/predict.test.ts uses it",
+  "src/features/impact/text.ts": "test/unit/features/impact/predict.test.ts uses it",
   "workers/trial.ts": "a thread entry; test/e2e/resources.test.ts makes a dry run",
   "src/features/resources/types.ts":
     "test/unit/features/resources/prepare.test.ts gets its refusals",
@@ -598,5 +607,6 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   // A trouble names the traffic that it affects.
   "features/troubles": ["features/impact"],
   // A dry run prints what moves.
-  "features/resources": ["features/what-if"],
+  "features/resources": ["features/impact", "features/what-if"],
+  "features/drain": ["features/impact"],
 };

@@ -31,6 +31,7 @@ const compiler = new URL(`../compiler.${ending}`, import.meta.url);
 const strategy = new URL(`../strategy/index.${ending}`, import.meta.url);
 const database = new URL(`../databases/index.${ending}`, import.meta.url);
 const trial = new URL(`../trial.${ending}`, import.meta.url);
+const impact = new URL(`../impact.${ending}`, import.meta.url);
 const discovery = new URL(`../discovery/index.${ending}`, import.meta.url);
 const waiting: ControlCommand[] = [];
 let handle = (command: ControlCommand): void => void waiting.push(command);
@@ -42,7 +43,7 @@ const { runControl } = await import("./run.ts");
 collectAfterStart();
 await runControl(
   data,
-  { compiler, strategy, database, trial, discovery },
+  { compiler, strategy, database, trial, impact, discovery },
   (report) => port.postMessage(report),
   (handler) => {
     handle = handler;

@@ -172,7 +172,12 @@ function Target({ move }: { move: Move }) {
     <>
       {placesText(move, move.to)}
       {move.morePlaces > 0 && ` (${countText(move.morePlaces, "small part")} not shown)`}{" "}
-      {move.left !== null && <Badge tone="bad">{LEFT_WORDS[move.left]}</Badge>}
+      {move.left !== null && (
+        <Badge tone="bad">
+          {move.family && `${move.family}: `}
+          {LEFT_WORDS[move.left]}
+        </Badge>
+      )}
       {move.isByLoad && <Badge>by load</Badge>}
     </>
   );

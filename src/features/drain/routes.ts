@@ -127,6 +127,8 @@ function forcedRoute(action: ForcedAction): RouteRow {
       // The name that the client gives is shown beside its verified identity.
       const from = [caller, peer ?? ""].filter((one) => one !== "").join(", ");
       const name = query.author === "" ? "an unnamed user" : query.author;
+      // A dry run takes a moment, and must not get the ETag of states that it has not seen.
+      const tagged = query.dryRun === "true" && { headers: { etag: forcedTag(drains) } };
       const outcome = await drains.force({
         action,
         subject,
@@ -137,7 +139,7 @@ function forcedRoute(action: ForcedAction): RouteRow {
         force: query.force === "true",
         dryRun: query.dryRun === "true",
       });
-      if ("result" in outcome) return jsonReply(outcome.result);
+      if ("result" in outcome) return { ...jsonReply(outcome.result), ...tagged };
       const detail = outcome.refusal.endsWith("?") ? outcome.refusal : `${outcome.refusal}.`;
       if (!outcome.unknown) return problemReply(422, detail, outcome.reasons);
       return problemReply(404, detail, outcome.reasons, [{ field: "subject", detail }]);

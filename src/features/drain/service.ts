@@ -49,6 +49,7 @@ import { shownEndpoints } from "../../steer/endpoints.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 import type { ControlData, ControlReport } from "../../threads/messages.ts";
+import { withImpact } from "./dry-run.ts";
 import { FORCED_FILE_NAME, readForced, writeForced } from "./file.ts";
 import { forcedSymptoms } from "./symptoms.ts";
 
@@ -124,7 +125,10 @@ export const service = defineService("drain", (host): DrainService => {
     symptoms: () => forcedSymptoms(listed(), Date.now()),
     local,
     forced: listed,
-    force: (request) => force(request),
+    async force(request) {
+      const reply = await force(request);
+      return request.dryRun ? withImpact(host, request, reply) : reply;
+    },
     delegate(other) {
       force = other;
     },

@@ -12,6 +12,7 @@ import { downForText } from "../../control/endpoint-status.ts";
 import { SERVER, sourceText } from "../../control/forced.ts";
 import { countsCell, state } from "../../terminal/state-text.ts";
 import { type Cell, cell, paint, printable, tableText } from "../../terminal/table.ts";
+import { impactText } from "../impact/text.ts";
 import { loadLines, unknownLoadLines } from "./load-text.ts";
 
 /** Names of regions or policies that are shown before the rest is a number. */
@@ -33,8 +34,9 @@ export function forcedResultText(result: ForcedResult, colour: boolean): string 
   const losses = lastLiving.map(({ policy, why }) => `policy ${policy}: ${why}`);
   if (losses.length > 0) lines.push("", ...losses.map((one) => paint(one, "bad", colour)));
   if (losses.length > 0 && !done) lines.push("Without --force this is refused.");
-  const table = moves.length === 0 ? "" : `\n${movesText(moves, colour)}`;
-  return `${lines.join("\n")}\n${table}`;
+  const predicted = result.impact === undefined ? "" : impactText(result.impact, colour);
+  const table = predicted || (moves.length === 0 ? "" : movesText(moves, colour));
+  return `${lines.join("\n")}\n${table && `\n${table}`}`;
 }
 
 /** The present state. If an endpoint follows the state of another subject, the warnings report that. */

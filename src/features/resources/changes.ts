@@ -5,6 +5,7 @@ import { createTurns } from "../../http/turns.ts";
 import type { Host } from "../../reload/service.ts";
 import { reflattenedZones } from "../../reload/wanted-transfers.ts";
 import { namesAt } from "../../resource/steered-names.ts";
+import { service as impact } from "../impact/service.ts";
 import { runTrial, trialJob } from "./dry-run.ts";
 import { setsInTheWay } from "./fit.ts";
 import { NOT_COMBINED } from "./lags.ts";
@@ -41,7 +42,7 @@ export interface ChangesOptions {
 }
 
 export function createChanges(host: Host, { present, nextRows, stop }: ChangesOptions): Changes {
-  const { store, data, configuration } = host;
+  const { store, data } = host;
   const inTurn = createTurns();
   const prepare = (
     changes: readonly ResourceChange[],
@@ -82,14 +83,30 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
         store.poll();
         const prepared = prepare(changes, options);
         if ("refusal" in prepared) return prepared;
-        const { resources, warnings, states } = prepared;
-        const job = trialJob(configuration.state.loaded.node, states);
-        if (job === null) return { resources, warnings, report: null };
-        const report = await runTrial(host.entries.trial, job, stop);
-        if ("error" in report) return refused(503, `The dry run failed: ${report.error}.`);
-        const rest = job.leftOut === 0 ? [] : [`${job.leftOut} more names were not compared`];
-        return { resources, warnings: [...warnings, ...rest], report };
+        return tryChange(host, prepared, stop);
       }),
+  };
+}
+
+async function tryChange(
+  { configuration, entries, services }: Host,
+  { resources, warnings, states }: Checked,
+  stop: AbortSignal,
+): Promise<DryRun | Refused> {
+  const job = trialJob(configuration.state.loaded.node, states);
+  const [predicted, report] = await Promise.all([
+    services.get(impact).predict({ states }),
+    job && runTrial(entries.trial, job, stop),
+  ]);
+  if (report !== null && "error" in report) {
+    return refused(503, `The dry run failed: ${report.error}.`);
+  }
+  const rest = job?.leftOut ? [`${job.leftOut} more names were not compared`] : [];
+  return {
+    ...predicted,
+    resources,
+    warnings: [...warnings, ...rest, ...predicted.warnings],
+    report,
   };
 }
 

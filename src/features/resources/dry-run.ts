@@ -4,9 +4,6 @@
  * thousands of clients, so it runs in a thread of its own, which gets only what the change concerns.
  */
 
-import { once } from "node:events";
-import { Worker } from "node:worker_threads";
-import { reasonOf } from "../../base/reason.ts";
 import { sameValue } from "../../base/same-value.ts";
 import type { NodeConfig } from "../../config/node.ts";
 import type { WhatIfReport } from "../../control/databases.ts";
@@ -17,6 +14,7 @@ import { dnssecOf } from "../../resource/signing.ts";
 import { sampleNames } from "../../resource/steered-names.ts";
 import type { DesiredState, SteeredName } from "../../resource/types.ts";
 import type { Refusal } from "../../terminal/actions.ts";
+import { runOnce } from "../../threads/run-once.ts";
 
 type States = readonly [before: DesiredState, after: DesiredState];
 
@@ -101,15 +99,7 @@ export async function runTrial(
   job: TrialJob,
   stop: AbortSignal,
 ): Promise<WhatIfReport | Refusal> {
-  const worker = new Worker(entry, { name: "trial", workerData: job });
-  worker.on("error", () => {});
-  try {
-    const signal = AbortSignal.any([stop, AbortSignal.timeout(DEADLINE_MS)]);
-    const [result] = await once(worker, "message", { signal });
-    return result;
-  } catch (error) {
-    return { error: reasonOf(error) };
-  } finally {
-    await worker.terminate();
-  }
+  const signal = AbortSignal.any([stop, AbortSignal.timeout(DEADLINE_MS)]);
+  const result = await runOnce<WhatIfReport | Refusal>(entry, "trial", job, signal);
+  return "value" in result ? result.value : result;
 }

@@ -316,6 +316,7 @@ function resultReply(outcome: Changed | DryRun): Reply {
         return { names, policyBefore, policy, moved, pops: shares, moves, moreMoves };
       },
     ),
+    ...(dryRun && outcome.impact && { impact: outcome.impact }),
   };
   const [first] = resources;
   const hasTag = !dryRun && resources.length === 1 && first!.value !== null;

@@ -11,6 +11,7 @@ import { type Call, type Outcome, pathOf, withServer } from "../../terminal/comm
 import { refuse } from "../../terminal/context.ts";
 import { ask } from "../../terminal/request.ts";
 import { cell, printable, tableText } from "../../terminal/table.ts";
+import { impactText } from "../impact/text.ts";
 import { whatIfText } from "../what-if/text.ts";
 import {
   type ResourceDocument,
@@ -191,7 +192,11 @@ function resultText(result: ResultDocument, colour: boolean): string {
     pops: pops.map((pop) => ({ ...pop, filled: null })),
   }));
   const moves = whatIfText({ clients: "networks", skippedLines: 0, added, gone, cases }, colour);
-  return `${warnings}${moves || "No client moves.\n"}Nothing was changed: this was a dry run.\n`;
+  const predicted = result.impact === undefined ? "" : impactText(result.impact, colour);
+  const parts = [predicted, moves]
+    .filter((one) => one !== "")
+    .join("\nBy networks, with all endpoints up:\n");
+  return `${warnings}${parts || "No client moves.\n"}Nothing was changed: this was a dry run.\n`;
 }
 
 function stateOf({ value, source }: ResourceDocument): string {

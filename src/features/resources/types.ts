@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steering resources and their changes, as the service takes and gives them. */
 import type { WhatIfReport } from "../../control/databases.ts";
+import type { Impact } from "../../control/documents.ts";
 import type { Role } from "../../control/roles.ts";
 import type { FieldError } from "../../http/problem.ts";
 import type { ResourceKey } from "../../resource/overlay/keys.ts";
@@ -80,6 +81,7 @@ export interface Changed extends Effects {
 export interface DryRun extends Effects {
   /** Null if no steered name is concerned. */
   readonly report: WhatIfReport | null;
+  readonly impact?: Impact;
 }
 
 export function refused(

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The queries and the load of POPs and endpoints, before a change and after it. */
+import type { Impact } from "../../control/documents.ts";
+import { costsOf, type Flow } from "./demand.ts";
+import type { ImpactJob } from "./job.ts";
+import { NOWHERE, partsOfSite, type Scene, type Site, type Spread, siteOf } from "./scene.ts";
+
+export interface ReceiversInput {
+  readonly job: ImpactJob;
+  readonly scenes: readonly [before: Scene, after: Scene];
+  readonly flows: readonly Flow[];
+  readonly background: ReadonlyMap<Site, number>;
+  readonly shown: (rate: number) => number | null;
+}
+
+/** The fields are those of `Clients`. */
+interface Amount {
+  rate: number;
+  weight: number;
+  load: number;
+}
+
+const NOTHING: Readonly<Amount> = { rate: 0, weight: 0, load: 0 };
+
+/** A POP or an endpoint in one version. */
+interface State extends Omit<Amount, "load"> {
+  readonly fullRatio: number | null;
+}
+
+const ROWS_MAX = 24;
+/** Smaller relative differences are errors of rounding. */
+const CHANGE_MIN = 1e-4;
+
+export function receiversOf(
+  input: ReceiversInput,
+): Pick<Impact, "pops" | "morePops" | "endpoints" | "moreEndpoints"> {
+  const [old, next] = [sideOf(input, 0), sideOf(input, 1)];
+  const measure = input.flows.some(({ rate }) => rate > 0) ? "rate" : "weight";
+  const pops = [...new Set([...old.pops.keys(), ...next.pops.keys()])]
+    .map((pop) => ({ pop, before: old.ofPop(pop), after: next.ofPop(pop) }))
+    .filter(
+      ({ before, after }) =>
+        differs(before[measure], after[measure]) || before.fullRatio !== after.fullRatio,
+    );
+  const ids = [...new Set([...old.endpoints.keys(), ...next.endpoints.keys()])];
+  const bySite = Map.groupBy(ids, (id) => next.endpoints.get(id) ?? old.endpoints.get(id)!);
+  const endpoints = [...bySite].flatMap(([site, own]) => {
+    // Of a site without clients on one side, the part is no number, and differs from none.
+    if (!own.some((id) => differs(old.partOf(id, site), next.partOf(id, site)))) return [];
+    const { pop } = partsOfSite(site);
+    return own.map((id) => {
+      return { endpoint: id, pop, before: old.ofEndpoint(id), after: next.ofEndpoint(id) };
+    });
+  });
+  return {
+    pops: firstOf(pops, input),
+    morePops: Math.max(0, pops.length - ROWS_MAX),
+    endpoints: firstOf(endpoints, input),
+    moreEndpoints: Math.max(0, endpoints.length - ROWS_MAX),
+  };
+}
+
+const differs = (a: number, b: number): boolean => Math.abs(a - b) > CHANGE_MIN * Math.max(a, b);
+
+/** Those that get over their capacity first, then the largest changes. */
+function firstOf<T extends { readonly before: State; readonly after: State }>(
+  rows: readonly T[],
+  { shown }: ReceiversInput,
+) {
+  const overflows = ({ before, after }: T): number =>
+    Number((after.fullRatio ?? 0) >= 1 && after.fullRatio! > (before.fullRatio ?? 0));
+  const change = ({ before, after }: T): number => Math.abs(after.weight - before.weight);
+  const stateOf = ({ rate, fullRatio }: State) => ({ queriesPerSecond: shown(rate), fullRatio });
+  return rows
+    .toSorted((a, b) => overflows(b) - overflows(a) || change(b) - change(a))
+    .slice(0, ROWS_MAX)
+    .map(({ before, after, ...names }) => {
+      return { ...names, before: stateOf(before), after: stateOf(after) };
+    });
+}
+
+function addPart<K>(sums: Map<K, Amount>, key: K, amount: Readonly<Amount>, part = 1): void {
+  const sum = sums.get(key) ?? { ...NOTHING };
+  sums.set(key, sum);
+  sum.rate += part * amount.rate;
+  sum.weight += part * amount.weight;
+  sum.load += part * amount.load;
+}
+
+function sumFlows(flows: readonly Flow[], side: 0 | 1) {
+  const bySpread = new Map<Spread, Amount>();
+  for (const one of flows) {
+    addPart(bySpread, (side === 0 ? one.before : one.after)?.spread ?? NOWHERE, one);
+  }
+  const [bySite, byEndpoint] = [new Map<Site, Amount>(), new Map<string, Amount>()];
+  for (const [{ sites, endpoints }, amount] of bySpread) {
+    for (const [site, part] of sites) addPart(bySite, site, amount, part);
+    for (const [id, part] of endpoints) addPart(byEndpoint, id, amount, part);
+  }
+  return { bySite, byEndpoint };
+}
+
+/** One version, as its POPs and endpoints see it. */
+function sideOf({ job, scenes, flows, background }: ReceiversInput, side: 0 | 1) {
+  const { endpoints: index, balance } = scenes[side].planned;
+  const { bySite, byEndpoint } = sumFlows(flows, side);
+  const costs = costsOf(job);
+  const reports = new Map([...job.lastLoads, ...job.facts.loads]);
+  const reporting = new Set(Array.from(reports.keys(), (id) => id.split("/")[0]));
+  const capacities = new Map<Site, number>();
+  balance?.rows.sites.sites.forEach(({ pool, pop }, i) => {
+    capacities.set(siteOf(pool, pop.id), balance.capacity[i]!);
+  });
+  const ratioOf = (site: Site, load: number, capacity = Number.POSITIVE_INFINITY) => {
+    if (!reporting.has(partsOfSite(site).pool) || capacity === Number.POSITIVE_INFINITY)
+      return null;
+    const ratio = load === 0 ? 0 : load / capacity;
+    return Number.isFinite(ratio) ? Math.round(100 * ratio) / 100 : null;
+  };
+  const ratioOfSite = (site: Site): number | null => {
+    const capacity = capacities.get(site);
+    const own = (bySite.get(site)?.load ?? 0) * (costs.get(site) ?? 1);
+    return ratioOf(site, own + (capacity === 0 ? 0 : (background.get(site) ?? 0)), capacity);
+  };
+  const endpoints = new Map(index.endpoints.map(({ id, pool, pop }) => [id, siteOf(pool, pop.id)]));
+  const pops = Map.groupBy(new Set(endpoints.values()), (site) => partsOfSite(site).pop);
+  return {
+    endpoints,
+    pops,
+    partOf: (id: string, site: Site): number =>
+      (byEndpoint.get(id)?.weight ?? 0) / (bySite.get(site)?.weight ?? Number.NaN),
+    ofPop(pop: string): State {
+      const sites = pops.get(pop) ?? [];
+      const sum = (key: keyof Amount): number =>
+        sites.reduce((all, site) => all + (bySite.get(site)?.[key] ?? 0), 0);
+      const ratios = sites.flatMap((site) => ratioOfSite(site) ?? []);
+      const fullRatio = ratios.length === 0 ? null : Math.max(...ratios);
+      return { rate: sum("rate"), weight: sum("weight"), fullRatio };
+    },
+    ofEndpoint(id: string): State {
+      const { rate, weight, load } = byEndpoint.get(id) ?? NOTHING;
+      const site = endpoints.get(id);
+      if (site === undefined) return { rate, weight, fullRatio: null };
+      const { endpoint } = index.endpoints[index.at.get(id)!]!;
+      const capacity = endpoint.capacity || reports.get(id)?.capacity || undefined;
+      return { rate, weight, fullRatio: ratioOf(site, load * (costs.get(site) ?? 1), capacity) };
+    },
+  };
+}

@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * Thread impact: predicts what a change does to the present traffic, reports the result, and ends. It keeps
+ * its priority, since an operator waits for it before a drain, often while the server is busy.
+ */
+import { parentPort, workerData } from "node:worker_threads";
+import type { ImpactJob } from "../src/features/impact/job.ts";
+import { predict } from "../src/features/impact/predict.ts";
+import { guardThread } from "../src/telemetry/guard.ts";
+
+guardThread("impact");
+
+parentPort!.postMessage(predict(workerData as ImpactJob));
