@@ -25,7 +25,7 @@ export const AUTHOR_MAX = 64;
 /** For more, force a pool or a POP. Each state has about 300 octets in the file. */
 export const FORCED_MAX = 4096;
 /** A year: what is out of service for longer belongs into the configuration. */
-const FORCED_MS_MAX = 366 * 86_400_000;
+export const FORCED_MS_MAX = 366 * 86_400_000;
 
 export interface ForcedOrder {
   readonly action: ForcedAction;
@@ -38,6 +38,12 @@ export interface ForcedOrder {
   /** "": none, or the one that the same state has already. */
   readonly reason: string;
   readonly author: string;
+  /** UNIX time of the end, in place of `forMs`. Milliseconds. */
+  readonly untilMs?: number;
+  /** With `leaveMs`: the drain is so far that the last clients leave at this UNIX time. Milliseconds. */
+  readonly emptyAtMs?: number;
+  /** The end and the reason of the present state are not kept. */
+  readonly replaces?: boolean;
 }
 
 export interface ForcedDecision {
@@ -159,11 +165,12 @@ export function configuredSubjects({
 
 /** A running drain continues from its position: a new rate must not bring clients back. */
 function leavingOf(
-  { leaveMs }: ForcedOrder,
+  { leaveMs, emptyAtMs }: ForcedOrder,
   old: ForcedState | undefined,
   unixMs: number,
 ): Leaving | undefined {
   if (leaveMs === undefined) return undefined;
+  if (emptyAtMs !== undefined) return { from: Math.min(unixMs, emptyAtMs - leaveMs), ms: leaveMs };
   if (old === undefined || old.state === "up") return { from: unixMs, ms: leaveMs };
   if (old.leaving === undefined) return undefined;
   const gone = Math.min(1, Math.max(0, (unixMs - old.leaving.from) / old.leaving.ms));
@@ -172,12 +179,12 @@ function leavingOf(
 
 /** A repeated order keeps the parts of the earlier one that it does not set. */
 function inheritedOf(
-  { forMs, reason }: ForcedOrder,
+  { forMs, untilMs, reason }: ForcedOrder,
   old: ForcedState | undefined,
   unixMs: number,
 ): Pick<ForcedState, "until" | "reason"> {
   return {
-    until: forMs === null ? (old?.until ?? null) : unixMs + forMs,
+    until: untilMs ?? (forMs === null ? (old?.until ?? null) : unixMs + forMs),
     reason: reason === "" ? (old?.reason ?? "") : reason,
   };
 }
@@ -242,7 +249,8 @@ function orderedState(
   old: ForcedState | undefined,
   unixMs: number,
 ): ForcedState | string {
-  const { until, reason } = inheritedOf(order, old?.state === state ? old : undefined, unixMs);
+  const isRepeated = old?.state === state && order.replaces !== true;
+  const { until, reason } = inheritedOf(order, isRepeated ? old : undefined, unixMs);
   const leaving = leavingOf(order, old, unixMs);
   if (leaving !== undefined && until !== null && leaving.from + leaving.ms > until) {
     const minutes = Math.ceil(leaving.ms / UNIT_MS.m);

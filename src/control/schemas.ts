@@ -83,6 +83,11 @@ export const forcedResultShape = z.looseObject({
         "and had better ones before; also if that is so for IPv4 or IPv6 alone.",
     ),
   impact: impactShape.optional().describe("Of a dry run: the effect on the present traffic."),
+  present: z
+    .array(forcedShape)
+    .optional()
+    .describe("Of a dry run: up to five states that endpoints of the subject go by now."),
+  waiting: count.optional().describe("Of a dry run: endpoints that `resume` would let return."),
 });
 
 const probedAddress = z.looseObject({

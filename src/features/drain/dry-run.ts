@@ -1,27 +1,47 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Adds the effect on the present traffic to the reply of a dry run. */
+/** Adds to the reply of a dry run what applies to its subject now, and the effect on the traffic. */
 import { resumeEndpoints, waitingOf } from "../../control/delays.ts";
-import type { ForcedReply, ForcedRequest } from "../../control/documents.ts";
+import type { ForcedReply, ForcedRequest, ForcedStatus } from "../../control/documents.ts";
+import { type ForcedSubject, forcedFor, forcedTable, subjectText } from "../../control/forced.ts";
 import { decideForced } from "../../control/forced-order.ts";
-import { served } from "../../control/state.ts";
+import { type ControlCore, served } from "../../control/state.ts";
 import type { Host } from "../../reload/service.ts";
 import { service as impact } from "../impact/service.ts";
 
-export async function withImpact(
+const PRESENT_MAX = 5;
+
+/** `statuses`: all forced states in force. */
+export async function completeDryRun(
   { loop: { core }, services, now }: Host,
   request: ForcedRequest,
   reply: ForcedReply,
+  statuses: readonly ForcedStatus[],
 ): Promise<ForcedReply> {
-  const present = served(core);
-  const decided = decideForced(present.desired, core.forced, request, Date.now(), core.drains);
+  const judged = served(core);
+  const decided = decideForced(judged.desired, core.forced, request, Date.now(), core.drains);
+  if ("refusal" in reply || "refusal" in decided) return reply;
+  const { subject, states: forced } = decided;
   // Where the clients of an anycast address go is decided by routers.
-  if ("refusal" in reply || "refusal" in decided || decided.subject?.scope === "server")
-    return reply;
-  const delays =
-    request.action === "resume"
-      ? resumeEndpoints(present.delays, waitingOf(present, decided.subject!), now())
-      : present.delays;
-  const predicted = await services.get(impact).predict({ forced: decided.states, delays });
+  if (subject?.scope === "server") return reply;
+  const waiting = subject === null ? [] : waitingOf(judged, subject);
+  const deciding = decidingFor(core, subject);
+  const present = statuses.filter((one) => deciding.has(one.subject)).slice(0, PRESENT_MAX);
+  const resumed = request.action === "resume" ? waiting : [];
+  const delays = resumeEndpoints(judged.delays, resumed, now());
+  const predicted = await services.get(impact).predict({ forced, delays });
   const warnings = [...reply.result.warnings, ...predicted.warnings];
-  return { result: { ...reply.result, ...predicted, warnings } };
+  return { result: { ...reply.result, ...predicted, warnings, present, waiting: waiting.length } };
+}
+
+/** The subjects whose states its endpoints go by. */
+function decidingFor(core: ControlCore, subject: ForcedSubject | null): ReadonlySet<string> {
+  const { desired, endpoints, drains } = served(core);
+  const table = forcedTable(desired, core.forced, drains);
+  const own = endpoints.endpoints.filter(({ id, pool, pop }) => {
+    return (
+      subject === null ||
+      subject.id === { endpoint: id, pool, pop: pop.id, server: null }[subject.scope]
+    );
+  });
+  return new Set(own.flatMap((one) => forcedFor(table, one) ?? []).map(subjectText));
 }

@@ -5,7 +5,9 @@ import * as z from "zod";
 import {
   AUTHOR_MAX,
   DURATION_WORDS,
+  FORCED_MS_MAX,
   type ForcedAction,
+  type ForcedOrder,
   forcedActions,
   isPlainText,
   parseDuration,
@@ -15,7 +17,7 @@ import {
   REASON_MAX,
 } from "../../control/forced-order.ts";
 import { digestTag } from "../../http/condition.ts";
-import { fieldReply, jsonReply, problemReply } from "../../http/problem.ts";
+import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
 import { CHANGED, list, noQuery, one, type RouteRow, routeOf } from "../../http/route.ts";
 import { type DrainService, service } from "./service.ts";
 
@@ -64,6 +66,15 @@ const forcedQuery = endForcedQuery.extend({
     .refine(isPlainText, "has control characters")
     .default("")
     .describe("Reason, which is shown together with the state."),
+  until: z.iso
+    .datetime({ offset: true })
+    .refine((text) => {
+      const ms = Date.parse(text) - Date.now();
+      return ms > 0 && ms <= FORCED_MS_MAX;
+    }, "is not within the next 366 days")
+    .optional()
+    .describe("The end as a time in ISO 8601, in place of `for`."),
+  replace: flagQuery.describe("Do not keep the end and the reason that the same state has now."),
 });
 
 const drainQuery = forcedQuery.extend({
@@ -72,7 +83,33 @@ const drainQuery = forcedQuery.extend({
     .refine((text) => parseRate(text) !== null, `is not a rate ${RATE_WORDS}`)
     .optional()
     .describe("Clients leave bit by bit, such as 5%/min or 20%/h. Without it, they leave at once."),
+  emptyAt: z.iso
+    .datetime({ offset: true })
+    .refine((text) => Date.parse(text) >= 0, "is before 1970")
+    .optional()
+    .describe("With `rate`: continues a drain whose last clients leave, or left, at this time."),
 });
+
+type Terms = Partial<z.infer<typeof drainQuery>>;
+
+function termsOf({ for: duration, until, rate, emptyAt, reason = "", replace }: Terms) {
+  return {
+    forMs: duration === undefined ? null : parseDuration(duration),
+    ...(until === undefined ? {} : { untilMs: Date.parse(until) }),
+    ...(rate === undefined ? {} : { leaveMs: parseRate(rate)! }),
+    ...(emptyAt === undefined ? {} : { emptyAtMs: Date.parse(emptyAt) }),
+    ...(replace === "true" ? { replaces: true } : {}),
+    reason,
+  } satisfies Partial<ForcedOrder>;
+}
+
+function refuseTerms({ for: duration, until, rate, emptyAt }: Terms): Reply | null {
+  if (duration !== undefined && until !== undefined) {
+    return fieldReply("until", "Give either for or until, not both.");
+  }
+  const lacksRate = emptyAt !== undefined && rate === undefined;
+  return lacksRate ? fieldReply("emptyAt", "emptyAt needs a rate.") : null;
+}
 
 export const routes: readonly RouteRow[] = [
   route({
@@ -119,7 +156,8 @@ function forcedRoute(action: ForcedAction): RouteRow {
       one("Problem", "The request was refused, see `reasons`. Nothing has changed.", 422),
     ],
     handle: async (drains, query, { peer, caller }) => {
-      const { for: duration, reason = "", rate } = query as Partial<z.infer<typeof drainQuery>>;
+      const refusal = refuseTerms(query as Terms);
+      if (refusal !== null) return refusal;
       const { subject = null, all = "false" } = query as Partial<z.infer<typeof autoQuery>>;
       if ((subject === null) !== (all === "true")) {
         return fieldReply("subject", "Give either subject or all=true, not both.");
@@ -132,9 +170,7 @@ function forcedRoute(action: ForcedAction): RouteRow {
       const outcome = await drains.force({
         action,
         subject,
-        forMs: duration === undefined ? null : parseDuration(duration),
-        ...(rate === undefined ? {} : { leaveMs: parseRate(rate)! }),
-        reason,
+        ...termsOf(query as Terms),
         author: from === "" ? name : query.author === "" ? from : `${name} (${from})`,
         force: query.force === "true",
         dryRun: query.dryRun === "true",

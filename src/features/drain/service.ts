@@ -49,7 +49,7 @@ import { shownEndpoints } from "../../steer/endpoints.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 import type { ControlData, ControlReport } from "../../threads/messages.ts";
-import { withImpact } from "./dry-run.ts";
+import { completeDryRun } from "./dry-run.ts";
 import { FORCED_FILE_NAME, readForced, writeForced } from "./file.ts";
 import { forcedSymptoms } from "./symptoms.ts";
 
@@ -127,7 +127,9 @@ export const service = defineService("drain", (host): DrainService => {
     forced: listed,
     async force(request) {
       const reply = await force(request);
-      return request.dryRun ? withImpact(host, request, reply) : reply;
+      return request.dryRun
+        ? completeDryRun(host, request, reply, forcedStatuses(loop.core))
+        : reply;
     },
     delegate(other) {
       force = other;

@@ -74,6 +74,10 @@ export function createSharedForced(options: SharedForcedOptions): SharedForcedSe
   };
   return {
     order(request) {
+      if (request.dryRun && follows.length > 0 && request.subject !== SERVER.id) {
+        const warning = `this would count on ${options.name} alone, which only follows the cluster`;
+        return withWarnings(forced.order(request), [warning]);
+      }
       if (ask === null || request.dryRun || request.action === "resume")
         return forced.order(request);
       // Its anycast address is withdrawn here, and goes on elsewhere.
@@ -293,6 +297,10 @@ function countsHere({ name }: Context, reply: ForcedReply, why: string): ForcedR
 
 /** Adds whether it counts on all servers. */
 function withScope(reply: ForcedReply, shared: boolean, more: readonly string[]): ForcedReply {
+  return withWarnings("refusal" in reply ? reply : { result: { ...reply.result, shared } }, more);
+}
+
+function withWarnings(reply: ForcedReply, more: readonly string[]): ForcedReply {
   if ("refusal" in reply) return reply;
-  return { result: { ...reply.result, warnings: [...reply.result.warnings, ...more], shared } };
+  return { result: { ...reply.result, warnings: [...reply.result.warnings, ...more] } };
 }

@@ -81,7 +81,7 @@ const ways = ({ moves }: Impact, of = "www") =>
     .filter(({ policy }) => policy === of)
     .map(({ from, to, regions, queriesPerSecond }) => {
       const [a, b] = [from, to].map((all) => all.map(({ pop }) => pop).join());
-      return `${regions.map(({ region }) => region).join()} ${a}>${b} ${queriesPerSecond}`;
+      return `${regions.map(({ region }) => region).join()} ${a}>${b} ${queriesPerSecond && Math.round(queriesPerSecond)}`;
     });
 
 test("a drain: moves by traffic, and the overflow that the plans then really have", (t) => {
@@ -90,7 +90,10 @@ test("a drain: moves by traffic, and the overflow that the plans then really hav
   assert.deepEqual(impact.moved, { regions: 3, queriesPerSecond: 25 });
   assert.deepEqual(ways(impact), ["EU/IE,EU/GB lhr>fra 20", "EU/DE fra>iad 5"]);
   assert.deepEqual(sides(impact.pops).slice(0, 2), ["lhr: 20 0.4 > 0 0", "fra: 20 0.4 > 35 0.7"]);
-  assert.match(impactText(impact, false), /^www +fra 25 % +iad 25 % \(by load\) +5 +EU\/DE$/m);
+  assert.match(
+    impactText(impact, false),
+    /^www +fra 25 % +iad 25 % \(by load\) +5[.\d]* +EU\/DE$/m,
+  );
   step(core, { kind: "forced", now: 150_001, unixMs: 0, states: statesOf("lhr"), why: "" });
   const real = { lhr: 0, fra: 0, iad: 0 };
   for (const { pops, regions } of destinationsOf(core, "www")) {
