@@ -60,7 +60,7 @@ export function restoring(former: ForcedStatus | undefined, nowMs: number): Orde
   const minutes = (Date.parse(emptyAt ?? "") - Date.parse(since ?? "")) / 60_000;
   // The limits are those of the API.
   const rate = Math.min(100, Math.max(0.1, 100 / Math.max(0, minutes)));
-  const pace = emptyAt ? { rate: `${Number(rate.toFixed(3))}%/min`, emptyAt } : {};
+  const pace: Order["terms"] = emptyAt ? { rate: `${Number(rate.toFixed(3))}%/min`, emptyAt } : {};
   const terms = { replace: "true", ...(until === null ? {} : { until }), ...pace };
   return { action: state === "draining" ? "drain" : state, terms, reason };
 }
