@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import { mkdtempSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -25,6 +26,7 @@ import {
   zoneText,
 } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
+import { skipEtcd, startEtcd } from "../support/etcd.ts";
 import { makeSubscriber } from "../support/follow.ts";
 import { freePort } from "../support/ports.ts";
 
@@ -56,13 +58,16 @@ function filesOf(www: number, mail: number, more = ""): Record<string, string> {
   };
 }
 
-async function startCluster(t: TestContext) {
+/** With an etcd there are two servers and no follower. */
+async function startCluster(t: TestContext, etcd?: string) {
+  const names = etcd === undefined ? NAMES : NAMES.slice(0, 2);
   const ports = new Map<string, number>();
   for (const name of NAMES) ports.set(name, await freePort());
   const cluster = await createCluster(
     {
       folder: mkdtempSync(join(tmpdir(), "azimuth-console-")),
-      names: NAMES.slice(0, 3),
+      names: names.slice(0, 3),
+      etcd,
       profile: "wan",
       api: (name) => `127.0.0.1:${ports.get(name)}`,
       more: () => [
@@ -74,14 +79,15 @@ async function startCluster(t: TestContext) {
   );
   t.after(() => cluster.endAll());
   makeSubscriber(cluster, "edge1", { follow: ["ns1", "ns2"] });
-  for (const name of NAMES) {
+  for (const name of names) {
     writeFileSync(
       join(cluster.folder(name), "country.mmdb"),
       countryMmdb({ "44.0.0.0/8": "DE", "2a00::/16": "DE" }),
     );
     cluster.start(name);
   }
-  await cluster.until("ns1", isWhole);
+  for (const name of ["ns1", "ns2"])
+    await cluster.until(name, (fleet) => (etcd ? fleet.trouble === "" : isWhole(fleet)));
   const dig = async (name: string, owner: string, subnet?: string) =>
     (await ask({ host: "127.0.0.1", port: cluster.port(name) }, owner, "A", subnet)).join();
   return {
@@ -100,7 +106,7 @@ async function startCluster(t: TestContext) {
     },
     /** Waits until so many of 50 networks get this address, on a server and on the follower. */
     async untilShare(address: string, least: number, most: number) {
-      for (const name of ["ns2", "edge1"]) {
+      for (const name of ["ns2", ...names.slice(3)]) {
         await until(`${name} gives ${address} to ${least} to ${most} networks`, async () => {
           let count = 0;
           for (let i = 0; i < 50; i += 1)
@@ -110,7 +116,7 @@ async function startCluster(t: TestContext) {
       }
     },
     async untilMail(address: string) {
-      for (const name of ["ns2", "edge1"])
+      for (const name of ["ns2", ...names.slice(3)])
         await until(address, async () => (await dig(name, "mail.example.org")) === address);
     },
   };
@@ -306,10 +312,55 @@ async function loseServers(page: Page, cluster: Cluster): Promise<void> {
   await cluster.apply(broken, "a mistake");
   await sees(row(page, "ns2"), /refuses revision 10.*example\.org\.zone:5/s);
   await assertSoundEverywhere(page);
+  await follow(page, "History");
+  await sees(page, /Revision 10: Refused by ns1, ns2/);
+  await follow(page, "See why");
   await cluster.end("ns2");
   await sees(page, /No change is possible.*Not possible.*1 of 3\s+No majority/s);
   await assertSoundEverywhere(page);
 }
+
+test("with an etcd: a rollback, a guard that fails, and no etcd", {
+  skip: skipBrowser || skipEtcd,
+}, async (t) => {
+  const etcd = await startEtcd(t);
+  const cluster = await startCluster(t, etcd.url);
+  const port = await freePort();
+  const web = createServer((socket) => socket.destroy()).listen(port, "127.0.0.1");
+  t.after(() => web.close());
+  const probed = (more: string) => {
+    const files = filesOf(1, 25);
+    const config = files["azimuth.yaml"]
+      .replace("192.0.2.1 }", `127.0.0.1 }${more}`)
+      .replace("  web:", "  web:\n    probes: [tcp]");
+    const probe = `{ kind: tcp, port: ${port}, intervalMs: 1000, retries: 0, timeoutMs: 900 }`;
+    return { ...files, "azimuth.yaml": `${config}probes: { tcp: ${probe} }\n` };
+  };
+  await cluster.apply(probed(""), "first configuration");
+  await cluster.apply(filesOf(1, 26), "a mistake");
+  const url = `${cluster.url("ns1")}/sign-in#/cluster`;
+  const httpCredentials = { username: "", password: TOKEN };
+  const page = await openConsole({ atEnd: (end) => t.after(end) }, url, { httpCredentials });
+  await sees(page, /Possible\s+Agreed through etcd.*2 of 2.*Latest revision\s+2/s);
+  await follow(page, "History");
+  await press(page, "Roll back to revision 1");
+  await sees(page.getByRole("dialog"), /2 files differ/);
+  await confirm(page, "Roll back");
+  await cluster.untilMail("192.0.2.25");
+  await follow(page, "Rollout");
+  // Nothing listens at the new address.
+  await cluster.apply(probed("\n      fra2: { pop: fra, v4: 127.0.0.2 }"), "new machine", STAGED);
+  // The servers withdraw it after a while, also if the browser has missed that moment.
+  await sees(
+    page,
+    /A guard fails.*guard success on ns.*fails\s+Passed probes|withdrawn.*guard success/s,
+  );
+  await assertSoundEverywhere(page);
+  await etcd.kill();
+  await follow(page, "Servers");
+  await sees(page, /Not possible/);
+  await assertSoundEverywhere(page);
+});
 
 test("a single server shows itself, and reloads", { skip: skipBrowser }, async (t) => {
   const site = createSite(t, { zones: { "example.org": { file: "a.zone" } } });

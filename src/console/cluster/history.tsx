@@ -6,7 +6,7 @@ import { useMay } from "../data/caller.ts";
 import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Search, Select } from "../parts/form.tsx";
-import { Card, Empty, Facts, View } from "../parts/layout.tsx";
+import { Card, Empty, Facts, Notice, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { Ago, Badge } from "../parts/values.tsx";
@@ -14,7 +14,7 @@ import { shorten, timeText } from "../parts/words.ts";
 import { NeedsAdmin, WhereToChange } from "./common.tsx";
 import { Diff } from "./diff.tsx";
 import { RollbackButton } from "./rollback.tsx";
-import { inForceOf, isRunning, revisionState } from "./standing.ts";
+import { inForceOf, isRunning, refusalText, revisionState } from "./standing.ts";
 
 export const useRevisions = () => useDocument<readonly RevisionDocument[]>(apiPath(["revisions"]));
 
@@ -24,6 +24,20 @@ const isTarget = ({ number, rollout }: RevisionDocument, inForce: number): boole
 function State({ revision, inForce }: { revision: RevisionDocument; inForce: number }) {
   const state = revisionState(revision, inForce);
   return state && <Badge tone={state.tone}>{state.text}</Badge>;
+}
+
+/** The revision that is agreed on need not be the one that is served. */
+function Refused({ cluster }: { cluster: ClusterDocument }) {
+  const text = refusalText(cluster);
+  if (text === "") return null;
+  return (
+    <Notice tone="bad">
+      <p>
+        <strong>Revision {cluster.revision}:</strong> {text}.{" "}
+        <a href={href(["cluster"])}>See why</a>
+      </p>
+    </Notice>
+  );
 }
 
 function WhyNoRollback({ cluster }: { cluster: ClusterDocument }) {
@@ -67,6 +81,7 @@ export function History({ cluster }: { cluster: ClusterDocument }) {
       title="Revisions"
       actions={<Search label="Find a revision" value={find} onSearch={setFind} />}
     >
+      <Refused cluster={cluster} />
       <Await of={revisions}>
         {(all) => (
           <Table
@@ -118,6 +133,7 @@ export function RevisionPage(props: { number: string; cluster: ClusterDocument |
           ) : (
             <>
               <Card title={revision.reason || "No reason was given"}>
+                {cluster?.revision === revision.number && <Refused cluster={cluster} />}
                 <About revision={revision} />
                 {cluster?.following && <WhereToChange cluster={cluster} />}
               </Card>

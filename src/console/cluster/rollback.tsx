@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The return to an earlier revision: what it would do, and its confirmation. */
+import { useEffect, useState } from "preact/hooks";
 import type { RevisionDocument, RollbackDocument } from "../../revision/documents.ts";
 import { apiPath, Refusal, refusalOf, request } from "../data/client.ts";
-import { change, useDocument } from "../data/documents.ts";
+import { change } from "../data/documents.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
-import { Check, Field, Form, type Values } from "../parts/form.tsx";
+import { Check, Field, Form, useAction, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Findings } from "./common.tsx";
@@ -24,9 +25,21 @@ export function RollbackButton({ revision, isSmall }: { revision: number; isSmal
   );
 }
 
+/** It is read only when asked: it is costly, and must not change unnoticed before it is confirmed. */
+function usePreview(path: string) {
+  const [data, setData] = useState<RollbackDocument>();
+  const { run, error } = useAction();
+  const read = (): void => {
+    setData(undefined);
+    run(async () => setData((await request<RollbackDocument>("GET", path)).data));
+  };
+  useEffect(read, [path]);
+  return { data, error, answer: undefined, isOutdated: false, read };
+}
+
 function Rollback({ revision, close }: { revision: number; close(): void }) {
   const path = apiPath(["revisions", String(revision), "rollback"]);
-  const preview = useDocument<RollbackDocument>(path, Number.POSITIVE_INFINITY);
+  const preview = usePreview(path);
   const plan = preview.data;
   const submit = async ({ reason, force }: Values): Promise<void> => {
     const { inForce, withdraws } = plan!;
@@ -34,7 +47,10 @@ function Rollback({ revision, close }: { revision: number; close(): void }) {
     const { data } = await change<RevisionDocument>("POST", path, {
       body,
       ifMatch: `"${inForce}"`,
-    }).catch(explainConflict);
+    }).catch((error) => {
+      preview.read();
+      return explainConflict(error);
+    });
     close();
     tell(
       data.number === inForce
@@ -56,7 +72,6 @@ function Rollback({ revision, close }: { revision: number; close(): void }) {
   );
 }
 
-/** The preview is read again by then. */
 async function explainConflict(error: unknown): Promise<never> {
   const { status } = refusalOf(error);
   if (status !== 409 && status !== 412) throw error;

@@ -16,6 +16,7 @@ import {
   type Judged,
   judge,
   membersOf,
+  refusalText,
   type Server,
   type Sightings,
   selfOf,
@@ -68,9 +69,8 @@ function Said({ tone, text }: { tone: Tone; text: string }) {
 }
 
 function Members({ cluster }: Props) {
-  const { members, trouble, leader, term, revision } = cluster;
+  const { members, trouble, leader, term } = cluster;
   const reached = members.filter(({ role }) => role !== "unreachable").length;
-  const serving = members.filter(({ progress }) => progress === "serves").length;
   const isEtcd = hasEtcd(cluster);
   const spare = spareServers(cluster);
   const margin = spare === 0 ? "No more may fail" : `${spare} more may fail`;
@@ -88,17 +88,29 @@ function Members({ cluster }: Props) {
         <Tile name="Servers reached" value={`${reached} of ${members.length}`} tone={lack}>
           {isEtcd ? "Changes need etcd and one server" : spare < 0 ? "No majority" : margin}
         </Tile>
-        <Tile name="Latest revision" value={<RevisionLink number={revision} />}>
-          {revision === 0
-            ? "Each server serves its own files"
-            : `Served by ${serving} of ${countText(members.length, "server")}`}
-        </Tile>
+        <RevisionTile cluster={cluster} />
         <FollowersTile cluster={cluster} />
       </dl>
       <Card title="Servers">
         <ServerTable label="Servers" role="Role" servers={membersOf(cluster)} cluster={cluster} />
       </Card>
     </>
+  );
+}
+
+function RevisionTile({ cluster }: Props) {
+  const { members, revision } = cluster;
+  const serving = members.filter(({ progress }) => progress === "serves").length;
+  const refusal = refusalText(cluster);
+  const served = `Served by ${serving} of ${countText(members.length, "server")}`;
+  return (
+    <Tile
+      name="Latest revision"
+      value={<RevisionLink number={revision} />}
+      tone={refusal ? "bad" : ""}
+    >
+      {revision === 0 ? "Each server serves its own files" : refusal || served}
+    </Tile>
   );
 }
 
@@ -176,7 +188,7 @@ function ServerTable(props: Props & { label: string; role: string; servers: read
   seen.current = sightings;
   const name = (row: Judged) => (
     <>
-      {row.name} {row.name === cluster.name && <span class="cl-aside">this server</span>}
+      {row.name} {row.name === cluster.name && <span class="cl-aside nowrap">this server</span>}
     </>
   );
   const columns: readonly (Column<Judged> | false)[] = [
@@ -210,7 +222,7 @@ function stateCell({ state, progress, since }: Judged) {
     <>
       <Badge tone={state.tone}>{state.text}</Badge>{" "}
       {progress === "unreachable" && since !== null && (
-        <span class="cl-aside">
+        <span class="cl-aside nowrap">
           lost <Ago at={since} />
         </span>
       )}

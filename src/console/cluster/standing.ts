@@ -142,6 +142,12 @@ export function withSharedPaths(text: string): string {
   return text.replace(/(?<!\S)\/\S*\/cluster\/(?:config|staged)\//g, "");
 }
 
+/** Of the latest revision; "" if no server of the cluster refuses it. */
+export function refusalText({ members }: ClusterDocument): string {
+  const names = members.filter(({ progress }) => progress === "refuses").map(({ name }) => name);
+  return names.length === 0 ? "" : `Refused by ${names.join(", ")}, whole or in part`;
+}
+
 export const hasEtcd = ({ members }: ClusterDocument): boolean =>
   members.some(({ role }) => role === "member");
 
