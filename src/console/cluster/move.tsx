@@ -11,7 +11,7 @@ import { Field, Form, type Values } from "../parts/form.tsx";
 import { Findings } from "./common.tsx";
 import { isRunning } from "./standing.ts";
 
-export function MoveButtons({ rollout }: { rollout: RolloutDocument }) {
+export function MoveButtons({ rollout, fails }: { rollout: RolloutDocument; fails: boolean }) {
   const next = rollout.next?.percent ?? 100;
   const button = (percent: number, text: string, style?: string) => {
     const title = `${percent === 0 ? "Abort the rollout of" : "Promote"} revision ${rollout.revision}`;
@@ -24,9 +24,9 @@ export function MoveButtons({ rollout }: { rollout: RolloutDocument }) {
   };
   return (
     <>
-      {button(0, "Abort")}
+      {button(0, "Abort", fails ? "danger" : undefined)}
       {button(100, "Promote to all")}
-      {next < 100 && button(next, `Promote to ${next} %`, "primary")}
+      {next < 100 && button(next, `Promote to ${next} %`, fails ? undefined : "primary")}
     </>
   );
 }

@@ -62,7 +62,7 @@ function Running({ rollout }: Props) {
       <Card
         title={`${percent} % of the clients get revision ${revision}`}
         tone={fails ? "bad" : ""}
-        actions={mayMove && <MoveButtons rollout={rollout} />}
+        actions={mayMove && <MoveButtons rollout={rollout} fails={fails} />}
       >
         <Findings
           tone={fails ? "bad" : "warn"}

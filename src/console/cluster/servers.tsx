@@ -74,6 +74,7 @@ function Members({ cluster }: Props) {
   const isEtcd = hasEtcd(cluster);
   const spare = spareServers(cluster);
   const margin = spare === 0 ? "No more may fail" : `${spare} more may fail`;
+  const byEtcd = trouble === "" ? "Changes need etcd and one server" : "As last reported by etcd";
   const lack = reached === members.length ? "" : !isEtcd && spare < 0 ? "bad" : "warn";
   return (
     <>
@@ -86,7 +87,7 @@ function Members({ cluster }: Props) {
           {isEtcd ? "Agreed through etcd" : leader ? `${leader} leads, term ${term}` : "No leader"}
         </Tile>
         <Tile name="Servers reached" value={`${reached} of ${members.length}`} tone={lack}>
-          {isEtcd ? "Changes need etcd and one server" : spare < 0 ? "No majority" : margin}
+          {isEtcd ? byEtcd : spare < 0 ? "No majority" : margin}
         </Tile>
         <RevisionTile cluster={cluster} />
         <FollowersTile cluster={cluster} />
@@ -105,7 +106,7 @@ function RevisionTile({ cluster }: Props) {
   const served = `Served by ${serving} of ${countText(members.length, "server")}`;
   return (
     <Tile
-      name="Latest revision"
+      name={cluster.rollout ? "Revision before the rollout" : "Latest revision"}
       value={<RevisionLink number={revision} />}
       tone={refusal ? "bad" : ""}
     >

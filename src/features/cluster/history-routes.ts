@@ -204,7 +204,9 @@ async function planRollback(
 async function healthOf(view: ControlView): Promise<Health> {
   const lookups = ((await view.get(discovery).running())?.lookups() ??
     []) as readonly LookupDocument[];
-  return { endpoints: view.get(probes).endpoints(), forced: view.get(drain).forced(), lookups };
+  const rows = view.get(probes).listEndpoints({});
+  const endpoints = rows.map((row) => row.document());
+  return { endpoints, forced: view.get(drain).forced(), lookups };
 }
 
 async function rollBack(
