@@ -70,7 +70,7 @@ function steeredVerdict(steering: SteeringExplanation, type: string): Verdict {
   const within = branch === undefined ? "" : `, in the branch ${branch}${whys && ` (${whys})`}`;
   const because = destination ? `, because ${reasonOf(steering, destination, site)}` : "";
   const isSplit = (destination?.pops.length ?? 0) > 1;
-  const split = isSplit ? ` All its clients: ${targetText(destination!)}.` : "";
+  const split = isSplit ? ` The region is split: ${targetText(destination!)}.` : "";
   const tone = (destination && movedTone(destination)) || (whys === "" ? "good" : "warn");
   return { tone, text: `${who} goes to ${where}${within}${because}.${split}` };
 }
@@ -86,15 +86,26 @@ function reasonOf(
   if (why === "all-down") return detail;
   if (why === "failover") return detail + evidenceOf(steering, detail);
   if (why === "recovering") return "a POP that is back takes its clients slowly";
-  if (why === "wish") return `clients are shared by ${detail}`;
+  // The reason for a sharing does not name the POPs that are out of it.
+  const first = steering.sites.find(({ serves }) => serves)?.rank ?? 0;
+  const out = steering.sites
+    .filter(({ rank, status, pop }) => rank < first && pop !== null && status !== "up")
+    .slice(0, 2)
+    .map(
+      ({ pop, status }) =>
+        `${pop} is ${status === "unknown" ? "not confirmed" : (status ?? "down")}; `,
+    )
+    .join("");
+  if (why === "wish") return `${out}clients are shared by ${detail}`;
   if (why === "weight") return "clients are shared by weight";
   if (why === "load") {
     const full = steering.shared?.pops.find(({ pop }) => detail.startsWith(`${pop} is `));
-    return full?.fullRatio ? `${detail} (load ${percentText(full.fullRatio)})` : detail;
+    return out + detail + (full?.fullRatio ? ` (load ${percentText(full.fullRatio)})` : "");
   }
   const own = site?.distanceKm ?? 0;
   const nearer = steering.sites.find(({ distanceKm }) => distanceKm !== null && distanceKm < own);
   if (site === undefined || nearer === undefined) return "that is the nearest POP";
+  if (nearer.rank === site.rank) return `it is about as near as ${nearer.pop}`;
   if (nearer.pool === site.pool && !nearer.standby)
     return `that is the first POP of pool ${site.pool} for it`;
   const later = nearer.standby ? "a standby" : `in pool ${nearer.pool}, which comes later`;
@@ -116,5 +127,5 @@ function evidenceOf({ sites, dropped }: SteeringExplanation, detail: string): st
   if (site === undefined || state === "") return "";
   const count = states.filter((one) => one?.[1] === state).length;
   const at = detail.includes("; ") ? ` at ${site.pop}` : "";
-  return `: ${count} of ${site.endpoints} endpoints${at} ${VERBS[state]} (${reason})`;
+  return `: ${count} of ${site.endpoints} endpoints${at} ${VERBS[state]} (${reason.replace(/^(pop|pool):\S+, /, "")})`;
 }
