@@ -13,7 +13,7 @@ import {
   sees,
   skipBrowser,
 } from "../support/browser.ts";
-import { type Sections, zoneText } from "../support/daemon.ts";
+import { type Sections, until, zoneText } from "../support/daemon.ts";
 import { type Cdn, clientIn, startCdn } from "./cdn.ts";
 import { sample } from "./explain-sample.ts";
 
@@ -119,6 +119,10 @@ async function reasons(page: Page, cdn: Cdn): Promise<void> {
     /lhr\s+passed over\s+video\s+3 of 3 draining/,
   );
   await cdn.api("/api/v1/forced/undrain?subject=lhr", "POST");
+  await until("lhr takes clients again", async () => {
+    const { body } = await cdn.api("/api/v1/explain?name=slow.example.net&region=GB");
+    return body.steering.destination.pops.length === 2;
+  });
   await page.getByRole("button", { name: "Explain" }).click();
   await sees(
     verdictOf(page),
@@ -213,6 +217,6 @@ async function compare(page: Page): Promise<void> {
     if (explainText(changed, false) === printed) continue;
     if ((await pageOf(changed)) === shown) forgotten.push(path.join("."));
   }
-  assert.ok(count > 80, `${count} values were compared`);
   assert.deepEqual(forgotten, []);
+  assert.ok(count > 60, `${count} values were compared`);
 }

@@ -19,6 +19,8 @@ const TRANSPORTS = ["udp", "tcp"].map((value) => ({ value, title: value.toUpperC
 /** From the last key to the search for names. */
 const TYPING_MS = 250;
 
+const pathOf = (typed: Typed): string => apiPath(["explain"], parametersOf(typed));
+
 const bare = (name: string): string => name.replace(/(.)\.$/, "$1");
 
 /** A link may name a policy in place of a name. Returns it until a name of it is in the address. */
@@ -40,7 +42,7 @@ export function Explain() {
   const { query } = useAddress();
   const { policy, names } = usePolicyOfLink(query);
   const asked = useMemo(() => typedOf(query), [query.toString()]);
-  const path = asked.name === "" ? null : apiPath(["explain"], parametersOf(asked));
+  const path = asked.name === "" ? null : pathOf(asked);
   // Not polled: the pick among equal endpoints would change while somebody reads it.
   const story = useDocument<ExplainDocument>(path, Infinity);
   const isAtFields = (story.error?.errors.length ?? 0) > 0;
@@ -111,9 +113,8 @@ function Question({ asked, error }: { asked: Typed; error: Refusal | null }) {
       .join("; "),
   });
   const submit = async (): Promise<void> => {
-    const before = location.hash;
     setQuery({ policy: "", ...parametersOf(typed) });
-    if (location.hash === before) await refresh();
+    if (pathOf(typed) === pathOf(asked)) await refresh();
   };
   return (
     <div class="card explain-question">
