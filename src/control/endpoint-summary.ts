@@ -21,7 +21,8 @@ export function summaryOf(core: ControlCore, indices: readonly number[]): Endpoi
     if ((verdicts[i]?.forced ?? null) !== null) counts.forced += 1;
     const { id: name, endpoint } = index.endpoints[i]!;
     const fact = core.loads.get(name);
-    if (fact === undefined) continue;
+    // The capacity of an endpoint that is down would make the others look half empty.
+    if (fact === undefined || verdicts[i]?.status === "down") continue;
     const main = { load: fact.load, capacity: fact.capacity || endpoint.capacity };
     for (const [resource, one] of Object.entries({ "": main, ...fact.resources })) {
       const { load, capacity } = sums.get(resource) ?? { load: 0, capacity: 0 };

@@ -170,7 +170,9 @@ export const popShape = z.looseObject({
   fullRatio: z
     .number()
     .nullable()
-    .describe("Load ÷ capacity of the endpoints that report both; null if none does."),
+    .describe(
+      "Load ÷ capacity of the endpoints that report both and are not down; null without any.",
+    ),
   answersPerSecond: z
     .number()
     .nullable()

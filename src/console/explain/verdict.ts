@@ -59,7 +59,9 @@ function steeredVerdict(steering: SteeringExplanation, type: string): Verdict {
   const pops = [...new Set(candidates.filter(({ picked }) => picked).map(({ pop }) => pop))];
   const isAllDown = destination?.why === "all-down";
   if (pops.length === 0) {
-    const why = isAllDown ? destination.detail : `none that is in service has an ${type} record`;
+    const why = isAllDown
+      ? destination.detail
+      : `none that is in service has a record of type ${type}`;
     return { tone: isAllDown ? "bad" : "warn", text: `${who} gets no endpoint, because ${why}.` };
   }
   const site = sites.find(({ pop, serves }) => serves && pop === pops[0]);
@@ -112,20 +114,21 @@ function reasonOf(
   return `that is the nearest POP of pool ${site.pool}; ${nearer.pop} is nearer, but ${later}`;
 }
 
-const VERBS: Readonly<Record<string, string>> = { down: "failed", draining: "drained" };
+/** Of an endpoint that is out: its state, the subject of an order, the reason, and what probes say. */
+const HEALTH =
+  /^(down|draining): ((?:pop|pool):\S+, )?(.*?)(; according to its probes \w+|, not probed|, only observed)?$/s;
 
 /** What is the matter with the endpoints of the first POP that a reason names. */
 function evidenceOf({ sites, dropped }: SteeringExplanation, detail: string): string {
   const site = sites.find(({ pop, serves }) => !serves && ` ${detail}`.includes(` ${pop} is `));
-  const own = dropped.filter(
-    ({ pop, endpoint }) => pop === site?.pop && endpoint.startsWith(`${site?.pool}/`),
-  );
-  const states = own.map(({ health = "" }) =>
-    /^(down|draining): ([^]*?)(?:; according to its probes \w+)?$/.exec(health),
-  );
-  const [, state = "", reason = ""] = states.find((one) => one !== null) ?? [];
-  if (site === undefined || state === "") return "";
-  const count = states.filter((one) => one?.[1] === state).length;
+  const states = dropped
+    .filter(({ pop, endpoint }) => pop === site?.pop && endpoint.startsWith(`${site?.pool}/`))
+    .map(({ health = "" }) => HEALTH.exec(health))
+    .filter((one) => one !== null);
+  if (site === undefined || states.length === 0) return "";
+  const [, state, subject, reason, byProbes] = states[0]!;
+  const count = states.filter((one) => one[1] === state).length;
   const at = detail.includes("; ") ? ` at ${site.pop}` : "";
-  return `: ${count} of ${site.endpoints} endpoints${at} ${VERBS[state]} (${reason.replace(/^(pop|pool):\S+, /, "")})`;
+  const down = subject ? "forced down" : byProbes ? "down" : "failed";
+  return `: ${count} of ${site.endpoints} endpoints${at} ${state === "down" ? down : "drained"} (${reason})`;
 }

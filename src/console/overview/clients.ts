@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The destinations of a policy as one list of regions, in the order in which an operator wants them. */
 import type { Destination } from "../../control/documents.ts";
+import type { Trouble } from "../../features/troubles/schemas.ts";
 import { percentText, regionText, type Tone } from "../parts/words.ts";
 
 /** The clients of one region. */
@@ -52,12 +53,21 @@ export function targetText({ pops }: Pick<Destination, "pops">): string {
   return parts.length === 0 ? "nowhere" : parts.join(", ");
 }
 
-/** POPs that send clients elsewhere because of their load. */
-export function fullPops(destinations: readonly Destination[]): ReadonlySet<string> {
-  const reasons = destinations.flatMap(({ why, detail }) =>
-    why === "load" ? detail.split("; ") : [],
-  );
-  return new Set(reasons.map((reason) => reason.replace(/ is full$/, "")));
+/**
+ * The POPs that the troubles call full, so that the map agrees with them. Of many they name only some;
+ * then the POPs from which clients have moved are added.
+ */
+export function fullPops(
+  troubles: readonly Trouble[],
+  destinations: readonly Destination[],
+): ReadonlySet<string> {
+  const full = troubles.filter(({ kind }) => kind === "pop-full" || kind === "pop-overloaded");
+  const named = full.flatMap((one) => [one, ...one.examples]).map(({ subject }) => subject.id);
+  const isCut = full.some(({ count, examples }) => count > Math.max(1, examples.length));
+  const left = destinations
+    .filter(({ why }) => isCut && why === "load")
+    .flatMap(({ detail }) => detail.split("; ").map((reason) => reason.replace(/ is full$/, "")));
+  return new Set([...named, ...left]);
 }
 
 const fold = (text: string): string => text.normalize("NFD").replace(/\p{M}/gu, "").toLowerCase();
@@ -77,3 +87,22 @@ export function findClients(all: readonly Clients[], text: string): readonly Cli
 /** `BR` of `SA/BR/SP`; "" for other regions. */
 export const countryOf = (region: string): string =>
   /^[A-Z]{2}\/([A-Z]{2})(\/|$)/.exec(region)?.[1] ?? "";
+
+/** One town that has moved must not colour its whole country. */
+const SHADED_PART = 1 / 3;
+
+/** By country: the tone of its moved clients. With a POP, only of its clients; "own" if they are usual. */
+export function shadesOf(all: readonly Clients[], pop: string): ReadonlyMap<string, string> {
+  const shadeOf = (one: Clients): string =>
+    pop === "" ? one.tone : partAt(one, pop) > 0 ? one.tone || "own" : "";
+  // Without traffic all regions count alike.
+  const weightOf = (some: readonly Clients[]) =>
+    some.reduce((sum, { rate }) => sum + rate + 1e-6, 0);
+  const shades = new Map<string, string>();
+  for (const [country, regions] of Map.groupBy(all, ({ region }) => countryOf(region))) {
+    const shaded = regions.filter(shadeOf);
+    if (country === "" || weightOf(shaded) < SHADED_PART * weightOf(regions)) continue;
+    shades.set(country, shadeOf(shaded[0]!));
+  }
+  return shades;
+}

@@ -6,6 +6,7 @@ import { href } from "../data/address.ts";
 import { apiPath } from "../data/client.ts";
 import { type Loaded, useDocument } from "../data/documents.ts";
 import { countText, microsText, numberText, rateText, type Tone } from "../parts/words.ts";
+import type { Trouble } from "../troubles/data.ts";
 import { isTrouble, type Pop, type PopState, STATES, servingOf } from "./pop-state.ts";
 
 interface Figure {
@@ -21,13 +22,19 @@ interface Figure {
 
 const SLOW_MS = 10_000;
 
-export function Figures({ status, pops }: { status: StatusDocument; pops: readonly Pop[] }) {
+interface FiguresProps {
+  readonly status: StatusDocument;
+  readonly pops: readonly Pop[];
+  readonly troubles: readonly Trouble[];
+}
+
+export function Figures({ status, pops, troubles }: FiguresProps) {
   const points = useDocument<readonly HistoryPoint[]>(apiPath(["history"]), SLOW_MS).data ?? [];
   const fleet = useDocument<ClusterDocument>(apiPath(["fleet"]), SLOW_MS);
   const figures = [
     queriesFigure(points),
     ...(pops.length === 0 ? [] : [popsFigure(pops), endpointsFigure(status)]),
-    zonesFigure(status),
+    zonesFigure(status, troubles),
     serversFigure(fleet),
     timeFigure(points),
   ];
@@ -123,13 +130,14 @@ function endpointsFigure({ endpoints }: StatusDocument): Figure {
   };
 }
 
-function zonesFigure({ zones, staleZones = [], revision }: StatusDocument): Figure {
-  const stale = countsText({ stale: staleZones.length });
+function zonesFigure({ zones }: StatusDocument, troubles: readonly Trouble[]): Figure {
+  const own = troubles.filter((one) => one.subject.kind === "zone" && one.severity !== "notice");
+  const count = own.reduce((sum, one) => sum + one.count, 0);
   return {
     title: "Zones",
     value: numberText(zones),
-    note: stale || `table revision ${numberText(revision)}`,
-    tone: stale === "" ? "" : "warn",
+    note: count === 0 ? "no problems" : countText(count, "problem"),
+    tone: own.some(({ severity }) => severity === "critical") ? "bad" : count > 0 ? "warn" : "",
     link: href(["zones"]),
   };
 }

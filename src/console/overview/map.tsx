@@ -2,7 +2,7 @@
 /** The map: countries, the ways of their clients, and the POPs. The tables below it say the same. */
 import { useMemo, useRef, useState } from "preact/hooks";
 import { type Camera, fit, type Size, toPixels, toUnits, within, zoomed } from "./camera.ts";
-import { type Clients, countryOf, partAt } from "./clients.ts";
+import { type Clients, countryOf, shadesOf } from "./clients.ts";
 import { type Move, pixelOf, useGestures, useSize } from "./gestures.ts";
 import { distance } from "./labels.ts";
 import { outlines } from "./land.ts";
@@ -10,7 +10,7 @@ import { keyOf, Marks, marksOf, type PopMark } from "./marks.tsx";
 import type { Pop } from "./pop-state.ts";
 import { MAP_WIDTH, type Point, project } from "./projection.ts";
 import { ClientsTip, PopsTip, Tip } from "./tip.tsx";
-import { bundlesOf, type Way, waysOf } from "./ways.ts";
+import { bundlesOf, WAYS_MAX, type Way, waysOf } from "./ways.ts";
 
 interface MapProps {
   /** Those that have a place. */
@@ -121,15 +121,9 @@ function pointedAt(event: PointerEvent, all: readonly Clients[], camera: Camera,
   return region === "" ? null : { region, at };
 }
 
-/** A country has the shade of its worst region. */
 function Land({ clients, pop }: { clients: readonly Clients[]; pop: string }) {
   return useMemo(() => {
-    const shades = new Map<string, string>();
-    for (const one of clients.toReversed()) {
-      const shade = pop === "" ? one.tone : partAt(one, pop) > 0 ? one.tone || "own" : "";
-      if (shade !== "") shades.set(countryOf(one.region), shade);
-    }
-    shades.delete("");
+    const shades = shadesOf(clients, pop);
     return (
       <g class="map-land">
         {Object.entries(outlines).map(
@@ -151,7 +145,10 @@ function Ways(props: { ways: readonly Way[]; pop: string; camera: Camera; size: 
       pop === ""
         ? isWide || way.clients.tone !== "" || isInside(toPixels(camera, size, way.from))
         : way.pop === pop;
-    return <Lines ways={ways.filter(isShown)} />;
+    const shown = ways.filter(isShown);
+    // Of too many silent regions none is drawn: the first ones would seem to be all.
+    const matters = ({ width, clients }: Way) => width > 0 || clients.tone !== "";
+    return <Lines ways={shown.length > WAYS_MAX ? shown.filter(matters) : shown} />;
   }, [ways, pop, isWide || camera]);
 }
 

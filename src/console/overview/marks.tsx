@@ -53,11 +53,12 @@ export function marksOf(pops: readonly Pop[], chosen: string, camera: Camera, si
 function measure(spots: readonly PopSpot[], most: number, factor: number): Measures {
   const { state, answersPerSecond } = spots[0]!.pop;
   const quiet =
-    spots.length > 1 ? 11 : factor * (6 + 5 * Math.sqrt((answersPerSecond ?? 0) / most));
+    spots.length > 1 ? 10 : factor * (6 + 5 * Math.sqrt((answersPerSecond ?? 0) / most));
   const width = widthOf(labelOf(spots));
   if (!isTrouble(state)) return { radius: Math.round(quiet), width: width + 4, height: 15 };
   // Labels of dead POPs have larger letters.
-  if (state === "down") return { radius: 15 * factor, width: 1.09 * width + 16, height: 22 };
+  if (state === "down")
+    return { radius: factor < 1 ? 13 : 16, width: 1.09 * width + 16, height: 22 };
   return { radius: 12 * factor, width: width + 14, height: 19 };
 }
 

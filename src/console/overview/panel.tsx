@@ -106,16 +106,29 @@ const popsText = ({ to }: Clients): string =>
   [...new Set(to.pops.map(({ pop }) => pop))].join(", ");
 
 /** Lines that fit beside the map. */
-const LINES = 11;
+const LINES = 12;
+
+/** Each of the first reasons gets some of the lines, so that a large one does not hide the others. */
+function reasonsOf(clients: readonly Clients[], lines: number) {
+  const groups = Map.groupBy(clients, ({ tone, to }) => (tone === "" ? "" : whyText(to)));
+  const shown = [...groups]
+    .slice(0, Math.max(1, Math.floor(lines / 2.5)))
+    .map(([why, alike]) => ({ why, alike, count: 1 }));
+  let left = lines - 2 * shown.length;
+  for (let round = 0; round < lines; round += 1) {
+    for (const one of shown
+      .filter(({ alike, count }) => count < alike.length)
+      .slice(0, Math.max(0, left))) {
+      one.count += 1;
+      left -= 1;
+    }
+  }
+  return shown;
+}
 
 /** A reason is said once, above the moved regions that have it. */
 function List({ title, policy, clients, most = LINES }: ListProps) {
   if (clients.length === 0) return null;
-  const reasonOf = ({ tone, to }: Clients): string => (tone === "" ? "" : whyText(to));
-  const reasons = new Set<string>();
-  const shown = clients
-    .slice(0, most)
-    .filter((one, i) => i + reasons.add(reasonOf(one)).size <= most);
   const total = clients.reduce((sum, { rate }) => sum + rate, 0);
   return (
     <div class="map-list">
@@ -126,19 +139,21 @@ function List({ title, policy, clients, most = LINES }: ListProps) {
           {total > 0 && `, ${rateText(total)}`}
         </span>
       </div>
-      {[...Map.groupBy(shown, reasonOf)].map(([why, alike]) => (
+      {reasonsOf(clients, most).map(({ why, alike, count }) => (
         <div key={why} class={`map-reason-${alike[0]!.tone || "usual"}`}>
-          {reasons.size > (why === "" ? 1 : 0) && (
-            <p class={alike[0]!.tone || "soft"}>{why || "as usual"}</p>
+          {why !== "" && (
+            <p class={alike[0]!.tone}>
+              {why} {count < alike.length && <span>{countText(alike.length, "region")}</span>}
+            </p>
           )}
           <ul>
-            {alike.map((one) => (
+            {alike.slice(0, count).map((one) => (
               <li key={one.region}>
                 <ExplainLink policy={policy} clients={one} />
                 <span title={targetText(one.to)}>
                   → {one.to.pops.length > 1 ? popsText(one) : targetText(one.to)}
                 </span>
-                <span class="soft">{one.rate > 0 && rateText(one.rate)}</span>
+                {total > 0 && <span class="soft">{rateText(one.rate)}</span>}
               </li>
             ))}
           </ul>

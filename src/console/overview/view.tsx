@@ -15,6 +15,7 @@ import { Select, Switch } from "../parts/form.tsx";
 import { Card, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Ago } from "../parts/values.tsx";
+import { useTroubles } from "../troubles/data.ts";
 import { clientsOf, fullPops } from "./clients.ts";
 import { Figures } from "./figures.tsx";
 import { WorldMap } from "./map.tsx";
@@ -29,13 +30,15 @@ const REGIONS_FEW = 500;
 const OFTEN_MS = 5000;
 const SELDOM_MS = 30_000;
 
+const collator = new Intl.Collator("en", { numeric: true });
+
 export function Overview(_: { parts: readonly string[] }) {
   const status = useDocument<StatusDocument>(apiPath(["status"]));
   const pops = useDocument<readonly PopStatus[]>(apiPath(["pops"]));
-  const policies = useDocument<readonly PolicyStatus[]>(apiPath(["policies"]), SELDOM_MS);
+  const policies = useDocument<readonly PolicyStatus[]>(apiPath(["policies"]), 2 * OFTEN_MS);
   const note = status.data && (
     <span class="soft">
-      Azimuth {status.data.version}, started <Ago at={status.data.startedAt} />
+      Started <Ago at={status.data.startedAt} /> · table revision {status.data.revision}
     </span>
   );
   return (
@@ -89,17 +92,20 @@ function Content({ status, pops: given, policies }: ContentProps) {
   const policy = usePolicy(policies);
   const destinations = useDestinations(given.length === 0 ? undefined : policy, given);
   const clients = useMemo(() => clientsOf(destinations.data ?? []), [destinations.data]);
-  const pops = useMemo(() => {
-    const full = fullPops(destinations.data ?? []);
-    return given
-      .map((one) => ({ ...one, state: stateOf(one, full.has(one.pop)) }))
-      .sort((a, b) => a.pop.localeCompare(b.pop, "en", { numeric: true }));
-  }, [given, destinations.data]);
+  const troubles = useTroubles().data?.troubles ?? [];
+  const full = fullPops(troubles, destinations.data ?? []);
+  const pops = useMemo(
+    () =>
+      given
+        .map((one) => ({ ...one, state: stateOf(one, full.has(one.pop)) }))
+        .sort((a, b) => collator.compare(a.pop, b.pop)),
+    [given, [...full].join()],
+  );
   const forced = new Map(status.forced.map((one) => [one.subject, one]));
   const steered = { policy: policy?.policy ?? "", pops, clients, forced };
   return (
     <>
-      <Figures status={status} pops={pops} />
+      <Figures status={status} pops={pops} troubles={troubles} />
       {pops.length > 0 && <MapCard steered={steered} policies={policies} />}
       {pops.length > 0 && (
         <div class="columns overview-tables">

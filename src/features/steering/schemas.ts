@@ -9,7 +9,9 @@ const count = z.int().nonnegative();
 const fullRatio = z
   .number()
   .nullable()
-  .describe("Load ÷ capacity of the endpoints that report both; null if none does.");
+  .describe(
+    "Load ÷ capacity of the endpoints that report both and are not down; null without any.",
+  );
 
 const entryShape = z.looseObject({
   id: text.describe("A pool, or `policy:<id>`."),

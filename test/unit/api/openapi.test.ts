@@ -34,7 +34,7 @@ test("every reference leads to a schema", () => {
 test("parameters stand with their place, need and default", () => {
   const explain = document.paths["/api/v1/explain"]!["get"]!;
   const byName = new Map(explain.parameters!.map((each) => [each["name"], each]));
-  assert.deepEqual([...byName.keys()], ["name", "type", "client", "subnet", "transport"]);
+  assert.deepEqual([...byName.keys()], ["name", "type", "client", "subnet", "transport", "region"]);
   assert.equal(byName.get("name")!["required"], true);
   assert.equal(byName.get("type")!["required"], false);
   assert.equal((byName.get("type")!["schema"] as { default: string }).default, "A");

@@ -32,6 +32,8 @@ test("explain passes the whole question on", async (t) => {
     subnet: "192.0.2.0/24",
     transport: "tcp",
   });
+  await run("explain www.example.org --region SA/BR");
+  assert.equal(asked!.region, "SA/BR");
   assert.deepEqual(JSON.parse((await run("explain www.example.org --json")).out), story);
   const refused = await run("explain refused.");
   assert.deepEqual(refused, { code: 1, out: "", err: "azimuth: no table is in force\n" });

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { verdictOf } from "../../../../src/console/explain/verdict.ts";
+import { sample } from "../../../console/explain-sample.ts";
+
+const base = { ...sample.steering!, branch: undefined, shares: [] };
+const told = (more: object) => verdictOf({ ...sample, steering: { ...base, ...more } });
+const because = (why: string, detail: string) => ({
+  destination: { ...base.destination, why, detail },
+});
+
+test("an order is not called a failure", () => {
+  const dropped = [
+    { ...base.dropped[0], health: "down: pop:gru, by ann; according to its probes up" },
+  ];
+  assert.match(told({ dropped }).text, /gru is down: 1 of 3 endpoints forced down \(by ann\)\.$/);
+  assert.match(told({}).text, /gru is down: 1 of 3 endpoints failed \(late\)\.$/);
+});
+
+test("a sharing by load also names the nearer POP that is out", () => {
+  assert.match(
+    told(because("load", "iad is full")).text,
+    /because gru is down; iad is full \(load 80 %\)\.$/,
+  );
+});
+
+test("no endpoint is bad if all are down, and a warning if the type is missing", () => {
+  const none = told({ candidates: [], ...because("all-down", "no endpoint is healthy") });
+  assert.deepEqual(none, {
+    tone: "bad",
+    text: "Brazil gets no endpoint, because no endpoint is healthy.",
+  });
+  assert.equal(told({ candidates: [] }).tone, "warn");
+});
+
+test("a forwarded query has no reply to explain", () => {
+  const replyText = ";; The query is forwarded to 127.0.0.1.\n";
+  const { text } = verdictOf({ ...sample, steering: null, hints: [], replyBase64: "", replyText });
+  assert.equal(text, "The query is forwarded to 127.0.0.1.");
+});
