@@ -59,7 +59,8 @@ async function reconfigure(cdn: Cdn, sections: Sections): Promise<void> {
 
 function withToken(sections: Sections): Sections {
   const sha256 = createHash("sha256").update("read-secret").digest("hex");
-  const apiAccess = { tokens: { grafana: { role: "read", sha256 } } };
+  const web = { role: "report", sha256: "0".repeat(64) };
+  const apiAccess = { tokens: { grafana: { role: "read", sha256 }, web } };
   const pops = { ...(sections.pops as object), lab: { latitude: 0, longitude: 0 } };
   return { ...sections, pops, node: { ...sections.node, apiAccess } };
 }
@@ -70,7 +71,7 @@ test("the overview", { skip: skipBrowser }, async (t) => {
   await until("the policies have traffic", async () =>
     (await cdn.api("/api/v1/policies")).body.every(({ queriesPerSecond }) => queriesPerSecond > 0),
   );
-  const page = await openConsole(cdn.site, cdn.url);
+  const page = await openConsole(cdn.site, `${cdn.url}/#/overview`);
   await t.test("a calm CDN: figures, the busiest policy, and a name for each POP", () =>
     calm(page),
   );

@@ -136,6 +136,7 @@ export function Marks({ marks, ...props }: MarksProps) {
   // By name: an element that moves in the document loses the focus.
   const sorted = marks.toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
   const dead = sorted.filter(({ spots }) => spots[0]!.pop.state === "down");
+  const groups = sorted.filter(({ spots }) => spots.length > 1 && !spots[0]!.isUrgent);
   return (
     <>
       <g>
@@ -147,6 +148,13 @@ export function Marks({ marks, ...props }: MarksProps) {
       <g>
         {sorted.map((mark) => (
           <OneMark key={keyOf(mark)} mark={mark} {...props} />
+        ))}
+      </g>
+      <g class="map-counts" aria-hidden="true">
+        {groups.map((mark) => (
+          <text key={keyOf(mark)} x={mark.x} y={mark.y}>
+            {mark.spots.length}
+          </text>
         ))}
       </g>
     </>
@@ -195,12 +203,7 @@ function OneMark({
       <g transform={`translate(${x} ${y})`}>
         <circle class="map-touch" r={radius + 3} />
         {isGroup && !isLoud ? (
-          <>
-            <circle class="map-group" r={radius - 1} />
-            <text class="map-count" aria-hidden="true">
-              {spots.length}
-            </text>
-          </>
+          <circle class="map-group" r={radius - 1} />
         ) : (
           <Sign state={state} radius={hasRing ? radius - 2.5 : radius - 1} />
         )}

@@ -43,6 +43,10 @@ test("POPs with health, load and traffic", (t) => {
       ...{ p50Micros: 3, p99Micros: 5 },
     },
   ]);
+  const { verdicts } = core;
+  core.verdicts = verdicts.map((one) => ({ ...one, status: "down" }));
+  assert.equal(overview.pops()[0]!.fullRatio, null, "an endpoint that is down has no capacity");
+  core.verdicts = verdicts;
   const [policy] = overview.policies();
   assert.deepEqual([policy!.policy, policy!.regions], ["nearest", 2]);
   assert.equal(overview.destinations("nearest")!.length, 2);
