@@ -79,6 +79,7 @@ export interface AppOptions extends Recorder {
 
 /** Octets of a body: some ten thousand records. */
 const JSON_MAX = 1024 * 1024;
+const jsonMaxOf = ({ bodyMax = JSON_MAX }: Partial<RouteRow>): number => bodyMax;
 /** Octets of all headers of a request. */
 const HEADERS_MAX = 8192;
 /** A whole request comes within this time, or its connection is closed. */
@@ -259,7 +260,7 @@ function createAdmission(
     const { role = null, otherwise, body = null, upload, openAs, rights } = row;
     const { headers, peer } = who;
     const authorization = headers["authorization"] as string | undefined;
-    const bodyMax = upload !== undefined ? Infinity : body === null ? 0 : JSON_MAX;
+    const bodyMax = upload !== undefined ? Infinity : body === null ? 0 : jsonMaxOf(row);
     const admitted = gate({
       ...who,
       authorization,
@@ -313,7 +314,7 @@ const NOBODY: Credentials = { ofToken: () => null, ofCertificate: () => null };
 
 function handleErrors(app: FastifyInstance, { log, onBreach = throwLater }: AppOptions): void {
   app.setErrorHandler((error, request, reply) => {
-    const refusal = refusalOf(error, (configOf(request).body ?? null) !== null);
+    const refusal = refusalOf(error, configOf(request));
     if (refusal !== null) return send(reply, refusal);
     log.error({ err: error, path: request.url }, "API request failed");
     send(
@@ -363,7 +364,7 @@ function addRoute(
     method: row.method,
     url: row.path,
     config: { ...row },
-    ...(body === null ? {} : { bodyLimit: JSON_MAX }),
+    ...(body === null ? {} : { bodyLimit: jsonMaxOf(row) }),
     // Without a promise: most routes wait for nothing.
     handler: (request, reply) => {
       const isTaken = queueWork(row.id, () => {
@@ -452,15 +453,15 @@ function patternOf(path: string): RegExp {
 }
 
 /** What fastify refused itself, such as a body; null if the failure is ours. */
-function refusalOf(error: unknown, hasBody: boolean): Reply | null {
+function refusalOf(error: unknown, row: Partial<RouteRow>): Reply | null {
   const { statusCode, message } = error as { statusCode?: number; message?: string };
   if (statusCode === undefined || statusCode < 400 || statusCode >= 500) return null;
   if (statusCode !== 415 && statusCode !== 413) {
     return problemReply(statusCode, message ?? "The request is not valid.");
   }
-  if (!hasBody) return problemReply(statusCode, NO_BODY);
+  if (!row.body) return problemReply(statusCode, NO_BODY);
   return statusCode === 413
-    ? bodyTooLarge(JSON_MAX)
+    ? bodyTooLarge(jsonMaxOf(row))
     : problemReply(415, "The body must be JSON, with Content-Type: application/json.");
 }
 

@@ -32,6 +32,7 @@ import type { Result, Transaction } from "../store/transaction.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
 import type { ZoneHeader } from "../table/table-image.ts";
 import type { Flattened } from "../transfer/hints.ts";
+import type { NotifyTask } from "../transfer/notify.ts";
 import type { ReceivedValue } from "../zone/received.ts";
 import type { RRset } from "../zone/records.ts";
 
@@ -121,7 +122,27 @@ export interface ZoneChange {
 }
 
 /** What an operator may ask of the transfers of one zone. */
-export type TransferAction = "refresh" | "retransfer" | "notify" | "flush";
+export type TransferAction = "refresh" | "retransfer" | "notify" | "flush" | "report";
+
+export interface SentTransfer {
+  readonly client: string;
+  /** UNIX time. */
+  readonly atMs: number;
+  readonly result:
+    | ("axfr" | "ixfr" | "current" | "aborted")
+    | ("not-allowed" | "steered" | "no-data" | "busy");
+  readonly serial: number | null;
+}
+
+/** What other servers last got of a zone. */
+export interface ZoneExchange {
+  readonly notified: readonly (Pick<NotifyTask, "state" | "serial" | "tries" | "rcode"> & {
+    readonly remote: Remote;
+    /** UNIX time. */
+    readonly sentAtMs: number | null;
+  })[];
+  readonly sent: readonly SentTransfer[];
+}
 
 /** Transfer → control. */
 export type TransferReport =
@@ -152,6 +173,8 @@ export type TransferReport =
     }
   /** A flush was asked for: it is done, or why it is not. */
   | { readonly kind: "flushed"; readonly apex: string; readonly reason: string | null }
+  /** The answer to the action `report`. */
+  | { readonly kind: "exchange"; readonly apex: string; readonly exchange: ZoneExchange }
   /** The rights of a key have refused an UPDATE; for the audit log. */
   | {
       readonly kind: "update-denied";

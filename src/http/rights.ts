@@ -33,6 +33,10 @@ export function accessTo(request: Holder & Pick<RouteRequest, "role">, zone: str
   return rightsOf(request, zone).mayManage ? "manage" : "write";
 }
 
+export function mayCreateZones({ role, rights }: Pick<RouteRequest, "role" | "rights">): boolean {
+  return includesRole(role, "operate") && (rights?.some(({ manage }) => manage) ?? true);
+}
+
 export function refuseRead(request: Holder, zone: string): Reply | null {
   return mayRead(request, zone) ? null : refusal(request, "has no rights in", zone);
 }

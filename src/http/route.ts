@@ -73,6 +73,8 @@ export interface RouteRow {
   readonly query: z.ZodObject;
   /** The document that a request must have; null if it has no body. */
   readonly body: z.ZodObject | null;
+  /** Octets that its body may have over REST, if that is more than other routes take. */
+  readonly bodyMax?: number;
   /** Its body has secrets, so the audit log gets none of it. */
   readonly hasSecrets?: true;
   /** What the file is that a request has as its body, of any type and size; such a route has no `body`. */

@@ -72,6 +72,8 @@ export interface Service extends StoreUser {
   statusPart?(): Partial<Status>;
   /** Its fields of the status of a zone. */
   zonePart?(apex: string): Partial<ZoneStatus>;
+  /** What it finds wrong with a zone. A search asks this for every zone, so it must be quick. */
+  zoneTrouble?(apex: string): ZoneTrouble | null;
   /** Its fields of what this server reports to its cluster, for `azimuth fleet`. */
   reportPart?(): Partial<ServerReport>;
   /** Adds to the desired state. Returns the same object as long as nothing changes. */
@@ -143,6 +145,12 @@ export interface ServiceDefinition<S extends Service = Service> extends ServiceK
   readonly create: (host: Host) => S;
 }
 
+export interface ZoneTrouble {
+  /** `error`: clients get no answer, or will soon. */
+  readonly severity: "error" | "warning";
+  readonly text: string;
+}
+
 /** For `export const service` in the `service.ts` of a feature. `name` is that of its folder. */
 export function defineService<S extends Service>(
   name: string,
@@ -166,11 +174,13 @@ export interface Services extends Required<Omit<Service, "tracer" | "symptoms">>
 export function createServices(): Services {
   const byKey = new Map<ServiceKey<unknown>, Service>();
   let all: readonly Service[] = [];
+  let judging = all;
   const each = (call: (service: Service) => void): void => all.forEach(call);
   return {
     open(definitions, host) {
       for (const definition of definitions) byKey.set(definition, definition.create(host));
       all = [...byKey.values()];
+      judging = all.filter(({ zoneTrouble }) => zoneTrouble !== undefined);
     },
     get<S>(key: ServiceKey<S>): S {
       const found = byKey.get(key);
@@ -196,6 +206,11 @@ export function createServices(): Services {
       ),
     statusPart: () => Object.assign({}, ...all.map((one) => one.statusPart?.())),
     zonePart: (apex) => Object.assign({}, ...all.map((one) => one.zonePart?.(apex))),
+    zoneTrouble: (apex) =>
+      judging.reduce<ZoneTrouble | null>(
+        (worst, one) => (worst?.severity === "error" ? worst : (one.zoneTrouble!(apex) ?? worst)),
+        null,
+      ),
     reportPart() {
       const parts = all.map((one) => one.reportPart?.());
       return Object.assign({}, ...parts, { warnings: parts.flatMap((one) => one?.warnings ?? []) });

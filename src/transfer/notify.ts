@@ -31,6 +31,8 @@ export interface NotifyTask {
   tries: number;
   /** When to send it next, or to give up; milliseconds of the clock that is handed in. */
   dueAt: number;
+  /** When it was last sent, by the same clock; 0 before the first attempt. */
+  sentAt: number;
   /** RCODE of the answer; −1 without. */
   rcode: number;
 }
@@ -47,6 +49,8 @@ export interface NotifyPlan {
   nextAt(): number | null;
   /** Drops the tasks of a zone for all servers but these, and those that pass `isKept`. */
   retain(apex: string, remotes: readonly string[], isKept?: (remote: string) => boolean): void;
+  /** The last task of a zone for each server, also those that have ended. */
+  tasksOf(apex: string): readonly NotifyTask[];
   /** False if a newer serial has replaced the task, or it was dropped. */
   isCurrent(task: NotifyTask): boolean;
 }
@@ -81,6 +85,7 @@ export function createNotifyPlan(inFlightMax: number): NotifyPlan {
           state: "waiting",
           tries: 0,
           dueAt: now,
+          sentAt: 0,
           rcode: -1,
         };
         tasks.set(key, task);
@@ -115,6 +120,7 @@ export function createNotifyPlan(inFlightMax: number): NotifyPlan {
         close(task);
       }
     },
+    tasksOf: (apex) => [...lanes.keys()].flatMap((remote) => tasks.get(keyOf(apex, remote)) ?? []),
     isCurrent: (task) => tasks.get(keyOf(task.apex, task.remote)) === task,
   };
 }
@@ -124,6 +130,7 @@ function takeFrom(lane: Lane, inFlightMax: number, now: number): NotifyTask[] {
   const taken: NotifyTask[] = [];
   const attempt = (task: NotifyTask): void => {
     task.state = "asked";
+    task.sentAt = now;
     task.dueAt = now + NOTIFY_WAIT_MS * 2 ** task.tries;
     task.tries += 1;
     taken.push(task);

@@ -8,6 +8,7 @@ import { createNotifier } from "../../src/features/transfers/notifier.ts";
 import { createNotifyHandler } from "../../src/features/transfers/notify-in.ts";
 import { createOutgoing } from "../../src/features/transfers/out.ts";
 import { createSecondaries } from "../../src/features/transfers/secondaries.ts";
+import { createSentLog } from "../../src/features/transfers/sent-log.ts";
 import { createZoneVersions } from "../../src/features/transfers/zone-versions.ts";
 import { createUpdates } from "../../src/features/zones/update-in.ts";
 import {
@@ -54,11 +55,12 @@ export function createHandlers(
     context.watch,
     secondaries.expireOf,
   );
+  const sentLog = createSentLog();
   const updates = createUpdates(context);
   const forwarder = createForwarder(context, work.counted(reportingNames(context, query)));
   const handleRequest = createRequestHandler({
     handlers: {
-      transfer: work.counted(createOutgoing(context, versions, secondaries.expireOf)),
+      transfer: work.counted(createOutgoing(context, versions, secondaries.expireOf, sentLog)),
       notify: work.counted(createNotifyHandler(context, secondaries)),
       update: work.counted(updates.handle),
       query: forwarder.handle,
@@ -71,7 +73,7 @@ export function createHandlers(
       context.count(BAD_SIGNATURES[error] ?? COUNTER_TSIG_MALFORMED);
     },
   });
-  return { secondaries, notifier, versions, updates, forwarder, handleRequest };
+  return { secondaries, notifier, versions, updates, forwarder, sentLog, handleRequest };
 }
 
 /** The same handler, which also reports the names that browsers query. */

@@ -165,7 +165,10 @@ function actOnZone(thread: Thread, apex: string, action: TransferAction): void {
   const flush = async (): Promise<void> =>
     context.report({ kind: "flushed", apex, reason: await updates.flush(apex) });
   if (action === "flush") void work.counted(flush)(apex);
-  else if (action !== "notify") secondaries.ask(apex, action === "retransfer");
+  else if (action === "report") {
+    const exchange = { notified: notifier.resultsOf(apex), sent: thread.sentLog.of(apex) };
+    context.report({ kind: "exchange", apex, exchange });
+  } else if (action !== "notify") secondaries.ask(apex, action === "retransfer");
   else {
     const serial = versions.serialOf(apex);
     if (serial !== null) notifier.announce(apex, serial);

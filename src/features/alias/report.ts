@@ -11,7 +11,9 @@ type AliasStatus = NonNullable<ZoneStatus["aliases"]>[number];
 type State = Resolved["state"];
 
 export interface Report
-  extends Required<Pick<Service, "metrics" | "warnings" | "symptoms" | "zonePart">> {
+  extends Required<
+    Pick<Service, "metrics" | "warnings" | "symptoms" | "zonePart" | "zoneTrouble">
+  > {
   noteChanges(): void;
   /** Those that no zone of this server answers. */
   targets(): readonly Ranked<AliasStatus>[];
@@ -50,6 +52,17 @@ export function createReport(
     zonePart(apex) {
       const ids = aliases.zones.get(apex);
       return ids ? { aliases: ids.flatMap((id) => statusOf(id, aliases.resolved().get(id))) } : {};
+    },
+    zoneTrouble(apex) {
+      const ids = aliases.zones.get(apex);
+      if (ids === undefined) return null;
+      const find = (state: State) => ids.find((id) => aliases.resolved().get(id)?.state === state);
+      const id = find("failed") ?? find("stale");
+      if (id === undefined) return null;
+      const { state, notes } = aliases.resolved().get(id)!;
+      const answer = state === "failed" ? "SERVFAIL" : "old addresses";
+      const text = `an ALIAS gives ${answer}: ${notes[0] ?? aliasOf(id)!.target}`;
+      return { severity: state === "failed" ? "error" : "warning", text };
     },
     warnings() {
       noteChanges();

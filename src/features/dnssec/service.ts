@@ -98,6 +98,7 @@ export const service = defineService("dnssec", (host): DnssecService => {
     symptoms: () => dnssec?.symptoms() ?? [],
     reportPart: () => dnssec?.reportPart() ?? { signing: isSigner(host) ? "signer" : "receiver" },
     zonePart: (apex) => dnssec?.zonePart(apex) ?? {},
+    zoneTrouble: (apex) => dnssec?.zoneTrouble(apex) ?? null,
     rowsOfDeletion: async (apex) =>
       (await loading?.catch(() => null))?.rowsOfDeletion(apex) ?? NO_ROWS,
     close: async () => (await loading?.catch(() => null))?.close(),

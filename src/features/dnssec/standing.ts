@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** How one zone stands on this server: its phase, and what is wrong with it. */
 import type { Fault } from "../../base/faults.ts";
+import type { ZoneTrouble } from "../../reload/service.ts";
 import { DEFAULT_SIGNING } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
 import { isKeyState, type KeyState } from "../../sign/key-state.ts";
@@ -75,6 +76,13 @@ export function standingOf(known: ZoneFacts, nowSecs: number): Standing {
     worseAt: limits[passed] ?? Infinity,
     servedStep: facts?.step ?? 0,
   };
+}
+
+/** Of a zone that the watch lists as troubled. */
+export function troubleOf(standing: Standing | undefined): ZoneTrouble | null {
+  if (standing === undefined) return null;
+  const isGrave = standing.condition === "critical" || standing.condition === "expired";
+  return { severity: isGrave ? "error" : "warning", text: standing.problem || NO_OPTION };
 }
 
 const NOT_RENEWED =

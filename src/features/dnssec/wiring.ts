@@ -23,14 +23,22 @@ import {
   zoneSymptoms,
   zoneWarnings,
 } from "./reports.ts";
-import { KEYS_LATE, standingOf, type ZoneFacts } from "./standing.ts";
+import { KEYS_LATE, standingOf, troubleOf, type ZoneFacts } from "./standing.ts";
 import { createStepper, type Stepper } from "./stepper.ts";
 import { createWatch, type Watch } from "./watch.ts";
 
 type Hooks = Pick<
   Required<Service>,
   | ("configured" | "tick" | "onCommand" | "onStore" | "storeLags" | "close")
-  | ("metrics" | "warnings" | "symptoms" | "reportPart" | "zonePart" | "rowsOfDeletion")
+  | (
+      | "metrics"
+      | "warnings"
+      | "symptoms"
+      | "reportPart"
+      | "zonePart"
+      | "zoneTrouble"
+      | "rowsOfDeletion"
+    )
 >;
 
 export interface Parts {
@@ -110,6 +118,7 @@ export function openDnssec(host: Host, wanted: Wanted): Dnssec {
       const until = expiresAt === Infinity ? null : dateText(expiresAt);
       return { dnssec: { phase, condition, expiresAt: until } };
     },
+    zoneTrouble: (apex) => troubleOf(watch.troubled.get(apex)),
     async confirmClock() {
       clock.confirm();
       followClock();

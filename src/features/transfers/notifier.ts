@@ -10,6 +10,7 @@
 
 import { randomInt } from "node:crypto";
 import { createSocket, type Socket } from "node:dgram";
+import type { ZoneExchange } from "../../dataplane/transfer-link.ts";
 import { composeMessage } from "../../dns/compose.ts";
 import { Class, Opcode, Type } from "../../dns/iana.ts";
 import { isMessage, readMessage } from "../../dns/message.ts";
@@ -35,6 +36,7 @@ export interface Notifier {
   announce(apex: string, serial: number): void;
   /** What is wanted has changed. */
   wanted(changes: WantedChanges): void;
+  resultsOf(apex: string): ZoneExchange["notified"];
   close(): void;
 }
 
@@ -60,6 +62,7 @@ export function createNotifier(context: TransferContext): Notifier {
     plan.announce(apex, serial, [id], performance.now());
     runSoon();
   });
+  const remoteOf = (id: string) => nameServers.remoteOf(id) ?? context.remoteOf(id);
   let timer: NodeJS.Timeout | null = null;
   let queued = false;
   let closed = false;
@@ -86,7 +89,7 @@ export function createNotifier(context: TransferContext): Notifier {
   const { socketFor, closeSockets } = createSockets(log, onAnswer);
 
   const ask = (task: NotifyTask): void => {
-    const remote = nameServers.remoteOf(task.remote) ?? context.remoteOf(task.remote);
+    const remote = remoteOf(task.remote);
     if (remote === undefined) return;
     const before = lastKeys.get(task) ?? "";
     const failed = questions.get(before)?.address;
@@ -143,6 +146,7 @@ export function createNotifier(context: TransferContext): Notifier {
       for (const { apex, transfer } of put) plan.retain(apex, transfer.notify, keptBy(transfer));
       run();
     },
+    resultsOf: (apex) => plan.tasksOf(apex).flatMap((one) => resultOf(one, remoteOf(one.remote))),
     close() {
       closed = true;
       nameServers.close();
@@ -150,6 +154,12 @@ export function createNotifier(context: TransferContext): Notifier {
       closeSockets();
     },
   };
+}
+
+function resultOf(task: NotifyTask, remote: Remote | undefined): ZoneExchange["notified"] {
+  const { state, serial, tries, rcode, sentAt } = task;
+  const sentAtMs = tries === 0 ? null : Date.now() - (performance.now() - sentAt);
+  return remote === undefined ? [] : [{ remote, state, serial, tries, rcode, sentAtMs }];
 }
 
 /** One socket for each address of a server and own address, opened when it is first needed. */

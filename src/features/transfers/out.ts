@@ -21,7 +21,7 @@
 import { addressFromText } from "../../base/address.ts";
 import { lookUp, withEntries } from "../../base/packed-map.ts";
 import { nativePacker } from "../../dataplane/native-packer.ts";
-import type { AliasRecords, WantedZone } from "../../dataplane/transfer-link.ts";
+import type { AliasRecords, SentTransfer, WantedZone } from "../../dataplane/transfer-link.ts";
 import { EdnsOption, Rcode, Type } from "../../dns/iana.ts";
 import type { Message, ResourceRecord } from "../../dns/message.ts";
 import { equalName, lowerName, nameFromText, nameToText } from "../../dns/names.ts";
@@ -55,6 +55,7 @@ import { axfrMessages, type WholeZone } from "../../transfer/wire.ts";
 import type { RRset } from "../../zone/records.ts";
 import { serialNewer, soaSerial } from "../../zone/serial.ts";
 import { createPlaces } from "./places.ts";
+import type { SentLog } from "./sent-log.ts";
 import { createCopies } from "./zone-copies.ts";
 import type { ZoneVersions } from "./zone-versions.ts";
 
@@ -78,6 +79,7 @@ export function createOutgoing(
   context: TransferContext,
   versions: ZoneVersions,
   expireLeft: (apex: string) => number | null,
+  sentLog: SentLog,
 ): Handler {
   const { watch, memory, count, log } = context;
   const copies = createCopies(memory.table);
@@ -87,6 +89,7 @@ export function createOutgoing(
   let stalled = 0;
   const refuse = async (asked: Asked, rcode: number, extended: number | null): Promise<void> => {
     count(COUNTER_TRANSFER_REFUSED);
+    if (extended !== null) note(sentLog, asked, refusalOf(rcode, extended), null);
     await asked.refuse(rcode, extended);
   };
 
@@ -114,12 +117,13 @@ export function createOutgoing(
   const send = async (
     asked: Asked,
     messages: (packer: Packer) => Iterable<Uint8Array>,
-    expire: number,
+    soa: TransferRecord,
+    result: SentTransfer["result"],
   ): Promise<boolean> => {
     const { message, room, job } = asked;
     const [question] = message.questions;
     const expires = message.edns?.options.some(({ code }) => code === EdnsOption.EXPIRE) ?? false;
-    const opt = optOctets(asked.edns(), expires ? expire : null);
+    const opt = optOctets(asked.edns(), expires ? expireOf(soa) : null);
     const packer = createPacker({
       id: message.id,
       rd: message.rd,
@@ -132,10 +136,12 @@ export function createOutgoing(
       if (job.request.transport === TRANSPORT_UDP) return false;
       if (!(await taken(asked, asked.reply(full, false)))) {
         count(COUNTER_TRANSFER_ABORTED);
+        note(sentLog, asked, "aborted", soa);
         return true;
       }
     }
     count(COUNTER_TRANSFER_RECORDS, packer.records());
+    note(sentLog, asked, result, soa);
     await asked.reply(packer.end()!, true);
     return true;
   };
@@ -158,7 +164,7 @@ export function createOutgoing(
       );
       if (whole === null) return await refuse(asked, Rcode.SERVFAIL, EDE_NOT_READY);
       count(COUNTER_TRANSFER_AXFR);
-      await send(asked, (packer) => axfrMessages(whole, packer, pack), expireOf(whole.soa));
+      await send(asked, (packer) => axfrMessages(whole, packer, pack), whole.soa, "axfr");
     } finally {
       held.release();
     }
@@ -166,7 +172,7 @@ export function createOutgoing(
 
   const sendSoa = async (asked: Asked, soa: TransferRecord): Promise<void> => {
     count(COUNTER_TRANSFER_SOA);
-    await send(asked, (packer) => packed([soa], packer), expireOf(soa));
+    await send(asked, (packer) => packed([soa], packer), soa, "current");
   };
 
   const sendSteps = async (asked: Asked, zone: WantedZone, serial: number): Promise<void> => {
@@ -179,7 +185,7 @@ export function createOutgoing(
     count(COUNTER_TRANSFER_IXFR);
     const step = condense(steps);
     const messages = (packer: Packer) => packed(ixfrRecords(step), packer);
-    if (!(await send(asked, messages, expireOf(soa)))) await sendSoa(asked, soa);
+    if (!(await send(asked, messages, soa, "ixfr"))) await sendSoa(asked, soa);
   };
 
   const serve = async (asked: Asked, zone: WantedZone): Promise<void> => {
@@ -232,6 +238,24 @@ export function createOutgoing(
       places.leave(client);
     }
   };
+}
+
+/** The sender of a datagram may be forged, so those are left out. */
+function note(
+  log: SentLog,
+  asked: Asked,
+  result: SentTransfer["result"],
+  soa: TransferRecord | null,
+): void {
+  if (asked.job.request.transport === TRANSPORT_UDP) return;
+  const apex = nameToText(lowerName(asked.message.questions[0]!.name));
+  const serial = soa && soaSerial(soa.rdata);
+  log.note(apex, { client: addressOf(asked), atMs: Date.now(), result, serial });
+}
+
+function refusalOf(rcode: number, extended: number): SentTransfer["result"] {
+  if (extended === EDE_NOT_READY) return rcode === Rcode.SERVFAIL ? "no-data" : "busy";
+  return extended === EDE_PROHIBITED ? "not-allowed" : "steered";
 }
 
 /** Null for a signed zone whose flattened RRsets are not signed yet: its chain would promise them. */

@@ -5,6 +5,7 @@
  */
 
 import { type Fault, severityOf } from "../../base/faults.ts";
+import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { steeredIndex } from "../../compile/steered-owners.ts";
 import { Type, typeText } from "../../dns/iana.ts";
 import { equalName, isSubdomain, nameFromText, nameToText, ROOT_NAME } from "../../dns/names.ts";
@@ -14,6 +15,7 @@ import type { ZoneTemplate } from "../../resource/types.ts";
 import { nextCount } from "../../store/transaction.ts";
 import { checkZone } from "../../zone/check.ts";
 import { withNewlines } from "../../zone/encoding.ts";
+import { linesOf } from "../../zone/master.ts";
 import { indexZone, rrsetsOf } from "../../zone/owner-index.ts";
 import { type RRset, zoneOfRRsets } from "../../zone/records.ts";
 import { scanZone } from "../../zone/scan.ts";
@@ -22,13 +24,17 @@ import { refusesStrict } from "../../zone/strict.ts";
 import { isAscii, notAscii } from "./record-data.ts";
 import { type NewZone, refused, type ZoneFailure } from "./resource.ts";
 
-/** They are checked by the thread that also does failover. More can be added afterwards. */
-export const NEW_RECORDS_MAX = 50_000;
 const WARNINGS_MAX = 20;
+const LINES_MAX = 200;
 
 /** Their signatures would not survive the first change. */
 const SIGNING_TYPES: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC, Type.NSEC3]);
+const SIGNER_TYPES: ReadonlySet<number> = new Set([
+  ...SIGNING_TYPES,
+  ...[Type.NSEC3PARAM, Type.DNSKEY, Type.CDS, Type.CDNSKEY, Type.ZONEMD],
+]);
 const FROM_TEMPLATE: ReadonlySet<string> = new Set(["ZONE_NO_SOA", "ZONE_NO_NS"]);
+const OF_SIGNATURES = /^ZONE_(DENIAL|NSEC3|RRSIG|UNSIGNED)/;
 const INVALID = "The records of the zone are not valid";
 
 export const DEFAULT_TEMPLATE: ZoneTemplate = zoneTemplateFields.parse({});
@@ -46,11 +52,17 @@ export interface RecordRules {
   readonly lastSerial: number | null;
 }
 
-export function newRecords(
+export function newRecords(...given: Parameters<typeof newRecordSteps>): NewRecords | ZoneFailure {
+  const steps = newRecordSteps(...given);
+  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value;
+}
+
+/** Yields between its passes over the records, so that failover can go on. */
+export function* newRecordSteps(
   zone: string,
   request: Omit<NewZone, "settings" | "attributes">,
   { template, strict, lastSerial }: RecordRules,
-): NewRecords | ZoneFailure {
+): Generator<void, NewRecords | ZoneFailure> {
   const apex = nameFromText(zone)!;
   const field = request.text === undefined ? "records" : "text";
   const refuse = (detail: string): ZoneFailure => refused(INVALID, [{ field, detail }]);
@@ -62,10 +74,13 @@ export function newRecords(
     return errors.length === 0 ? null : refused(INVALID, errors);
   };
   if (request.text !== undefined && request.sets?.length) return refuse("cannot go with records");
-  const read = request.text === undefined ? null : readText(apex, request.text);
+  const isUnsigned = request.dropSignatures === true;
+  const read = request.text === undefined ? null : yield* readText(apex, request.text, isUnsigned);
   const unread = refusalOf(read?.faults ?? []);
   if (unread !== null) return unread;
-  const given = (read?.sets ?? request.sets ?? []).filter(({ rdatas }) => rdatas.length > 0);
+  const given = (read?.sets ?? request.sets ?? []).filter(
+    ({ type, rdatas }) => rdatas.length > 0 && !(isUnsigned && SIGNER_TYPES.has(type)),
+  );
   const count = given.reduce((sum, { rdatas }) => sum + rdatas.length, 0);
   if (count > NEW_RECORDS_MAX) return refuse(`has more than ${NEW_RECORDS_MAX} records`);
   const signing = given.find(({ type }) => SIGNING_TYPES.has(type));
@@ -74,13 +89,33 @@ export function newRecords(
   }
   const whole = withTemplate(apex, given, template, request);
   if ("outcome" in whole) return whole;
+  yield;
   const value = zoneOfRRsets(apex, whole);
+  yield;
   const index = indexZone(value);
+  yield;
   const faults = checkZone(value, index, steeredIndex(request.steered ?? []));
+  yield;
   const warnings = (read?.faults ?? faults).slice(0, WARNINGS_MAX).map(faultText);
   return (
     refusalOf(faults) ?? { ...withSerialAfter([...rrsetsOf(value, index)], lastSerial), warnings }
   );
+}
+
+/** What a dry run shows of the records. */
+export function contentsOf(zone: string, sets: readonly RRset[]) {
+  const apex = nameFromText(zone)!;
+  const counts = new Map<number, number>();
+  for (const { type, rdatas } of sets) counts.set(type, (counts.get(type) ?? 0) + rdatas.length);
+  const types = Array.from(counts, ([type, records]) => ({ type: typeText(type), records }));
+  const rank = ({ owner, type }: RRset) => (type === Type.SOA ? 0 : equalName(owner, apex) ? 1 : 2);
+  const first = sets.toSorted((a, b) => rank(a) - rank(b)).values();
+  const lines = first.flatMap((set) => linesOf(set).trimEnd().split("\n")).take(LINES_MAX);
+  return {
+    records: types.reduce((sum, { records }) => sum + records, 0),
+    types: types.sort((a, b) => b.records - a.records),
+    lines: [...lines],
+  };
 }
 
 function faultText({ place, detail }: Fault): string {
@@ -88,11 +123,16 @@ function faultText({ place, detail }: Fault): string {
 }
 
 /** Checked as it is, because only here its faults have lines. */
-function readText(apex: Uint8Array, text: string) {
+function* readText(apex: Uint8Array, text: string, isUnsigned: boolean) {
   const options = { apex, file: "", recordsMax: NEW_RECORDS_MAX };
   const { value, faults } = scanZone(withNewlines(new TextEncoder().encode(text)), options);
+  yield;
   const index = indexZone(value);
-  const found = checkZone(value, index).filter(({ key }) => !FROM_TEMPLATE.has(key));
+  yield;
+  const found = checkZone(value, index).filter(
+    ({ key }) => !FROM_TEMPLATE.has(key) && !(isUnsigned && OF_SIGNATURES.test(key)),
+  );
+  yield;
   const sets = [...rrsetsOf(value, index)].filter(({ owner }) => isSubdomain(owner, apex));
   return { sets, faults: [...faults, ...found] };
 }

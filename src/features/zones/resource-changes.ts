@@ -9,9 +9,11 @@
  */
 import { randomBytes } from "node:crypto";
 import { resolve } from "node:path";
+import { NEW_RECORDS_MAX } from "../../base/new-zone.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { signingOf } from "../../config/node/section.ts";
 import { nameFromText } from "../../dns/names.ts";
+import { finishInSlices } from "../../http/work-queue.ts";
 import type { Host } from "../../reload/service.ts";
 import type { Prepared } from "../../reload/store.ts";
 import { encodeStoredZone, type StoredZone, ZONES_SCOPE } from "../../reload/stored-zones.ts";
@@ -36,7 +38,7 @@ import { currentRoot } from "../../table/publish.ts";
 import { copiedRRsets, sourceZone } from "../../table/zone-records.ts";
 import type { RRset } from "../../zone/records.ts";
 import { serialNewer } from "../../zone/serial.ts";
-import { DEFAULT_TEMPLATE, NEW_RECORDS_MAX, newRecords } from "./new-records.ts";
+import { contentsOf, DEFAULT_TEMPLATE, newRecordSteps, newRecords } from "./new-records.ts";
 import {
   describeZone,
   type NewZone,
@@ -52,6 +54,9 @@ import { propertiesShape } from "./schemas.ts";
 /** C1. By apex: the last serial of a zone whose records were removed. */
 export const LAST_SERIALS_SCOPE = "last-serials";
 
+/** A longer text is checked over several turns of the thread. Characters. */
+const TEXT_AT_ONCE_MAX = 65_536;
+
 /** A change that is checked and not made yet. */
 interface Plan {
   readonly resource: ZoneResource;
@@ -59,6 +64,8 @@ interface Plan {
   /** Beside the row of the zone. */
   readonly reads?: readonly Range[];
   readonly warnings?: readonly string[];
+  /** Of a new primary. */
+  readonly sets?: readonly RRset[];
 }
 
 export function createZone(
@@ -205,16 +212,25 @@ function planRow(host: Host, { zone, row }: Checked): Plan {
   };
 }
 
-function planPrimary(host: Host, checked: Checked, request: NewZone): Plan | ZoneFailure {
+async function planPrimary(
+  host: Host,
+  checked: Checked,
+  request: NewZone,
+): Promise<Plan | ZoneFailure> {
   const { apex, strict = false } = checked.zone;
   const template = host.configuration.desired().zoneTemplate ?? DEFAULT_TEMPLATE;
   const lastSerial = lastSerialOf(host, apex);
-  const records = newRecords(apex, request, { template, strict, lastSerial });
+  const rules = { template, strict, lastSerial };
+  const isLarge = (request.text?.length ?? 0) > TEXT_AT_ONCE_MAX;
+  const records = isLarge
+    ? await finishInSlices(newRecordSteps(apex, request, rules))
+    : newRecords(apex, request, rules);
   if ("outcome" in records) return records;
   const { sets, serial, warnings } = records;
   const { resource, writes } = planRow(host, checked);
   const all = [...writes, ...writesOfNewZone(apex, sets)];
-  return { resource: { ...resource, serial }, writes: all, reads: [serialRow(apex)], warnings };
+  const reads = [serialRow(apex)];
+  return { resource: { ...resource, serial }, writes: all, reads, warnings, sets };
 }
 
 function planSecondary(host: Host, { zone, row }: Checked): Plan {
@@ -284,19 +300,20 @@ async function carryOut(
   host: Host,
   apex: string,
   { dryRun, also }: ZoneOptions,
-  plan: (present: Zone | undefined) => Plan | ZoneFailure,
+  plan: (present: Zone | undefined) => Plan | ZoneFailure | Promise<Plan | ZoneFailure>,
 ): Promise<ZoneOutcome> {
   const { configuration, store, data } = host;
   let made: Extract<ZoneOutcome, { outcome: "done" }> | undefined;
   const result = await store.commit(async (): Promise<Prepared<ZoneOutcome>> => {
     const { isConfigured, loaded } = configuration.state;
     if (!isConfigured) return { declined: unavailable("the server has no configuration") };
-    const planned = plan(zoneAt(configuration.desired(), apex));
+    const planned = await plan(zoneAt(configuration.desired(), apex));
     if ("outcome" in planned) return { declined: planned };
     const others = (await also?.()) ?? { reads: [], writes: [] };
     if ("outcome" in others) return { declined: others };
-    const { resource, warnings = [] } = planned;
+    const { resource, warnings = [], sets } = planned;
     made = { outcome: "done", resource, absent: [], warnings };
+    if (dryRun && sets) made = { ...made, contents: contentsOf(resource.zone, sets) };
     const writes = [...planned.writes, ...others.writes];
     if (dryRun || writes.length === 0) return { declined: made };
     const reads = [{ scope: ZONES_SCOPE, key: apex }, ...(planned.reads ?? []), ...others.reads];

@@ -6,6 +6,7 @@
  * record does not fail a change of the settings.
  */
 import * as z from "zod";
+import { NEW_ZONE_BODY_MAX } from "../../base/new-zone.ts";
 import { nameFromText } from "../../dns/names.ts";
 import { tagsIn } from "../../http/condition.ts";
 import { fieldReply, jsonReply, problemReply, type Reply } from "../../http/problem.ts";
@@ -48,6 +49,10 @@ const newBody = z.strictObject({
     .optional()
     .describe("For its NS records, instead of those of `zoneTemplate`."),
   ...propertiesBody.shape,
+  dropSignatures: z
+    .boolean()
+    .optional()
+    .describe("Leave out the signatures, denial records and keys that the records have."),
 });
 
 const editBody = propertiesBody.extend({
@@ -87,6 +92,7 @@ export const resourceRoutes: readonly RouteRow[] = [
     canCreateOnly: true,
     query: dryRunQuery,
     body: newBody,
+    bodyMax: NEW_ZONE_BODY_MAX,
     replies: [
       one(resourceDocument, "The zone is served. The status of a dry run is 200.", 201),
       one("Problem", "The zone exists already. With `If-None-Match: *` the status is 412.", 409),
@@ -223,8 +229,8 @@ const STATUSES = { missing: 404, exists: 409, conflict: 412, unavailable: 503 } 
 
 function outcomeReply(zones: ZoneService, done: ZoneOutcome): Reply {
   if (done.outcome === "done") {
-    const { resource, absent, warnings } = done;
-    return jsonReply({ ...documentOf(zones, resource), absent, warnings });
+    const { resource, absent, warnings, contents } = done;
+    return jsonReply({ ...documentOf(zones, resource), absent, warnings, contents });
   }
   const detail = done.reason.replace(/\.?$/, ".");
   if (done.outcome !== "refused") return problemReply(STATUSES[done.outcome], detail);

@@ -11,6 +11,7 @@ import type { SteeredNames, Zone } from "../../resource/types.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import type { RRset } from "../../zone/records.ts";
+import type { ResourceDocument } from "./schemas.ts";
 
 /** What can be changed of a zone, beside its records. */
 export interface ZoneProperties {
@@ -41,6 +42,8 @@ export interface NewZone {
   readonly text?: string | undefined;
   /** For its NS records, instead of those of `zoneTemplate`. */
   readonly nameservers?: readonly string[] | undefined;
+  /** The records of another signer are left out. */
+  readonly dropSignatures?: boolean | undefined;
   /** Without any name server it is made all the same, as clients of PowerDNS expect. */
   readonly mayLackNs?: boolean;
   /** The steered names that `also` gives it, for the check of its records. */
@@ -69,6 +72,7 @@ export type ZoneOutcome =
       /** Servers and followers that could not be reached. */
       readonly absent: readonly string[];
       readonly warnings: readonly string[];
+      readonly contents?: ResourceDocument["contents"];
     }
   | ZoneFailure;
 

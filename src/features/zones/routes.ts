@@ -6,7 +6,7 @@ import { type ZoneAction, type ZoneStatus, zoneActions } from "../../control/doc
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { longPageReply, pageQuery } from "../../http/paging.ts";
 import { fieldReply, jsonReply, problemReply, type Reply, textReply } from "../../http/problem.ts";
-import { accessTo, mayRead } from "../../http/rights.ts";
+import { accessTo, mayCreateZones, mayRead } from "../../http/rights.ts";
 import {
   CHANGED,
   list,
@@ -19,11 +19,14 @@ import {
 } from "../../http/route.ts";
 import { createTurns } from "../../http/turns.ts";
 import { inSlices } from "../../http/work-queue.ts";
+import type { SteeredName } from "../../resource/types.ts";
 import { recordRoutes } from "./record-routes.ts";
-import { NO_ZONE, unicodeOf, zoneParam } from "./requests.ts";
+import { NO_ZONE, unicodeOf, withApex, zoneParam } from "./requests.ts";
 import { resourceRoutes } from "./resource-routes.ts";
+import { transfersDocument } from "./schemas.ts";
 import { searchRoutes } from "./search-routes.ts";
 import { service, type ZoneService } from "./service.ts";
+import { searchDocument, searchQuery, steeredDocument } from "./zone-search-shapes.ts";
 
 const route = routeOf(service);
 
@@ -34,6 +37,10 @@ const listQuery = pageQuery.extend({
     .min(0)
     .optional()
     .describe("List at most so many steered names of each zone. Default: all."),
+});
+
+const steeredQuery = pageQuery.extend({
+  find: z.string().max(1024).default("").describe("Part of the name or of the id of the policy."),
 });
 
 export const routes: readonly RouteRow[] = [
@@ -47,6 +54,20 @@ export const routes: readonly RouteRow[] = [
     query: listQuery,
     replies: [list("Zone", "The zones.")],
     handle: (zones, page, request) => listReply(zones, page, request),
+  }),
+  route({
+    id: "searchZones",
+    method: "GET",
+    role: "read",
+    rights: "own",
+    path: "/api/v1/zone-search",
+    doc: "Finds zones by name, state and kind, and counts them. The zone of that very name comes first, then those with trouble.",
+    query: searchQuery,
+    replies: [one(searchDocument, "One page of the zones.")],
+    async handle(zones, query, request) {
+      const found = await zones.search(query, (zone) => mayRead(request, zone));
+      return jsonReply({ ...found, mayCreate: mayCreateZones(request) });
+    },
   }),
   route({
     id: "getZone",
@@ -74,6 +95,35 @@ export const routes: readonly RouteRow[] = [
       one("Problem", "There is no such zone, or it has no data.", 404),
     ],
     handle: (zones, _, request) => zoneFileReply(zones, request.params["zone"] ?? ""),
+  }),
+  route({
+    id: "listZoneSteeredNames",
+    method: "GET",
+    role: "read",
+    rights: "read",
+    path: "/api/v1/zones/:zone/steered",
+    doc: "The steered names of a zone, with their types and policies.",
+    params: zoneParam,
+    query: steeredQuery,
+    replies: [list(steeredDocument, "The names."), NO_ZONE],
+    handle: (zones, query, request) =>
+      withApex(request, (apex) => steeredReply(zones, apex, query)),
+  }),
+  route({
+    id: "getZoneTransfers",
+    method: "GET",
+    role: "read",
+    rights: "read",
+    path: "/api/v1/zones/:zone/transfers",
+    doc: "The primaries, NOTIFY targets and access lists in force for a zone, with the last NOTIFY and transfer to each server.",
+    params: zoneParam,
+    query: noQuery,
+    replies: [one(transfersDocument, "As this server knows it."), NO_ZONE],
+    handle: (zones, _, request) =>
+      withApex(request, async (apex) => {
+        const found = await zones.transfers(apex);
+        return found === null ? problemReply(404, `There is no zone ${apex}`) : jsonReply(found);
+      }),
   }),
   ...zoneActions.map(zoneActionRoute),
   ...recordRoutes,
@@ -155,6 +205,28 @@ function zoneReply(zones: ZoneService, request: RouteRequest, steeredMax?: numbe
   const etag = (found.dnssec && tagOf(zones, asked)) ?? `"${found.serial}"`;
   const more = { access: accessTo(request, asked), unicode: unicodeOf(asked) };
   return { ...jsonReply({ ...found, ...more }), headers: { etag } };
+}
+
+function steeredReply(
+  zones: ZoneService,
+  apex: string,
+  query: z.infer<typeof steeredQuery>,
+): Reply | Promise<Reply> {
+  const names = zones.steeredIn(apex);
+  if (names === null) return problemReply(404, `There is no zone ${apex}`);
+  const part = query.find.toLowerCase();
+  const keyOf = ({ owner, types }: Omit<SteeredName, "isFromApi">) => `${owner} ${types[0]}`;
+  // The rows of one owner are in no order, so the cursor is looked for. It may be gone by now.
+  let isAfter = query.cursor === "";
+  const cursorOwner = query.cursor.split(" ")[0]!;
+  const isShown = (row: Omit<SteeredName, "isFromApi">): boolean => {
+    const isLater = isAfter || row.owner > cursorOwner;
+    isAfter = isLater || (row.owner === cursorOwner && keyOf(row) === query.cursor);
+    return isLater && (row.owner.includes(part) || row.policy.toLowerCase().includes(part));
+  };
+  const all = Iterator.from(names).map(({ owner, types, policy }) => ({ owner, types, policy }));
+  const path = `/api/v1/zones/${encodeURIComponent(apex)}/steered`;
+  return longPageReply({ all, isShown, keyOf }, query, path);
 }
 
 const inTurn = createTurns();

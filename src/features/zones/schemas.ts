@@ -59,6 +59,14 @@ export const resourceDocument = {
         "After a change: servers that could not be reached. They get it when they are back.",
       ),
     warnings: texts.optional().describe("After a change: findings about the records."),
+    contents: z
+      .looseObject({
+        records: z.int().nonnegative(),
+        types: z.array(z.looseObject({ type: z.string(), records: z.int().nonnegative() })),
+        lines: texts.describe("The first records as lines of a zone file, the apex first."),
+      })
+      .optional()
+      .describe("Of a dry run that makes a primary: what it would serve."),
   }),
 };
 
@@ -95,3 +103,58 @@ export const recordStateDocument = {
 };
 
 export type RecordState = Plain<z.infer<typeof recordStateDocument.shape>>;
+
+const count = z.int().nonnegative();
+
+const serverShape = z.looseObject({
+  remote: z.string().nullable().describe("Its id in `remotes`; null if it is given by address."),
+  addresses: texts,
+  key: z.string().nullable(),
+  tls: z.boolean(),
+});
+
+const rulesShape = z.array(
+  z.looseObject({
+    prefix: z.string().nullable().describe("Null for any address."),
+    key: z.string().nullable(),
+    tls: z.boolean(),
+  }),
+);
+
+const notifiedShape = z.looseObject({
+  state: z.enum(["waiting", "asked", "acknowledged", "refused", "failed"]),
+  serial: count,
+  tries: count,
+  rcode: z.string().nullable(),
+  at: z.iso.datetime().nullable().describe("When it was last sent."),
+});
+
+const sentShape = z.looseObject({
+  client: z.string(),
+  at: z.iso.datetime(),
+  result: z
+    .enum(["axfr", "ixfr", "current", "aborted", "not-allowed", "steered", "no-data", "busy"])
+    .describe("`current`: the client had the serial already. The last four are refusals."),
+  serial: count.nullable(),
+});
+
+export const transfersDocument = {
+  name: "ZoneTransfers",
+  shape: z.looseObject({
+    zone: z.string(),
+    primaries: z.array(serverShape),
+    notify: z.array(serverShape.extend({ last: notifiedShape.nullable() })),
+    notifyNs: z.boolean(),
+    allowTransfer: rulesShape,
+    allowNotify: rulesShape,
+    allowUpdate: rulesShape,
+    transferSteered: z.enum(["refuse", "flatten"]),
+    catalogGroups: texts,
+    sent: z
+      .array(sentShape)
+      .describe("The last request of each client over TCP or TLS, the latest first."),
+    hasResults: z.boolean().describe("False if `last` and `sent` could not be had in time."),
+  }),
+};
+
+export type TransfersDocument = z.infer<typeof transfersDocument.shape>;

@@ -11,14 +11,18 @@ import type {
   ZoneStatus,
 } from "../../control/documents.ts";
 import type { SecondaryStatus, ZoneChange } from "../../dataplane/transfer-link.ts";
+import { finishInSlices } from "../../http/work-queue.ts";
 import { defineService, type Host, type Service } from "../../reload/service.ts";
 import { apexOf } from "../../resource/changes.ts";
 import { isSecondary } from "../../resource/roles.ts";
+import { namesIn } from "../../resource/steered-names.ts";
+import type { SteeredName } from "../../resource/types.ts";
 import { TEMPLATE_TTL_SECS } from "../../resource/zone-settings.ts";
 import type { Lag } from "../../store/progress.ts";
 import { zoneScope } from "../../store/zone-rows.ts";
 import { serialAdd } from "../../zone/serial.ts";
 import { createZoneActions } from "./actions.ts";
+import { createExchanges } from "./exchange.ts";
 import { createHandover } from "./handover.ts";
 import { catalogFamilies, zoneFamilies } from "./metrics.ts";
 import { createRebases } from "./rebases.ts";
@@ -32,9 +36,10 @@ import {
   type ZoneProperties,
   type ZoneResource,
 } from "./resource.ts";
-import type { RecordState } from "./schemas.ts";
+import type { RecordState, TransfersDocument } from "./schemas.ts";
 import { createStatuses } from "./statuses.ts";
 import { zoneSymptoms } from "./symptoms.ts";
+import type { FoundZones, SearchQuery } from "./zone-search-shapes.ts";
 
 export type RecordsChange = Omit<ZoneChange, "records"> & Partial<Pick<ZoneChange, "records">>;
 
@@ -43,7 +48,12 @@ export interface ZoneService extends Service {
   /** By name, from the one after `after`. Each is made when it is read. */
   zones(after?: string, steeredMax?: number): Iterable<ZoneStatus>;
   zoneStatus(zone: string, steeredMax?: number): ZoneStatus | null;
-  /** The same for their settings. */
+  /** The zones that match, of those that pass `isShown`. It is made in slices. */
+  search(query: SearchQuery, isShown: (zone: string) => boolean): Promise<FoundZones>;
+  /** These two give null if there is no such zone. */
+  steeredIn(zone: string): Iterable<SteeredName> | null;
+  transfers(zone: string): Promise<TransfersDocument | null>;
+  /** The same as `zones` for their settings. */
   resources(after?: string): Iterable<ZoneResource>;
   resource(zone: string): ZoneResource | null;
   /** These three resolve when the change is served, or refused. */
@@ -84,6 +94,8 @@ export const service = defineService("zones", (host): ZoneService => {
   const actions = createZoneActions({ desired, loop, transfer, now, hasCluster });
   /** By apex. */
   const secondaries = new Map<string, SecondaryStatus>();
+  const exchanges = createExchanges(host);
+  const zoneAt = (apex: string) => loop.core.zones.get(apex)?.zone;
   const rebase = createRebases(host);
   const handOver = createHandover(host);
   const wantedAfter = (after: string) => rowsAfter(loop.core.desired.zones, after, apexOf);
@@ -99,6 +111,7 @@ export const service = defineService("zones", (host): ZoneService => {
     },
     onTransfer(report) {
       if (report.kind === "flushed") actions.flushed(report.apex, report.reason);
+      if (report.kind === "exchange") exchanges.reported(report.apex, report.exchange);
       if (report.kind !== "secondaries") return;
       for (const apex of report.removed) secondaries.delete(apex);
       for (const one of report.list) secondaries.set(one.apex, one);
@@ -115,11 +128,15 @@ export const service = defineService("zones", (host): ZoneService => {
       }
     },
     zoneStatus: (zone, steeredMax) => createStatuses(host, secondaries, steeredMax)(zone),
+    search: async (...given) =>
+      finishInSlices((await import("./zone-search.ts")).searchZones(host, secondaries, ...given)),
+    steeredIn: (apex) => (zoneAt(apex) ? namesIn(zoneAt(apex)!.steered) : null),
+    transfers: async (apex) => (zoneAt(apex) ? exchanges.describe(zoneAt(apex)!) : null),
     *resources(after = "") {
       for (const zone of wantedAfter(after)) yield describeZone(host, zone);
     },
     resource(apex) {
-      const zone = loop.core.zones.get(apex)?.zone;
+      const zone = zoneAt(apex);
       return zone === undefined ? null : describeZone(host, zone);
     },
     createZone: async (...given) => (await changes()).createZone(host, ...given),
@@ -133,7 +150,7 @@ export const service = defineService("zones", (host): ZoneService => {
       const offset = loop.signing.factsOf(zone)?.serialOffset;
       return offset ? serialAdd(serial, offset) : undefined;
     },
-    zoneFile: (zone) => zoneFile(memory, zone, loop.core.zones.get(zone)?.zone.steered),
+    zoneFile: (zone) => zoneFile(memory, zone, zoneAt(zone)?.steered),
   };
 });
 

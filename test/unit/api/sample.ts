@@ -325,6 +325,9 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
       forced: [],
     }),
     zones: (after = "") => (after < zone.zone ? [zone] : []),
+    search: async () => ({ total: 0, troubled: 0, matched: 0, zones: [], next: "" }),
+    steeredIn: () => [],
+    transfers: async () => null,
     servedSerial: () => undefined,
     zoneStatus: (apex) => (apex === zone.zone ? zone : null),
     endpoints: () => [

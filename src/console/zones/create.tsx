@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The dialog for a new zone: an empty primary, or a secondary. */
+import { useState } from "preact/hooks";
+import type { ResourceDocument } from "../../features/zones/schemas.ts";
+import { go } from "../data/address.ts";
+import { apiPath } from "../data/client.ts";
+import { change } from "../data/documents.ts";
+import { openDialog, tell } from "../parts/dialog.tsx";
+import { Check, Field, Form, Switch, type Values } from "../parts/form.tsx";
+import { absentText, asciiName, bareName, wordsOf } from "./words.ts";
+
+const ROLES = [
+  { value: "primary", title: "Primary" },
+  { value: "secondary", title: "Secondary" },
+];
+
+export function openCreate(): void {
+  openDialog({ title: "New zone", content: (close) => <Create close={close} /> });
+}
+
+/** Makes the zone, and goes to its page. */
+export async function createZone(body: object): Promise<void> {
+  const { data } = await change<ResourceDocument>("POST", apiPath(["zones"]), { body });
+  const [name, isSecondary] = [bareName(data.zone), data.role === "secondary"];
+  const done = isSecondary ? "is created, and is being transferred" : "is created and served";
+  tell(`${name} ${done}.${absentText(data.absent)}`);
+  go(["zones", name, ...(isSecondary ? ["transfers"] : [])]);
+}
+
+function bodyOf(values: Values, isSecondary: boolean) {
+  const zone = asciiName(values["zone"]!);
+  const signed = values["dnssec"] ? { dnssec: "on" } : {};
+  const nameservers = wordsOf(values["nameservers"]).map(asciiName);
+  if (!isSecondary) return { zone, nameservers, settings: signed };
+  const key = values["settings.key"]!.trim() || undefined;
+  return { zone, settings: { primaries: wordsOf(values["settings.primaries"]), key, ...signed } };
+}
+
+function Create({ close }: { close: () => void }) {
+  const [role, setRole] = useState("primary");
+  const isSecondary = role === "secondary";
+  const create = async (values: Values): Promise<void> => {
+    const body = bodyOf(values, isSecondary);
+    if ("primaries" in body.settings && body.settings.primaries.length === 0)
+      throw new Error("A secondary needs at least one primary.");
+    await createZone(body);
+    close();
+  };
+  return (
+    <Form submit="Create zone" onCancel={close} onSubmit={create}>
+      <Field label="Name" name="zone" placeholder="example.com" isRequired />
+      <div class="row">
+        <Switch label="Kind" choices={ROLES} value={role} onChoose={setRole} />
+        <span class="hint">
+          {isSecondary ? "Its records come from other servers." : "Its records are kept here."}
+        </span>
+      </div>
+      {isSecondary ? <SecondaryFields /> : <NameServers />}
+      <Check name="dnssec" label="Sign it with DNSSEC" />
+    </Form>
+  );
+}
+
+export function NameServers({ when = "" }: { when?: string }) {
+  return (
+    <Field
+      label="Name servers"
+      name="nameservers"
+      placeholder="ns1.example.net, ns2.example.net"
+      hint={
+        <>
+          For its NS records{when}. May be left empty if the configuration has a{" "}
+          <code>zoneTemplate</code>.
+        </>
+      }
+    />
+  );
+}
+
+function SecondaryFields() {
+  return (
+    <>
+      <Field
+        label="Primaries"
+        name="settings.primaries"
+        placeholder="192.0.2.53, 192.0.2.54:5353"
+        hint="Addresses, or ids of remotes in the configuration."
+        isRequired
+      />
+      <Field
+        label="TSIG key"
+        name="settings.key"
+        hint="Optional: the id of a key in the configuration."
+      />
+    </>
+  );
+}

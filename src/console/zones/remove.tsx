@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The dialog that deletes a zone: a dry run first, and its name has to be typed. */
+import { useEffect, useState } from "preact/hooks";
+import type { ZoneStatus } from "../../control/documents.ts";
+import type { ResourceDocument } from "../../features/zones/schemas.ts";
+import { go } from "../data/address.ts";
+import { refusalOf, request } from "../data/client.ts";
+import { change } from "../data/documents.ts";
+import { useZone, zonePath } from "../data/zone.ts";
+import { openDialog, tell } from "../parts/dialog.tsx";
+import { Field, Form, useAction } from "../parts/form.tsx";
+import { Notice } from "../parts/layout.tsx";
+import { Problem } from "../parts/problem.tsx";
+import { countText } from "../parts/words.ts";
+import { absentText, bareName, isSameName } from "./words.ts";
+
+export function openRemove(zone: ZoneStatus): void {
+  const title = `Delete ${bareName(zone.unicode ?? zone.zone)}`;
+  openDialog({ title, content: (close) => <Remove first={zone} close={close} /> });
+}
+
+function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
+  const { zone, owners, steeredCount = 0, dnssec } = useZone(first.zone).data ?? first;
+  const name = bareName(zone);
+  const [serial, setSerial] = useState<number | null>(null);
+  const [typed, setTyped] = useState("");
+  const { run, error } = useAction();
+  const tryIt = async (): Promise<void> => {
+    const path = zonePath(zone, [], { dryRun: true });
+    setSerial((await request<ResourceDocument>("DELETE", path)).data.serial);
+  };
+  useEffect(() => run(tryIt), []);
+  const remove = async (): Promise<void> => {
+    try {
+      const ifMatch = `"${serial}"`;
+      const { data } = await change<ResourceDocument>("DELETE", zonePath(zone), { ifMatch });
+      tell(`${name} is deleted.${absentText(data.absent)}`);
+      go(["zones"]);
+    } catch (thrown) {
+      if (refusalOf(thrown).status !== 412) throw thrown;
+      await tryIt();
+      throw new Error(
+        "Its records have changed meanwhile, so nothing is deleted. Look at them, or delete it all the same.",
+      );
+    }
+  };
+  const isBlocked = serial === null || !isSameName(typed, zone);
+  return (
+    <Form submit="Delete zone" isDangerous isBlocked={isBlocked} onCancel={close} onSubmit={remove}>
+      <Problem error={error} />
+      <p>
+        The records of {countText(owners, "name")} are deleted
+        {steeredCount > 0 && `, with ${countText(steeredCount, "steered name")}`}. This cannot be
+        undone: export the zone first if you may need it again.
+      </p>
+      {dnssec && dnssec.phase !== "off" && (
+        <Notice tone="warn">
+          <p>The zone is signed. Its keys are kept, since the parent may still have their DS.</p>
+        </Notice>
+      )}
+      <Field label={`Type ${name} to confirm`} name="name" onInput={setTyped} />
+    </Form>
+  );
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The search for zones as clients write it, and its result. */
+import * as z from "zod";
+import type { Plain } from "../../base/plain.ts";
+import { zoneShape } from "../../control/schema-zone.ts";
+
+const count = z.int().nonnegative();
+const { shape } = zoneShape;
+
+export const searchQuery = z.strictObject({
+  find: z
+    .string()
+    .max(1024)
+    .default("")
+    .describe("Part of the name, in Unicode or Punycode. A host name also finds its zone."),
+  state: z
+    .enum(["trouble", ...shape.state.options])
+    .optional()
+    .describe("Only zones in this state. `trouble`: all that have that field."),
+  kind: z
+    .enum(["primary", "secondary", "forward", "signed"])
+    .optional()
+    .describe("Only such zones. `signed`: by Azimuth."),
+  limit: z.coerce.number().int().min(1).max(1000).default(100).describe("Zones to return."),
+  cursor: z
+    .string()
+    .max(4096)
+    .regex(/^([0-3]|$)/, "is not `next` of a reply")
+    .default("")
+    .describe("Where to go on: `next` of the previous reply."),
+});
+
+export type SearchQuery = z.infer<typeof searchQuery>;
+
+const summaryShape = z.looseObject({
+  zone: shape.zone,
+  unicode: z.string().optional().describe("Of an international name."),
+  state: shape.state,
+  source: shape.source,
+  origin: shape.origin,
+  serial: shape.serial,
+  owners: shape.owners,
+  steeredCount: count,
+  answers: count.nullable().describe("As in the status of the zone."),
+  warnings: count.describe("Findings of the last load that are no errors."),
+  dnssec: shape.dnssec,
+  trouble: z
+    .looseObject({ severity: z.enum(["error", "warning"]), text: z.string() })
+    .nullable()
+    .describe("The worst that is wrong with its data, transfers, signatures or ALIAS targets."),
+});
+
+export const searchDocument = {
+  name: "ZoneSearch",
+  shape: z.looseObject({
+    total: count.describe("All zones that the caller may see."),
+    troubled: count.describe("Those of them with a trouble."),
+    matched: count.describe("Those of them that match, on all pages."),
+    zones: z.array(summaryShape),
+    next: z.string().describe("The cursor of the next page; empty after the last one."),
+    mayCreate: z
+      .boolean()
+      .describe("The role and the rights of the caller let it create some zone."),
+  }),
+};
+
+export type SearchDocument = Plain<z.infer<typeof searchDocument.shape>>;
+
+/** The part that does not depend on the role. */
+export type FoundZones = Omit<SearchDocument, "mayCreate">;
+
+export const steeredDocument = { name: "ZoneSteeredName", shape: shape.steered.element };

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { documentOf } from "../../../../src/features/zones/exchange.ts";
+import { transfersDocument } from "../../../../src/features/zones/schemas.ts";
+import { remoteAt } from "../../../../src/resource/address-remote.ts";
+
+const lists = { primaries: [], allowTransfer: [], allowNotify: [], allowUpdate: [] };
+const transfer = {
+  ...lists,
+  notify: ["192.0.2.1:53 k"],
+  catalog: null,
+  steered: "refuse",
+} as const;
+const zone = { apex: "a.", transfer };
+
+test("NOTIFY targets are those of the settings, and name servers that were found", () => {
+  const remote = { ...remoteAt("192.0.2.2:53")!, id: "@192.0.2.2#53" };
+  const notified = [
+    { remote, state: "refused", serial: 7, tries: 1, rcode: 5, sentAtMs: 0 } as const,
+  ];
+  const { notify } = transfersDocument.shape.parse(documentOf(zone, [], { notified, sent: [] }));
+  assert.deepEqual(
+    notify.map(({ remote, addresses, key, last }) => [remote, addresses, key, last?.rcode]),
+    [
+      [null, ["192.0.2.1:53"], "k", undefined],
+      [null, ["192.0.2.2:53"], null, "REFUSED"],
+    ],
+  );
+});
+
+test("without an answer of the transfer thread the settings are given", () => {
+  const { notify, hasResults } = documentOf(zone, [], null);
+  assert.deepEqual([notify.length, hasResults], [1, false]);
+});
