@@ -6,6 +6,7 @@
  * the first table needs.
  */
 
+import { finishInSlices } from "../http/work-queue.ts";
 import { join } from "node:path";
 import { reasonOf } from "../base/reason.ts";
 import type { NodeConfig } from "../config/node.ts";
@@ -97,7 +98,7 @@ export function createApiService({ node, configuration, log }: ApiServiceOptions
         credentials.read(access());
       }
       const api = await startApi({
-        view: { ...view, audit: audit.last },
+        view: { ...view, audit: (limit, query) => finishInSlices(audit.last(limit, query)) },
         listen: node.api === null ? null : { host: node.api.address, port: node.api.port },
         socketPath: join(stateFolder, CONTROL_SOCKET_NAME),
         log,

@@ -379,6 +379,7 @@ export const auditShape = z.looseObject({
   parameters: z.record(z.string(), text),
   status: count.describe("Status of the reply: 2xx if the change was made."),
   detail: text.describe("Why the change was refused; empty if it was made."),
+  id: text.optional().describe("Its place in the log of this server, for `before` and `after`."),
 });
 
 export const transitionShape = z.looseObject({

@@ -16,6 +16,15 @@ export interface ServiceKey<S> {
   readonly create: (host: never) => S;
 }
 
+/** Which entries of the audit log are wanted; src/api/routes.ts describes the keys. */
+export interface AuditQuery {
+  readonly before?: string | undefined;
+  readonly after?: string | undefined;
+  readonly who?: string | undefined;
+  readonly result?: "done" | "failed" | undefined;
+  readonly find?: string | undefined;
+}
+
 export interface ControlView {
   /** The running service of a feature. */
   get<S>(service: ServiceKey<S>): S;
@@ -28,7 +37,7 @@ export interface ControlView {
   /** Calls back soon after each transition, until the returned function is called. */
   onTransition(listener: () => void): () => void;
   /** The last changes over the API: at most `limit`, the newest, oldest first. */
-  audit(limit: number): readonly AuditDocument[];
+  audit(limit: number, query?: AuditQuery): Promise<readonly AuditDocument[]>;
   /** Reads the configuration again; resolves when it is in force or refused. */
   reload(): Promise<ReloadResult>;
   /** Ends the server as SIGTERM does, soon after the reply. */

@@ -423,7 +423,7 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
         .slice(-limit),
     onTransition: () => () => {},
     name: () => "ns1",
-    audit: (limit) =>
+    audit: async (limit) =>
       [
         {
           at: "2026-11-22T10:00:00.000Z",
