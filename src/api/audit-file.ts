@@ -11,7 +11,17 @@
  *   D2  A line that was cut off by a crash is skipped. Other lines stay readable.
  *   D3  The id of an entry is the inode of its file and its offset, so a rotation does not change it.
  */
-import { appendFileSync, closeSync, fstatSync, openSync, readFileSync, readSync, renameSync, rmSync, statSync } from "node:fs";
+import {
+  appendFileSync,
+  closeSync,
+  fstatSync,
+  openSync,
+  readFileSync,
+  readSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import { join } from "node:path";
 import type { AuditDocument } from "../control/documents.ts";
 import type { AuditQuery } from "../http/view.ts";
@@ -89,8 +99,13 @@ function matches(entry: AuditDocument, { who, result, find = "" }: AuditQuery): 
   if (result !== undefined && entry.status >= 400 !== (result === "failed")) return false;
   if (find === "") return true;
   const { from, operation, parameters = {}, detail } = entry;
-  const text = [entry.who, from, operation, ...Object.values(parameters), detail].join(" ").toLowerCase();
-  return find.toLowerCase().split(" ").every((word) => text.includes(word));
+  const text = [entry.who, from, operation, ...Object.values(parameters), detail]
+    .join(" ")
+    .toLowerCase();
+  return find
+    .toLowerCase()
+    .split(" ")
+    .every((word) => text.includes(word));
 }
 
 /** Each with its id, the newest first. */
@@ -132,7 +147,10 @@ function opened(file: string): number | null {
 
 const PIECE_SIZE = 16 * 1024;
 
-function* linesBackwards(fd: number, end: number): Generator<readonly [offset: number, line: string]> {
+function* linesBackwards(
+  fd: number,
+  end: number,
+): Generator<readonly [offset: number, line: string]> {
   /** The part of a line whose beginning is not read yet. */
   let rest = Buffer.alloc(0);
   for (let at = end; at > 0; ) {

@@ -39,14 +39,21 @@ const transitionsQuery = limitQuery.extend({
     .describe("Only entries with a larger `sequence` than this."),
 });
 
-const auditId = z.string().regex(/^\d{1,20}-\d{1,15}$/, "is not the id of an entry").optional();
+const auditId = z
+  .string()
+  .regex(/^\d{1,20}-\d{1,15}$/, "is not the id of an entry")
+  .optional();
 
 const auditQuery = limitQuery.extend({
   before: auditId.describe("Only entries before the one with this `id`."),
   after: auditId.describe("Only entries after the one with this `id`."),
   who: z.string().max(1024).optional().describe("Only entries with this `who`."),
   result: z.enum(["done", "failed"]).optional().describe("Only changes with this result."),
-  find: z.string().max(256).optional().describe("Only entries that have all these words, in any case."),
+  find: z
+    .string()
+    .max(256)
+    .optional()
+    .describe("Only entries that have all these words, in any case."),
 });
 
 export const routes: readonly RouteRow[] = [

@@ -6,7 +6,6 @@
  * the first table needs.
  */
 
-import { finishInSlices } from "../http/work-queue.ts";
 import { join } from "node:path";
 import { reasonOf } from "../base/reason.ts";
 import type { NodeConfig } from "../config/node.ts";
@@ -16,6 +15,7 @@ import type { TransferReport } from "../dataplane/transfer-link.ts";
 import { service as statusService } from "../features/status/service.ts";
 import { CONTROL_SOCKET_NAME } from "../http/socket.ts";
 import type { ControlView } from "../http/view.ts";
+import { finishInSlices } from "../http/work-queue.ts";
 import type { ConfigurationState } from "../reload/configuration.ts";
 import { defineService, type Host, type Service } from "../reload/service.ts";
 import type { Log } from "../telemetry/log.ts";

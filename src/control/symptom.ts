@@ -17,6 +17,9 @@ export interface Symptom {
   readonly isCritical?: boolean;
 }
 
+/** A long search gives null now and then, so that other work can go on. */
+export type Symptoms = Iterable<Symptom | null>;
+
 /** The warnings of a service as one symptom of this server; none without warnings. */
 export function warned(kind: TroubleKind, details: readonly string[]): readonly Symptom[] {
   return details.length === 0 ? [] : [{ kind, subject: "", details }];

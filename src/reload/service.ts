@@ -8,7 +8,7 @@
 
 import type { HistoryPoints, ReloadResult, Status, ZoneStatus } from "../control/documents.ts";
 import type { Configured } from "../control/event.ts";
-import { type Symptom, warned } from "../control/symptom.ts";
+import { type Symptoms, warned } from "../control/symptom.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import type { ProberReport } from "../health/types.ts";
 import type { ServiceKey } from "../http/view.ts";
@@ -67,7 +67,7 @@ export interface Service extends StoreUser {
   /** For `/readyz` and the status: problems that are no reason to take the server out of service. */
   warnings?(): readonly string[];
   /** For the list of troubles, every few seconds: all that `warnings` has, and what else is wrong. */
-  symptoms?(): Iterable<Symptom> | Promise<Iterable<Symptom>>;
+  symptoms?(): Symptoms | Promise<Symptoms>;
   /** Its fields of the status document. */
   statusPart?(): Partial<Status>;
   /** Its fields of the status of a zone. */
@@ -162,7 +162,7 @@ export function defineService<S extends Service>(
 /** All services as one: each hook calls that of every service. */
 export interface Services extends Required<Omit<Service, "tracer" | "symptoms">> {
   /** One list for each service. Of a service without that hook, its warnings. */
-  symptoms(): Promise<readonly Iterable<Symptom>[]>;
+  symptoms(): Promise<readonly Symptoms[]>;
   /** Creates the services. Hooks reach none of them until all exist. */
   open(definitions: readonly ServiceDefinition[], host: Host): void;
   /** During its creation a service can get only those before it in the list. */

@@ -1,240 +1,210 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Failover and edits go on beside a broken log, a full disk, few descriptors and a refused upgrade. */
+/** The list of troubles of whole servers. test/console/troubles.test.ts has POPs that fail under traffic. */
 import assert from "node:assert/strict";
-import { execFileSync, spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
+import { hash } from "node:crypto";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { Trouble } from "../../src/features/troubles/schemas.ts";
+import { startCdn } from "../console/cdn.ts";
+import { newExpiredCertificate } from "../support/certificates.ts";
+import { createCluster, isWhole } from "../support/cluster.ts";
 import {
-  appendFileSync,
-  closeSync,
-  constants,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeSync,
-} from "node:fs";
-import { connect } from "node:net";
-import { type TestContext, test } from "node:test";
-import {
+  countryMmdb,
   createSite,
   httpRequest,
-  launcherEnv,
-  parseMetrics,
-  runAzimuth,
-  type Site,
+  startTestDaemon,
+  type TestDaemon,
   until,
   zoneText,
 } from "../support/daemon.ts";
-import { ask } from "../support/daemon-client.ts";
-import { startWeb } from "../support/daemon-web.ts";
-import { earlierProgram, lacksCommit } from "../support/earlier-version.ts";
+import { requesterOf, tokensOf } from "../support/limited.ts";
 import { freePort } from "../support/ports.ts";
-import { LAUNCHER } from "../support/program.ts";
 import { runVerb } from "../support/verbs.ts";
 
-const [NEAR, FAR] = ["192.0.2.1", "192.0.2.2"];
-const RELEASE = "9f1ebea6";
+const PATH = "/api/v1/troubles";
+type Asker = () => Promise<readonly Trouble[]>;
+const askerOf =
+  (server: Pick<TestDaemon, "api">): Asker =>
+  async () =>
+    (await server.api(PATH)).body.troubles;
 
-/** A steered name whose near endpoint can fail. */
-async function createExample(t: TestContext) {
-  const [near, far, port] = [await startWeb(t), await startWeb(t), await freePort()];
-  const endpoint = (pop: string, v4: string, probePort: number) => ({
-    pop,
-    v4,
-    probeAddress: "127.0.0.1",
-    probePort,
-  });
-  const site = createSite(t, {
-    node: { listen: [`127.0.0.1:${port}`], api: "off", log: { level: "info" } },
-    pops: { fra: { latitude: 50, longitude: 9 }, sin: { latitude: 1, longitude: 104 } },
-    probes: { web: { kind: "http", intervalMs: 500, timeoutMs: 400, retries: 0 } },
-    pools: {
-      web: {
-        probes: ["web"],
-        endpoints: { fra1: endpoint("fra", NEAR, near.port), sin1: endpoint("sin", FAR, far.port) },
-      },
-    },
-    maps: { world: { default: "EU" } },
-    policies: { nearest: { map: "world", pool: "web", order: "nearest", ttlSecs: 30 } },
-    zones: { "example.org": { file: "example.org.zone", steer: { www: "nearest" } } },
-  });
-  site.write("example.org.zone", zoneText(1));
-  const address = { host: "127.0.0.1", port };
-  const serves = (name: string, expected: string) =>
-    until(
-      `${name} is ${expected}`,
-      async () => (await ask(address, `${name}.example.org`)).join() === expected,
-    );
-  return {
-    site,
-    address,
-    near,
-    serves,
-    /** Starts a process; `shell` runs before it. */
-    async start({ shell = "", program = LAUNCHER } = {}) {
-      const script = `exec 2>>"$0"; ${shell}\nexec "$@"`;
-      const args = [
-        "-c",
-        script,
-        site.path("log"),
-        process.execPath,
-        program,
-        "serve",
-        site.configFile,
-      ];
-      const child = spawn("sh", args, { stdio: "ignore", env: launcherEnv() });
-      const ended = once(child, "exit");
-      const stop = async (): Promise<void> => {
-        child.kill("SIGTERM");
-        await ended;
-      };
-      site.atEnd(stop);
-      await until("it is live", async () => {
-        return (
-          child.exitCode !== null || (await get(site, "/api/v1/status")).body.source === "live"
-        );
-      });
-      assert.equal(child.exitCode, null, logOf(site));
-      return { pid: child.pid!, stop };
-    },
-    async failsOver() {
-      await serves("www", NEAR);
-      await near.become("ill");
-      await serves("www", FAR);
-    },
-    async takesEdit() {
-      site.replace("example.org.zone", zoneText(2, "a A 192.0.2.11"));
-      await serves("a", "192.0.2.11");
-    },
-  };
+async function found(ask: Asker, id: string, holds = (_: Trouble) => true): Promise<Trouble> {
+  let last: readonly Trouble[] = [];
+  const look = async () => (last = await ask()).find((one) => one.id === id && holds(one)) ?? null;
+  return until(id, look).catch(() => assert.fail(`${id} is not among ${JSON.stringify(last)}`));
 }
 
-const get = (site: Site, path: string) => httpRequest(`http://azimuth${path}`, "GET", site.socket);
-const logOf = (site: Site): string => readFileSync(site.path("log"), "utf8");
-
-function misspell(site: Site): void {
-  site.replace("azimuth.yaml", readFileSync(site.configFile, "utf8").replace("ttlSecs", "ttlSesc"));
-}
-
-test("a log on a full disk stops nothing, and its lines are counted", async (t) => {
-  const example = await createExample(t);
-  await example.start({ shell: "exec 2>/dev/full" });
-  await example.failsOver();
-  await example.takesEdit();
-  const metrics = parseMetrics((await get(example.site, "/metrics")).text);
-  assert.ok(metrics.get("azimuth_log_lines_dropped_total")! > 0);
-});
-
-test("a log that is not read blocks nothing", async (t) => {
-  const example = await createExample(t);
-  const path = example.site.path("pipe");
-  execFileSync("mkfifo", [path]);
-  const pipe = openSync(path, constants.O_RDWR | constants.O_NONBLOCK);
-  t.after(() => closeSync(pipe));
-  assert.throws(() => {
-    for (;;) writeSync(pipe, "x".repeat(4096));
-  }, /EAGAIN/);
-  // The shell opens it in blocking mode.
-  await example.start({ shell: `exec 2>${path}` });
-  await example.takesEdit();
-  await example.failsOver();
-  assert.equal((await get(example.site, "/readyz")).status, 200);
-});
-
-test("TCP clients leave descriptors for probes and edits", async (t) => {
-  const example = await createExample(t);
-  await example.start({ shell: "ulimit -n 200" });
-  assert.match(logOf(example.site), /limit of 200 open files allows only \d+ TCP connections/);
-  const { host, port } = example.address;
-  for (let i = 0; i < 300; i += 1) {
-    const socket = connect({ host, port, localAddress: `127.0.${i % 100}.9` }).on(
-      "error",
-      () => {},
-    );
-    t.after(() => socket.destroy());
-    await once(socket, "connect");
-  }
-  await example.takesEdit();
-  await example.failsOver();
-  assert.doesNotMatch(logOf(example.site), /too many files|EMFILE/);
-});
-
-const noPrlimit = spawnSync("prlimit", ["--version"]).status !== 0 && "needs prlimit";
-
-test("edits that met a lack of descriptors are read again", { skip: noPrlimit }, async (t) => {
-  const { site, start, serves } = await createExample(t);
-  const { pid } = await start();
-  const limit = (count: number) => execFileSync("prlimit", [`--pid=${pid}`, `--nofile=${count}:`]);
-  const refusals = () =>
-    logOf(site)
-      .split("\n")
-      .filter((line) => /too many files|EMFILE/.test(line));
-  limit(3);
-  site.replace("example.org.zone", zoneText(2, "a A 192.0.2.11"));
-  site.replace("azimuth.yaml", readFileSync(site.configFile, "utf8").replace("www:", "new:"));
-  for (const what of ["zone example.org", "azimuth.yaml"]) {
-    await until(`${what} is refused`, () => refusals().some((line) => line.includes(what)));
-  }
-  limit(1000);
-  await serves("a", "192.0.2.11");
-  await serves("new", NEAR);
-});
-
-async function refusesUpgrade(site: Site, reason: RegExp): Promise<void> {
-  const upgrade = runAzimuth(site, ["upgrade", "--socket", site.socket]);
-  assert.equal(await upgrade.ended, 1, upgrade.stdout());
-  assert.match(upgrade.stderr(), reason);
-}
-
-test("an upgrade with a full state folder keeps a drain that could not be saved", async (t) => {
-  const example = await createExample(t);
-  const { site } = example;
-  mkdirSync(site.path("state"));
-  const mount = spawnSync("mount", ["-t", "tmpfs", "-o", "size=4m", "tmpfs", site.path("state")]);
-  if (mount.status !== 0) return t.skip("needs the right to mount");
-  site.atEnd(async () => execFileSync("umount", ["--lazy", site.path("state")]));
-  await example.start();
-  await example.serves("www", NEAR);
-  const fill = () => appendFileSync(site.path("state/ballast"), new Uint8Array(5 << 20));
-  assert.throws(fill, /ENOSPC/);
-  // On a busy machine the other POP may not have passed its first probe yet.
-  const drained = await runVerb(site, "drain", "fra", "--force", "--socket", site.socket);
-  assert.equal((await get(site, "/api/v1/forced")).body.length, 1, drained.err);
-  await example.serves("www", FAR);
-  // A save that was running at the first fill has freed the space of its former file.
-  assert.throws(fill, /ENOSPC/);
-  await refusesUpgrade(site, /cannot be (written|handed over): no space left/);
-  assert.equal((await get(site, "/api/v1/forced")).body.length, 1);
-  rmSync(site.path("state/ballast"));
-  await until("it is saved", () =>
-    readFileSync(site.path("state/forced.json"), "utf8").includes("fra"),
+async function untilCalm(ask: Asker): Promise<void> {
+  let last: readonly Trouble[] = [];
+  await until("calm", async () => (last = await ask()).length === 0).catch(() =>
+    assert.deepEqual(last, []),
   );
+}
+
+test("zones, a refused configuration, and a restart", async (t) => {
+  const many = Array.from({ length: 200 }, (_, i) => [`z${i}.example`, { file: "many" }]);
+  const node = {
+    apiAccess: { tokens: tokensOf({ own: [{ zones: ["z7.example", "good.example"] }] }) },
+  };
+  const zones = { ...Object.fromEntries(many), "good.example": { file: "good" } };
+  const site = createSite(t, { node, zones });
+  for (const name of ["many", "good"]) site.write(name, zoneText(1));
+  let server = await startTestDaemon(site);
+  const ask: Asker = () => askerOf(server)();
+  await untilCalm(ask);
+  assert.equal((await runVerb(site, "troubles", "--socket", site.socket)).out, "No troubles.\n");
+
+  await t.test("many stale zones are one trouble, noted although nobody looks", async () => {
+    site.replace("many", zoneText(2, "www A 192.0.2"));
+    await server.api("/api/v1/reload", "POST");
+    const file = join(site.socket, "../troubles.json");
+    await until("it is saved", () =>
+      readFileSync(file, "utf8").includes("zone-stale:z99.example."),
+    );
+    const askedAt = new Date().toISOString();
+    const stale = await found(ask, "zone-stale:*");
+    assert.deepEqual(
+      [stale.title, stale.examples.length],
+      ["200 zones are served in an older version", 5],
+    );
+    assert.match(stale.examples[0].detail, /many:\d+:\d+: .*192\.0\.2/);
+    assert.ok(stale.isSinceKnown && stale.since < askedAt);
+    assert.ok((await server.api(PATH)).text.length < 3000);
+  });
+
+  await t.test("the configuration: file, line and why, without its secrets", async () => {
+    const cookies = { secrets: ["hunter2-is-no-hex"] };
+    const keys = { k: { secret: "hunter2 is no base64!" } };
+    site.configure({ node: { ...node, cookies }, keys, zones });
+    await server.api("/api/v1/reload", "POST");
+    const { details } = await found(ask, "configuration-refused");
+    assert.match(details.join("\n"), /azimuth\.yaml:\d+:\d+: .*secret/);
+    assert.doesNotMatch((await server.api(PATH)).text, /hunter2/);
+    const { out } = await runVerb(site, "troubles", "--socket", site.socket);
+    assert.match(
+      out,
+      /^warning: The configuration was refused\n {2}since \d.*Z\n.*azimuth\.yaml:\d/,
+    );
+  });
+
+  await t.test("a limited token gets its own zones", async () => {
+    const { body } = await requesterOf(server, "own")("GET", PATH);
+    assert.deepEqual(
+      body.troubles.map(({ id }) => id),
+      ["zone-stale:z7.example."],
+    );
+    assert.equal(body.version, "");
+  });
+
+  await t.test("since when outlasts a restart", async () => {
+    site.configure({ node, zones });
+    await server.api("/api/v1/reload", "POST");
+    const before = await found(ask, "zone-stale:*");
+    await server.stop();
+    server = await startTestDaemon(site);
+    const after = await found(ask, "zone-stale:*", ({ count }) => count === 200);
+    assert.deepEqual([after.since, after.isSinceKnown], [before.since, true]);
+    site.replace("many", zoneText(3));
+    await untilCalm(ask);
+  });
 });
 
-test("the last good configuration passes between 0.2.0 and this version", {
-  skip: lacksCommit(RELEASE),
-}, async (t) => {
-  const example = await createExample(t);
-  const { site, near } = example;
-  const released = { program: earlierProgram(RELEASE, site.path("released")) };
-  const good = readFileSync(site.configFile);
-  const old = await example.start(released);
-  misspell(site);
-  await refusesUpgrade(site, /azimuth\.yaml has errors/);
-  await example.failsOver();
-  await old.stop();
+test("what was broken at the start may be older", async (t) => {
+  const site = createSite(t, {
+    node: { apiAccess: { certificate: "cert.pem", key: "key.pem" } },
+    remotes: { gone: { address: `127.0.0.1:${await freePort()}` } },
+    zones: { "bad.example": { file: "bad" }, "second.example": { primaries: ["gone"] } },
+  });
+  const { certificate, key } = newExpiredCertificate();
+  site.write("cert.pem", certificate);
+  site.write("key.pem", key);
+  site.write("bad", "no zone");
+  const ask = askerOf(await startTestDaemon(site));
+  assert.equal((await found(ask, "zone-failed:bad.example.")).isSinceKnown, false);
+  await found(ask, "zone-failed:second.example.", ({ details }) =>
+    /gone|127\.0\.0\.1/.test(details[0]),
+  );
+  const expired = await found(ask, `certificate-expired:${site.path("cert.pem")}`);
+  assert.ok(Date.parse(expired.since) < Date.now() - 3_600_000);
+  assert.match(expired.details[0], /the API/);
+});
 
-  await near.become("well");
-  const present = await example.start();
-  await example.failsOver();
-  assert.match((await get(site, "/readyz")).body.warnings.join(), /configuration was refused/);
-  // Now this version writes the file.
-  site.replace("azimuth.yaml", good);
-  assert.equal((await runVerb(site, "reload", "--socket", site.socket)).code, 0);
-  await present.stop();
+test("a full POP, and policies with nothing left", async (t) => {
+  const tokens = tokensOf({ org: [{ zones: ["example.org"] }], net: [{ zones: ["example.net"] }] });
+  const cdn = await startCdn(t, (given) => ({
+    ...given,
+    node: { ...given.node, apiAccess: { tokens } },
+  }));
+  const ask = askerOf(cdn);
+  cdn.startClients(400).crowds["BR"] = 4;
+  const { clients, title } = await found(ask, "pop-full:gru");
+  assert.match(title, /^POP gru is full, at \d+ % of its capacity$/);
+  assert.deepEqual(clients!.names, ["www.example.org."]);
+  assert.ok(
+    clients!.queriesPerSecond! > 0 && clients!.regions.every(({ pops }) => pops.length > 0),
+  );
+  for (const pool of ["video", "backup"]) {
+    await cdn.api(`/api/v1/forced/down?subject=pool:${pool}&force=true`, "POST");
+  }
+  const down = await found(ask, "policy-down:video");
+  assert.deepEqual([down.severity, down.clients!.regions[0].pops], ["critical", []]);
+  const idsOf = async (token: string) =>
+    (await requesterOf(cdn, token)("GET", PATH)).body.troubles.map(({ id }) => id);
+  assert.deepEqual([await idsOf("org"), await idsOf("net")], [["policy-down:video"], []]);
+});
 
-  misspell(site);
-  await near.become("well");
-  await example.start(released);
-  await example.failsOver();
+test("a cluster: a rollout, a server that differs, and lost servers", async (t) => {
+  const names = ["ns1", "ns2", "ns3"];
+  const port = await freePort();
+  const cluster = await createCluster({
+    folder: mkdtempSync(join(tmpdir(), "azimuth-troubles-")),
+    names,
+    profile: "wan",
+    api: (name) => (name === "ns1" ? `127.0.0.1:${port}` : "off"),
+    more: () => ['resolvers: ["127.0.0.1:9"]'],
+  });
+  t.after(() => cluster.endAll());
+  const writeDatabase = (name: string, country: string): void => {
+    const database = countryMmdb(
+      { "44.0.0.0/8": country, "2a00::/16": "DE" },
+      Math.floor(Date.now() / 1000),
+    );
+    writeFileSync(join(cluster.folder(name), "country.mmdb"), database);
+  };
+  for (const name of names) {
+    writeDatabase(name, name === "ns3" ? "FR" : "DE");
+    cluster.start(name);
+  }
+  await cluster.until("ns1", isWhole);
+  const apply = async (base: number, staged?: object): Promise<void> => {
+    const config = {
+      pops: { fra: { latitude: 50, longitude: 8 } },
+      maps: { world: { country: "country.mmdb", default: "EU" } },
+      pools: { web: { endpoints: { one: { pop: "fra", v4: `192.0.2.${base + 1}` } } } },
+      policies: { www: { pools: ["web"] } },
+      zones: { "example.org": { file: "zone", steer: { www: "www" } } },
+    };
+    const yaml = Object.entries(config).map(([key, value]) => `${key}: ${JSON.stringify(value)}\n`);
+    const contents = [yaml.join(""), zoneText(1)].map((text) => Buffer.from(text));
+    const files = ["azimuth.yaml", "zone"].map(
+      (path, i) => [path, hash("sha256", contents[i])] as const,
+    );
+    const change = { base, author: "bob", reason: "new address", files, contents, staged };
+    assert.equal((await cluster.ask("ns1", { kind: "change", ...change })).kind, "accepted");
+  };
+  const ask: Asker = async () =>
+    (await httpRequest(`http://127.0.0.1:${port}${PATH}`)).body.troubles;
+  await apply(0);
+  assert.match((await found(ask, "server-differs:ns3")).details[0], /maps/);
+  writeDatabase("ns3", "DE");
+  await untilCalm(ask);
+  await apply(1, { stages: [20, 100], stageSecs: 3600 });
+  const rollout = await found(ask, "rollout:2", ({ title }) => /20 %/.test(title));
+  assert.deepEqual([rollout.severity, rollout.details[0]], ["notice", "new address"]);
+  await cluster.end("ns3");
+  await found(ask, "server-unreachable:ns3");
+  await cluster.end("ns2");
+  assert.match((await found(ask, "no-leader")).details[0], /revision 1 stays/);
 });

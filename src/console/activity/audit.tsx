@@ -35,7 +35,9 @@ export function Audit() {
   // A filter must not take the others out of the choice.
   const people = useRef(new Set<string>()).current.add(who);
   for (const one of log.data ?? []) people.add(one.who);
-  const choices = [...people.add("")].sort().map((value) => ({ value, title: value || "Everybody" }));
+  const choices = [...people.add("")]
+    .sort()
+    .map((value) => ({ value, title: value || "Everybody" }));
   return (
     <>
       <div class="row activity-filters">
@@ -50,7 +52,9 @@ export function Audit() {
             rows={rows}
             lineOf={lineOf}
             log={log}
-            empty={filter === "" ? "Nobody has made a change on this server yet." : "No entry matches."}
+            empty={
+              filter === "" ? "Nobody has made a change on this server yet." : "No entry matches."
+            }
             end="This server keeps no older entries. Each server of a cluster has its own."
           />
         )}
@@ -71,10 +75,19 @@ function lineOf(entries: readonly Entry[]): Line {
     tone: hasFailed(entry) ? "bad" : "",
     state: resultText(entry),
     title,
-    text: [entries.length > 1 && countText(entries.length, "time"), detail || parameters["reason"]].filter(Boolean).join(" · "),
+    text: [entries.length > 1 && countText(entries.length, "time"), detail || parameters["reason"]]
+      .filter(Boolean)
+      .join(" · "),
     aside: `${who} ${origin}`.trim(),
     content: () => (
-      <Table label={title} columns={COLUMNS} rows={entries} keyOf={({ id }) => id!} empty="" pageSize={20} />
+      <Table
+        label={title}
+        columns={COLUMNS}
+        rows={entries}
+        keyOf={({ id }) => id!}
+        empty=""
+        pageSize={20}
+      />
     ),
   };
 }
@@ -83,7 +96,11 @@ const COLUMNS: readonly Column<Entry>[] = [
   { title: "Time", cell: ({ at }) => clockText(at) },
   { title: "Who", kind: "name", cell: ({ who, from }) => (who === "" ? from : `${who}, ${from}`) },
   { title: "Parameters", kind: "long", cell: (entry) => <Parameters of={entry} /> },
-  { title: "Result", kind: "long", cell: (one) => `${resultText(one)} (${one.status})${one.detail && `: ${one.detail}`}` },
+  {
+    title: "Result",
+    kind: "long",
+    cell: (one) => `${resultText(one)} (${one.status})${one.detail && `: ${one.detail}`}`,
+  },
 ];
 
 function Parameters({ of: { parameters } }: { of: Entry }) {

@@ -10,7 +10,18 @@ import { Badge } from "../parts/values.tsx";
 import { countText } from "../parts/words.ts";
 import { placeOf, withLocalTimes } from "../troubles/words.ts";
 import { clockText, Days, type Line } from "./days.tsx";
-import { type Group, groupsOf, hasWords, headlineOf, isProblem, NOUNS, stateText, subjectOf, subjectText, toneOfChange } from "./groups.ts";
+import {
+  type Group,
+  groupsOf,
+  hasWords,
+  headlineOf,
+  isProblem,
+  NOUNS,
+  stateText,
+  subjectOf,
+  subjectText,
+  toneOfChange,
+} from "./groups.ts";
 import { LIMIT_MAX, useLog } from "./log.ts";
 
 /** Enough for a screen, unless a start or a large failure has filled them. */

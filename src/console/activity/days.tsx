@@ -35,7 +35,8 @@ export const clockText = (at: string): string => clock.format(new Date(at));
 
 function dayText(at: string): string {
   const text = date.format(new Date(at));
-  const ago = (days: number): string => date.format(new Date().setDate(new Date().getDate() - days));
+  const ago = (days: number): string =>
+    date.format(new Date().setDate(new Date().getDate() - days));
   return text === ago(0) ? "Today" : text === ago(1) ? "Yesterday" : text;
 }
 

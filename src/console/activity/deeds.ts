@@ -71,8 +71,13 @@ export function deedText({ operation, parameters }: Entry): string {
     kind: SINGULAR[parameters["kind"] ?? ""] ?? parameters["kind"],
   };
   // Operations of a later version: `changeZone` as "Change zone".
-  const plain = name.replace(/[A-Z]/g, (one) => ` ${one.toLowerCase()}`).replace(/^./, (one) => one.toUpperCase());
-  const text = (DEEDS[name] ?? `${plain} {zone}`).replace(/\{(\w+)\}/g, (_, key) => values[key] ?? "");
+  const plain = name
+    .replace(/[A-Z]/g, (one) => ` ${one.toLowerCase()}`)
+    .replace(/^./, (one) => one.toUpperCase());
+  const text = (DEEDS[name] ?? `${plain} {zone}`).replace(
+    /\{(\w+)\}/g,
+    (_, key) => values[key] ?? "",
+  );
   return text.trim() + (dialect ? " (PowerDNS API)" : "");
 }
 
@@ -103,7 +108,8 @@ export function repeatsOf(entries: readonly Entry[]): readonly (readonly Entry[]
   for (const one of entries.toReversed()) {
     const key = keyOf(one);
     const group = open.get(key);
-    const isNear = group !== undefined && Date.parse(group.at(-1)!.at) - Date.parse(one.at) <= REPEAT_MS;
+    const isNear =
+      group !== undefined && Date.parse(group.at(-1)!.at) - Date.parse(one.at) <= REPEAT_MS;
     // Only neighbours, or the order of a drain and its end would be lost. Reports come between all.
     const isNext = group === groups.at(-1) || one.operation === "sendVerdicts";
     if (isNear && isNext) group.push(one);

@@ -13,13 +13,18 @@ const [STEP_MS, POP_MS, SAME_MS] = [100, 15_000, 5000];
 
 const ofKind = (group: Group, kind: string): Group => group.filter((one) => one.kind === kind);
 
+/** The state of a zone has its serial. */
+const bare = (state: string): string => state.replace(/^loaded \d+$/, "loaded");
+
 function stepsOf(changes: readonly Change[]): readonly Group[] {
   const steps: Change[][] = [];
   for (const one of changes) {
     const last = steps.at(-1)?.at(-1);
     const isNewOrder = one.kind === "forced" && (last?.kind !== "forced" || last.to !== one.to);
-    const isNewRound = one.kind === "endpoint" && last?.kind !== "endpoint" && last?.kind !== "forced";
-    if (last === undefined || one.atMs - last.atMs > STEP_MS || isNewOrder || isNewRound) steps.push([]);
+    const isNewRound =
+      one.kind === "endpoint" && last?.kind !== "endpoint" && last?.kind !== "forced";
+    if (last === undefined || one.atMs - last.atMs > STEP_MS || isNewOrder || isNewRound)
+      steps.push([]);
     steps.at(-1)!.push(one);
   }
   return steps;
@@ -47,7 +52,7 @@ export function groupsOf(changes: readonly Change[]): readonly Group[] {
   }
   const open = new Map<string, Change[]>();
   for (const one of changes.filter(({ kind }) => !STEERING.has(kind))) {
-    const key = `${one.kind} ${one.to}`;
+    const key = `${one.kind} ${bare(one.to)}`;
     const last = open.get(key);
     if (last !== undefined && one.atMs - last.at(-1)!.atMs <= SAME_MS) last.push(one);
     else groups.push(open.set(key, [one]).get(key)!);
@@ -57,14 +62,17 @@ export function groupsOf(changes: readonly Change[]): readonly Group[] {
 
 const TONES: readonly (readonly [Tone, RegExp])[] = [
   ["bad", /^(down|all-down|failed|expired|refused|critical|damaged|overloaded|failing)$/],
-  ["warn", /^(degraded|stale|held|doubted|withdrawn|expiring|unsigned|unknown|stopped|unreachable|abstains)$/],
+  [
+    "warn",
+    /^(degraded|stale|held|doubted|withdrawn|expiring|unsigned|unknown|stopped|unreachable|abstains)$/,
+  ],
   ["good", /^(up|normal|loaded|ok|running|announced|believed|trusted|100 %)$/],
 ];
 
 /** What an operator has ordered is no problem. */
 export function toneOfChange({ kind, to }: Change): Tone {
   if (kind === "forced" && to !== "damaged") return "";
-  return TONES.find(([, words]) => words.test(to))?.[0] ?? "";
+  return TONES.find(([, words]) => words.test(bare(to)))?.[0] ?? "";
 }
 
 export function isProblem(group: Group): boolean {
@@ -135,17 +143,25 @@ export function headlineOf(group: Group): Headline {
   const ends = [...new Map(ofKind(group, kind).map((one) => [one.subject, one])).values()];
   const rank = (one: Change): number => SEVERITY.indexOf(toneOfChange(one));
   const worst = ends.reduce((a, b) => (rank(b) < rank(a) ? b : a));
-  const same = ends.filter(({ to }) => to === worst.to);
+  const same = ends.filter(({ to }) => bare(to) === bare(worst.to));
   const names = same.slice(0, NAMED_MAX).map((one) => subjectOf(one).id);
   const rest = same.length > NAMED_MAX ? ` and ${numberText(same.length - NAMED_MAX)} more` : "";
   const noun = NOUNS[subjectOf(worst).kind]?.[1] ?? kind;
   const cause = kind === "pop" ? ofKind(group, "endpoint")[0]?.reason : "";
-  const lost = ofKind(group, "policy").filter(({ to }) => to === "all-down").length > 0 && kind !== "policy";
-  const reasons = [same.length === 1 || !cause ? worst.reason : "", cause, lost && "a policy has no healthy endpoint left"];
+  const lost =
+    ofKind(group, "policy").filter(({ to }) => to === "all-down").length > 0 && kind !== "policy";
+  const serial =
+    same.length === 1 && bare(worst.to) !== worst.to && worst.to.replace("loaded", "serial");
+  const reasons = [
+    serial,
+    same.length === 1 || !cause ? worst.reason : "",
+    cause,
+    lost && "a policy has no healthy endpoint left",
+  ];
   const isUndrain = kind === "forced" && worst.from === "draining" && worst.to === "auto";
   return {
     title: same.length === 1 ? subjectText(worst) : `${noun} ${names.join(", ")}${rest}`,
-    state: isUndrain ? "drain ended" : stateText(kind, worst.to),
+    state: isUndrain ? "drain ended" : stateText(kind, bare(worst.to)),
     tone: toneOfChange(worst),
     reason: reasons.filter(Boolean).join("; "),
   };

@@ -49,7 +49,9 @@ export function useLog<T>(source: LogSource<T>): Log<T> {
   const turn = useRef(Promise.resolve<State<T> | null>(null));
   const read = async (query: Query) =>
     (await request<readonly T[]>("GET", apiPath([route], { ...filter, ...query }))).data;
-  const merged = (...lists: (readonly T[])[]) => [...new Map(lists.flat().map((one) => [keyOf(one), one])).values()];
+  const merged = (...lists: (readonly T[])[]) => [
+    ...new Map(lists.flat().map((one) => [keyOf(one), one])).values(),
+  ];
   const inTurn = (step: (known: State<T> | null) => Promise<State<T> | null>): void => {
     turn.current = turn.current.then(async (known) => {
       try {
@@ -86,5 +88,12 @@ export function useLog<T>(source: LogSource<T>): Log<T> {
       return { ...known, entries: merged(older, known.entries), hasOlder };
     });
   const [isOutdated, hasOlder] = [state?.of !== of, state?.hasOlder === true];
-  return { data: state?.entries, answer: undefined, error: head.error ?? error, isOutdated, hasOlder, readOlder };
+  return {
+    data: state?.entries,
+    answer: undefined,
+    error: head.error ?? error,
+    isOutdated,
+    hasOlder,
+    readOlder,
+  };
 }

@@ -14,7 +14,9 @@ export function Activity({ parts }: { parts: readonly string[] }) {
   const isAudit = parts[0] === "audit";
   return (
     <View title="Activity">
-      {mayAudit && <Tabs label="Logs" tabs={[CHANGES, AUDIT]} current={(isAudit ? AUDIT : CHANGES).title} />}
+      {mayAudit && (
+        <Tabs label="Logs" tabs={[CHANGES, AUDIT]} current={(isAudit ? AUDIT : CHANGES).title} />
+      )}
       {!isAudit && <Changes />}
       {isAudit && (mayAudit ? <Audit /> : <Empty>Your token may not read the audit log.</Empty>)}
     </View>

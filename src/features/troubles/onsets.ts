@@ -7,7 +7,7 @@
  *   O2  What is found while the server is still learning its state may be older. It gets the onset
  *       that the last run has saved, or else one that is marked as not known.
  */
-import type { Symptom } from "../../control/symptom.ts";
+import type { Symptom, Symptoms } from "../../control/symptom.ts";
 import { type TroubleKind, troubleKinds } from "../../control/trouble-kinds.ts";
 
 /** Queries per second by country. */
@@ -36,8 +36,8 @@ export interface OnsetsOptions {
 }
 
 export interface Onsets {
-  /** Takes all symptoms of one look, and yields between them. `ageMs`: since the start. */
-  note(symptoms: Iterable<Symptom>, nowMs: number, ageMs: number): Generator<void>;
+  /** Takes all symptoms of one look, and counts its steps. `ageMs`: since the start. */
+  note(symptoms: Symptoms, nowMs: number, ageMs: number): Generator<void, number>;
   book(): Book;
   /** Rises whenever `rows` has changed. */
   version(): number;
@@ -91,8 +91,11 @@ export function createOnsets(options: OnsetsOptions): Onsets {
   return {
     *note(symptoms, nowMs, ageMs) {
       const next = new Map<TroubleKind, Map<string, Noted>>();
-      let count = 0;
+      let [count, steps] = [0, 0];
       for (const found of symptoms) {
+        steps += 1;
+        yield;
+        if (found === null) continue;
         const { kind, subject, sinceMs } = found;
         const ofKind = next.get(kind) ?? new Map<string, Noted>();
         next.set(kind, ofKind);
@@ -107,11 +110,11 @@ export function createOnsets(options: OnsetsOptions): Onsets {
         if (onset !== known) version += 1;
         ofKind.set(subject, { symptom, onset });
         count += 1;
-        yield;
       }
       if (count !== size) version += 1;
       [book, size] = [next, count];
       learn(ageMs);
+      return steps;
     },
     book: () => book,
     version: () => version,

@@ -4,7 +4,7 @@
  * These looks only note onsets. Words and the affected clients are made for requests alone.
  */
 import { reasonOf } from "../../base/reason.ts";
-import type { Symptom } from "../../control/symptom.ts";
+import type { Symptoms } from "../../control/symptom.ts";
 import type { Traffic } from "../../control/traffic.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
 import type { Host } from "../../reload/service.ts";
@@ -29,7 +29,7 @@ export interface Watch {
   close(): Promise<void>;
 }
 
-/** From one look to the next: the least time, and more for each symptom. Milliseconds. */
+/** From one look to the next: the least time, and more for each step of the last one. Milliseconds. */
 const PAUSES = {
   calm: [5000, 1],
   hurried: [500, 0.2],
@@ -48,18 +48,16 @@ export function createWatch(host: Host): Watch {
   const onsets = createOnsets({ saved: new Map(saved.rows), trafficOf: earlier.of });
   const writes = saveOnsets(host, onsets, saved.rows.length > 0);
   const openedAt = now();
-  let [lookedAt, isHurried] = [Number.NEGATIVE_INFINITY, false];
+  let [lookedAt, steps, isHurried] = [Number.NEGATIVE_INFINITY, 0, false];
   let looking: Promise<void> | null = null;
 
-  const isDue = ([least, each]: readonly [number, number]): boolean => {
-    const symptoms = [...onsets.book().values()].reduce((sum, { size }) => sum + size, 0);
-    return now() >= lookedAt + least + each * symptoms;
-  };
+  const isDue = ([least, each]: readonly [number, number]): boolean =>
+    now() >= lookedAt + least + each * steps;
   const look = async (): Promise<void> => {
     isHurried = false;
     try {
       const lists = [steeringSymptoms(core), counters(), ...(await services.symptoms())];
-      await finishInSlices(onsets.note(chain(lists), Date.now(), now() - openedAt));
+      steps = await finishInSlices(onsets.note(chain(lists), Date.now(), now() - openedAt));
       earlier.remember(now());
     } finally {
       [lookedAt, looking] = [now(), null];
@@ -97,7 +95,7 @@ export function createWatch(host: Host): Watch {
   };
 }
 
-function* chain(lists: readonly Iterable<Symptom>[]): Generator<Symptom> {
+function* chain(lists: readonly Symptoms[]): Symptoms {
   for (const list of lists) yield* list;
 }
 

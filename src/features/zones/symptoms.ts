@@ -1,16 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Zones that are not served as they should be, for the list of troubles. */
 import { mainFault } from "../../base/faults.ts";
-import { type Symptom, warned } from "../../control/symptom.ts";
+import { type Symptoms, warned } from "../../control/symptom.ts";
 import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
 import type { Host } from "../../reload/service.ts";
 import { faultText } from "../../reload/unserved-text.ts";
 import { phaseOf } from "../../reload/zone-counts.ts";
 
+/** Zones between two pauses. */
+const STEP = 100;
+
 export function* zoneSymptoms(
   { loop, catalogs, storedZones }: Host,
   secondaries: ReadonlyMap<string, SecondaryStatus>,
-): Generator<Symptom> {
+): Symptoms {
   yield* warned("catalogs", catalogs.warnings());
   yield* warned("stored-changes", storedZones.warnings());
   const { unsettled } = loop.core.zones;
@@ -21,6 +24,7 @@ export function* zoneSymptoms(
     const { lastError = null, expiresAt = null } = secondaries.get(subject) ?? {};
     if (phase === "loading" && lastError === null) {
       count += 1;
+      if (count % STEP === 0) yield null;
       continue;
     }
     const fault = mainFault(record.phase === "loaded" ? loop.core.refusal : record.faults);

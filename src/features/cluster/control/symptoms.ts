@@ -33,15 +33,7 @@ export function watchFleet(
     asking = null;
     if (fleet.kind !== "answer") return void (last = warned("no-leader", [fleet.detail]));
     const cluster = fleet.value as ClusterDocument;
-    const { stale, failed } = zoneCounts(host.loop);
-    const own = {
-      startedAtMs: host.data.startedAtMs,
-      warnings: host.services.warnings(),
-      hasRefusal:
-        host.configuration.state.isRefused ||
-        stale + failed > 0 ||
-        host.loop.core.refusal.length > 0,
-    };
+    const own = ownOf(host);
     const staged = rollout.kind === "answer" ? (rollout.value as RolloutDocument) : null;
     last = [...fleetSymptoms(cluster, own), ...rolloutSymptoms(cluster, staged, Date.now())];
     dueAt = host.now() + FRESH_MS + EACH_MS * (cluster.subscribers?.length ?? 0);
@@ -58,9 +50,22 @@ export function watchFleet(
 /** What other services of this server report already. */
 export interface Own {
   readonly startedAtMs: number;
-  readonly warnings: readonly string[];
+  warnings(): readonly string[];
   /** It refuses its configuration, a zone or a table. */
-  readonly hasRefusal: boolean;
+  hasRefusal(): boolean;
+}
+
+/** Both functions count zones, and a calm cluster needs neither. */
+function ownOf({ data, services, configuration, loop }: Host): Own {
+  let warnings: readonly string[] | undefined;
+  return {
+    startedAtMs: data.startedAtMs,
+    warnings: () => (warnings ??= services.warnings()),
+    hasRefusal() {
+      const { stale, failed } = zoneCounts(loop);
+      return configuration.state.isRefused || stale + failed + loop.core.refusal.length > 0;
+    },
+  };
 }
 
 interface Server extends Standing {
@@ -109,7 +114,7 @@ const PARTS = {
 function* serverSymptoms(server: Server, cluster: ClusterDocument, own: Own): Generator<Symptom> {
   const { name: subject, revision, reasons, refused = 0, differs = [], report, store } = server;
   const isSelf = subject === cluster.name;
-  const isSaid = isSelf && (own.hasRefusal || cluster.trouble !== "");
+  const isSaid = isSelf && (cluster.trouble !== "" || (reasons.length > 0 && own.hasRefusal()));
   if (refused > 0 && !isSaid) {
     yield { kind: "server-refuses", subject, details: reasons, figures: { count: refused } };
   } else if (
@@ -132,7 +137,7 @@ function* serverSymptoms(server: Server, cluster: ClusterDocument, own: Own): Ge
   }
   // Of this server only the clock is missing in its own symptoms.
   const details = (report?.warnings ?? []).filter((one) =>
-    isSelf ? one.startsWith("its clock") : !own.warnings.includes(one),
+    isSelf ? one.startsWith("its clock") : !own.warnings().includes(one),
   );
   if (details.length > 0) yield { kind: "server-warns", subject, details };
 }
