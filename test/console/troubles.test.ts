@@ -45,7 +45,7 @@ test("troubles above every view", { skip: skipBrowser }, async (t) => {
 
   await t.test("a drain is a notice, and no alert", async () => {
     await cdn.api(`/api/v1/forced/drain?subject=syd&reason=${encodeURIComponent(NASTY)}`, "POST");
-    await sees(banner(page), /No troubles\s+POP syd is drained\s+for \d/);
+    await sees(banner(page), /No troubles\s+POP syd is drained\s+since \d\d:\d\d \(/);
     await banner(page).getByRole("button", { name: "Details" }).click();
     assert.ok((await item(page, "syd").innerText()).includes(NASTY));
     assert.equal(await page.locator("img").count(), 0);
@@ -62,7 +62,7 @@ test("troubles above every view", { skip: skipBrowser }, async (t) => {
     );
     await cdn.report("gru", "down");
     const gru = item(page, "POP gru is down");
-    await sees(gru, /for \d+ s[\s\S]*connection timed out/);
+    await sees(gru, /since \d\d:\d\d \(\d+ s\)[\s\S]*connection timed out/);
     await sees(
       gru,
       /www\.example\.org: [\d.]+ queries\/s before it failed\.\s+Brazil [\d.]+\/s → iad/,
@@ -116,7 +116,7 @@ async function nearlyAllDown(page: Page, cdn: Cdn): Promise<void> {
   const title = (await page.locator("h1").boundingBox())!;
   assert.ok(title.y < 0.6 * PHONE.height, `the view begins at ${title.y}`);
   await page.setViewportSize(DESKTOP);
-  await banner(page).getByRole("button", { name: "Fold" }).press("Enter");
-  await sees(banner(page), /^1 critical trouble, 3 warnings\s+8 POPs are down/);
+  await banner(page).getByRole("button", { name: "Collapse" }).press("Enter");
+  await sees(banner(page), /^1 critical, 3 warnings\s+8 POPs are down/);
   assert.equal(await item(page, "").count(), 0);
 }

@@ -60,7 +60,7 @@ export function Changes() {
     .filter(({ length }) => length > 0);
   return (
     <>
-      <div class="row">
+      <div class="row activity-filters">
         <Search label="Search the changes" value={find} onSearch={setFind} />
         <Select label="Kind" choices={KINDS} value={kind} onChoose={setKind} />
         <Switch label="Show" choices={SHOWS} value={show} onChoose={setShow} />
@@ -73,7 +73,7 @@ export function Changes() {
             lineOf={lineOf}
             log={log}
             empty={filter === "" ? "Nothing has changed its state yet." : "No change matches."}
-            end="This server keeps no older changes. Its log has them."
+            end="This server keeps no older changes."
           />
         )}
       </Await>

@@ -110,9 +110,11 @@ export function subjectOf({ kind, subject: id }: Change): { kind: string; id: st
   return { kind: scope ?? (id.includes("/") ? "endpoint" : kind), id: own };
 }
 
+const FINAL_DOT = /(?<=.)\.$/;
+
 export function subjectText(change: Change): string {
   const { kind, id } = subjectOf(change);
-  return `${NOUNS[kind]?.[0] ?? kind} ${id}`.trim();
+  return `${NOUNS[kind]?.[0] ?? kind} ${id.replace(FINAL_DOT, "")}`.trim();
 }
 
 const FORCED: Readonly<Record<string, string>> = {
@@ -144,7 +146,7 @@ export function headlineOf(group: Group): Headline {
   const rank = (one: Change): number => SEVERITY.indexOf(toneOfChange(one));
   const worst = ends.reduce((a, b) => (rank(b) < rank(a) ? b : a));
   const same = ends.filter(({ to }) => bare(to) === bare(worst.to));
-  const names = same.slice(0, NAMED_MAX).map((one) => subjectOf(one).id);
+  const names = same.slice(0, NAMED_MAX).map((one) => subjectOf(one).id.replace(FINAL_DOT, ""));
   const rest = same.length > NAMED_MAX ? ` and ${numberText(same.length - NAMED_MAX)} more` : "";
   const noun = NOUNS[subjectOf(worst).kind]?.[1] ?? kind;
   const cause = kind === "pop" ? ofKind(group, "endpoint")[0]?.reason : "";

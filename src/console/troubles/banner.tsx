@@ -117,7 +117,7 @@ function Buttons(props: {
           class="small"
           onClick={() => set(extent === "folded" ? "worst" : "folded")}
         >
-          {extent === "folded" ? "Unfold" : "Fold"}
+          {extent === "folded" ? "Expand" : "Collapse"}
         </button>
       )}
     </span>

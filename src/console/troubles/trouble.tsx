@@ -83,13 +83,16 @@ export function TroubleItem(props: Props) {
   );
 }
 
+const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "short" });
+
 export function Since({ trouble: { since, isSinceKnown } }: { trouble: Trouble }) {
-  const secs = Math.max(1, (useNow() - Date.parse(since)) / 1000);
-  const title = `Since ${timeText(since)}${isSinceKnown ? "" : " or earlier: its start is not known"}`;
+  const [at, now] = [new Date(since), useNow()];
+  const isToday = at.toDateString() === new Date(now).toDateString();
+  const lasted = durationText(Math.max(1, (now - at.getTime()) / 1000));
   return (
-    <time class="trouble-since" dateTime={since} title={title}>
-      for {isSinceKnown ? "" : "at least "}
-      {durationText(secs)}
+    <time class="trouble-since" dateTime={since} title={timeText(since)}>
+      since {isToday ? clock.format(at) : timeText(since).slice(0, -3)}{" "}
+      {isSinceKnown ? `(${lasted})` : "or earlier"}
     </time>
   );
 }

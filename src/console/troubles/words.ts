@@ -67,13 +67,15 @@ export function placeOf(kind: string, { kind: of, id }: Subject): Place | null {
   }
 }
 
-/** `1 critical trouble, 2 warnings`. */
+/** `1 critical, 2 warnings`. */
 export function summaryText(troubles: readonly Trouble[]): string {
-  const nouns = { critical: "critical trouble", warning: "warning", notice: "notice" };
+  const nouns = { critical: "critical", warning: "warning", notice: "notice" };
   return Object.entries(nouns)
     .flatMap(([severity, noun]) => {
       const { length } = troubles.filter((one) => one.severity === severity);
-      return length === 0 ? [] : countText(length, noun);
+      return length === 0
+        ? []
+        : countText(length, noun, severity === "critical" ? noun : undefined);
     })
     .join(", ");
 }

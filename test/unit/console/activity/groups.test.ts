@@ -43,7 +43,7 @@ test("a POP that fails machine by machine is one row, and the next POP another",
   assert.deepEqual(rows, [
     "POP fra up 2",
     "POP fra degraded 2!",
-    "Zone a. loaded 1",
+    "Zone a loaded 1",
     "POP gru down 6!",
   ]);
 });
@@ -63,5 +63,5 @@ test("a drain is no problem, unless nothing is left", () => {
 
 test("many zones with one fate are one row", () => {
   const zones = [1, 2, 3, 4, 5].map((i) => `${i} zone z${i}. loaded stale`);
-  assert.deepEqual(rowsOf(...zones), ["Zones z1., z2., z3. and 2 more stale 5!"]);
+  assert.deepEqual(rowsOf(...zones), ["Zones z1, z2, z3 and 2 more stale 5!"]);
 });
