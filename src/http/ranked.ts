@@ -5,7 +5,7 @@ import { LIMIT_MAX, pageQuery, partReply } from "./paging.ts";
 import type { Reply } from "./problem.ts";
 
 export const rankedQuery = pageQuery.extend({
-  find: z.string().max(256).optional().describe("Only entries with this text, in any case."),
+  find: z.string().max(1024).optional().describe("Only entries with this text, in any case."),
   order: z.enum(["id", "trouble"]).optional().describe("`trouble`: the worst first, then by id."),
 });
 

@@ -107,17 +107,20 @@ function Review({ first, back, close, onDone }: Ending & { first: Trial; back: (
   );
 }
 
-function tellDone({ kind, id, before, replace }: ResourceEdit, result: ResultDocument): void {
+function tellDone(
+  { kind, id, before, replace, reset }: ResourceEdit,
+  result: ResultDocument,
+): void {
   const [old, now] = [before?.value ?? null, result.resources[0]!];
   const what = `${KIND_WORDS[kind]} ${id}`;
   const verb = now.value === null ? "deleted" : old === null ? "created" : "changed";
   const { absent, warnings } = result;
   const text = [
-    `The ${what} is ${verb}.`,
+    `The ${what} is ${reset ? "as the files say" : verb}.`,
     ...(absent.length > 0 ? [`Not reached, and changed later: ${absent.join(", ")}.`] : []),
     ...warnings.slice(0, 2).map((one) => `Warning: ${one}.`),
   ].join(" ");
   const undo = async () => reviewChange(`Undo: ${what}`, { kind, id, before: now, value: old });
-  // The records that were replaced would not come back.
-  tell(text, replace ? undefined : undo);
+  // Records that were replaced would not come back, nor would a change that was not served.
+  tell(text, replace || before?.problem ? undefined : undo);
 }

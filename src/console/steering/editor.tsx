@@ -187,7 +187,8 @@ function KeyField({ row, base, typed, onInput }: KeyFieldProps) {
   const { key, label, type, hint, otherwise = "", isRequired = false, choices, refers, owns } = row;
   const ids = useIds(refers);
   const written = key === "id" || key === "pool" ? "" : fieldText(row, base);
-  if (written === null) return null;
+  const isInRules = "match" in base && ["pools", "shares", "overflow"].includes(key);
+  if (written === null || (isInRules && written === "")) return null;
   const value = typed ?? written;
   const head = type === "list" ? value.replace(/[^\s,]*$/, "") : "";
   // The default needs no key.

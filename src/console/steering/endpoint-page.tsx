@@ -9,10 +9,10 @@ import { Await } from "../parts/problem.tsx";
 import { Table } from "../parts/table.tsx";
 import { Ago, Badge } from "../parts/values.tsx";
 import { numberText, timeText, toneOf } from "../parts/words.ts";
-import { EndpointForce, isWritten, Status, Strip } from "./endpoints.tsx";
+import { Answers, EndpointForce, isWritten, Status, Strip } from "./endpoints.tsx";
 import { Links, Load, To, tabOf } from "./frame.tsx";
 import { Definition, DeleteButton, EditButton } from "./origin.tsx";
-import { answerTexts, findingsOf } from "./words.ts";
+import { findingsOf } from "./words.ts";
 
 /** The addresses of a host name follow it in the list. */
 const LISTED_MAX = 20;
@@ -59,11 +59,7 @@ function Details({ one, members }: { one: EndpointStatus; members: readonly stri
       <Card title="Endpoint">
         <Facts
           facts={{
-            Answer: answerTexts(one).map((text) => (
-              <div key={text} class="mono">
-                {text}
-              </div>
-            )),
+            Answer: <Answers of={one} />,
             Pool: <To kind="pools" id={one.pool} />,
             POP: <To kind="pops" id={one.pop} />,
             Weight: weight === 0 ? "0, a standby" : weight,

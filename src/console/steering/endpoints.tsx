@@ -52,7 +52,7 @@ export function Status({ of: { status, history } }: { of: EndpointStatus }) {
   );
 }
 
-export function fullRatioOf({ load }: EndpointStatus): number | null {
+function fullRatioOf({ load }: EndpointStatus): number | null {
   const all = load ? [load, ...(load.resources ?? [])] : [];
   const ratios = all.flatMap(({ value, capacity }) =>
     value !== null && capacity ? value / capacity : [],
@@ -80,12 +80,13 @@ export function EndpointForce({ of: { endpoint, forced } }: { of: EndpointStatus
   return <ForceButton subject={endpoint} isForced={isForced} />;
 }
 
-const linesOf = (texts: readonly string[], style = "") =>
-  texts.map((text) => (
-    <div key={text} class={style}>
+export function Answers({ of }: { of: EndpointStatus }) {
+  return answerTexts(of).map((text) => (
+    <div key={text} class="mono steering-answer">
       {text}
     </div>
   ));
+}
 
 function columnsOf(
   rows: readonly EndpointStatus[],
@@ -106,10 +107,10 @@ function columnsOf(
     rows.some((one) => findingsOf(one).length > 0) && {
       title: "Why",
       kind: "long",
-      cell: (one) => linesOf(findingsOf(one)),
+      cell: (one) => findingsOf(one).join("; "),
     },
     hasPop && { title: "POP", cell: ({ pop }) => <To kind="pops" id={pop} /> },
-    { title: "Answer", cell: (one) => linesOf(answerTexts(one), "mono steering-answer") },
+    { title: "Answer", cell: (one) => <Answers of={one} /> },
     {
       title: "Weight",
       kind: "number",

@@ -3,12 +3,12 @@
 import { isStagedId } from "../../base/staged-id.ts";
 import type { ResourceDocument } from "../../features/resources/documents.ts";
 import { href } from "../data/address.ts";
-import { useMay } from "../data/caller.ts";
+import { useCaller, useMay } from "../data/caller.ts";
 import { apiPath, refusalOf } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { tell } from "../parts/dialog.tsx";
 import type { Values } from "../parts/form.tsx";
-import { Card, Notice, View } from "../parts/layout.tsx";
+import { Card, Empty, Notice, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Pager, Table, useCursor } from "../parts/table.tsx";
 import { Badge } from "../parts/values.tsx";
@@ -27,8 +27,8 @@ interface Named {
 
 /** A probe can read from any service that the server reaches, so it needs the role admin. */
 function useMayChange(kind: Kind): boolean {
-  const may = useMay();
-  return may("changeResources") && (kind !== "probes" || may("stop"));
+  const { role } = useCaller();
+  return useMay()("changeResources") && (kind !== "probes" || role === "admin");
 }
 
 /** A change starts from the present version, not from that of the last poll. */
@@ -215,28 +215,42 @@ const TITLES: Readonly<Record<Kind, string>> = {
   names: "Steered names",
 };
 
+/** Nothing if all of this kind is as the files have it. */
 function ChangedCard({ kind }: { kind: Kind }) {
+  const { data, error } = useResources(kind, true).list;
+  if (!data?.length && error === null) return null;
   return (
     <Card title={TITLES[kind]}>
-      <ResourceTable label={TITLES[kind]} kind={kind} changed empty="As in the files." />
+      <ResourceTable label={TITLES[kind]} kind={kind} changed empty="There are no more." />
     </Card>
   );
 }
 
 export function Changes() {
+  const any = useDocument<unknown[]>(
+    apiPath(["resources"], { changed: true, limit: 1 }),
+    RARELY_MS,
+  );
   const kinds = Object.keys(TITLES) as Kind[];
-  const lists = kinds.map((kind) => useResources(kind, true).list);
-  const shown = kinds.filter((_, i) => lists[i]!.data?.length !== 0);
   return (
     <View title="Differences from the files" up={{ ...tabOf("Policies"), title: "Steering" }}>
-      <p class="soft">
-        {shown.length === 0
-          ? "Steering is served as the configuration files have it."
-          : "Made, changed or deleted at run time. Each change counts until the files say something else about the same resource."}
-      </p>
-      {shown.map((kind) => (
-        <ChangedCard key={kind} kind={kind} />
-      ))}
+      <Await of={any}>
+        {({ length }) =>
+          length === 0 ? (
+            <Empty>Steering is served as the configuration files have it.</Empty>
+          ) : (
+            <>
+              <p class="soft">
+                Made, changed or deleted at run time. Each change counts until the files say
+                something else about the same resource.
+              </p>
+              {kinds.map((kind) => (
+                <ChangedCard key={kind} kind={kind} />
+              ))}
+            </>
+          )
+        }
+      </Await>
     </View>
   );
 }

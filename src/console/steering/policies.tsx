@@ -102,6 +102,13 @@ export function Policies() {
 export function PolicyPage({ id }: { id: string }) {
   const policy = useDocument<PolicySummary>(apiPath(["steering", "policies", id]));
   const up = tabOf("Policies");
+  const rate = policy.data?.queriesPerSecond ?? null;
+  const note = policy.data && (
+    <>
+      <Health of={policy.data.endpoints} />
+      {rate !== null && <span class="soft">{rateText(rate).replace("/", " queries/")}</span>}
+    </>
+  );
   const actions = policy.data && (
     <>
       <a class="button" href={href(["steering", "explain"], { policy: id })}>
@@ -112,12 +119,7 @@ export function PolicyPage({ id }: { id: string }) {
     </>
   );
   return (
-    <View
-      title={id}
-      up={up}
-      note={policy.data && <Health of={policy.data.endpoints} />}
-      actions={actions}
-    >
+    <View title={id} up={up} note={note} actions={actions}>
       <Await of={policy}>
         {(one) => (
           <>
@@ -148,7 +150,6 @@ function Behaviour({ policy }: { policy: PolicySummary }) {
       <Facts
         facts={{
           Pools: !hasRegions && <Steps rule={rules[0]!} />,
-          Queries: rateText(policy.queriesPerSecond),
           "Clients get": orderText(policy),
           "An answer has": answerText(policy),
           TTL: `${numberText(ttlSecs)} s, and ${numberText(ttlDegradedSecs)} s after a failure`,

@@ -96,17 +96,19 @@ function Differences({ label, before, after }: { label: string; before: unknown;
   const nameOf = ({ path: [first = "", ...rest] }: Difference): string =>
     [KEY_WORDS.get(first) ?? (first || "Steering"), ...rest].join(" › ");
   return (
-    <Table
-      label={label}
-      rows={rows}
-      keyOf={({ path }) => path.join(" ")}
-      pageSize={12}
-      empty=""
-      columns={[
-        { title: "Setting", kind: "name", cell: nameOf },
-        before !== null && side("Before", "before"),
-        after !== null && side("After", "after"),
-      ]}
-    />
+    <div class="steering-differences">
+      <Table
+        label={label}
+        rows={rows}
+        keyOf={({ path }) => path.join(" ")}
+        pageSize={12}
+        empty=""
+        columns={[
+          { title: "Setting", kind: "name", cell: nameOf },
+          before !== null && side("Before", "before"),
+          after !== null && side("After", "after"),
+        ]}
+      />
+    </div>
   );
 }
