@@ -15,7 +15,7 @@ import {
 import { until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
 import { addresses, targetsText } from "../support/discovery.ts";
-import { type Cdn, clientIn, startCdn } from "./cdn.ts";
+import { type Cdn, cdnSections, clientIn, startCdn } from "./cdn.ts";
 
 async function startWorld(t: TestContext): Promise<Cdn> {
   const resolver = await startAliasResolver(t, { "cdn.test.": ["198.51.100.1"] });
@@ -24,8 +24,8 @@ async function startWorld(t: TestContext): Promise<Cdn> {
     resolvers: [resolver.address],
     apiAccess: { tokens: { tv: { role: "read", sha256 } } },
   };
-  let sections;
-  const cdn = await startCdn(t, (given) => (sections = { ...given, node }));
+  const sections = { ...cdnSections(), node };
+  const cdn = await startCdn(t, () => sections);
   cdn.site.write("eu.json", targetsText([...addresses(10, 101), "10.0.0.1"]));
   cdn.site.write("example.net.zone", zoneText(8, "shop ALIAS cdn.test.\nold ALIAS dead.test."));
   const rented = { endpoints: { cdn: { pop: "iad", host: "cdn.test" } } };
@@ -77,6 +77,7 @@ async function lists({ cdn, page, open, table, button }: Tools): Promise<void> {
     table("Endpoints").getByRole("row").nth(7),
     /www\/waw1\s+draining[\s\S]*by ann.*: <img src/,
   );
+  await button(/^End.*www\/waw1/).waitFor();
   await sees(page, /Page 1, 61 in all/);
   await assertSoundEverywhere(page);
   await button("Next").click();

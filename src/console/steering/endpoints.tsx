@@ -46,8 +46,8 @@ export function Status({ of: { status, history } }: { of: EndpointStatus }) {
   if (status === "up") return <span class="good">up</span>;
   return (
     <>
-      <Badge tone={toneOf(status)}>{status}</Badge>{" "}
-      <span class="hint">{since && <Ago at={since} />}</span>
+      <Badge tone={toneOf(status)}>{status}</Badge>
+      <span class="hint steering-since">{since && <Ago at={since} />}</span>
     </>
   );
 }
