@@ -441,7 +441,6 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/alias/routes.ts": "test/console/steering.test.ts lists the targets",
   "src/control/schema-endpoints.ts": "test/console/steering.test.ts shows these fields",
   "src/control/endpoint-summary.ts": "test/unit/features/steering/summaries.test.ts",
-  "src/console/steering/trial.ts": "test/console/steering.test.ts makes each kind of change",
   "src/features/probes/routes.ts": "test/unit/api/routes.test.ts calls each row",
   "src/features/probes/service.ts": "test/e2e/probes.test.ts and load-push.test.ts list endpoints",
   "src/features/redirect/service.ts": "test/e2e/select.test.ts asks a running server",

@@ -29,7 +29,7 @@ export function openEditor(kind: Kind, before: ResourceDocument | null, given: V
   openDialog({
     title: before === null ? `New ${word}` : `Edit ${word} ${before.id}`,
     isWide: true,
-    content: (close) => <Editor {...{ kind, before, given, close }} />,
+    content: (close) => <Editor kind={kind} before={before} given={given} close={close} />,
   });
 }
 
@@ -197,7 +197,13 @@ function KeyField({ row, base, typed, onInput }: KeyFieldProps) {
   });
   return (
     <Field
-      {...{ label, name: key, value, hint, isRequired, onInput, placeholder: otherwise }}
+      label={label}
+      name={key}
+      value={value}
+      hint={hint}
+      isRequired={isRequired}
+      onInput={onInput}
+      placeholder={otherwise}
       {...(choices && { choices: titles })}
       {...(refers && { suggestions: ids.map((id) => head + id) })}
       {...(owns && { owns: (field: string) => owns.test(field) })}

@@ -178,7 +178,9 @@ function ResourceTable(props: { label: string; kind: Kind; changed: boolean; emp
       {(rows) => (
         <div>
           <Table
-            {...{ label, rows, empty }}
+            label={label}
+            rows={rows}
+            empty={empty}
             keyOf={({ id, zone }) => `${id} ${zone}`}
             toneOf={({ problem, source }) => (problem || source === "held" ? "warn" : "")}
             columns={[
@@ -200,7 +202,7 @@ export function ResourceCard(props: { title: string; kind: Kind; empty: string }
   const { title, kind, empty } = props;
   return (
     <Card title={title} actions={<NewButton kind={kind} />}>
-      <ResourceTable {...{ label: title, kind, empty }} changed={false} />
+      <ResourceTable label={title} kind={kind} empty={empty} changed={false} />
     </Card>
   );
 }

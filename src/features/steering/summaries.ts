@@ -91,7 +91,9 @@ export function poolSummaries(core: ControlCore): readonly Summary<PoolSummary>[
         pool: id,
         ...health,
         targetRatio: index.pools.get(id)!.targetRatio,
-        ...{ probes, load, sources: discover },
+        probes,
+        load,
+        sources: discover,
         policyCount: users.length,
         policies: users.slice(0, isWhole ? NAMED_MAX : LISTED_MAX),
         popCount: byPop.size,
@@ -132,14 +134,26 @@ export function policySummaries(
       const isLast = ({ location }: GeoMatch): number => Number(location === "default");
       const rows = isWhole ? match.toSorted((a, b) => isLast(a) - isLast(b)) : match.filter(isLast);
       return {
-        ...{ policy: id, map, names: nameCountsOf(desired.zones).get(id) ?? 0 },
+        policy: id,
+        map,
+        names: nameCountsOf(desired.zones).get(id) ?? 0,
         usedBy: (ofPolicy.get(id) ?? []).slice(0, isWhole ? NAMED_MAX : LISTED_MAX),
         queriesPerSecond: rateOf(id),
-        ...{ endpoints, ruleCount: match.length, rules: rows.map(ruleOf), order, spread },
+        endpoints,
+        ruleCount: match.length,
+        rules: rows.map(ruleOf),
+        order,
+        spread,
         ...(scorer && { scorer }),
         ...(allocator && { allocator }),
         ...(strategy && { strategy }),
-        ...{ picker, answers, allDown, client, ttlSecs, ttlDegradedSecs, slowStartSecs },
+        picker,
+        answers,
+        allDown,
+        client,
+        ttlSecs,
+        ttlDegradedSecs,
+        slowStartSecs,
       };
     };
     const words = () => [id, ...pools.get(id)!].join(" ");
