@@ -185,7 +185,7 @@ async function showServers(page: Page, cluster: Cluster): Promise<void> {
 async function signIn(page: Page, cluster: Cluster): Promise<void> {
   await sees(page, /Promote and abort need the role admin, and you have the role operate/);
   await sees(page, /1 file differs from revision 2\.\s+azimuth\.yaml/);
-  assert.doesNotMatch(await page.locator("main").innerText(), /192\.0\.2/);
+  assert.doesNotMatch(await page.locator("main").textContent(), /192\.0\.2/);
   assert.equal(await page.getByRole("button", { name: /Abort|Promote/ }).count(), 0);
   assert.equal((await httpRequest(`${cluster.url("ns1")}/api/v1/revisions/3/diff`)).status, 403);
   await assertSoundEverywhere(page);

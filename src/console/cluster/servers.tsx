@@ -93,7 +93,12 @@ function Members({ cluster }: Props) {
         <FollowersTile cluster={cluster} />
       </dl>
       <Card title="Servers">
-        <ServerTable label="Servers" role="Role" servers={membersOf(cluster)} cluster={cluster} />
+        <ServerTable
+          label="Servers"
+          roleTitle="Role"
+          servers={membersOf(cluster)}
+          cluster={cluster}
+        />
       </Card>
     </>
   );
@@ -159,7 +164,12 @@ function Following({ cluster }: Props) {
         <FollowersTile cluster={cluster} />
       </dl>
       <Card title="What it serves">
-        <ServerTable label="What it serves" role="Follows" servers={[self]} cluster={cluster} />
+        <ServerTable
+          label="What it serves"
+          roleTitle="Follows"
+          servers={[self]}
+          cluster={cluster}
+        />
         <WhereToChange cluster={cluster} />
       </Card>
     </>
@@ -173,7 +183,7 @@ function Followers({ cluster, pager }: Paged) {
     <Card title="Followers" actions={search}>
       <ServerTable
         label="Followers"
-        role="Follows"
+        roleTitle="Follows"
         servers={followersOf(cluster)}
         cluster={cluster}
       />
@@ -182,7 +192,9 @@ function Followers({ cluster, pager }: Paged) {
   );
 }
 
-function ServerTable(props: Props & { label: string; role: string; servers: readonly Server[] }) {
+function ServerTable(
+  props: Props & { label: string; roleTitle: string; servers: readonly Server[] },
+) {
   const { cluster } = props;
   const seen = useRef<Sightings>(new Map());
   const { rows, sightings } = judge(props.servers, cluster, seen.current, useNow(2000));
@@ -195,7 +207,7 @@ function ServerTable(props: Props & { label: string; role: string; servers: read
   const columns: readonly (Column<Judged> | false)[] = [
     { title: "Server", kind: "name", cell: name },
     { title: "State", cell: stateCell },
-    { title: props.role, cell: ({ role }) => role },
+    { title: props.roleTitle, cell: ({ role }) => role },
     { title: "Revision", cell: revisionCell },
     { title: "Version", cell: ({ report }) => report?.digest?.version },
     rows.some(({ store }) => store?.version) && { title: "Store", cell: storeCell },
