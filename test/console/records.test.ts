@@ -116,7 +116,7 @@ async function readTable({ page, table, button, open, other }: Hands) {
     await table.getByRole("link", { name: "Steered names" }).getAttribute("href"),
     "#/zones/example.org./steered",
   );
-  assert.doesNotMatch(await table.innerText(), /198\.51\.100\.9/);
+  assert.doesNotMatch(await table.textContent(), /198\.51\.100\.9/);
   await button("Show all 9").click();
   await sees(table, /198\.51\.100\.9/);
   await other("nasty", "TXT", NASTY);
@@ -359,7 +359,7 @@ async function meetConflict({
 
 async function editSigned({ page, button, open, send, table, server }: Hands) {
   await open("signed.test");
-  assert.doesNotMatch(await table.innerText(), /DNSKEY|RRSIG|NSEC/);
+  assert.doesNotMatch(await table.textContent(), /DNSKEY|RRSIG|NSEC/);
   await button("Add record").click();
   await send({ Name: "new", "IPv4 address": "192.0.2.1" }, /Added new\.signed\.test A/);
   assert.deepEqual(await ask(server.v4, "new.signed.test"), ["192.0.2.1"]);

@@ -22,7 +22,7 @@ const SHARED = {
 
 export async function createRecordCluster(
   t: TestContext,
-  options: Pick<ClusterOptions, "names" | "more" | "etcd">,
+  options: Pick<ClusterOptions, "names" | "more" | "etcd" | "api">,
   others: readonly string[],
   settings: object = {},
 ) {

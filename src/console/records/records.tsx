@@ -20,6 +20,8 @@ const PAGE_SIZE = 50;
 const READ_ONLY: Readonly<Record<NonNullable<RecordState["readOnly"]>, string>> = {
   secondary: "This is a secondary zone. Change its records on the primary server.",
   catalog: "This is a catalog. Its records follow the list of zones.",
+  follower:
+    "This server only follows the cluster. Change records in the console of one of its servers.",
   "signed-elsewhere":
     "This zone is signed elsewhere, and a change would break its signatures. Change it where it is signed.",
 };

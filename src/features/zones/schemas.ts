@@ -96,9 +96,9 @@ export const recordStateDocument = {
     defaultTtl: z.int().nonnegative().describe("Seconds, for a new set that is given none."),
     signed: z.boolean().describe("The zone is served with signatures."),
     readOnly: z
-      .enum(["secondary", "catalog", "signed-elsewhere"])
+      .enum(["secondary", "catalog", "signed-elsewhere", "follower"])
       .optional()
-      .describe("Why nobody can change the records."),
+      .describe("Why nobody can change the records on this server."),
   }),
 };
 

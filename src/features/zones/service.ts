@@ -154,7 +154,8 @@ export const service = defineService("zones", (host): ZoneService => {
   };
 });
 
-function recordReaders({ memory, loop, configuration }: Host) {
+function recordReaders({ memory, loop, configuration, data }: Host) {
+  const isFollower = "follow" in (data.node.cluster ?? {});
   const defaultTtl = () => configuration.desired().zoneTemplate?.ttlSecs ?? TEMPLATE_TTL_SECS;
   return {
     defaultTtl,
@@ -164,7 +165,8 @@ function recordReaders({ memory, loop, configuration }: Host) {
     recordState(apex) {
       const zone = loop.core.zones.get(apex)?.zone;
       const state = zone && recordState(memory, zone);
-      return state ? { ...state, defaultTtl: defaultTtl() } : null;
+      if (!state) return null;
+      return { ...(isFollower && { readOnly: "follower" }), ...state, defaultTtl: defaultTtl() };
     },
   } satisfies Partial<ZoneService>;
 }

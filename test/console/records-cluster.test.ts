@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Records in the consoles of a cluster: on a follower, and while a server is dead. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { openConsole, sees, skipBrowser } from "../support/browser.ts";
+import { makeSubscriber } from "../support/follow.ts";
+import { freePort } from "../support/ports.ts";
+import { createRecordCluster } from "../support/record-cluster.ts";
+
+test("a follower only reads, and a change names a dead server", {
+  skip: skipBrowser,
+}, async (t) => {
+  const ports = { one: await freePort(), edge: await freePort() };
+  const names = ["one", "two", "three"];
+  const api = (name: string) => (name in ports ? `127.0.0.1:${ports[name]}` : "off");
+  const world = await createRecordCluster(t, { names, api }, ["edge"]);
+  const { cluster, site, addressAt } = world;
+  makeSubscriber(cluster, "edge", { follow: ["one", "two"] });
+  for (const name of [...names, "edge"]) cluster.start(name);
+  await cluster.until("one", ({ trouble }) => !trouble);
+  await world.apply("one", 1, "app A 192.0.2.1");
+  await world.serve(["edge"], { app: "192.0.2.1" });
+  const page = await openConsole(site, `http://${api("edge")}/#/zones/example.org`);
+  const button = (name: string) => page.getByRole("button", { name, exact: true });
+  await sees(
+    page.getByRole("region", { name: "Records" }),
+    /only follows the cluster.*192\.0\.2\.1/s,
+  );
+  assert.equal(await button("Edit app A").count(), 0);
+  await page.goto(`http://${api("one")}/#/zones/example.org`);
+  await button("Edit app A").click();
+  await page.getByLabel("IPv4 address").fill("192.0.2.2");
+  assert.equal((await world.put("two", "app", "192.0.2.3")).status, 200);
+  await button("Save").click();
+  await sees(page.getByRole("dialog"), /Theirs.*192\.0\.2\.3/s);
+
+  await cluster.end("three");
+  await cluster.until("one", ({ leader }) => ["one", "two"].includes(leader));
+  await button("Overwrite theirs").click();
+  const messages = page.getByRole("log", { name: "Messages" });
+  await sees(messages, /Changed app\.example\.org A\. Not reached: three\./);
+  assert.deepEqual(
+    [await addressAt("one", "app"), await addressAt("edge", "app")],
+    ["192.0.2.2", "192.0.2.2"],
+  );
+  await button("Undo").click();
+  await sees(messages, /Undone: .* Not reached: three\./);
+  assert.equal(await addressAt("two", "app"), "192.0.2.3");
+});
