@@ -162,6 +162,16 @@ function compare(
       return found;
     };
   });
+  const known = new Map<Served, Map<Served, string[] | null>>();
+  /** The regions of the move between these two; null if that is none. */
+  const regionsOf = (old: Served, next: Served): string[] | null => {
+    const [from, to, fromPools, toPools] = [old.pops, next.pops, old.pools, next.pools];
+    if (from.join() === to.join() && fromPools.join() === toPools.join()) return null;
+    const key = [from, to, fromPools, toPools].join(">");
+    const move = moves.get(key) ?? { from, to, fromPools, toPools, regions: [] };
+    moves.set(key, move);
+    return move.regions;
+  };
   structure.regions.forEach(({ name }, region) => {
     const [old, next] = sides.map((servedAt) => servedAt(region));
     for (const words of lossesOf(old!, next!).map(leftWords)) {
@@ -169,12 +179,10 @@ function compare(
       left.set(words, losing);
       losing.push(region);
     }
-    const [from, to, fromPools, toPools] = [old!.pops, next!.pops, old!.pools, next!.pools];
-    if (from.join() === to.join() && fromPools.join() === toPools.join()) return;
-    const key = [from, to, fromPools, toPools].join(">");
-    const move = moves.get(key) ?? { from, to, fromPools, toPools, regions: [] };
-    moves.set(key, move);
-    move.regions.push(name);
+    const own = known.get(old!) ?? new Map<Served, string[] | null>();
+    known.set(old!, own);
+    if (!own.has(next!)) own.set(next!, regionsOf(old!, next!));
+    own.get(next!)?.push(name);
   });
   const sorted = [...moves.values()].sort((a, b) => b.regions.length - a.regions.length);
   const losses = [...left].map(

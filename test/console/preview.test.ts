@@ -199,7 +199,7 @@ async function resume({ cdn, dialog, ...does }: Driver) {
   assert.doesNotMatch(await brazilian(), /\.5\d$/);
   await does.confirm("Resume POP gru");
   await sees(does.messages, /3 endpoints of pop:gru get clients again/);
-  assert.match(await brazilian(), /\.5\d$/);
+  await until("São Paulo serves", async () => /\.5\d$/.test(await brazilian()));
 }
 
 async function failToSave({ cdn, ...does }: Driver) {

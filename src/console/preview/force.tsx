@@ -37,7 +37,7 @@ export function ForceButton(props: { subject: string; isForced: boolean }) {
   return (
     <button
       type="button"
-      class="small"
+      class="small force-button"
       aria-label={isOthers ? `Change state of ${nameOf(subject)}` : orderText(action, own, subject)}
       onClick={() => openForce(subject)}
     >

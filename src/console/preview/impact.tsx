@@ -28,7 +28,7 @@ export function ImpactView({ impact }: { impact: Impact | undefined }) {
       <p class="impact-summary" role="status">
         {summaryText(impact)}
       </p>
-      {lost.regions > 0 && (
+      {lost.regions > 0 && impact.moved.regions > 0 && (
         <Notice tone="bad">
           <p>
             <strong>No endpoint in service is left</strong> for {sumText(lost, all)}.
@@ -59,35 +59,39 @@ export function ImpactView({ impact }: { impact: Impact | undefined }) {
   );
 }
 
-function sourceText({ server, queriesPerSecond, moves, pops }: Impact): string {
-  if (moves.length + pops.length === 0) return "";
+function sourceText({ server, queriesPerSecond, moves, pops, endpoints }: Impact): string {
+  if (moves.length + pops.length + endpoints.length === 0) return "";
   const traffic =
     queriesPerSecond === null
       ? `${server} has no steered queries now, so regions are in the order of their size.`
       : `Queries are those that ${server} answered in the last half minute.`;
-  const hasLoad = pops.some(({ after }) => after.fullRatio !== null);
-  return hasLoad ? traffic : `${traffic} Without load reports it is not known how full POPs get.`;
+  const hasLoad = pops.length === 0 || pops.some(({ after }) => after.fullRatio !== null);
+  return hasLoad
+    ? traffic
+    : `${traffic} How full these POPs get is not known: that needs load reports and capacities.`;
 }
 
+type Figure = "queriesPerSecond" | "fullRatio";
 type Row = Sides & { readonly name: string };
 
 function Receivers({ kind, rows, more }: { kind: string; rows: readonly Row[]; more: number }) {
-  const has = (key: keyof Row["after"]): boolean =>
+  const has = (key: Figure): boolean =>
     rows.some(({ before, after }) => (before[key] ?? after[key]) !== null);
   const [hasRate, hasLoad] = [has("queriesPerSecond"), has("fullRatio")];
   if (!hasRate && !hasLoad) return null;
-  const most = Math.max(
-    ...rows.flatMap(({ before, after }) => [before, after].map((one) => one.queriesPerSecond ?? 0)),
-  );
+  const most = (key: Figure): number =>
+    Math.max(...rows.flatMap(({ before, after }) => [before[key] ?? 0, after[key] ?? 0]));
   const columns: (Column<Row> | false)[] = [
     { title: kind, kind: "name", cell: ({ name }) => name },
     hasRate && {
       title: "Queries/s",
-      cell: (row) => <Change row={row} of="queriesPerSecond" whole={hasLoad ? null : most} />,
+      cell: (row) => (
+        <Change row={row} of="queriesPerSecond" whole={hasLoad ? null : most("queriesPerSecond")} />
+      ),
     },
     hasLoad && {
       title: "Load of capacity",
-      cell: (row) => <Change row={row} of="fullRatio" whole={1} />,
+      cell: (row) => <Change row={row} of="fullRatio" whole={Math.max(1, most("fullRatio"))} />,
     },
   ];
   return (
@@ -107,8 +111,8 @@ function Receivers({ kind, rows, more }: { kind: string; rows: readonly Row[]; m
 }
 
 /** `whole` fills the bar; null for no bar. */
-function Change({ row, of, whole }: { row: Row; of: keyof Row["after"]; whole: number | null }) {
-  const [before, after] = [row.before[of], row.after[of]] as (number | null)[];
+function Change({ row, of, whole }: { row: Row; of: Figure; whole: number | null }) {
+  const [before, after] = [row.before[of], row.after[of]];
   const isLoad = of === "fullRatio";
   const text = (one?: number | null) =>
     one == null ? "–" : (isLoad ? percentText : amountText)(one);
@@ -126,6 +130,7 @@ function Change({ row, of, whole }: { row: Row; of: keyof Row["after"]; whole: n
             class={next > old ? "impact-gained" : "impact-given"}
             style={{ width: `${Math.abs(next - old)}%` }}
           />
+          {isLoad && whole > 1 && <span class="impact-limit" style={{ left: `${width(1)}%` }} />}
         </span>
       )}
     </span>
@@ -152,7 +157,6 @@ function Moves({ impact: { moves, moreMoves, queriesPerSecond: all } }: { impact
         columns={columns}
         rows={moves}
         keyOf={(move) => String(moves.indexOf(move))}
-        toneOf={({ left }) => (left === null ? "" : "bad")}
         empty=""
         pageSize={8}
       />
@@ -169,7 +173,7 @@ function Moves({ impact: { moves, moreMoves, queriesPerSecond: all } }: { impact
 
 function Target({ move }: { move: Move }) {
   return (
-    <>
+    <span>
       {placesText(move, move.to)}
       {move.morePlaces > 0 && ` (${countText(move.morePlaces, "small part")} not shown)`}{" "}
       {move.left !== null && (
@@ -179,6 +183,6 @@ function Target({ move }: { move: Move }) {
         </Badge>
       )}
       {move.isByLoad && <Badge>by load</Badge>}
-    </>
+    </span>
   );
 }

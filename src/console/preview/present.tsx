@@ -23,13 +23,13 @@ export function Present({ subject, states, open }: PresentProps) {
             {capitalised(nameOf(one.subject))} is {STATE_WORDS[one.state]}
           </strong>{" "}
           by {authorOf(one)}
-          {one.reason !== "" && ` (${one.reason})`}
           {one.until !== null && (
             <>
-              , which ends <Ago at={one.until} />
+              . That ends <Ago at={one.until} />
             </>
           )}
-          . <WayOut state={one} isOwn={one.subject === subject} open={open} />
+          . {one.reason !== "" && `Reason: ${one.reason}. `}
+          <WayOut state={one} isOwn={one.subject === subject} open={open} />
         </p>
       ))}
     </Notice>

@@ -34,17 +34,20 @@ export function sumText(
 export const isFuller = ({ before, after }: Sides): boolean =>
   after.fullRatio !== null && after.fullRatio > (before.fullRatio ?? 0);
 
-export function summaryText(impact: Impact): string {
-  const { moved, lost, queriesPerSecond: all, endpoints, pops } = impact;
-  const inside = [...new Set(endpoints.map(({ pop }) => pop))];
-  let what = "No client moves";
+function movedText({ moved, lost, queriesPerSecond: all, endpoints }: Impact): string {
+  const pops = [...new Set(endpoints.map(({ pop }) => pop))];
+  const inside = `between the endpoints of ${pops.length > 3 ? countText(pops.length, "POP") : pops.join(", ")}`;
   if (moved.regions > 0) {
     const isIdle = all !== null && !moved.queriesPerSecond;
-    what = `Moves ${sumText(moved, all)}${isIdle ? ", which send no queries now" : ""}`;
-  } else if (inside.length > 0) {
-    const where = inside.length > 3 ? countText(inside.length, "POP") : inside.join(", ");
-    what = `Clients move only between the endpoints of ${where}`;
-  } else if (lost.regions > 0) what = "Clients have nowhere else to go";
+    const sum = `${sumText(moved, all)}${isIdle ? ", which send no queries now" : ""}`;
+    return pops.length > 0 ? `Moves clients ${inside}, and to other places ${sum}` : `Moves ${sum}`;
+  }
+  if (lost.regions > 0) return `No endpoint in service is left for ${sumText(lost, all)}`;
+  return pops.length > 0 ? `Moves clients only ${inside}` : "No client moves";
+}
+
+export function summaryText(impact: Impact): string {
+  const [what, { pops }] = [movedText(impact), impact];
   const [fullest] = pops.filter(isFuller).sort((a, b) => b.after.fullRatio! - a.after.fullRatio!);
   if (fullest === undefined) return `${what}.`;
   const full = percentText(fullest.after.fullRatio!);
@@ -54,7 +57,9 @@ export function summaryText(impact: Impact): string {
 const NAMED_MAX = 4;
 
 export function regionsText({ regions, count }: Move): string {
-  const names = regions.slice(0, NAMED_MAX).map(({ region }) => regionText(region));
+  const names = regions
+    .slice(0, NAMED_MAX)
+    .map(({ region }) => (region === "default" ? "unknown locations" : regionText(region)));
   const more = count - names.length;
   return more > 0 ? `${names.join(", ")} and ${numberText(more)} more` : names.join(", ");
 }
