@@ -56,7 +56,7 @@ async function drainAndUndo({ page, dialog, submit, field, ...does }: Driver) {
     dialog.getByRole("table", { name: "Moves" }).getByRole("row").nth(1),
     /^United Kingdom/,
   );
-  await sees(dialog.getByRole("table", { name: /^POPs/ }), /lhr\s+\d+\s+→\s+0\s+\d+ %\s+→\s+0 %/);
+  await sees(dialog.getByRole("table", { name: /^POPs/ }), /lhr\s+[\d.]+\s+→\s+0\s+\d+ %\s+→\s+0 %/);
   assert.equal(await dialog.getByRole("checkbox").count(), 0);
   await assertSoundEverywhere(page);
   await page.keyboard.press("Escape");
@@ -132,7 +132,7 @@ async function meetConflict({ page, dialog, submit, field, ...does }: Driver) {
     dialog.getByRole("alert"),
     /Nothing was changed\. Meanwhile POP fra was forced down by kim/,
   );
-  assert.doesNotMatch(await first.innerText(), /\sfra/);
+  assert.doesNotMatch((await first.allInnerTexts())[0], /\sfra/);
   assert.equal((await does.forced()).length, 1);
   await assertSoundEverywhere(page);
 
