@@ -274,6 +274,33 @@ void samples_have_network_result_and_name() {
   }
 }
 
+// Q1
+void a_sample_stands_for_all_queries_of_its_step() {
+  std::vector<uint32_t> overload(overload_size / 4);
+  Sampler sampler(overload, reader);
+  const uint32_t* ring = &overload[ring_at(reader) / 4];
+  struct {
+    PacketSlot slot;
+    uint8_t message[header_size];
+  } query = {};
+  query.slot.family = 4;
+  uint32_t of_first = 0;
+  for (uint32_t step = 0; step < 1000; step += 1) {
+    // Four batches, of which the first has a tenth of the queries.
+    for (uint32_t count = 1; count <= 4; count += 1) {
+      query.slot.client[0] = static_cast<uint8_t>(count);
+      sampler.note(uint64_t{step} << 21, count, step * 4 + count, [&](uint32_t i) -> const PacketSlot& {
+        CHECK(i < count);
+        return query.slot;
+      });
+    }
+    const auto& sample = *reinterpret_cast<const QuerySample*>(ring + sample_at(step) / 4);
+    CHECK(ring[offsetof(SampleRing, count) / 4] == step + 1 && sample.queries == 10);
+    if (sample.high >> 24 == 1) of_first += 1;
+  }
+  CHECK(of_first > 70 && of_first < 130);
+}
+
 }  // namespace
 }  // namespace azimuth
 
@@ -283,6 +310,7 @@ int main() {
   only_a_valid_cookie_has_priority();
   priority_has_quotas();
   samples_have_network_result_and_name();
+  a_sample_stands_for_all_queries_of_its_step();
   if (geteuid() == 0) {
     a_late_pump_answers_regular_networks_first(true);
     a_late_pump_answers_regular_networks_first(false);

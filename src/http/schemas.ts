@@ -104,6 +104,7 @@ export const readers = {
   endpoints: (value: unknown) => reader(z.array(endpointShape))(completeEndpoints(value)),
   pops: reader(z.array(popShape)),
   history: reader(z.array(historyShape)),
+  busiest: reader(busiestShape),
   transitions: reader(z.array(transitionShape)),
   audit: reader(z.array(auditShape)),
   challenge: reader(challengeShape),

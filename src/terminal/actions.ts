@@ -10,6 +10,7 @@ import type { Fault } from "../base/faults.ts";
 import type { DatabaseChange, DatabaseStatus } from "../control/databases.ts";
 import type {
   AuditDocument,
+  BusiestDocument,
   ChallengeStatus,
   Condition,
   EndpointStatus,
@@ -49,6 +50,7 @@ export interface Readers {
   readonly endpoints: Reader<readonly EndpointStatus[]>;
   readonly pops: Reader<readonly PopStatus[]>;
   readonly history: Reader<readonly HistoryPoint[]>;
+  readonly busiest: Reader<BusiestDocument>;
   readonly transitions: Reader<readonly TransitionDocument[]>;
   readonly audit: Reader<readonly AuditDocument[]>;
   readonly challenge: Reader<ChallengeStatus>;

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { assertSoundEverywhere, openConsole, sees, skipBrowser } from "../support/browser.ts";
-import { ask, until } from "../support/daemon.ts";
+import { until } from "../support/daemon.ts";
+import { ask } from "../support/daemon-client.ts";
 import { cdnSections, startCdn } from "./cdn.ts";
 
 const chartOf = (page, name: string) => page.getByRole("figure", { name });
@@ -30,7 +31,7 @@ test("charts of a day, and the busiest names", { skip: skipBrowser }, async (t) 
     await sees(traffic, /means of 4 min/);
     assert.match(page.url(), /span=day/);
     await sees(chartOf(page, "Answers by response code"), /NOERROR[\s\S]*NXDOMAIN/);
-    await sees(chartOf(page, "Time to answer"), /p99: lowest \d+ µs at/);
+    await sees(chartOf(page, "Time to answer"), /99 % within: lowest \d+ µs at/);
   });
 
   await t.test("the pointer shows values and events, and the other charts follow", async () => {

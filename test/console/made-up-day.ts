@@ -14,11 +14,11 @@ import { createHistory } from "../../src/telemetry/history.ts";
 /** Share of the steered answers now, and longitude. */
 const POPS = {
   iad: [23, -77],
-  lhr: [16, 0],
-  fra: [20, 9],
+  lhr: [22, 0],
+  fra: [16, 9],
   waw: [6, 21],
   gru: [9, -46],
-  sin: [12, 104],
+  sin: [10, 104],
   nrt: [9, 140],
   syd: [5, 151],
 } as const;

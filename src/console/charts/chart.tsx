@@ -5,7 +5,7 @@ import { useId, useMemo, useState } from "preact/hooks";
 import { timeText } from "../parts/words.ts";
 import { type Event, eventsNear, type Mark } from "./marks.ts";
 import { MARGINS, Plot } from "./plot.tsx";
-import { placesIn, type Range, type Series, scaleOf } from "./series.ts";
+import { heightOf, placesIn, type Range, type Scale, type Series, scaleOf } from "./series.ts";
 
 /** What the charts of one view share. */
 export interface Timeline {
@@ -30,6 +30,8 @@ export interface ChartProps {
   readonly text: (value: number) => string;
   /** Shown if no series has a value. */
   readonly empty: string;
+  /** For values from 1 on that differ by orders of magnitude. */
+  readonly isLogarithmic?: boolean;
 }
 
 const EVENTS_SHOWN_MAX = 5;
@@ -46,7 +48,7 @@ function nearest(times: readonly number[], places: readonly number[], secs: numb
   return places.reduce((best, i) => (distance(i) < distance(best) ? i : best), places[0] ?? -1);
 }
 
-export function Chart({ title, timeline, series, text, empty }: ChartProps) {
+export function Chart({ title, timeline, series, text, empty, isLogarithmic }: ChartProps) {
   const { times, range, marks, cursor, stepSecs } = timeline;
   const id = useId();
   const [chosen, choose] = useState("");
@@ -55,9 +57,15 @@ export function Chart({ title, timeline, series, text, empty }: ChartProps) {
     () => series.filter(({ name }) => alone === "" || name === alone),
     [series, alone],
   );
-  const places = placesIn(times, range);
-  const known = shown.flatMap(({ values }) => places.flatMap((i) => values[i] ?? []));
-  const scale = scaleOf(Math.max(0, ...known));
+  const { places, scale, summary } = useMemo(() => {
+    const places = placesIn(times, range);
+    const known = shown.flatMap(({ values }) => places.flatMap((i) => values[i] ?? []));
+    return {
+      places,
+      scale: scaleOf(known, isLogarithmic),
+      summary: summaryOf(shown, times, places, text),
+    };
+  }, [shown, times, range.from, range.to]);
   const place = nearest(times, places, cursor?.atSecs ?? range.to);
   const at = times[place] ?? range.to;
   const valueText = ({ values }: Series): string => {
@@ -69,14 +77,14 @@ export function Chart({ title, timeline, series, text, empty }: ChartProps) {
   return (
     <figure class="chart" aria-labelledby={id}>
       <h3 id={id}>{title}</h3>
-      <p class="unseen">{summaryOf(shown, times, places, text)}</p>
+      <p class="unseen">{summary}</p>
       <div class="chart-body">
-        <Plot times={times} series={shown} range={range} text={text} {...scale} />
+        <Plot times={times} series={shown} range={range} text={text} scale={scale} />
         <Surface
           {...{ title, timeline, places, place }}
           valueText={[...spoken, ...events.map((one) => one.text)].join(", ")}
         >
-          {known.length === 0 && <p class="chart-empty">{empty}</p>}
+          {summary === "" && <p class="chart-empty">{empty}</p>}
           {marks.map(({ atSecs, tone }) => (
             <span
               key={atSecs}
@@ -84,9 +92,7 @@ export function Chart({ title, timeline, series, text, empty }: ChartProps) {
               style={{ left: percent(partOf(range, atSecs)) }}
             />
           ))}
-          {cursor && place >= 0 && (
-            <Cursor part={partOf(range, at)} {...{ shown, place }} top={scale.top} />
-          )}
+          {cursor && place >= 0 && <Cursor part={partOf(range, at)} {...{ shown, place, scale }} />}
           {cursor?.chart === title && place >= 0 && (
             <Tip part={partOf(range, at)} {...{ at, shown, place, valueText, events }} />
           )}
@@ -211,7 +217,7 @@ interface Pointed {
   readonly place: number;
 }
 
-function Cursor({ part, shown, place, top }: Pointed & { top: number }) {
+function Cursor({ part, shown, place, scale }: Pointed & { scale: Scale }) {
   return (
     <span class="chart-cursor" style={{ left: percent(part) }}>
       {shown
@@ -219,7 +225,10 @@ function Cursor({ part, shown, place, top }: Pointed & { top: number }) {
         .map(({ name, colour, values }) => (
           <span
             key={name}
-            style={{ bottom: percent(values[place]! / top), background: `var(${colour})` }}
+            style={{
+              bottom: percent(heightOf(scale, values[place]!)),
+              background: `var(${colour})`,
+            }}
           />
         ))}
     </span>

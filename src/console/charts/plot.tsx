@@ -2,7 +2,7 @@
 /** Draws lines and scales with uPlot. All that follows the pointer lies above it, in chart.tsx. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
-import type { Range, Series } from "./series.ts";
+import type { Range, Scale, Series } from "./series.ts";
 
 /** Around the area of the lines. Pixels. */
 export const MARGINS = { top: 10, right: 6, bottom: 24, left: 54 } as const;
@@ -12,14 +12,13 @@ export interface PlotProps {
   readonly times: readonly number[];
   readonly series: readonly Series[];
   readonly range: Range;
-  readonly top: number;
-  readonly step: number;
+  readonly scale: Scale;
   readonly text: (value: number) => string;
 }
 
 const dark = matchMedia("(prefers-color-scheme: dark)");
 
-export function Plot({ times, series, range, top, step, text }: PlotProps) {
+export function Plot({ times, series, range, scale, text }: PlotProps) {
   const place = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(0);
   const [isDark, setDark] = useState(dark.matches);
@@ -36,11 +35,11 @@ export function Plot({ times, series, range, top, step, text }: PlotProps) {
   // It has no state of its own, so it is simply made again.
   useLayoutEffect(() => {
     if (width === 0) return;
-    const options = optionsOf({ times, series, range, top, step, text }, width, place.current!);
+    const options = optionsOf({ times, series, range, scale, text }, width, place.current!);
     const data = [times, ...series.map(({ values }) => values)] as uPlot.AlignedData;
     const plot = new uPlot(options, data, place.current!);
     return () => plot.destroy();
-  }, [times, series, range.from, range.to, top, step, text, width, isDark]);
+  }, [times, series, range.from, range.to, scale.ticks.join(), text, width, isDark]);
   return (
     <div class="chart-plot" ref={place} style={{ height: `${HEIGHT}px` }} aria-hidden="true" />
   );
@@ -53,7 +52,7 @@ function resolve(place: HTMLElement, variable: string): string {
 }
 
 function optionsOf(props: PlotProps, width: number, place: HTMLElement): uPlot.Options {
-  const { series, range, top, step, text } = props;
+  const { series, range, scale, text } = props;
   const axis = {
     stroke: resolve(place, "--soft"),
     font: `11px ${getComputedStyle(place).fontFamily}`,
@@ -84,15 +83,19 @@ function optionsOf(props: PlotProps, width: number, place: HTMLElement): uPlot.O
     padding: [MARGINS.top, MARGINS.right, 0, 0],
     legend: { show: false },
     cursor: { show: false },
-    scales: { x: { range: [range.from, range.to] }, y: { range: [0, top] } },
+    scales: {
+      x: { range: [range.from, range.to] },
+      y: { range: [scale.ticks[0]!, scale.ticks.at(-1)!], distr: scale.isLogarithmic ? 3 : 1 },
+    },
     series: [{}, ...lines],
     axes: [
-      { ...axis, size: MARGINS.bottom, space: 64, grid: { show: false }, values: timeLabels },
+      { ...axis, size: MARGINS.bottom, space: 56, grid: { show: false }, values: timeLabels },
       {
         ...axis,
         size: MARGINS.left,
         grid: { stroke: resolve(place, "--line"), width: 1 },
-        splits: () => Array.from({ length: Math.round(top / step) + 1 }, (_, i) => i * step),
+        splits: () => [...scale.ticks],
+        filter: (_, splits) => splits,
         values: (_, splits) => splits.map((value) => (value === 0 ? "0" : text(value))),
       },
     ],

@@ -21,7 +21,7 @@ const TYPES_MAX = 6;
 /** No id of a POP has a space. */
 const OTHERS = "all others";
 /** A server that has just started gets a scale of this length. Seconds. */
-const RANGE_MIN_SECS = 300;
+const RANGE_MIN_SECS = 180;
 
 const CODE_COLOURS: Readonly<Record<string, string>> = {
   NOERROR: "--good-fill",
@@ -79,7 +79,9 @@ export function popSeries(
   { pops, otherPops }: TrafficDocument,
   given: Map<string, number>,
 ): Series[] {
-  return withOthers(pops, otherPops, given);
+  // By name, so that the legend stays as it is while the rates change.
+  const sorted = pops.toSorted((a, b) => a.name.localeCompare(b.name));
+  return withOthers(sorted, otherPops, given);
 }
 
 export function typeSeries({ types }: TrafficDocument, given: Map<string, number>): Series[] {
@@ -108,10 +110,31 @@ export function placesIn(times: readonly number[], { from, to }: Range): number[
   return [...times.keys()].filter((i) => times[i]! >= from && times[i]! <= to);
 }
 
-/** A round number above the largest value, and the distance of the lines of the scale. */
-export function scaleOf(largest: number): { readonly top: number; readonly step: number } {
-  const least = (largest > 0 ? largest * 1.04 : 1) / 4;
-  const power = 10 ** Math.floor(Math.log10(least));
-  const step = power * [1, 2, 5, 10].find((factor) => factor * power >= least)!;
-  return { top: step * Math.ceil((4 * least) / step), step };
+export interface Scale {
+  /** Round values, from the bottom of the chart to its top. */
+  readonly ticks: readonly number[];
+  readonly isLogarithmic: boolean;
+}
+
+const TICKS_MAX = 5;
+
+export function scaleOf(values: readonly number[], isLogarithmic = false): Scale {
+  const largest = Math.max(...values) > 0 ? 1.03 * Math.max(...values) : 1;
+  const ticksOf = (last: number, tick: (i: number) => number): Scale => ({
+    ticks: Array.from({ length: Math.max(1, Math.ceil(last)) + 1 }, (_, i) => tick(i)),
+    isLogarithmic,
+  });
+  if (isLogarithmic) {
+    const low = Math.floor(Math.log10(Math.max(1, Math.min(largest, ...values))));
+    return ticksOf(Math.log10(largest) - low, (i) => 10 ** (low + i));
+  }
+  const power = 10 ** Math.floor(Math.log10(largest / TICKS_MAX));
+  const step = power * [1, 2, 5, 10].find((factor) => factor * power * TICKS_MAX >= largest)!;
+  return ticksOf(largest / step, (i) => i * step);
+}
+
+/** From 0 at the bottom to 1 at the top. */
+export function heightOf({ ticks, isLogarithmic }: Scale, value: number): number {
+  const [bottom, top] = [ticks[0]!, ticks.at(-1)!];
+  return isLogarithmic ? Math.log(value / bottom) / Math.log(top / bottom) : value / top;
 }

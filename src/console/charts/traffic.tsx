@@ -104,8 +104,8 @@ function Charts({ data, events, zoomed, zoom }: ChartsProps) {
       codes: codeSeries(data),
       types: typeSeries(data, typeColours),
       micros: [
-        seriesOf("p50", "--series-2", data.p50Micros),
-        seriesOf("p99", "--series-3", data.p99Micros),
+        seriesOf("median", "--series-2", data.p50Micros),
+        seriesOf("99 % within", "--series-3", data.p99Micros),
       ],
     }),
     [data],
@@ -122,7 +122,7 @@ function Charts({ data, events, zoomed, zoom }: ChartsProps) {
       <div class="chart-row chart-row-small">
         <Chart title="Answers by response code" series={codes} {...rates} />
         <Chart title="Queries by type" series={types} {...rates} />
-        <Chart title="Time to answer" series={micros} {...rates} text={microsText} />
+        <Chart title="Time to answer" series={micros} {...rates} text={microsText} isLogarithmic />
       </div>
       <p class="chart-note">
         This server alone, in means of {durationText(stepSecs)}.

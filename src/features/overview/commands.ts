@@ -18,6 +18,8 @@ import { type Top, topText } from "./text.ts";
 const POLL_MS = 2000;
 /** Changes that one poll requests; more than fit on the screen. */
 const CHANGES = 20;
+/** Names in the line of the busiest. */
+const BUSIEST = 3;
 
 const verbs: readonly Verb[] = [
   {
@@ -89,5 +91,9 @@ async function poll(context: ServerContext): Promise<Top | { readonly code: numb
   if (status === null || pops === null || rates === null || changes === null) {
     return { code: printUnreadable(context) };
   }
-  return { status, pops, rates, changes };
+  // An older server does not have it.
+  const quiet = { ...context, terminal: { ...context.terminal, err() {} } };
+  const reply = await fetchDocument(quiet, `/api/v1/busiest?limit=${BUSIEST}`);
+  const busiest = "code" in reply ? null : readers.busiest(reply.document);
+  return { status, pops, rates, changes, ...(busiest && { busiest }) };
 }

@@ -4,6 +4,7 @@
  * the terminal.
  */
 import type {
+  BusiestDocument,
   HistoryPoint,
   PopStatus,
   StatusDocument,
@@ -18,6 +19,7 @@ export interface Top {
   readonly rates: readonly HistoryPoint[];
   /** Oldest first. */
   readonly changes: readonly TransitionDocument[];
+  readonly busiest?: BusiestDocument;
 }
 
 /** Lines for changes, if the POPs leave them. */
@@ -40,7 +42,7 @@ export function topText(top: Top, rows: number, colour: boolean): string {
   return `${lines.join("\n").trimEnd()}\n`;
 }
 
-function headLines({ status, rates }: Top, colour: boolean): string[] {
+function headLines({ status, rates, busiest }: Top, colour: boolean): string[] {
   const { ok, reasons, warnings = [] } = status.ready;
   const { queriesPerSecond = 0, p99Micros = null } = rates.at(-1) ?? {};
   const { up, total } = status.endpoints;
@@ -50,9 +52,13 @@ function headLines({ status, rates }: Top, colour: boolean): string[] {
     `${up} of ${total} endpoints up`,
     `${status.zones} ${status.zones === 1 ? "zone" : "zones"}`,
   ];
+  const names = (busiest?.names ?? []).map(
+    (one) => `${one.name} ${numberText(one.queriesPerSecond)}/s`,
+  );
   const ready = paint(ok ? "ready" : "not ready", ok ? "good" : "bad", colour);
   return [
     `${paint(status.name, "bold", colour)}  ${ready}  ${facts.join(", ")}`,
+    ...(names.length === 0 ? [] : [`busiest: ${names.join(", ")}`]),
     ...[...reasons, ...warnings].map((one) => paint(one, ok ? "warn" : "bad", colour)),
   ];
 }

@@ -245,6 +245,7 @@ export function servicesOf(all: SampleView): Readonly<Record<string, object>> {
     explain: all,
     latency: all,
     overview: all,
+    overload: all,
     probes: {
       ...all,
       listEndpoints: () =>
@@ -400,6 +401,15 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
               regions: [{ region: "EU/DE", latitude: 51, longitude: 9 }],
             },
           ],
+    columns: () => ({
+      ...{ fromSecs: 0, toSecs: 3600, stepSecs: 10, timesSecs: [3590], queriesPerSecond: [12.5] },
+      ...{ p50Micros: [15], p99Micros: [80], otherPops: [], codes: [], types: [] },
+      pops: [{ name: "fra", perSecond: [-1] }],
+    }),
+    busiest: () => ({
+      ...{ windowSecs: 60, samples: 750, queriesPerSecond: 12.5, zones: [], networks: [] },
+      names: [{ name: "www.example.org.", queriesPerSecond: 9, marginPerSecond: 0 }],
+    }),
     history: () => [
       {
         at: "2026-11-22T10:00:10.000Z",

@@ -36,11 +36,13 @@ test("small types are summed up, and gaps stay gaps", () => {
 
 test("scales are round, and as long as the history", () => {
   assert.deepEqual(
-    [0, 7, 200, 1_100_000].map((one) => scaleOf(one).top),
-    [1, 8, 300, 1_500_000],
+    [0, 7, 200, 1_100_000].map((one) => scaleOf([one]).ticks.at(-1)),
+    [1, 8, 250, 1_500_000],
   );
+  assert.deepEqual(scaleOf([16, 4100], true).ticks, [10, 100, 1000, 10_000]);
+  assert.deepEqual(scaleOf([], true).ticks, [1, 10]);
   const from = (...timesSecs) =>
     rangeOf({ fromSecs: 400, toSecs: 4000, stepSecs: 10, timesSecs }).from;
-  assert.deepEqual([from(), from(3950), from(2000), from(405)], [3700, 3700, 1990, 400]);
+  assert.deepEqual([from(), from(3950), from(2000), from(405)], [3820, 3820, 1990, 400]);
   assert.deepEqual([0.004, 12.34, 1_234_000].map(perSecondText), ["0.004/s", "12.3/s", "1.23M/s"]);
 });

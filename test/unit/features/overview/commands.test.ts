@@ -6,8 +6,8 @@ import type { Screen } from "../../../../src/terminal/screen.ts";
 import { view } from "../../api/sample.ts";
 import { fakeActions, fakeTerminal, run, serveView } from "../../cli/fake.ts";
 
-async function served(t: TestContext) {
-  const server = await serveView(view());
+async function served(t: TestContext, given = view()) {
+  const server = await serveView(given);
   let isOpen = true;
   const close = async () => {
     if (isOpen) await server.close();
@@ -24,7 +24,14 @@ test("without a terminal it is printed once", async (t) => {
   assert.match(out, /^ns1 {2}ready/);
   assert.doesNotMatch(out, /\u001b/);
   const document = JSON.parse((await run("top --json", { controlSocket })).out);
-  assert.deepEqual(Object.keys(document), ["status", "pops", "rates", "changes"]);
+  assert.deepEqual(Object.keys(document), ["status", "pops", "rates", "changes", "busiest"]);
+  assert.match(out, /\nbusiest: www\.example\.org\. 9\/s\n/);
+});
+
+test("a server that cannot name the busiest is shown without them", async (t) => {
+  const { controlSocket } = await served(t, view({ busiest: undefined }));
+  const { code, out, err } = await run("top", { controlSocket });
+  assert.deepEqual([code, err, out.includes("busiest")], [0, "", false]);
 });
 
 test("a server that is not there at first is an error", async () => {

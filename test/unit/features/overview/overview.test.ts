@@ -20,6 +20,7 @@ test("POPs with health, load and traffic", (t) => {
     answers: () => [
       { pop: "fra", answers },
       { pop: "fra", answers },
+      { pop: "~alias", answers },
     ],
   });
   assert.deepEqual(
@@ -47,6 +48,7 @@ test("POPs with health, load and traffic", (t) => {
   core.verdicts = verdicts.map((one) => ({ ...one, status: "down" }));
   assert.equal(overview.pops()[0]!.fullRatio, null, "an endpoint that is down has no capacity");
   core.verdicts = verdicts;
+  assert.deepEqual(Object.keys(overview.breakdowns(8).hour.columns), ["pop:fra"]);
   const [policy] = overview.policies();
   assert.deepEqual([policy!.policy, policy!.regions], ["nearest", 2]);
   assert.equal(overview.destinations("nearest")!.length, 2);
