@@ -30,6 +30,7 @@ struct EchoThread : StreamHooks {
   Octets slab = Octets(sizeof(PacketSlot) + tcp_size_max);
   Octets memory = Octets(StreamPump::memory_for(connections_max));
   std::vector<uint32_t> control = std::vector<uint32_t>(control_words);
+  std::vector<uint32_t> overload = std::vector<uint32_t>(ring_at(1) / 4);
   int32_t sequence = 0;
   std::unique_ptr<StreamPump> pump;
   // Of the last handover: the unsent octets, the slow request and the unread ones.
@@ -39,7 +40,7 @@ struct EchoThread : StreamHooks {
 
   EchoThread(Kernel& kernel, uint32_t per_client_max) {
     const StreamSettings settings = {
-        0, connections_max, {per_client_max, 100, 24, 48, 7}, everybody, &sequence};
+        0, connections_max, {per_client_max, 100, 24, 48, 7}, everybody, &sequence, overload};
     pump = std::make_unique<StreamPump>(kernel, *this, slab, memory, control, settings);
   }
   virtual ~EchoThread() = default;

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadNative } from "../../src/dataplane/native.ts";
-import { createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
-import { askTcp, askUdp } from "../support/daemon-client.ts";
+import { countryMmdb, createSite, startTestDaemon, until, zoneText } from "../support/daemon.ts";
+import { askUdp, frame, openStream } from "../support/daemon-client.ts";
 
 const PLANES = [
   { plane: { kernel: "ts", pump: "dgram" }, skip: false },
@@ -15,6 +15,7 @@ const sections = (node: object) => ({
   node,
   pops: { fra: { latitude: 50, longitude: 8 } },
   pools: { web: { endpoints: { fra1: { pop: "fra", v4: "192.0.2.1" } } } },
+  maps: { world: { country: "country.mmdb", default: "EU" } },
   policies: { www: { pools: ["web"] } },
   zones: { "example.org": { file: "org", steer: { www: "www" } } },
 });
@@ -25,14 +26,19 @@ for (const { plane, skip } of PLANES) {
   test(`kernel ${plane.kernel}`, { skip }, async (t) => {
     const site = createSite(t, sections(plane));
     site.write("org", zoneText(1, "mail A 192.0.2.2"));
+    site.write("country.mmdb", countryMmdb({ "44.0.0.0/16": "DE" }));
     let server = await startTestDaemon(site);
     const get = async (path: string) => (await server.api(`/api/v1/${path}`)).body;
     await until("the history has begun", async () => (await get("traffic")).timesSecs.length > 0);
     await get("busiest");
     for (let i = 0; i < 30; i += 1)
       await askUdp(server.v4, { name: "WWW.example.org.", type: "A" });
-    for (let i = 0; i < 30; i += 1)
-      await askTcp(server.v6, { name: "x.example.org.", type: "CAA" });
+    const stream = await openStream(server.v6);
+    for (let i = 0; i < 30; i += 1) {
+      stream.socket.write(frame({ name: "x.example.org.", type: "CAA" }));
+      await stream.got(i + 1);
+    }
+    stream.socket.destroy();
     await askUdp(server.v4, { name: "www.example.org.", type: "TYPE258" });
 
     const metrics = await server.metrics();

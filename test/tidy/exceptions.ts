@@ -494,6 +494,8 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/steer/observe.ts": "test/unit/control/balance.test.ts runs the closed loop",
   "src/control/estimate.ts": "test/unit/control/balance.test.ts passes an estimate on",
   "src/control/estimate-check.ts": "test/unit/control/balance.test.ts passes an estimate on",
+  "src/control/schema-traffic.ts": "test/slow/traffic.test.ts reads these documents",
+  "src/features/overload/routes.ts": "test/slow/traffic.test.ts asks a server for the busiest",
   "src/control/schema-impact.ts": "test/console/preview.test.ts reads these documents",
   "src/features/impact/service.ts": "test/console/preview.test.ts runs it in a server",
   "src/features/troubles/schemas.ts": "test/slow/troubles.test.ts has whole servers",
