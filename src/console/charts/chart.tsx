@@ -81,24 +81,30 @@ export function Chart({ title, timeline, series, text, empty, isLogarithmic }: C
       <div class="chart-body">
         <Plot times={times} series={shown} range={range} text={text} scale={scale} />
         <Surface
-          {...{ title, timeline, places, place }}
+          title={title}
+          timeline={timeline}
+          places={places}
+          place={place}
           valueText={[...spoken, ...events.map((one) => one.text)].join(", ")}
         >
           {summary === "" && <p class="chart-empty">{empty}</p>}
-          {marks.map(({ atSecs, tone }) => (
-            <span
-              key={atSecs}
-              class={`chart-mark ${tone}`}
-              style={{ left: percent(partOf(range, atSecs)) }}
-            />
-          ))}
-          {cursor && place >= 0 && <Cursor part={partOf(range, at)} {...{ shown, place, scale }} />}
+          <Marks marks={marks} range={range} />
+          {cursor && place >= 0 && (
+            <Cursor part={partOf(range, at)} shown={shown} place={place} scale={scale} />
+          )}
           {cursor?.chart === title && place >= 0 && (
-            <Tip part={partOf(range, at)} {...{ at, shown, place, valueText, events }} />
+            <Tip
+              part={partOf(range, at)}
+              at={at}
+              shown={shown}
+              place={place}
+              valueText={valueText}
+              events={events}
+            />
           )}
         </Surface>
       </div>
-      <Legend {...{ series, alone, choose, valueText }} />
+      <Legend series={series} alone={alone} choose={choose} valueText={valueText} />
     </figure>
   );
 }
@@ -208,6 +214,20 @@ function onKey(
   else if (range.to - range.from > 8 * stepSecs)
     zoom({ from: (range.from + at) / 2, to: (range.to + at) / 2 });
   event.preventDefault();
+}
+
+function Marks({ marks, range }: Pick<Timeline, "marks" | "range">) {
+  return (
+    <>
+      {marks.map(({ atSecs, tone }) => (
+        <span
+          key={atSecs}
+          class={`chart-mark ${tone}`}
+          style={{ left: percent(partOf(range, atSecs)) }}
+        />
+      ))}
+    </>
+  );
 }
 
 interface Pointed {

@@ -61,7 +61,9 @@ function History() {
   );
   return (
     <Card title="Traffic" actions={actions}>
-      <Await of={traffic}>{(data) => <Charts {...{ data, events, zoomed, zoom }} />}</Await>
+      <Await of={traffic}>
+        {(data) => <Charts data={data} events={events} zoomed={zoomed} zoom={zoom} />}
+      </Await>
     </Card>
   );
 }

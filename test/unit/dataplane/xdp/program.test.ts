@@ -274,6 +274,8 @@ test("it takes one sample in each step of the clock", { skip }, () => {
   for (const [client, message, clockMs] of [
     [V4, query, 9000],
     [V6, missing, 9003],
+    // Passed on, so it stands for none.
+    [V4, composeQuery({ name: "example.org.", type: "ANY" }), 9006],
   ] as const) {
     // A busy processor does not read the clock for each query.
     for (let i = 0; i < 130; i += 1) {
@@ -281,10 +283,16 @@ test("it takes one sample in each step of the clock", { skip }, () => {
     }
   }
   assert.deepEqual(
-    read(9).map((one) => [networkText(one.network), one.isNoerror, nameToText(one.name)]),
+    read(9).map((one) => [
+      networkText(one.network),
+      one.isNoerror,
+      nameToText(one.name),
+      one.queries,
+    ]),
     [
-      ["198.51.100.0/24", true, "www.example.org."],
-      ["2001:db8::/48", false, "no.example.org."],
+      ["198.51.100.0/24", true, "www.example.org.", 1],
+      ["2001:db8::/48", false, "no.example.org.", 1],
+      ["198.51.100.0/24", false, "example.org.", 0],
     ],
   );
 });
