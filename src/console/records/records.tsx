@@ -63,6 +63,7 @@ export function Records({ zone }: { zone: string }) {
     </>
   );
   const empty = `No ${type && `${type} `}records${find && ` with “${find}” in their name or data`}.`;
+  const shown = { zone, find, canEdit, defaultTtl, empty };
   return (
     <>
       <Card title="Records" actions={actions}>
@@ -75,9 +76,7 @@ export function Records({ zone }: { zone: string }) {
           class={page.isOutdated ? "rec-table loading" : "rec-table"}
           aria-busy={page.isOutdated}
         >
-          <Await of={page}>
-            {(rows) => <RecordTable {...{ zone, rows, find, canEdit, defaultTtl, empty }} />}
-          </Await>
+          <Await of={page}>{(rows) => <RecordTable {...shown} rows={rows} />}</Await>
           <Pager {...pager(page.isOutdated ? cursor : (page.answer?.next ?? ""))} />
         </div>
       </Card>

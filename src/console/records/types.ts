@@ -88,7 +88,10 @@ const PARTS: Readonly<Record<string, readonly Part[]>> = {
     host("Primary server", "ns1"),
     contact,
     number("serial", "Serial", "1", 2 ** 32 - 1),
-    ...["Refresh", "Retry", "Expire", "Negative TTL"].map(time),
+    time("Refresh"),
+    time("Retry"),
+    time("Expire"),
+    time("Negative TTL"),
   ],
   SRV: [
     number("priority", "Priority", "10"),
@@ -106,7 +109,13 @@ const AS_IN_FILE: readonly Part[] = [
 
 export const TYPES: readonly string[] = [
   ...Object.keys(PARTS),
-  ...["DNAME", "DS", "LOC", "NAPTR", "SSHFP", "TLSA", "URI"],
+  "DNAME",
+  "DS",
+  "LOC",
+  "NAPTR",
+  "SSHFP",
+  "TLSA",
+  "URI",
 ].sort();
 
 /** A name has one record of these. */

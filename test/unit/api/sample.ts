@@ -280,6 +280,12 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
         ? { outcome: "done", reason: "", serial: zone.serial + 1 }
         : { outcome: "conflict", reason: `the serial is ${zone.serial}`, serial: 0 };
     },
+    searchRecords: async () =>
+      (function* () {
+        yield;
+        return { serial: zone.serial, rows: [{ ...records, tag: "1f" }], next: null };
+      })(),
+    recordState: () => ({ serial: zone.serial, digest: "1f", defaultTtl: 3600, signed: false }),
     defaultTtl: () => 3600,
     resource: () => zoneResource,
     createZone: async () => zoneDone,
