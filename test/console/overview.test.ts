@@ -128,8 +128,8 @@ async function choose(page: Page): Promise<void> {
   assert.equal(new URL(page.url()).hash, "#/overview?policy=video&pop=gru");
   await page.reload();
   const panel = page.getByRole("region", { name: "POP gru" });
-  await sees(panel, /Its clients\s+2 regions[^]*Brazil[^]*Argentina/);
-  assert.equal(await lines(), 3, "only the two ways to it are left");
+  await sees(panel, /Its clients\s+3 regions[^]*Brazil[^]*Argentina/);
+  assert.equal(await lines(), 4, "only the three ways to it are left");
   assert.match(
     (await panel.getByRole("link", { name: "Brazil" }).getAttribute("href"))!,
     /policy=video/,
