@@ -49,7 +49,7 @@ test("explain", { skip: skipBrowser }, async (t) => {
     );
     await sees(
       page.getByRole("table", { name: /^POPs in the order/ }),
-      /gru\s+down[^]*iad\s+serves/,
+      /gru\s+down[\s\S]*iad\s+serves/,
     );
     await sees(
       page.getByRole("region", { name: "Reply" }),
@@ -90,7 +90,7 @@ async function ask(page: Page): Promise<void> {
   await page.reload();
   await sees(
     page,
-    /Singapore goes to sin[^]*Resolver\s+44\.0\.0\.1, over TCP\s+Client subnet\s+44\.16\.0\.0\/20/,
+    /Singapore goes to sin[\s\S]*Resolver\s+44\.0\.0\.1, over TCP\s+Client subnet\s+44\.16\.0\.0\/20/,
   );
   const wrong = page.locator(".field:has([aria-invalid=true])");
   for (const [field, text, error] of [
@@ -150,22 +150,22 @@ async function others(page: Page, cdn: Cdn): Promise<void> {
   await page.goto(`${cdn.url}/?name=split.example.net&client=${clientIn("JP")}`);
   await sees(
     page.getByRole("table", { name: "Branches" }),
-    /split\/backup[^]*10 %|split\/video[^]*90 %/,
+    /(?=.*split\/backup\D+10 %)(?=.*split\/video\D+90 %)/s,
   );
   await sees(verdictOf(page), /^Japan goes to .*, in the branch split\//);
   await assertSoundEverywhere(page);
   for (const [query, wanted] of [
-    ["name=split.example.net&type=HTTPS&region=JP", /Japan goes to[^]*POPs for ipv4hint/],
-    ["name=shop.example.net&region=JP", /Japan goes to nrt[^]*192\.0\.2\.7/],
-    ["name=fixed.example.net", /is not steered by region[^]*192\.0\.2\.201/],
-    ["name=api.example.org", /all clients get the same answer[^]*192\.0\.2\.201/],
+    ["name=split.example.net&type=HTTPS&region=JP", /Japan goes to[\s\S]*POPs for ipv4hint/],
+    ["name=shop.example.net&region=JP", /Japan goes to nrt[\s\S]*192\.0\.2\.7/],
+    ["name=fixed.example.net", /is not steered by region[\s\S]*192\.0\.2\.201/],
+    ["name=api.example.org", /all clients get the same answer[\s\S]*192\.0\.2\.201/],
     ["name=api.example.org&type=MX", /all clients get no MX record/],
     ["name=nothing.example.org", /nothing\.example\.org does not exist/],
     ["name=elsewhere.test", /has no zone for elsewhere\.test/],
   ] as const) {
     await open(page, query);
     await sees(page, wanted);
-    assert.doesNotMatch(await page.locator("main").innerText(), /~alias|undefined/, query);
+    assert.doesNotMatch(await page.locator("main").textContent(), /~alias|undefined/, query);
   }
 }
 

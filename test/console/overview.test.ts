@@ -14,7 +14,7 @@ import {
   skipBrowser,
 } from "../support/browser.ts";
 import { type Sections, until } from "../support/daemon.ts";
-import { type Cdn, cdnSections, startCdn } from "./cdn.ts";
+import { type Cdn, startCdn } from "./cdn.ts";
 import { cityMmdb, manyPops } from "./places.ts";
 
 const mapOf = (page: Page) => page.getByRole("application", { name: /^Map of POPs/ });
@@ -90,7 +90,7 @@ test("the overview", { skip: skipBrowser }, async (t) => {
     });
     await page.reload();
     await sees(page, /This server has no POPs/);
-    await sees(figuresOf(page), /^Queries per second(?![^]*POPs)[^]*Zones\s+1\s/);
+    await sees(figuresOf(page), /^Queries per second(?![\s\S]*POPs)[\s\S]*Zones\s+1\s/);
     assert.equal(await mapOf(page).count(), 0);
     await assertSoundEverywhere(page);
   });
@@ -99,13 +99,13 @@ test("the overview", { skip: skipBrowser }, async (t) => {
 async function calm(page: Page): Promise<void> {
   await sees(
     figuresOf(page),
-    /POPs up\s+9\s+of 9[^]*Endpoints up\s+49\s+of 49[^]*Zones\s+2\s[^]*no cluster/,
+    /POPs up\s+9\s+of 9[\s\S]*Endpoints up\s+49\s+of 49[\s\S]*Zones\s+2\s[\s\S]*no cluster/,
   );
   await page.getByRole("button", { name: "www", pressed: true }).waitFor();
   await sees(tableOf(page, "POPs"), /fra\s+\w+\s+6 of 6 up/);
   await sees(
     tableOf(page, "Where clients go"),
-    /United States\s+iad\s+nearest\s+[\d.]+\/s[^]*Germany/,
+    /United States\s+iad\s+nearest\s+[\d.]+\/s[\s\S]*Germany/,
   );
   await sees(page, /no coordinates: lab\n/);
   await namesOn(page, ({ length }) => length === 9);
@@ -128,7 +128,7 @@ async function choose(page: Page): Promise<void> {
   assert.equal(new URL(page.url()).hash, "#/overview?policy=video&pop=gru");
   await page.reload();
   const panel = page.getByRole("region", { name: "POP gru" });
-  await sees(panel, /Its clients\s+3 regions[^]*Brazil[^]*Argentina/);
+  await sees(panel, /Its clients\s+3 regions[\s\S]*Brazil[\s\S]*Argentina/);
   assert.equal(await lines(), 4, "only the three ways to it are left");
   assert.match(
     (await panel.getByRole("link", { name: "Brazil" }).getAttribute("href"))!,
@@ -187,7 +187,7 @@ async function move(page: Page): Promise<void> {
   await mapOf(page).press("Tab");
   await sees(page.getByRole("tooltip"), /^cloud\s+up/);
   await page.keyboard.press("Tab");
-  await sees(page.getByRole("tooltip"), /^fra[^]*Germany.*\(nearest\)/);
+  await sees(page.getByRole("tooltip"), /^fra[\s\S]*Germany.*\(nearest\)/);
   await page.keyboard.press("Enter");
   await page.getByRole("region", { name: "POP fra" }).waitFor();
   await page.keyboard.press("Space");
@@ -201,22 +201,22 @@ async function incident(page: Page, cdn: Cdn): Promise<void> {
   await cdn.api(`/api/v1/forced/drain?subject=syd&reason=${encodeURIComponent(NASTY)}`, "POST");
   await sees(
     tableOf(page, "POPs").locator("tbody"),
-    /^gru\s+down[^]*nrt[^]*2 down[^]*syd\s+drained[^]*cloud/,
+    /^gru\s+down[\s\S]*nrt[\s\S]*2 down[\s\S]*syd\s+drained[\s\S]*cloud/,
   );
   assert.ok(await link.evaluate((one) => one === document.activeElement), "a poll keeps the focus");
-  assert.ok((await tableOf(page, "POPs").innerText()).includes(NASTY.slice(0, 60)));
+  assert.ok((await tableOf(page, "POPs").textContent())!.includes(NASTY.slice(0, 60)));
   assert.equal(await page.locator("img").count(), 0);
   await sees(figuresOf(page), /POPs up\s+7\s+of 9\s+1 down/);
   await sees(
     tableOf(page, "Where clients go"),
-    /Brazil\s+iad\s+next POP: gru is down[^]*United States/,
+    /Brazil\s+iad\s+next POP: gru is down[\s\S]*United States/,
   );
   await sees(
     page.getByRole("region", { name: "Clients", exact: true }),
     /syd is draining\s+Australia/,
   );
   const names = await namesOn(page, ({ length }) => length === 9);
-  assert.match(names.join(), /gru down.*nrt (full, )?2 of 6 down.*syd drained/);
+  assert.match(names.join(), /gru down.*nrt(:| full,) 2 of 6 down.*syd drained/);
   assert.ok((await boxOf(page, /^gru/)).width > 1.2 * (await boxOf(page, /^iad/)).width);
 
   await page.locator('[data-country="BR"]').hover({ position: { x: 40, y: 25 } });
@@ -237,7 +237,7 @@ async function read(page: Page, cdn: Cdn): Promise<void> {
   await drains.first().waitFor();
   await page.setExtraHTTPHeaders({ authorization: "Bearer read-secret" });
   await page.goto(cdn.url);
-  await sees(page, /role read[^]*gru\s+down/);
+  await sees(page, /role read[\s\S]*gru\s+down/);
   assert.equal(await drains.count(), 0);
   await page.setExtraHTTPHeaders({});
 }

@@ -133,7 +133,7 @@ function Question({ asked, error }: { asked: Typed; error: Refusal | null }) {
           placeholder="country, region, address or subnet"
           suggestions={countries}
         />
-        <Field {...field("resolver")} label="Resolver" placeholder="optional address" />
+        <Field {...field("resolver")} label="Resolver" placeholder="optional" />
         <Field {...field("transport")} label="Transport" choices={TRANSPORTS} />
       </Form>
     </div>

@@ -47,9 +47,7 @@ export function Figures({ status, pops, troubles }: FiguresProps) {
             <strong class={tone}>{value}</strong> {rest}
             {trend && <Trend values={trend} />}
           </p>
-          <p class={tone} title={note}>
-            {note}
-          </p>
+          <p class={tone}>{note}</p>
         </li>
       ))}
     </ul>
@@ -146,7 +144,7 @@ function serversFigure({ data, error }: Loaded<ClusterDocument>): Figure {
   const figure = { title: "Servers", link: href(["cluster"]) };
   if (error?.status === 404) return { ...figure, value: "1", note: "no cluster" };
   if (data === undefined) {
-    return { ...figure, value: "–", note: error?.message ?? "", tone: error ? "warn" : "" };
+    return { ...figure, value: "–", note: error ? "not known" : "", tone: error ? "warn" : "" };
   }
   const { members, leader, subscribers = [], absentSubscribers = [] } = data;
   const unreachable = members.filter(({ role }) => role === "unreachable").length;

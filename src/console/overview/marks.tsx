@@ -79,7 +79,8 @@ function labelOf(spots: readonly PopSpot[]): string {
   const state =
     spots.length === 1 || !isTrouble(pop.state) ? stateText(pop) : STATES[pop.state].title;
   const more = spots.length === 1 ? "" : `+${spots.length - 1}`;
-  return [shorten(pop.pop, NAME_MAX), more, state, arrow].filter((one) => one !== "").join(" ");
+  const name = shorten(pop.pop, NAME_MAX) + (/^\d/.test(state) ? ":" : "");
+  return [name, more, state, arrow].filter((one) => one !== "").join(" ");
 }
 
 export const keyOf = ({ spots }: PopMark): string => spots[0]!.pop.pop;

@@ -66,7 +66,7 @@ export function Panel({
 
 function Chosen({ steered, pop, onClose }: { steered: Steered; pop: Pop; onClose: () => void }) {
   const { policy, clients, forced } = steered;
-  const own = clients.filter((one) => partAt(one, pop.pop) > 0);
+  const own = clients.filter((one) => partAt(one, pop.pop) > 0).sort((a, b) => b.rate - a.rate);
   const left = leftOf(pop.pop, clients).filter((one) => partAt(one, pop.pop) === 0);
   return (
     <>
@@ -87,7 +87,7 @@ function Chosen({ steered, pop, onClose }: { steered: Steered; pop: Pop; onClose
         {pop.fullRatio !== null && ` · load ${percentText(pop.fullRatio)}`}
       </p>
       <List title="Moved away" policy={policy} clients={left} most={4} />
-      <List title="Its clients" policy={policy} clients={own} most={left.length > 0 ? 3 : 8} />
+      <List title="Its clients" policy={policy} clients={own} most={left.length > 0 ? 6 : 10} />
       {policy !== "" && own.length === 0 && (
         <p class="soft">It has no clients of policy {policy}.</p>
       )}
