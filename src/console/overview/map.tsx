@@ -52,9 +52,9 @@ function Picture({ pops, clients, chosen, onChoose, size }: MapProps & { size: S
     setPointed(pointedAt(event, clients, camera, size)),
   );
   const press = (mark: PopMark): void => {
-    if (mark.spots.length === 1) return onChoose(keyOf(mark) === chosen ? "" : keyOf(mark));
     const members = mark.spots.map(({ pop }) => placeOf(pop));
-    move(({ scale }) => fit(members, size, size.height / scale / 12));
+    if (members.length === 1) onChoose(keyOf(mark) === chosen ? "" : keyOf(mark));
+    else move(({ scale }) => fit(members, size, size.height / scale / 12));
   };
   const mark = pointed && "mark" in pointed && marks.find((one) => keyOf(one) === pointed.mark);
   const region =

@@ -151,7 +151,7 @@ export function Marks({ marks, ...props }: MarksProps) {
           <OneMark key={keyOf(mark)} mark={mark} {...props} />
         ))}
       </g>
-      <g class="map-counts" aria-hidden="true">
+      <g class="map-counts">
         {groups.map((mark) => (
           <text key={keyOf(mark)} x={mark.x} y={mark.y}>
             {mark.spots.length}
