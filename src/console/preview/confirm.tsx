@@ -82,13 +82,7 @@ export function Confirm({ subject, order, close, children }: ConfirmProps) {
       isDangerous={needsForce || order.action === "down"}
       isBlocked={!isCurrent || (needsForce && forcedFor !== shown)}
     >
-      {news !== "" && (
-        <div class="notice notice-warn" role="alert" ref={reveal}>
-          <p>
-            <strong>Nothing was changed.</strong> {news} This is what would move now.
-          </p>
-        </div>
-      )}
+      {news !== "" && <News text={news} />}
       {children(preview, error)}
       {!isAtField && <Problem error={error} />}
       {error !== null && !isAtField && error.status !== 422 && (
@@ -119,6 +113,16 @@ export function Confirm({ subject, order, close, children }: ConfirmProps) {
 
 /** The button that was pressed may be far below. */
 const reveal = (element: HTMLElement | null): void => element?.scrollIntoView({ block: "nearest" });
+
+function News({ text }: { text: string }) {
+  return (
+    <div class="notice notice-warn" role="alert" ref={reveal}>
+      <p>
+        <strong>Nothing was changed.</strong> {text} This is what would move now.
+      </p>
+    </div>
+  );
+}
 
 const LOSSES_MAX = 5;
 

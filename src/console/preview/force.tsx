@@ -104,7 +104,13 @@ function ForceForm({ subject, close, first }: DialogProps & { first: readonly Fo
               />
               <p class="hint">{ACTION_HINTS[action]}</p>
             </div>
-            <Terms {...{ action, typed, setTyped, error, isRepeated }} />
+            <Terms
+              action={action}
+              typed={typed}
+              setTyped={setTyped}
+              error={error}
+              isRepeated={isRepeated}
+            />
           </>
         );
       }}

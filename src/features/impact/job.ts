@@ -17,7 +17,6 @@ import { applyPeriods } from "../../resource/periods.ts";
 import { sampleNames } from "../../resource/steered-names.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import { runOnce } from "../../threads/run-once.ts";
-import type { Predicted } from "./service.ts";
 
 export type Change =
   | { readonly forced: readonly ForcedState[]; readonly delays: Delays }
@@ -215,6 +214,12 @@ function askedOf({ planned: { balance } }: ControlCore): ImpactJob["asked"] {
     found.set(copyOf, others?.map((one, region) => one + (own[region] ?? 0)) ?? own);
   });
   return found;
+}
+
+/** For the reply of a dry run. Without `impact`, a warning may say why. */
+export interface Predicted {
+  readonly impact?: Impact;
+  readonly warnings: readonly string[];
 }
 
 /** A city database takes a while to compile. Milliseconds. */

@@ -1,18 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Knows the traffic of each region, and predicts what a change would do to it. */
-import type { Impact } from "../../control/documents.ts";
 import { type Traffic, trafficOf } from "../../control/traffic.ts";
 import { createRates } from "../../dataplane/rates.ts";
 import { readersEnd } from "../../dataplane/reader-counts.ts";
 import { createTurns } from "../../http/turns.ts";
 import { defineService, type Service } from "../../reload/service.ts";
-import type { Change } from "./job.ts";
-
-/** For the reply of a dry run. Without `impact`, a warning may say why. */
-export interface Predicted {
-  readonly impact?: Impact;
-  readonly warnings: readonly string[];
-}
+import type { Change, Predicted } from "./job.ts";
 
 export interface ImpactService extends Service {
   /** Of the last half minute. It reads all tallies, so one call should serve a whole request. */
