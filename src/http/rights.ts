@@ -37,6 +37,29 @@ export function mayCreateZones({ role, rights }: Pick<RouteRequest, "role" | "ri
   return includesRole(role, "operate") && (rights?.some(({ manage }) => manage) ?? true);
 }
 
+/**
+ * The same as `mayRead`, for going through all zones. These are absolute and in lower case, so most can
+ * be ruled out by their ends, without being parsed.
+ */
+export function createReadTest(request: Holder): (apex: string) => boolean {
+  if (request.rights === undefined) return () => true;
+  const ends = new Set(request.rights.flatMap(({ zones }) => zones.map(plainEnd)));
+  return (apex) => {
+    let at = 0;
+    while (at < apex.length && !ends.has(apex.slice(at))) at = apex.indexOf(".", at) + 1;
+    return (at < apex.length || ends.has("")) && mayRead(request, apex);
+  };
+}
+
+/** The labels of a pattern after its last wildcard; "" if they may be spelled in another way. */
+function plainEnd(pattern: string): string {
+  const end = pattern
+    .toLowerCase()
+    .replace(/^.*\*\.?/, "")
+    .replace(/\.?$/, ".");
+  return /^([\w-]+\.)+$/.test(end) && !pattern.includes("\\") ? end : "";
+}
+
 export function refuseRead(request: Holder, zone: string): Reply | null {
   return mayRead(request, zone) ? null : refusal(request, "has no rights in", zone);
 }

@@ -101,7 +101,7 @@ async function trouble({ page, main, server, open, click, dialog }: Hands) {
   server.site.replace("shop.test.zone", zoneText(6, "www A 192.0.2.6"));
   await sees(main, /served.*Serial 6/s);
   await open("/alias.test");
-  await page.getByRole("link", { name: "Details" }).last().click();
+  await main.getByRole("link", { name: "Details" }).click();
   await sees(main, /dead\.test\s+A\s+failed.*cdn\.test\s+A\s+ok\s+198\.51\.100\.1/s);
   await assertSoundEverywhere(page);
   await open("/unknown.test/transfers");

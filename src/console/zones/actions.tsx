@@ -2,6 +2,7 @@
 /** Buttons that ask the server to do something with a zone, and say what came of it. */
 import type { ComponentChildren } from "preact";
 import type { Condition, ZoneAction, ZoneStatus } from "../../control/documents.ts";
+import { useMay } from "../data/caller.ts";
 import { refusalOf } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
@@ -30,7 +31,7 @@ export function ActionButton({ zone, action }: { zone: ZoneStatus; action: ZoneA
   };
   if (action === "flush") {
     return (
-      <Ask zone={zone} title={button} submit="Write the file" send={send}>
+      <Ask needs="flushZone" zone={zone} title={button} submit="Write the file" send={send}>
         <p>
           The file is replaced by the records that are served. Its comments and its layout are lost.
         </p>
@@ -55,6 +56,8 @@ interface AskProps {
   readonly zone: ZoneStatus;
   /** Of the button, and with the name of the zone of the dialog. */
   readonly title: string;
+  /** Its `operationId`. */
+  readonly needs: string;
   readonly submit?: string;
   readonly isPrimary?: boolean;
   readonly isDangerous?: boolean;
@@ -67,13 +70,14 @@ interface AskProps {
 export function Ask({
   zone,
   title,
+  needs,
   submit = title,
   isPrimary,
   isDangerous = false,
   send,
   children,
 }: AskProps) {
-  if (zone.access !== "manage") return null;
+  if (!useMay()(needs) || zone.access !== "manage") return null;
   const content = (close: () => void) => (
     <Form
       submit={submit}

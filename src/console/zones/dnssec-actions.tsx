@@ -31,7 +31,7 @@ export function SwitchButton({
   };
   if (to === "off") {
     return (
-      <Ask zone={zone} title="Turn signing off" isDangerous send={send}>
+      <Ask needs="editZoneSettings" zone={zone} title="Turn signing off" isDangerous send={send}>
         <p>
           The zone stays signed until its parent has no DS any more, and caches have dropped it. So
           no resolver rejects it meanwhile. This page says when to remove the DS at your registrar.
@@ -41,7 +41,7 @@ export function SwitchButton({
     );
   }
   return (
-    <Ask zone={zone} title="Turn signing on" isPrimary send={send}>
+    <Ask needs="editZoneSettings" zone={zone} title="Turn signing on" isPrimary send={send}>
       <p>
         {isSigned
           ? "The zone keeps its keys. If you have removed the DS, give it to the registrar again."
@@ -79,7 +79,7 @@ export function RollButton({ zone, dnssec: { phase, keys } }: Props) {
     return "The rollover has begun.";
   };
   return (
-    <Ask zone={zone} title="Roll a key" submit="Begin the rollover" send={send}>
+    <Ask needs="rollKey" zone={zone} title="Roll a key" submit="Begin the rollover" send={send}>
       <Field label="Replace" name="key" choices={choices} />
       <p>
         The old key stays until no resolver needs it. All steps are automatic, except for a change
@@ -101,6 +101,7 @@ export function ConfirmButton({ zone, dnssec: { phase } }: Props) {
   const title = isGone ? "Confirm that the DS is gone" : "Confirm the DS";
   return (
     <Ask
+      needs="confirmDs"
       zone={zone}
       title={title}
       submit="Confirm"

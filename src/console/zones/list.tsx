@@ -2,6 +2,7 @@
 /** The list of zones. The server searches, sorts and counts. */
 import type { SearchDocument } from "../../features/zones/zone-search-shapes.ts";
 import { href, useQuery } from "../data/address.ts";
+import { useMay } from "../data/caller.ts";
 import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Search, Select, Switch } from "../parts/form.tsx";
@@ -34,7 +35,8 @@ export function ZoneList() {
   const { cursor, pager } = useCursor(`${state} ${kind} ${find}`);
   const path = apiPath(["zone-search"], { find, state, kind, cursor, limit: PAGE });
   const found = useDocument<SearchDocument>(path, EVERY_MS);
-  const { total = 0, matched = 0, troubled = 0, mayCreate = false } = found.data ?? {};
+  const { total = 0, matched = 0, troubled = 0 } = found.data ?? {};
+  const mayCreate = useMay()("createZone") && found.data?.mayCreate === true;
   const states = [
     { value: "", title: "All" },
     { value: "trouble", title: `In trouble (${numberText(troubled)})` },

@@ -2,6 +2,7 @@
 /** The settings of a zone as they are in force, its file, and its deletion. */
 import type { ZoneStatus } from "../../control/documents.ts";
 import type { ResourceDocument, TransfersDocument } from "../../features/zones/schemas.ts";
+import { useMay } from "../data/caller.ts";
 import { useDocument } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
 import { Card, Facts, Notice } from "../parts/layout.tsx";
@@ -16,7 +17,8 @@ import { bareName } from "./words.ts";
 export function SettingsTab({ zone }: { zone: ZoneStatus }) {
   const own = useDocument<ResourceDocument>(zonePath(zone.zone, ["settings"]));
   const transfers = useTransfers(zone.zone);
-  const isEditable = zone.origin === "api" && zone.access === "manage";
+  const isEditable =
+    useMay()("editZoneSettings") && zone.origin === "api" && zone.access === "manage";
   const edit = isEditable && own.answer && (
     <button type="button" onClick={() => openSettings(own.answer!)}>
       Edit settings

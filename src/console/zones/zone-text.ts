@@ -88,6 +88,10 @@ const REPAIRS: readonly Repair[] = [
 
 /** What such files say in comments, and a zone file cannot. */
 const LOSSES: readonly (readonly [RegExp, string])[] = [
+  [
+    /^\s*; <<>> DiG(?![\s\S]*XFR size)/,
+    "This output of dig lacks its end, so records may be missing.",
+  ],
   [/cf-proxied:true/, "Names that Cloudflare proxies will be answered with their own addresses."],
   [
     /; AWS routing=/,

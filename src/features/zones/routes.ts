@@ -6,7 +6,7 @@ import { type ZoneAction, type ZoneStatus, zoneActions } from "../../control/doc
 import { lowerName, nameFromText, nameToText } from "../../dns/names.ts";
 import { longPageReply, pageQuery } from "../../http/paging.ts";
 import { fieldReply, jsonReply, problemReply, type Reply, textReply } from "../../http/problem.ts";
-import { accessTo, mayCreateZones, mayRead } from "../../http/rights.ts";
+import { accessTo, createReadTest, mayCreateZones, mayRead } from "../../http/rights.ts";
 import {
   CHANGED,
   list,
@@ -65,7 +65,7 @@ export const routes: readonly RouteRow[] = [
     query: searchQuery,
     replies: [one(searchDocument, "One page of the zones.")],
     async handle(zones, query, request) {
-      const found = await zones.search(query, (zone) => mayRead(request, zone));
+      const found = await zones.search(query, createReadTest(request));
       return jsonReply({ ...found, mayCreate: mayCreateZones(request) });
     },
   }),

@@ -5,7 +5,13 @@ import { test } from "node:test";
 import { Type } from "../../../src/dns/iana.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
 import type { Problem, Reply } from "../../../src/http/problem.ts";
-import { mayRead, refuseManage, refuseRead, refuseWrite } from "../../../src/http/rights.ts";
+import {
+  createReadTest,
+  mayRead,
+  refuseManage,
+  refuseRead,
+  refuseWrite,
+} from "../../../src/http/rights.ts";
 
 const acme = { caller: "token acme", rights: [{ zones: ["example.org"], types: ["TXT"] }] };
 const set = (type: number) => ({ owner: nameFromText("a.example.org")!, type });
@@ -35,4 +41,15 @@ test("an empty change of a foreign zone is refused, and so is a zone that is no 
 
 test("a caller without rights has no limits", () => {
   assert.equal(refuseManage({ caller: "" }, "example.net"), null);
+});
+
+test("the test for many zones agrees with that for one", () => {
+  const zones = [".", "org.", "a.org.", "b.a.org.", "ba.org.", "x\\.a.org.", "0/25.arpa."];
+  const patterns = ["A.org", "*.a.org.", "**.a.org", "a.*", "**", ".", "\\097.org", "0/25.arpa"];
+  for (const pattern of patterns) {
+    const holder = { caller: "", rights: [{ zones: [pattern] }] };
+    const wanted = zones.filter((zone) => mayRead(holder, zone));
+    assert.ok(wanted.length > 0, pattern);
+    assert.deepEqual(zones.filter(createReadTest(holder)), wanted, pattern);
+  }
 });

@@ -57,6 +57,7 @@ test("the output of dig has its SOA twice, and may have TSIG", () => {
   const lines = ["; <<>> DiG", `a.test. 60 IN ${SOA}`, NS, `a.test. 60 IN ${SOA}`];
   const tsig = "key.\t\t0\tANY\tTSIG\thmac-sha256. 1 300 32 AAAA 1 NOERROR 0 ";
   assert.deepEqual(imported([...lines, tsig, ";; XFR size: 3"].join("\n")).records, [NS]);
+  assert.match(imported(lines.join("\n")).notes.join(), /lacks its end/);
 });
 
 test("an export of Cloudflare gets its dot, its TTLs and an ALIAS", () => {
