@@ -23,6 +23,7 @@ import {
 import { ANYCAST, ANYCAST_PREFIXES } from "./network.ts";
 import { Broken, eventually, forAll, type Objection, PATIENCE_MS } from "./patience.ts";
 import { publishSteady } from "./primaries.ts";
+import { consoleDuringTroubles, noFalseAlarm } from "./promises-console.ts";
 import { outsideDuringTroubles, outsideIsServed } from "./promises-outside.ts";
 import { api, command, processesOf, type Server } from "./server.ts";
 import { signaturesAreRenewed } from "./signatures.ts";
@@ -58,6 +59,7 @@ export async function duringTroubles(world: World): Promise<void> {
   await outsideDuringTroubles(world, configured(world));
   await loadIsShared(world);
   await routesLeadSomewhere(world, false);
+  await consoleDuringTroubles(world, configured(world));
   await noThreadHasEnded(world);
 }
 
@@ -82,6 +84,7 @@ export async function afterTroubles(world: World): Promise<void> {
   await noSerialHasFallen(world);
   await loadIsShared(world);
   await routesLeadSomewhere(world, true);
+  await noFalseAlarm(world);
   await noThreadHasEnded(world);
   await nothingLeaks(world);
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-/** The live page in a folder of nginx, as the manual sets it up, in a real browser. */
+/** The console in a folder of nginx, as the manual sets it up, in a real browser. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openBrowser, skipBrowser } from "../support/browser.ts";
+import { openConsole, sees, skipBrowser } from "../support/browser.ts";
 import {
   countryMmdb,
   createSite,
@@ -39,17 +39,17 @@ test("behind a proxy a person drains a POP, and sees that as the reason", { skip
   site.configure({ ...world, node: { apiAccess: { publicUrl } } });
   assert.equal((await api("/api/v1/reload", "POST")).status, 200);
 
-  const browser = await openBrowser(site);
-  await browser.open(publicUrl);
-  await browser.sees(/fra\s+1 of 1 up/, "#pop-table");
-  await browser.click('[data-change="pop:fra"]');
-  await browser.sees(/fra → iad/, "#preview");
-  await browser.click("#confirm");
-  await browser.sees(/fra\s+0 of 1 up, 1 draining/, "#pop-table");
-  await browser.open(`${publicUrl}?name=www.example.org&client=85.214.0.1`);
-  await browser.sees(/fra[^\n]*1 of 1 draining[\s\S]*iad[^\n]*1 of 1 up\s+serves/, "#answer");
-  await browser.open(`${publicUrl}api`);
-  await browser.sees(/GET \/api\/v1\/status/, "#operations");
+  const page = await openConsole(site, publicUrl);
+  await page.getByRole("button", { name: "Drain POP fra" }).click();
+  const dialog = page.getByRole("dialog");
+  await sees(dialog.getByRole("table", { name: "Moves" }), /Germany[^\n]*\siad/);
+  await dialog.getByRole("button", { name: "Drain POP fra" }).click();
+  await sees(page.getByRole("log"), /POP fra is drained/);
+  // The address of a question as earlier versions shared it.
+  await page.goto(`${publicUrl}?name=www.example.org&client=85.214.0.1`);
+  await sees(page.locator(".view"), /goes to iad[^\n]*fra is drain/);
+  await page.getByRole("link", { name: "API", exact: true }).click();
+  await sees(page, /GET\s+\/api\/v1\/status/);
 });
 
 test("tokens, commands and the API of PowerDNS work below the path of a proxy", {

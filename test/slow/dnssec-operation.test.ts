@@ -164,7 +164,7 @@ test("zones of all kinds are signed, and so are their changes", { skip }, async 
     assert.deepEqual([keys[0].dnskey, expiresAt], [status.keys[0].dnskey, status.expiresAt]);
   });
 
-  await t.test("other commands and the live page work with signed zones", async () => {
+  await t.test("other commands and the console work with signed zones", async () => {
     for (const line of [
       ...["status", "zones", "dnssec status", "check", "explain www.file.test", "export out"],
       ...[

@@ -87,7 +87,7 @@ const WORKS: Readonly<Record<string, string>> = {
   "Command line and HTTP API": "L01 L02",
   "Endpoint selection over HTTP": "S07 S16",
   "Remote API": "L05",
-  "Live page": "L03",
+  Console: "L03",
   "Prometheus metrics": "K01 K04 K07 K08",
   "Alert on shares": "K09",
   Webhooks: "K05",

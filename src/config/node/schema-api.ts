@@ -26,7 +26,7 @@ const publicUrlField = z
   })
   .meta({
     description:
-      "Address of the live page behind a reverse proxy, such as `https://ops.example.org/dns/`. The API accepts its host in `Host`, and changes from its pages.",
+      "Address of the console behind a reverse proxy, such as `https://ops.example.org/dns/`. The API accepts its host in `Host`, and changes from its pages.",
     "x-type": "URL",
   });
 
