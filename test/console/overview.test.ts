@@ -219,6 +219,9 @@ async function incident(page: Page, cdn: Cdn): Promise<void> {
   assert.match(names.join(), /gru down.*nrt(:| full,) 2 of 6 down.*syd drained/);
   assert.ok((await boxOf(page, /^gru/)).width > 1.2 * (await boxOf(page, /^iad/)).width);
 
+  await discOf(page, /^gru/).hover();
+  await sees(page.getByRole("tooltip"), /Moved away: Brazil\s→\siad/);
+  assert.ok(await page.locator(".map-picture .map-way-warn").count(), "their lines stay");
   await page.locator('[data-country="BR"]').hover({ position: { x: 40, y: 25 } });
   await sees(page.getByRole("tooltip"), /Brazil → iad\s+next POP: gru is down/);
   await page.evaluate("scrollTo(0, 0)");

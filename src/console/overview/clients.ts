@@ -45,6 +45,10 @@ export function partAt({ to }: Clients, pop: string): number {
   return Math.max(0, ...to.pops.filter((one) => one.pop === pop).map(({ part }) => part));
 }
 
+/** Whether some of the clients have gone elsewhere because of a POP. */
+export const hasLeft = ({ tone, to }: Clients, pop: string): boolean =>
+  tone !== "" && ` ${to.detail}`.includes(` ${pop} is `);
+
 /** Such as `fra 87 %, lhr 13 %`. */
 export function targetText({ pops }: Pick<Destination, "pops">): string {
   const parts = pops.map(({ pop, part, family }) =>
@@ -91,10 +95,13 @@ export const countryOf = (region: string): string =>
 /** One town that has moved must not colour its whole country. */
 const SHADED_PART = 1 / 3;
 
-/** By country: the tone of its moved clients. With a POP, only of its clients; "own" if they are usual. */
+/**
+ * By country: the tone of its moved clients. With a POP, only of those that it has or has lost; "own"
+ * if they have not moved.
+ */
 export function shadesOf(all: readonly Clients[], pop: string): ReadonlyMap<string, string> {
   const shadeOf = (one: Clients): string =>
-    pop === "" ? one.tone : partAt(one, pop) > 0 ? one.tone || "own" : "";
+    pop === "" || hasLeft(one, pop) ? one.tone : partAt(one, pop) > 0 ? one.tone || "own" : "";
   // Without traffic all regions count alike.
   const weightOf = (some: readonly Clients[]) =>
     some.reduce((sum, { rate }) => sum + rate + 1e-6, 0);

@@ -2,7 +2,7 @@
 /** The map: countries, the ways of their clients, and the POPs. The tables below it say the same. */
 import { useMemo, useRef, useState } from "preact/hooks";
 import { type Camera, fit, type Size, toPixels, toUnits, within, zoomed } from "./camera.ts";
-import { type Clients, countryOf, shadesOf } from "./clients.ts";
+import { type Clients, countryOf, hasLeft, shadesOf } from "./clients.ts";
 import { type Move, pixelOf, useGestures, useSize } from "./gestures.ts";
 import { distance } from "./labels.ts";
 import { outlines } from "./land.ts";
@@ -144,7 +144,7 @@ function Ways(props: { ways: readonly Way[]; pop: string; camera: Camera; size: 
     const isShown = (way: Way): boolean =>
       pop === ""
         ? isWide || way.clients.tone !== "" || isInside(toPixels(camera, size, way.from))
-        : way.pop === pop;
+        : way.pop === pop || hasLeft(way.clients, pop);
     const shown = ways.filter(isShown);
     // Of too many silent regions none is drawn: the first ones would seem to be all.
     const matters = ({ width, clients }: Way) => width > 0 || clients.tone !== "";

@@ -5,9 +5,8 @@ import { href } from "../data/address.ts";
 import { Badge } from "../parts/values.tsx";
 import { countText, percentText, rateText, whyText } from "../parts/words.ts";
 import { ForceButton } from "../preview/force.tsx";
-import { type Clients, partAt, targetText } from "./clients.ts";
+import { type Clients, hasLeft, partAt, targetText } from "./clients.ts";
 import { endpointsText, type Pop, STATES } from "./pop-state.ts";
-import { leftOf } from "./tip.tsx";
 
 /** What the parts of the view share. */
 export interface Steered {
@@ -67,7 +66,7 @@ export function Panel({
 function Chosen({ steered, pop, onClose }: { steered: Steered; pop: Pop; onClose: () => void }) {
   const { policy, clients, forced } = steered;
   const own = clients.filter((one) => partAt(one, pop.pop) > 0).sort((a, b) => b.rate - a.rate);
-  const left = leftOf(pop.pop, clients).filter((one) => partAt(one, pop.pop) === 0);
+  const left = clients.filter((one) => hasLeft(one, pop.pop) && partAt(one, pop.pop) === 0);
   return (
     <>
       <div class="map-panel-head">

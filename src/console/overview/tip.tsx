@@ -4,7 +4,7 @@ import type { ComponentChildren } from "preact";
 import { Badge } from "../parts/values.tsx";
 import { countText, numberText, percentText, rateText, whyText } from "../parts/words.ts";
 import type { Size } from "./camera.ts";
-import { type Clients, partAt, targetText } from "./clients.ts";
+import { type Clients, hasLeft, partAt, targetText } from "./clients.ts";
 import { endpointsText, type Pop, STATES } from "./pop-state.ts";
 import type { Point } from "./projection.ts";
 
@@ -83,13 +83,10 @@ function Reason({ why, alike }: { why: string; alike: readonly Clients[] }) {
   );
 }
 
-/** The clients that have gone elsewhere because of a POP. */
-export function leftOf(pop: string, clients: readonly Clients[]): readonly Clients[] {
-  return clients.filter(({ tone, to }) => tone !== "" && ` ${to.detail}`.includes(` ${pop} is `));
-}
-
 function Left({ pop, clients }: { pop: string; clients: readonly Clients[] }) {
-  const moves = leftOf(pop, clients).map(({ name, to }) => `${name} → ${targetText(to)}`);
+  const moves = clients
+    .filter((one) => hasLeft(one, pop))
+    .map(({ name, to }) => `${name}\u00a0→\u00a0${targetText(to)}`);
   return moves.length === 0 ? null : <p class="warn">Moved away: {namesText(moves, 3, "; ")}</p>;
 }
 

@@ -43,6 +43,7 @@ test("moved regions come first, then the busiest, and are found by name, code or
 test("a country is shaded if much of its traffic has moved, or goes to the chosen POP", () => {
   assert.deepEqual([...shadesOf(all, "")], [["BR", "warn"]]);
   assert.deepEqual(Object.fromEntries(shadesOf(all, "fra")), { BR: "warn", AT: "own" });
+  assert.deepEqual([...shadesOf(all, "gru")], [["BR", "warn"]], "also those that it has lost");
 });
 
 test("the troubles decide which POPs are full, unless they name only some", () => {
