@@ -462,7 +462,6 @@ export const untestedFiles: Readonly<Record<string, string>> = {
   "src/features/zones/schemas.ts": "test/e2e/zone-resources.test.ts sends bad settings",
   "src/features/zones/zone-search-shapes.ts": "test/slow/zone-search.test.ts searches with it",
   "src/base/new-zone.ts": "test/slow/zone-search.test.ts sends bodies around the limit",
-  "src/console/data/zone.ts": "test/console/zones.test.ts opens the root zone with it",
   "src/features/zones/metrics.ts": "test/unit/features/status/service.test.ts reads them",
   "src/features/zones/statuses.ts":
     "test/e2e/zone-resources.test.ts and zone-verbs.test.ts read them",

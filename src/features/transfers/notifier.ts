@@ -63,7 +63,7 @@ export function createNotifier(context: TransferContext): Notifier {
     runSoon();
   });
   const remoteOf = (id: string) => nameServers.remoteOf(id) ?? context.remoteOf(id);
-  let timer: NodeJS.Timeout | null = null;
+  let timer: NodeJS.Timeout | undefined;
   let queued = false;
   let closed = false;
 
@@ -108,10 +108,8 @@ export function createNotifier(context: TransferContext): Notifier {
   };
 
   const run = (): void => {
-    if (timer !== null) clearTimeout(timer);
-    timer = null;
-    const now = performance.now();
-    for (const task of plan.take(now)) ask(task);
+    clearTimeout(timer);
+    for (const task of plan.take(performance.now())) ask(task);
     for (const [key, { task }] of questions) {
       if (task.state === "failed" || !plan.isCurrent(task)) questions.delete(key);
       if (task.state !== "failed") continue;
@@ -150,7 +148,7 @@ export function createNotifier(context: TransferContext): Notifier {
     close() {
       closed = true;
       nameServers.close();
-      if (timer !== null) clearTimeout(timer);
+      clearTimeout(timer);
       closeSockets();
     },
   };

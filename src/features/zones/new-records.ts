@@ -31,7 +31,11 @@ const LINES_MAX = 200;
 const SIGNING_TYPES: ReadonlySet<number> = new Set([Type.RRSIG, Type.NSEC, Type.NSEC3]);
 const SIGNER_TYPES: ReadonlySet<number> = new Set([
   ...SIGNING_TYPES,
-  ...[Type.NSEC3PARAM, Type.DNSKEY, Type.CDS, Type.CDNSKEY, Type.ZONEMD],
+  Type.NSEC3PARAM,
+  Type.DNSKEY,
+  Type.CDS,
+  Type.CDNSKEY,
+  Type.ZONEMD,
 ]);
 const FROM_TEMPLATE: ReadonlySet<string> = new Set(["ZONE_NO_SOA", "ZONE_NO_NS"]);
 const OF_SIGNATURES = /^ZONE_(DENIAL|NSEC3|RRSIG|UNSIGNED)/;
