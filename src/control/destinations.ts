@@ -248,21 +248,20 @@ function reasonOf(
     return { why: "all-down", detail: isUnknown ? PENDING : ALL_DOWN[structure.policy.allDown] };
   }
   const policy = row.by ?? structure.policy;
-  if (row.entries !== plans[region]!.entries) {
-    const how = sharedBy(policy);
-    if (how !== "load") return { why: "wish", detail: how };
-    const detail = fullText(pops, calm);
-    // POPs that are equally near share by capacity, full or not.
-    if (detail !== "") return { why: "load", detail };
-  }
+  const isShared = row.entries !== plans[region]!.entries;
+  if (isShared && sharedBy(policy) !== "load") return { why: "wish", detail: sharedBy(policy) };
   const absent = absentAt(regions[region]!, planned.strengths, row.despite);
   const passed = passedOver(
     structure,
     region,
     seenStrengths(planned.strengths, absent),
-    row,
+    plans[region]!,
     absent,
   );
+  // POPs that are equally near share by capacity, full or not. Only full ones send clients farther.
+  const goesFarther = pops.some(({ pop }) => !calm.some((one) => one.pop === pop));
+  const full = isShared && goesFarther ? fullText(pops, calm) : "";
+  if (full !== "") return { why: "load", detail: [...passed, full].join("; ") };
   if (passed.length > 0) return { why: "failover", detail: passed.join("; ") };
   // A drain and its end change no state of the plan, since they are no trouble.
   const partial = row.entries.filter(({ group }) => {

@@ -88,7 +88,7 @@ function reasonOf(
   if (why === "all-down") return detail;
   if (why === "failover") return detail + evidenceOf(steering, detail);
   if (why === "recovering") return "a POP that is back takes its clients slowly";
-  // The reason for a sharing does not name the POPs that are out of it.
+  // The reason for a sharing by scores does not name the POPs that are out of it.
   const first = steering.sites.find(({ serves }) => serves)?.rank ?? 0;
   const out = steering.sites
     .filter(({ rank, status, pop }) => rank < first && pop !== null && status !== "up")
@@ -101,8 +101,8 @@ function reasonOf(
   if (why === "wish") return `${out}clients are shared by ${detail}`;
   if (why === "weight") return "clients are shared by weight";
   if (why === "load") {
-    const full = steering.shared?.pops.find(({ pop }) => detail.startsWith(`${pop} is `));
-    return out + detail + (full?.fullRatio ? ` (load ${percentText(full.fullRatio)})` : "");
+    const full = steering.shared?.pops.find(({ pop }) => ` ${detail}`.endsWith(` ${pop} is full`));
+    return detail + (full?.fullRatio ? ` (load ${percentText(full.fullRatio)})` : "");
   }
   const own = site?.distanceKm ?? 0;
   const nearer = steering.sites.find(({ distanceKm }) => distanceKm !== null && distanceKm < own);

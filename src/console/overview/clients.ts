@@ -70,7 +70,7 @@ export function fullPops(
   const isCut = full.some(({ count, examples }) => count > Math.max(1, examples.length));
   const left = destinations
     .filter(({ why }) => isCut && why === "load")
-    .flatMap(({ detail }) => detail.split("; ").map((reason) => reason.replace(/ is full$/, "")));
+    .flatMap(({ detail }) => detail.match(/\S+(?= is full)/g) ?? []);
   return new Set([...named, ...left]);
 }
 

@@ -100,3 +100,34 @@ test("a full POP is named, and what its clients still get", (t) => {
   for (const { pops } of shared)
     assert.deepEqual(pops.map(({ pop }) => pop).sort(), ["fra", "iad"]);
 });
+
+test("a POP that is passed over is named first, and equally near ones are not called full", (t) => {
+  const text = CONFIG.replace("    probes: [web]\n", "")
+    .replace(
+      "pops:\n",
+      "pops:\n  a: { latitude: 39, longitude: -60 }\n  b: { latitude: 39, longitude: -60 }\n",
+    )
+    .replace(
+      "endpoints:\n",
+      "endpoints:\n      a1: { pop: a, v4: 192.0.2.2 }\n      b1: { pop: b, v4: 192.0.2.3 }\n",
+    )
+    .replaceAll("v4:", "capacity: 100, v4:")
+    .replace("pop: b, capacity: 100", "pop: b, capacity: 300");
+  const reasonAt = (loads: Record<string, number>): string => {
+    const core = created(t, text);
+    force(core, "drain", "iad");
+    core.loads = new Map(
+      Object.entries(loads).map(([id, load]) => [`web/${id}`, { load, capacity: 0 }]),
+    );
+    step(core, { kind: "tick", now: 10_000 });
+    return lines(core).find((line) => line.includes("NA/US"))!;
+  };
+  assert.match(
+    reasonAt({ a1: 20, b1: 20, fra1: 5 }),
+    /b 0\.75 a 0\.25: failover \(iad is draining\)$/,
+  );
+  assert.match(
+    reasonAt({ a1: 100, b1: 300, fra1: 5 }),
+    /fra .*: load \(iad is draining; b is full; a is full\)$/,
+  );
+});

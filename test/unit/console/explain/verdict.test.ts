@@ -18,9 +18,10 @@ test("an order is not called a failure", () => {
   assert.match(told({}).text, /gru is down: 1 of 3 endpoints failed \(late\)\.$/);
 });
 
-test("a sharing by load also names the nearer POP that is out", () => {
+test("a sharing also names the nearer POP that is out", () => {
+  assert.match(told(because("wish", "latency")).text, /gru is down; clients are shared by latency/);
   assert.match(
-    told(because("load", "iad is full")).text,
+    told(because("load", "gru is down; iad is full")).text,
     /because gru is down; iad is full \(load 80 %\)\.$/,
   );
 });
