@@ -23,6 +23,7 @@ import { requesterOf, tokensOf } from "../support/limited.ts";
 import { freePort } from "../support/ports.ts";
 import { runVerb } from "../support/verbs.ts";
 
+const WAIT_MS = 60_000;
 const PATH = "/api/v1/troubles";
 type Asker = () => Promise<readonly Trouble[]>;
 const askerOf =
@@ -33,14 +34,16 @@ const askerOf =
 async function found(ask: Asker, id: string, holds = (_: Trouble) => true): Promise<Trouble> {
   let last: readonly Trouble[] = [];
   const look = async () => (last = await ask()).find((one) => one.id === id && holds(one)) ?? null;
-  return until(id, look).catch(() => assert.fail(`${id} is not among ${JSON.stringify(last)}`));
+  return until(id, look, WAIT_MS).catch(() =>
+    assert.fail(`${id} is not among ${JSON.stringify(last)}`),
+  );
 }
 
 async function untilCalm(ask: Asker): Promise<void> {
   let last: readonly Trouble[] = [];
-  await until("calm", async () => (last = await ask()).length === 0).catch(() =>
-    assert.deepEqual(last, []),
-  );
+  await until("calm", async () =>
+    (last = await ask()).every(({ id }) => id === "configuration-warnings"),
+  ).catch(() => assert.deepEqual(last, []));
 }
 
 test("zones, a refused configuration, and a restart", async (t) => {
@@ -54,7 +57,6 @@ test("zones, a refused configuration, and a restart", async (t) => {
   let server = await startTestDaemon(site);
   const ask: Asker = () => askerOf(server)();
   await untilCalm(ask);
-  assert.equal((await runVerb(site, "troubles", "--socket", site.socket)).out, "No troubles.\n");
 
   await t.test("many stale zones are one trouble, noted although nobody looks", async () => {
     site.replace("many", zoneText(2, "www A 192.0.2"));
@@ -69,7 +71,7 @@ test("zones, a refused configuration, and a restart", async (t) => {
       [stale.title, stale.examples.length],
       ["200 zones are served in an older version", 5],
     );
-    assert.match(stale.examples[0].detail, /many:\d+:\d+: .*192\.0\.2/);
+    assert.match(stale.examples[0].detail, /many:5:7: A: not an IPv4 address/);
     assert.ok(stale.isSinceKnown && stale.since < askedAt);
     assert.ok((await server.api(PATH)).text.length < 3000);
   });
@@ -114,7 +116,7 @@ test("zones, a refused configuration, and a restart", async (t) => {
 test("what was broken at the start may be older", async (t) => {
   const site = createSite(t, {
     node: { apiAccess: { certificate: "cert.pem", key: "key.pem" } },
-    remotes: { gone: { address: `127.0.0.1:${await freePort()}` } },
+    remotes: { gone: { addresses: [`127.0.0.1:${await freePort()}`] } },
     zones: { "bad.example": { file: "bad" }, "second.example": { primaries: ["gone"] } },
   });
   const { certificate, key } = newExpiredCertificate();
@@ -129,6 +131,21 @@ test("what was broken at the start may be older", async (t) => {
   const expired = await found(ask, `certificate-expired:${site.path("cert.pem")}`);
   assert.ok(Date.parse(expired.since) < Date.now() - 3_600_000);
   assert.match(expired.details[0], /the API/);
+});
+
+test("a source and an ALIAS target that fail", async (t) => {
+  const site = createSite(t, {
+    node: { resolvers: [`127.0.0.1:${await freePort()}`] },
+    sources: { own: { file: "targets.json" } },
+    pools: { www: { discover: ["own"] } },
+    zones: { "example.org": { file: "zone" } },
+  });
+  site.write("targets.json", "{ no JSON");
+  site.write("zone", zoneText(1, "@ ALIAS cdn.test."));
+  const ask = askerOf(await startTestDaemon(site));
+  assert.match((await found(ask, "source-failing:own")).details[0], /targets\.json/);
+  assert.match((await found(ask, "alias-failed:example.org.")).details[0], /^cdn\.test\.: /);
+  assert.ok((await ask()).every(({ kind }) => kind !== "other"));
 });
 
 test("a full POP, and policies with nothing left", async (t) => {

@@ -58,6 +58,9 @@ function troubleOf(
   const subject = subjectOf(row, symptom.subject, server);
   const count = all.reduce((sum, one) => sum + (one.symptom.figures?.count ?? 0), 0);
   const values = { ...symptom.figures, count, n: all.length, id: nameOf(row, subject) };
+  // Only other policies use it, or nothing does.
+  const isUnused = row.of === "policy" && clients?.nameCount === 0;
+  const severity = isUnused ? "warning" : row.severity;
   const examples = (isOne ? [] : all.slice(0, NAMED_MAX)).map(({ symptom: one }) => ({
     subject: subjectOf(row, one.subject, server),
     detail: shortened(one.details[0] ?? ""),
@@ -65,7 +68,7 @@ function troubleOf(
   return {
     id: isOne ? idOf(symptom) : `${symptom.kind}:*`,
     kind: symptom.kind,
-    severity: all.some((one) => one.symptom.isCritical) ? "critical" : row.severity,
+    severity: all.some((one) => one.symptom.isCritical) ? "critical" : severity,
     subject: isOne ? subject : { kind: row.of ?? "server", id: "" },
     title: filled(isOne ? row.title : row.many!, values),
     details: isOne ? firstOf(symptom.details) : [],

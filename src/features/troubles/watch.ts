@@ -33,7 +33,7 @@ export interface Watch {
 const PAUSES = {
   calm: [5000, 1],
   hurried: [500, 0.2],
-  asked: [0, 0.1],
+  asked: [0, 0.2],
 } as const;
 const WRITE_MS = 10_000;
 
