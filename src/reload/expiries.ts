@@ -1,12 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** When the certificates in files expire. */
 import { X509Certificate } from "node:crypto";
-import { warnAtMs } from "../base/expiry.ts";
 import type { Symptom } from "../control/symptom.ts";
 import { PEM_SIZE_MAX } from "../net/tls-files.ts";
 import { readRegular } from "../system/file.ts";
 
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+const HOUR_MS = 3_600_000;
+/** The warning comes in the last quarter of the lifetime, so short-lived certificates do not always warn. */
+const WARN_SHARE = 1 / 4;
+const WARN_MS = { min: HOUR_MS, max: 30 * 24 * HOUR_MS } as const;
+
+/** All three are UNIX time in milliseconds. */
+export function warnAtMs(fromMs: number, toMs: number): number {
+  return toMs - Math.min(WARN_MS.max, Math.max(WARN_MS.min, (toMs - fromMs) * WARN_SHARE));
+}
 
 export interface Expiry {
   readonly file: string;

@@ -47,7 +47,7 @@ test("the view Activity", { skip: skipBrowser }, async (t) => {
     );
     const table = view(page).getByRole("table", { name: "Changes of POP lhr" });
     await sees(table, /Endpoint www\/lhr1\s+up → draining/);
-    assert.ok((await table.innerText()).includes(NASTY), "it has stayed open, and text is text");
+    assert.ok((await table.textContent()).includes(NASTY), "it has stayed open, and text is text");
     assert.equal(await page.locator("img").count(), 0);
     const polls = asked.filter((url) => url.includes("/transitions"));
     assert.deepEqual(

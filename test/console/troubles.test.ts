@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The troubles at the top of every view, in a real browser. */
+
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Page } from "playwright-core";
 import {
@@ -12,7 +14,7 @@ import {
   sees,
   skipBrowser,
 } from "../support/browser.ts";
-import { until } from "../support/daemon.ts";
+import { startTestDaemon, until } from "../support/daemon.ts";
 import { type Cdn, startCdn } from "./cdn.ts";
 
 const banner = (page: Page) => page.getByRole("region", { name: "Troubles" });
@@ -47,7 +49,7 @@ test("troubles above every view", { skip: skipBrowser }, async (t) => {
     await cdn.api(`/api/v1/forced/drain?subject=syd&reason=${encodeURIComponent(NASTY)}`, "POST");
     await sees(banner(page), /No troubles\s+POP syd is drained\s+since \d\d:\d\d \(/);
     await banner(page).getByRole("button", { name: "Details" }).click();
-    assert.ok((await item(page, "syd").innerText()).includes(NASTY));
+    assert.ok((await item(page, "syd").textContent()).includes(NASTY));
     assert.equal(await page.locator("img").count(), 0);
     await assertSoundEverywhere(page);
     await banner(page).getByRole("button", { name: "Show less" }).click();
@@ -88,9 +90,20 @@ test("troubles above every view", { skip: skipBrowser }, async (t) => {
   await t.test("without an answer nothing is green", async () => {
     await cdn.stop();
     await sees(banner(page), /^Troubles are not known\. The server does not answer/);
-    assert.doesNotMatch(await banner(page).innerText(), /is ready/);
+    assert.doesNotMatch(await banner(page).textContent(), /is ready/);
     assert.match(await icon(page), /#66738a/);
     await assertSoundEverywhere(page);
+  });
+
+  await t.test("after a restart it knows again, and Activity shows the restart", async () => {
+    const text = readFileSync(cdn.site.configFile, "utf8");
+    cdn.site.replace("azimuth.yaml", text.replace(/api: .*/, `api: ${new URL(cdn.url).host}`));
+    await startTestDaemon(cdn.site);
+    await sees(banner(page), /8 POPs are down[\s\S]*ns1 is ready/);
+    await sees(
+      page.locator(".view"),
+      /running\s+Server ns1[\s\S]*stopped\s+Server ns1[\s\S]*POP gru/,
+    );
   });
 });
 

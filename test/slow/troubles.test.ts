@@ -148,6 +148,16 @@ test("a source and an ALIAS target that fail", async (t) => {
   assert.ok((await ask()).every(({ kind }) => kind !== "other"));
 });
 
+test("a dead POP of a policy by weight, without traffic", async (t) => {
+  const policies = { www: { pools: ["video"], order: "weight" }, video: { pools: ["backup"] } };
+  const cdn = await startCdn(t, (given) => ({ ...given, policies }));
+  await cdn.report("gru", "down");
+  const { clients } = await found(askerOf(cdn), "pop-down:gru");
+  const { queriesPerSecond, regionCount, names, regions } = clients!;
+  assert.deepEqual([queriesPerSecond, regionCount, names], [null, 25, ["www.example.org."]]);
+  assert.ok(regions[0].pops.length === 3 && !regions[0].pops.includes("gru"));
+});
+
 test("a full POP, and policies with nothing left", async (t) => {
   const tokens = tokensOf({ org: [{ zones: ["example.org"] }], net: [{ zones: ["example.net"] }] });
   const cdn = await startCdn(t, (given) => ({

@@ -123,5 +123,5 @@ function Subject({ change }: { change: Change }) {
   const isSigned = kind === "dnssec" && id.endsWith(".");
   const place = isSigned ? placeOf("signing", { kind: "zone", id }) : placeOf("", { kind, id });
   const text = subjectText(change);
-  return place === null ? <>{text}</> : <a href={href(place.parts, place.query)}>{text}</a>;
+  return place === null ? text : <a href={href(place.parts, place.query)}>{text}</a>;
 }

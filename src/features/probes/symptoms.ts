@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What is wrong with endpoints that are in service: certificates, load reports, probes that observe. */
-import { warnAtMs } from "../../base/expiry.ts";
+
 import { loadOf } from "../../control/loads.ts";
 import { type ControlCore, served } from "../../control/state.ts";
 import type { Symptom } from "../../control/symptom.ts";
 import { probeIdOf } from "../../health/targets.ts";
+import { warnAtMs } from "../../reload/expiries.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import type { Observed } from "./observed.ts";
 
