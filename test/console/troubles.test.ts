@@ -113,7 +113,10 @@ async function nearlyAllDown(page: Page, cdn: Cdn): Promise<void> {
     await cdn.report(pop, "down");
   cdn.site.replace("example.net.zone", "@ SOA broken");
   await cdn.api("/api/v1/reload", "POST");
-  await sees(banner(page), /8 POPs are down, with 48 of all 49 endpoints/);
+  await sees(
+    item(page, "8 POPs are down, with 48 of all 49 endpoints"),
+    /United States [\d.]+\/s → cloud/,
+  );
   await sees(
     item(page, "Policy www is on its last resort"),
     /only pool backup is left[\s\S]*United States [\d.]+\/s → cloud/,

@@ -14,7 +14,7 @@ const [STEP_MS, POP_MS, SAME_MS] = [100, 15_000, 5000];
 const ofKind = (group: Group, kind: string): Group => group.filter((one) => one.kind === kind);
 
 /** The state of a zone has its serial. */
-const bare = (state: string): string => state.replace(/^loaded \d+$/, "loaded");
+const bare = (state: string): string => state.replace(/^([a-z]+) \d+$/, "$1");
 
 function stepsOf(changes: readonly Change[]): readonly Group[] {
   const steps: Change[][] = [];
@@ -153,7 +153,7 @@ export function headlineOf(group: Group): Headline {
   const lost =
     ofKind(group, "policy").filter(({ to }) => to === "all-down").length > 0 && kind !== "policy";
   const serial =
-    same.length === 1 && bare(worst.to) !== worst.to && worst.to.replace("loaded", "serial");
+    same.length === 1 && bare(worst.to) !== worst.to && worst.to.replace(/^[a-z]+/, "serial");
   const reasons = [
     serial,
     same.length === 1 || !cause ? worst.reason : "",

@@ -3,7 +3,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { href } from "../data/address.ts";
 import { useCaller } from "../data/caller.ts";
-import { answeredAtMs } from "../data/documents.ts";
+import { answeredAtMs, refresh } from "../data/documents.ts";
 import { useNow } from "../parts/values.tsx";
 import { agoText } from "../parts/words.ts";
 import { TROUBLES, type Trouble, type TroublesDocument, useTroubles } from "./data.ts";
@@ -42,6 +42,7 @@ export function Troubles() {
   const state = error === null ? known : "unknown";
   const news = useNews(data);
   useIcon(state);
+  useRefresh(data?.troubles.map(({ id, count }) => `${id} ${count}`).join());
   const open = isBroken
     ? troubles.filter(({ severity }) => severity !== "notice").slice(0, OPEN)
     : [];
@@ -166,6 +167,15 @@ function useNews(document: TroublesDocument | undefined): string {
     return () => clearTimeout(timer);
   }, [news]);
   return news;
+}
+
+/** The view below must not show a healthy POP beside the news that it is down. */
+function useRefresh(troubles: string | undefined): void {
+  const last = useRef(troubles);
+  useEffect(() => {
+    if (last.current !== undefined && last.current !== troubles) void refresh();
+    last.current = troubles;
+  }, [troubles]);
 }
 
 /** A hidden page asks for nothing, so it must not stay green. */

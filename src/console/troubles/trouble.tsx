@@ -39,37 +39,26 @@ function Linked(props: { of: Props; subject: Subject; children: ComponentChildre
 
 export function TroubleItem(props: Props) {
   const { trouble, isWhole } = props;
-  const { severity, title, subject, details, examples, count, effect, clients, advice } = trouble;
+  const { severity, title, subject, details, effect, clients, advice } = trouble;
   const place = placeFor(props, subject);
-  const shown = examples.slice(0, isWhole ? undefined : SHOWN);
   const causes = details.slice(0, isWhole ? undefined : SHOWN);
   return (
     <li class={`trouble trouble-${severity}`}>
       <div class="trouble-what">
         <p class="trouble-head">
-          <span class="trouble-label">{LABELS[severity]}</span>
+          <span class="trouble-label">{LABELS[severity]}</span>{" "}
           <strong>
             <Linked of={props} subject={subject}>
               {title}
             </Linked>
-          </strong>
+          </strong>{" "}
           <Since trouble={trouble} />
         </p>
         <ul class="trouble-causes">
           {causes.map((text, i) => (
             <li key={i}>{withLocalTimes(text)}</li>
           ))}
-          {shown.map((one) => (
-            <li key={one.subject.id}>
-              <Linked of={props} subject={one.subject}>
-                {one.subject.id}
-              </Linked>
-              {one.detail !== "" && ` – ${withLocalTimes(one.detail)}`}
-            </li>
-          ))}
-          {shown.length > 0 && count > shown.length && (
-            <li>and {numberText(count - shown.length)} more</li>
-          )}
+          <Examples {...props} />
         </ul>
       </div>
       <div class="trouble-effect">
@@ -80,6 +69,34 @@ export function TroubleItem(props: Props) {
         {place && <a href={href(place.parts, place.query)}>{place.title}</a>}
       </p>
     </li>
+  );
+}
+
+/** Those with the same cause share a line. */
+function Examples(props: Props) {
+  const { trouble, isWhole } = props;
+  const lines = [...Map.groupBy(trouble.examples, ({ detail }) => detail)].slice(
+    0,
+    isWhole ? undefined : SHOWN - 1,
+  );
+  const rest = trouble.count - lines.reduce((sum, [, same]) => sum + same.length, 0);
+  return (
+    <>
+      {lines.map(([detail, same], line) => (
+        <li key={detail}>
+          {same.map(({ subject }, i) => (
+            <span key={subject.id}>
+              {i > 0 && ", "}
+              <Linked of={props} subject={subject}>
+                {subject.id}
+              </Linked>
+            </span>
+          ))}
+          {detail !== "" && ` – ${withLocalTimes(detail)}`}
+          {line === lines.length - 1 && rest > 0 && `; and ${numberText(rest)} more`}
+        </li>
+      ))}
+    </>
   );
 }
 

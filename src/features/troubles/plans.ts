@@ -11,7 +11,7 @@ import type { RegionPlan } from "../../steer/region-plan.ts";
 export interface Survey {
   readonly allDown: readonly number[];
   readonly lastResort: readonly number[];
-  /** By group of a POP: regions that it would serve if it could. By group of all POPs: those it serves. */
+  /** By group: regions that it would serve if it could. A group of all POPs also has those that it serves. */
   readonly passed: ReadonlyMap<number, readonly number[]>;
 }
 
@@ -35,9 +35,12 @@ function readPlans({ plans, structure: { lines, lineOf, groups } }: PolicyRecord
   const listsOf = (plan: RegionPlan, line: Line): readonly number[][] => {
     const isDown = plan.state === planStates.ALL_DOWN;
     const serving = new Set(plan.entries.map(({ group }) => group));
-    const passedOver = [...new Set(plan.considered)].filter((one) =>
-      groups[one]!.pop === null ? serving.has(one) : isDown || !serving.has(one),
-    );
+    const pools = new Set([...serving].map((one) => groups[one]!.pool));
+    const passedOver = [...new Set(plan.considered)].filter((one) => {
+      const { pop, pool } = groups[one]!;
+      // The POPs of a pool that is lost as a whole are not looked at.
+      return isDown || (pop === null ? serving.has(one) || !pools.has(pool) : !serving.has(one));
+    });
     for (const group of passedOver) if (!passed.has(group)) passed.set(group, []);
     const own = isDown ? [allDown] : isLastResort(plan, line) ? [lastResort] : [];
     return [...own, ...passedOver.map((group) => passed.get(group)!)];

@@ -6,7 +6,8 @@ import { groupsOf, headlineOf, isProblem } from "../../../../src/console/activit
 /** Each line is `seconds kind subject from to`. */
 function rowsOf(...lines: string[]): string[] {
   const changes = lines.map((line, i) => {
-    const [secs, kind, subject, from, to] = line.split(" ");
+    const [secs, kind, subject, from, ...state] = line.split(" ");
+    const to = state.join(" ");
     return {
       sequence: i + 1,
       at: "",
@@ -62,6 +63,6 @@ test("a drain is no problem, unless nothing is left", () => {
 });
 
 test("many zones with one fate are one row", () => {
-  const zones = [1, 2, 3, 4, 5].map((i) => `${i} zone z${i}. loaded stale`);
+  const zones = [1, 2, 3, 4, 5].map((i) => `${i} zone z${i}. loaded stale ${i}`);
   assert.deepEqual(rowsOf(...zones), ["Zones z1, z2, z3 and 2 more stale 5!"]);
 });
