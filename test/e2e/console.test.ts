@@ -15,7 +15,7 @@ test("a person finds a dead POP, drains another and adds a record", {
   const click = (name: string) => page.getByRole("button", { name, exact: true }).last().click();
   const open = (name: string) => page.getByRole("link", { name, exact: true }).first().click();
   await sees(page.getByRole("alert"), /POP gru is down/);
-  await sees(page.locator(".view"), /gru is down\s+Brazil/);
+  await sees(page.locator(".view"), /Brazil\s+iad\s+next POP: gru is down/);
   await assertSound(page);
 
   await click("Drain POP lhr");
