@@ -2,7 +2,7 @@
 /** The direction of imports (ARCHITECTURE.md, "Direction of imports"), and what the pure core may not contain. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { corePackages, featureImports } from "./exceptions.ts";
+import { corePackages, featureImports } from "./import-exceptions.ts";
 import {
   CORE_LAYER_MAX,
   codeOf,

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What may break a rule about imports, each with its reason. */
+
+/** Packages that the core may import: they are pure functions of their arguments. */
+export const corePackages: Readonly<Record<string, readonly string[]>> = {
+  // Shapes of resources, and through them the reference page and the editor's schema.
+  resource: ["zod"],
+  // Schemas of the documents of the API. The core itself uses only their types.
+  control: ["zod"],
+  revision: ["zod"],
+};
+
+/** The only features that import other features. */
+export const featureImports: Readonly<Record<string, readonly string[]>> = {
+  // A drain applies to all servers, and a staged revision runs its own strategies and has the changes by API.
+  // The preview of a rollback uses the present health and lookups.
+  "features/cluster": [
+    "features/discovery",
+    "features/drain",
+    "features/probes",
+    "features/resources",
+    "features/strategies",
+  ],
+  // The summary of a policy has its queries per second.
+  "features/steering": ["features/impact"],
+  // The targets of ALIAS records are lookups like any other.
+  "features/alias": ["features/discovery"],
+  // One server of a cluster looks up for all. Forced states end with their discovered endpoints.
+  "features/discovery": ["features/cluster", "features/drain"],
+  // A backup has the revisions of a cluster, and a recovery is ordered over its socket.
+  "features/recovery": ["features/cluster"],
+  // Signers exchange keys by way of the cluster thread. A rollover waits for all servers, and for secondaries.
+  "features/dnssec": ["features/cluster", "features/transfers"],
+  // The records of challenges are left out.
+  "features/export": ["features/acme"],
+  // The prefixes are announced only while the server is ready.
+  "features/anycast": ["features/status"],
+  // The list of endpoints shows the forced state of each.
+  "features/probes": ["features/drain"],
+  // The dialect translates for zones and steering, and hides the records of challenges.
+  "features/powerdns": ["features/acme", "features/resources", "features/zones"],
+  // Dynamic records of octoDNS become the same policies as by the API.
+  "features/import": ["features/powerdns"],
+  // A new database is refused if it moves too many clients.
+  "features/databases": ["features/what-if"],
+  // The zones and challenges of a server that joins a cluster are made again there.
+  "features/takeover": [
+    "features/acme",
+    "features/catalogs",
+    "features/resources",
+    "features/zones",
+  ],
+  // Regions and policies are shown with their traffic.
+  "features/overview": ["features/impact"],
+  // A trouble names the traffic that it affects.
+  "features/troubles": ["features/impact"],
+  // A dry run prints what moves.
+  "features/resources": ["features/impact", "features/what-if"],
+  "features/drain": ["features/impact"],
+};
