@@ -37,6 +37,11 @@ const transitionsQuery = limitQuery.extend({
     .nonnegative()
     .default(0)
     .describe("Only entries with a larger `sequence` than this."),
+  kinds: z
+    .string()
+    .max(255)
+    .optional()
+    .describe("Only entries of these kinds, such as `pop,forced`."),
 });
 
 const auditId = z
@@ -83,7 +88,8 @@ export const routes: readonly RouteRow[] = [
     doc: "The last changes of state with time and reason, oldest first.",
     query: transitionsQuery,
     replies: [list("Transition", "The transitions.")],
-    handle: (view, { limit, after }) => jsonReply(view.transitions(limit, after)),
+    handle: (view, { limit, after, kinds }) =>
+      jsonReply(view.transitions(limit, after, kinds?.split(","))),
   }),
   route({
     id: "listAudit",

@@ -53,7 +53,7 @@ export function viewOf(host: Host): Omit<ControlView, "audit"> {
     get: services.get,
     name: () => data.node.name,
     ready: services.get(statusService).ready,
-    transitions: (limit, after = 0) => transitions.list({ limit, after }),
+    transitions: (limit, after = 0, kinds) => transitions.list({ limit, after, kinds }),
     onTransition: transitions.listen,
     reload,
     // The main thread handles it as any other SIGTERM.

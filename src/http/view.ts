@@ -32,8 +32,12 @@ export interface ControlView {
   name(): string;
   /** The server may take traffic: a table is in force, its data is recent, readers keep up. */
   ready(): Condition;
-  /** At most `limit`, the newest, oldest first; only those after this sequence number. */
-  transitions(limit: number, after?: number): readonly TransitionDocument[];
+  /** At most `limit`, the newest, oldest first; only those after this sequence number, and of these kinds. */
+  transitions(
+    limit: number,
+    after?: number,
+    kinds?: readonly string[],
+  ): readonly TransitionDocument[];
   /** Calls back soon after each transition, until the returned function is called. */
   onTransition(listener: () => void): () => void;
   /** The last changes over the API: at most `limit`, the newest, oldest first. */

@@ -53,7 +53,7 @@ export interface Transition extends TransitionInput {
 /** Which transitions to give. All conditions hold together; `limit` keeps the newest. */
 export interface TransitionQuery {
   readonly after?: number;
-  readonly kind?: TransitionKind;
+  readonly kinds?: readonly string[] | undefined;
   readonly subject?: string;
   readonly limit?: number;
 }
@@ -129,7 +129,7 @@ export function createTransitionRing(
       const oldest = Math.max(recorded - held, query.after ?? 0);
       for (let sequence = recorded; sequence > oldest && found.length < limit; sequence -= 1) {
         const transition = kept[(sequence - 1) % capacity]!;
-        if (query.kind !== undefined && transition.kind !== query.kind) continue;
+        if (query.kinds?.includes(transition.kind) === false) continue;
         if (query.subject !== undefined && transition.subject !== query.subject) continue;
         found.push(transition);
       }

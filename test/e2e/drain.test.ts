@@ -164,9 +164,9 @@ test("a POP is drained, over a restart too, and comes back by itself or by a ver
     assert.equal(await german(server), FRA);
     assert.equal((await azimuth(site, "drain", "fra", "--for", "1s")).code, 0);
     await until("the time is over", async () => (await german(server)) === FRA);
-    const turned = (await server.api("/api/v1/transitions")).body.filter(
+    const turned = (await server.api("/api/v1/transitions?kinds=forced,rollout")).body.filter(
       (one: { kind: string; subject: string }) =>
-        one.kind === "forced" && one.subject === "pop:fra",
+        one.kind !== "forced" || one.subject === "pop:fra",
     );
     assert.deepEqual(
       turned.map((one: { from: string; to: string }) => `${one.from} ${one.to}`),

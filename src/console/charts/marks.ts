@@ -31,6 +31,9 @@ export function eventOf(change: Change): Event | null {
   return words && { atSecs: Date.parse(change.at) / 1000, tone: words[0], text: words[1] };
 }
 
+/** Those that `wordsOf` knows. Endpoints alone may have a megabyte of changes. */
+export const EVENT_KINDS = "pop,forced,server,rollout,anycast";
+
 function wordsOf({ kind, subject, from, to, reason }: Change): readonly [Tone, string] | null {
   switch (kind) {
     case "pop":

@@ -12,7 +12,7 @@ import { Await } from "../parts/problem.tsx";
 import { durationText, microsText, timeText } from "../parts/words.ts";
 import { Busiest } from "./busiest.tsx";
 import { Chart, type Timeline } from "./chart.tsx";
-import { type Event, eventOf, marksOf } from "./marks.ts";
+import { EVENT_KINDS, type Event, eventOf, marksOf } from "./marks.ts";
 import {
   codeSeries,
   perSecondText,
@@ -71,7 +71,11 @@ function History() {
 /** Reads all changes of state once, and then only new ones. */
 function useEvents(): readonly Event[] {
   const [known, setKnown] = useState({ after: 0, events: [] as readonly Event[] });
-  const path = apiPath(["transitions"], { limit: EVENTS_MAX, after: known.after });
+  const path = apiPath(["transitions"], {
+    limit: EVENTS_MAX,
+    after: known.after,
+    kinds: EVENT_KINDS,
+  });
   const { data } = useDocument<readonly TransitionDocument[]>(
     useMay()("listTransitions") ? path : null,
   );

@@ -64,7 +64,7 @@ test("a reader asks for what it missed, by kind, by subject, the newest so many"
   assert.deepEqual(numbers({ after: 6 }), []);
   assert.deepEqual(numbers({ subject: "a" }), [3, 5]);
   assert.deepEqual(numbers({ subject: "a", limit: 1 }), [5]);
-  assert.deepEqual(numbers({ kind: "zone" }), [6]);
+  assert.deepEqual(numbers({ kinds: ["zone"] }), [6]);
   assert.deepEqual(numbers({ limit: 0 }), []);
 });
 
