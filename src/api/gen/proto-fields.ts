@@ -159,7 +159,7 @@ export const protoFields: Readonly<Record<string, readonly string[]>> = {
   ListReachabilityRequest: "limit cursor".split(" "),
   ListRecordsRequest: "zone limit cursor name type".split(" "),
   ListResourcesRequest: "limit cursor kind changed".split(" "),
-  ListTransitionsRequest: "limit after".split(" "),
+  ListTransitionsRequest: "limit after kinds".split(" "),
   ListVerdictsRequest: "limit cursor".split(" "),
   ListZoneSteeredNamesRequest: "zone limit cursor find".split(" "),
   ListZonesRequest: "limit cursor steeredMax".split(" "),
