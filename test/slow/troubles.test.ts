@@ -2,7 +2,9 @@
 /** The list of troubles of whole servers. test/console/troubles.test.ts has POPs that fail under traffic. */
 import assert from "node:assert/strict";
 import { hash } from "node:crypto";
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -111,6 +113,25 @@ test("zones, a refused configuration, and a restart", async (t) => {
     site.replace("many", zoneText(3));
     await untilCalm(ask);
   });
+});
+
+test("a secondary is no trouble while its first transfer is under way", async (t) => {
+  const sockets: Socket[] = [];
+  const slow = createServer((socket) => sockets.push(socket.on("error", () => {})));
+  const port = await freePort();
+  await once(slow.listen(port, "127.0.0.1"), "listening");
+  t.after(() => slow.close());
+  const server = await startTestDaemon(
+    createSite(t, { node: { resolvers: ["127.0.0.1:9"] }, zones: {} }),
+  );
+  const settings = { primaries: [`127.0.0.1:${port}`] };
+  await server.api("/api/v1/zones", "POST", { zone: "new.example", settings });
+  await until("it is being fetched", () => sockets.length > 0);
+  await found(askerOf(server), "zones-loading");
+  slow.close();
+  for (const socket of sockets) socket.destroy();
+  const { details } = await found(askerOf(server), "zone-failed:new.example.");
+  assert.doesNotMatch(details.join(), /no such file/);
 });
 
 test("what was broken at the start may be older", async (t) => {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Zones that are not served as they should be, for the list of troubles. */
 import { mainFault } from "../../base/faults.ts";
+import { isAwaited } from "../../control/state.ts";
 import { type Symptoms, warned } from "../../control/symptom.ts";
 import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
 import type { Host } from "../../reload/service.ts";
@@ -22,7 +23,12 @@ export function* zoneSymptoms(
     const [subject, phase] = [record.zone.apex, phaseOf(loop, record)];
     if (record.zone.forward !== undefined || phase === "loaded") continue;
     const { lastError = null, expiresAt = null } = secondaries.get(subject) ?? {};
-    if (phase === "loading" && lastError === null) {
+    const isFirstTransfer =
+      phase === "failed" &&
+      record.phase === "failed" &&
+      secondaries.has(subject) &&
+      isAwaited(loop.core, { apex: subject, faults: record.faults });
+    if ((phase === "loading" || isFirstTransfer) && lastError === null) {
       count += 1;
       if (count % STEP === 0) yield null;
       continue;
