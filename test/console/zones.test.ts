@@ -96,7 +96,11 @@ async function trouble({ page, main, server, open, click, dialog }: Hands) {
   await sees(main, /Serial 5 is still served.*shop\.test\.zone, line 5: .*not an IPv4/s);
   await assertSoundEverywhere(page);
   await click("Reload the file");
-  await sees(dialog, /was not carried out.*not an IPv4/s);
+  await sees(dialog, /was not carried out.*zone, line 5: A: not an IPv4/s);
+  await click("Close");
+  await click("Delete www A");
+  await click("Delete 1 record");
+  await sees(dialog, /First correct the error that the zone has already/);
   await click("Close");
   server.site.replace("shop.test.zone", zoneText(6, "www A 192.0.2.6"));
   await sees(main, /served.*Serial 6/s);
@@ -114,8 +118,11 @@ async function trouble({ page, main, server, open, click, dialog }: Hands) {
 async function createWithRecord({ page, main, open, click, send, wrongField, dig }: Hands) {
   await open("");
   await click("New zone");
+  await send({ Name: "https://grün.test/" }, "Create zone");
+  await wrongField(/not a URL/);
   await send({ Name: "Grün.test" }, "Create zone");
   await wrongField(/Name servers.*is missing/s);
+  await sees(page.locator(".field:has(:focus)"), /^Name servers/);
   await assertSoundEverywhere(page);
   await send({ "Name servers": "ns1.example.org, ns2.example.org" }, "Create zone");
   await sees(page.locator("h1"), /^grün\.test$/);
@@ -175,6 +182,14 @@ async function importFiles(hands: Hands) {
   await click("Import zone");
   await sees(main, /Serial 9/);
   assert.equal(await dig("+short", "www.file.test"), "192.0.2.9\n");
+
+  await begin();
+  await send({ "Or paste its text": text, Name: "other.test" }, "Preview");
+  await hands.wrongField(/The SOA of this file is that of file\.test/);
+  await send({ "Or paste its text": "sub 60 NS ns.example.net." }, "Preview");
+  await send({ "Name servers": "ns1.example.org" }, "Preview");
+  await sees(dialog, /other\.test will be served with 3 records/);
+  await click("Close");
 
   await hands.create("old.test", { settings: { dnssec: "quick", allowTransfer: ["127.0.0.1"] } });
   const signed = await until("it is signed", async () => {

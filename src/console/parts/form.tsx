@@ -64,9 +64,13 @@ export function Form(props: FormProps) {
   const form = useRef<HTMLFormElement>(null);
   const [isAtFields, setAtFields] = useState(false);
   useLayoutEffect(() => {
-    const wrong = form.current!.querySelectorAll<HTMLElement>("[aria-invalid=true]");
-    if (error !== null) wrong[0]?.focus();
-    setAtFields(wrong.length > 0 && wrong.length >= (error?.reasons.length ?? 0));
+    const element = form.current!;
+    // A field inside another component is drawn after the form.
+    queueMicrotask(() => {
+      const wrong = element.querySelectorAll<HTMLElement>("[aria-invalid=true]");
+      if (error !== null) wrong[0]?.focus();
+      setAtFields(wrong.length > 0 && wrong.length >= (error?.reasons.length ?? 0));
+    });
   }, [error]);
   return (
     <form

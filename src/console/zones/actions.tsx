@@ -3,13 +3,13 @@
 import type { ComponentChildren } from "preact";
 import type { Condition, ZoneAction, ZoneStatus } from "../../control/documents.ts";
 import { useMay } from "../data/caller.ts";
-import { refusalOf } from "../data/client.ts";
+import { Refusal, refusalOf } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
 import { Form, useAction, type Values } from "../parts/form.tsx";
 import { Problem } from "../parts/problem.tsx";
-import { bareName } from "./words.ts";
+import { bareName, briefFinding } from "./words.ts";
 
 const ACTIONS: Readonly<Record<ZoneAction, readonly [button: string, done: string]>> = {
   reload: ["Reload the file", "The file is loaded and served."],
@@ -42,7 +42,9 @@ export function ActionButton({ zone, action }: { zone: ZoneStatus; action: ZoneA
     try {
       tell(await send());
     } catch (error) {
-      openDialog({ title: button, content: () => <Problem error={refusalOf(error)} /> });
+      const { message: detail, reasons } = refusalOf(error);
+      const refusal = new Refusal({ detail, reasons: reasons.map(briefFinding) });
+      openDialog({ title: button, content: () => <Problem error={refusal} /> });
     }
   };
   return (

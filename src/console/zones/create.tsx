@@ -3,11 +3,11 @@
 import { useState } from "preact/hooks";
 import type { ResourceDocument } from "../../features/zones/schemas.ts";
 import { go } from "../data/address.ts";
-import { apiPath } from "../data/client.ts";
+import { apiPath, Refusal } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
 import { Check, Field, Form, Switch, type Values } from "../parts/form.tsx";
-import { absentText, asciiName, bareName, wordsOf } from "./words.ts";
+import { absentText, asciiName, bareName, doubtAbout, wordsOf } from "./words.ts";
 
 const ROLES = [
   { value: "primary", title: "Primary" },
@@ -23,12 +23,19 @@ export async function createZone(body: object): Promise<void> {
   const { data } = await change<ResourceDocument>("POST", apiPath(["zones"]), { body });
   const [name, isSecondary] = [bareName(data.zone), data.role === "secondary"];
   const done = isSecondary ? "is created, and is being transferred" : "is created and served";
-  tell(`${name} ${done}.${absentText(data.absent)}`);
+  tell(`${name === "." ? "The root zone" : name} ${done}.${absentText(data.absent)}`);
   go(["zones", name, ...(isSecondary ? ["transfers"] : [])]);
 }
 
+/** Throws a refusal for the field `zone`. */
+export function zoneIn({ zone = "" }: Values): string {
+  const detail = doubtAbout(zone);
+  if (detail === "") return asciiName(zone);
+  throw new Refusal({ detail: "Nothing was created.", errors: [{ field: "zone", detail }] });
+}
+
 function bodyOf(values: Values, isSecondary: boolean) {
-  const zone = asciiName(values["zone"]!);
+  const zone = zoneIn(values);
   const signed = values["dnssec"] ? { dnssec: "on" } : {};
   const nameservers = wordsOf(values["nameservers"]).map(asciiName);
   if (!isSecondary) return { zone, nameservers, settings: signed };

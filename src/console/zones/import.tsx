@@ -10,9 +10,16 @@ import { Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
 import { Badge } from "../parts/values.tsx";
 import { countText, numberText, shorten } from "../parts/words.ts";
-import { createZone, NameServers } from "./create.tsx";
-import { asciiName, bareName, wordsOf } from "./words.ts";
-import { decodeZoneFile, fromRoute53, hasSignatures, repaired, zoneNameOf } from "./zone-text.ts";
+import { createZone, NameServers, zoneIn } from "./create.tsx";
+import { asciiName, bareName, isSameName, wordsOf } from "./words.ts";
+import {
+  decodeZoneFile,
+  fromJson,
+  hasSignatures,
+  hasSoa,
+  repaired,
+  zoneNameOf,
+} from "./zone-text.ts";
 
 /** A browser needs seconds to lay out a longer text in a field. Characters. */
 const EDITED_MAX = 100_000;
@@ -36,7 +43,12 @@ interface Trial {
 
 async function tryImport(given: string, values: Values): Promise<Trial> {
   if (given.trim() === "") throw new Error("Choose a zone file, or paste its text.");
-  const zone = asciiName(values["zone"]!);
+  const zone = zoneIn(values);
+  const own = hasSoa(given) ? zoneNameOf(given) : "";
+  if (own !== "" && !isSameName(own, zone)) {
+    const errors = [{ field: "zone", detail: `The SOA of this file is that of ${own}.` }];
+    throw new Refusal({ detail: "The file is for another zone.", errors });
+  }
   const { text, notes } = repaired(given, zone);
   const nameservers = wordsOf(values["nameservers"]).map(asciiName);
   const body = { zone, text, nameservers, dropSignatures: Boolean(values["dropSignatures"]) };
@@ -81,15 +93,21 @@ function Import({ close }: { close: () => void }) {
       hasNs: given === "" || /\sNS\s/i.test(given),
     }));
   };
+  const preview = async (values: Values): Promise<void> => {
+    try {
+      setTrial(await tryImport(fromJson(text), values));
+    } catch (error) {
+      // Its NS records may all be those of delegations.
+      if (refusalOf(error).errors.some(({ field }) => field === "nameservers"))
+        setFound((last) => ({ ...last, hasNs: false }));
+      throw error;
+    }
+  };
   return (
     <>
       {/* It stays, so that nothing that was typed is lost. */}
       <div hidden={trial !== null}>
-        <Form
-          submit="Preview"
-          onCancel={close}
-          onSubmit={async (values) => setTrial(await tryImport(fromRoute53(text), values))}
-        >
+        <Form submit="Preview" onCancel={close} onSubmit={preview}>
           <Source text={text} take={take} />
           <Field
             label="Name"
@@ -124,11 +142,11 @@ function Source({ text, take }: { text: string; take: (text: string, file?: stri
     take("");
     // UTF-16 has two octets for a character, and a list of Route 53 many more.
     if (file.size > 4 * NEW_ZONE_BODY_MAX) throw new Error(TOO_LARGE);
-    take(fromRoute53(decodeZoneFile(new Uint8Array(await file.arrayBuffer()))), file.name);
+    take(fromJson(decodeZoneFile(new Uint8Array(await file.arrayBuffer()))), file.name);
   };
   const typed = (given: string): void => {
     try {
-      take(fromRoute53(given));
+      take(fromJson(given));
     } catch {
       // It may be half typed. The preview says what is wrong.
       take(given);
@@ -158,7 +176,7 @@ function Source({ text, take }: { text: string; take: (text: string, file?: stri
           rows={10}
           value={text}
           onInput={typed}
-          hint="A zone file, the output of dig AXFR, or an export of Cloudflare or Route 53."
+          hint="A zone file, the output of dig AXFR, or an export of PowerDNS, Cloudflare or Route 53."
         />
       )}
     </>

@@ -110,10 +110,14 @@ function columnsFor(rows: readonly Row[]): (Column<Row> | false)[] {
           : briefFinding(trouble.text),
     },
     { title: "Kind", cell: (row) => <span class="nowrap">{kindText(row)}</span> },
-    { title: "DNSSEC", cell: signingCell },
+    rows.some(signingCell) && { title: "DNSSEC", cell: signingCell },
     { title: "Serial", kind: "number", cell: ({ serial }) => serial || null },
     { title: "Names", kind: "number", cell: ({ owners }) => number(owners) },
-    { title: "Steered", kind: "number", cell: ({ steeredCount }) => number(steeredCount) },
+    rows.some(({ steeredCount }) => steeredCount) && {
+      title: "Steered",
+      kind: "number",
+      cell: ({ steeredCount }) => number(steeredCount),
+    },
     rows.some(({ answers }) => answers) && {
       title: "Answers",
       kind: "number",
@@ -125,7 +129,9 @@ function columnsFor(rows: readonly Row[]): (Column<Row> | false)[] {
 function Name({ row: { zone, unicode } }: { row: Row }) {
   return (
     <>
-      <a href={href(["zones", bareName(zone)])}>{bareName(unicode ?? zone)}</a>
+      <a href={href(["zones", bareName(zone)])}>
+        {zone === "." ? ". (root)" : bareName(unicode ?? zone)}
+      </a>
       {unicode && <span class="zones-aside">{bareName(zone)}</span>}
     </>
   );

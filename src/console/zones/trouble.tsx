@@ -3,7 +3,7 @@
 import type { ZoneStatus } from "../../control/documents.ts";
 import { href } from "../data/address.ts";
 import { Notice } from "../parts/layout.tsx";
-import { Ago } from "../parts/values.tsx";
+import { Ago, Marked } from "../parts/values.tsx";
 import { countText } from "../parts/words.ts";
 import { ActionButton } from "./actions.tsx";
 import { bareName, type Finding, findingOf, sentence, signingWords } from "./words.ts";
@@ -106,7 +106,7 @@ function Findings({ findings }: { findings: readonly Finding[] }) {
           {file !== "" && <code>{file}</code>}
           {line > 0 && `, line ${line}`}
           {file !== "" && ": "}
-          {text}
+          <Marked text={text} />
         </li>
       ))}
     </ul>

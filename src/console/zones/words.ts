@@ -15,6 +15,12 @@ export function asciiName(name: string): string {
   return name.trim().split(".").map(convert).join(".");
 }
 
+/** DNS allows such names, but they come from pasting the wrong thing. "" if there is no doubt. */
+export function doubtAbout(typed: string): string {
+  if (typed.includes("://")) return "Write the name alone, not a URL.";
+  return /(?<!\\)[\s,]/.test(typed.trim()) ? "Write one name, without blanks or commas." : "";
+}
+
 export const isSameName = (a: string, b: string): boolean =>
   bareName(asciiName(a)).toLowerCase() === bareName(asciiName(b)).toLowerCase();
 

@@ -41,6 +41,8 @@ export function zoneNameOf(text: string): string {
   return name.replace(/(.)\.$/, "$1");
 }
 
+export const hasSoa = (text: string): boolean => SOA_OWNER.test(text);
+
 export const hasSignatures = (text: string): boolean => /^[^;"\n]*\sRRSIG\s/m.test(text);
 
 interface Repair {
@@ -53,12 +55,42 @@ interface Repair {
 
 const CLOUDFLARE = /cf_tags=|\sSOA\s+\S+\.ns\.cloudflare\.com/;
 
+/** What has a type, a TTL or an address may be a record, if a faulty one, and must not get lost. */
+const LIKE_A_RECORD =
+  /^\$|\s(IN|A|AAAA|ALIAS|CAA|[CD]NAME|MX|NS|PTR|SOA|SPF|SRV|TXT|TYPE\d+)\s|"|^\S*\s+(\S+\s+)?\d+\s|\d\.\d+\.\d+\.\d|::/i;
+
+/** Text above the first directive or SOA becomes comments. */
+function withoutTitle(text: string): string {
+  const end = Math.min(
+    ...[/^\$(ORIGIN|TTL)\s/im, SOA_OWNER].map((one) => one.exec(text)?.index ?? Infinity),
+  );
+  if (end === Infinity) return text;
+  // The API of PowerDNS has the SOA anywhere, so the title ends with the first record.
+  const lines = text.slice(0, end).split("\n");
+  const first = lines.findIndex((line) => !/^\s*(;|#|\/\/)/.test(line) && LIKE_A_RECORD.test(line));
+  const isTitle = (line: string, i: number) => (first < 0 || i < first) && /^\s*[^;\s]/.test(line);
+  return (
+    lines.map((line, i) => (isTitle(line, i) ? `;${line}` : line)).join("\n") + text.slice(end)
+  );
+}
+
 const REPAIRS: readonly Repair[] = [
+  { edit: withoutTitle, note: "The text above the first record is left out." },
+  {
+    edit: (text) => text.replace(/^([^;"\n]*?)\[AGE:\d+\]/gm, "$1"),
+    note: "The ages of Windows DNS are left out: these records do not expire.",
+  },
+  {
+    edit: (text) => text.replace(/^([^\s;\\]+)\.@(?=[ \t])/gm, "$1"),
+    note: "Names that end in “.@” are taken as names in this zone.",
+  },
   {
     edit: (text) => text.replace(/^\S+[ \t]+0[ \t]+ANY[ \t]+TSIG[ \t].*$/gm, ""),
     note: "The TSIG lines of the transfer are left out.",
   },
   {
+    // Below the root, as BIND and PowerDNS write it, the name is whole without it.
+    applies: /^(?![\s\S]*(^|\n)\$ORIGIN[ \t]+\.\s)/i,
     edit: (text, zone) =>
       text.replace(SOA_OWNER, (all, owner: string) =>
         /\..*[^.]$/.test(owner) && isSameName(owner, zone) ? all.replace(/\s/, ".$&") : all,
@@ -92,6 +124,7 @@ const LOSSES: readonly (readonly [RegExp, string])[] = [
     /^\s*; <<>> DiG(?![\s\S]*XFR size)/,
     "This output of dig lacks its end, so records may be missing.",
   ],
+  [/^; disabled: /m, "Records that are disabled in PowerDNS are left out."],
   [/cf-proxied:true/, "Names that Cloudflare proxies will be answered with their own addresses."],
   [
     /; AWS routing=/,
@@ -123,17 +156,37 @@ interface Route53Set {
   readonly AliasTarget?: { readonly DNSName: string };
 }
 
-/** The output of `aws route53 list-resource-record-sets` as a zone file. Other texts stay as they are. */
-export function fromRoute53(text: string): string {
+interface PowerDnsSet {
+  readonly name: string;
+  readonly type: string;
+  readonly ttl: number;
+  readonly records: readonly { readonly content: string; readonly disabled?: boolean }[];
+}
+
+function powerDnsLines({ name, type, ttl, records }: PowerDnsSet): string[] {
+  return records.map(
+    ({ content, disabled }) =>
+      `${disabled ? "; disabled: " : ""}${name} ${ttl} IN ${type} ${content}`,
+  );
+}
+
+/**
+ * A zone of the API of PowerDNS, or the output of `aws route53 list-resource-record-sets`, as a zone file.
+ * Other texts stay as they are.
+ */
+export function fromJson(text: string): string {
   if (!/^\s*\{/.test(text)) return text;
   try {
-    const { ResourceRecordSets, NextToken, IsTruncated } = JSON.parse(text);
+    const { ResourceRecordSets, NextToken, IsTruncated, rrsets } = JSON.parse(text);
+    if (rrsets) return `${(rrsets as PowerDnsSet[]).flatMap(powerDnsLines).join("\n")}\n`;
     const lines = (ResourceRecordSets as Route53Set[]).flatMap(route53Lines);
     if (!NextToken && !IsTruncated) return `${lines.join("\n")}\n`;
   } catch {
     // Said below.
   }
-  throw new Error("This is neither a zone file nor a complete list of records of Route 53.");
+  throw new Error(
+    "This is neither a zone file nor a complete list of records of PowerDNS or Route 53.",
+  );
 }
 
 function route53Lines(set: Route53Set): string[] {

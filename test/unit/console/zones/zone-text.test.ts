@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   decodeZoneFile,
-  fromRoute53,
+  fromJson,
   repaired,
   zoneNameOf,
 } from "../../../../src/console/zones/zone-text.ts";
@@ -15,7 +15,7 @@ import {
 
 /** As the console sends it and the server reads it. */
 function imported(file: Buffer | string) {
-  const given = fromRoute53(decodeZoneFile(Buffer.from(file)));
+  const given = fromJson(decodeZoneFile(Buffer.from(file)));
   const zone = `${zoneNameOf(given)}.`;
   const { text, notes } = repaired(given, zone);
   const made = newRecords(
@@ -105,8 +105,40 @@ test("a list of Route 53 becomes records", () => {
     NS,
     't.a.test. 60 IN TXT "a@b"',
   ]);
-  assert.throws(
-    () => fromRoute53(JSON.stringify({ ResourceRecordSets, NextToken: "x" })),
-    /complete/,
+  assert.throws(() => fromJson(JSON.stringify({ ResourceRecordSets, NextToken: "x" })), /complete/);
+});
+
+test("a title is left out, but nothing that may be a record", () => {
+  const text = `a.test. 60 IN ${SOA}\n${NS}\n`;
+  const titled = imported(`Zone file of a.test\nExported 2024-01-01\n\n# A note\n${text}`);
+  assert.deepEqual(titled, {
+    records: [NS],
+    notes: ["The text above the first record is left out."],
+  });
+  for (const line of [
+    "w A 192.0.2.1",
+    "w 60 CNMAE x",
+    "w AA 192.0.2.1",
+    "w SSHFP 1 9 1234",
+    "$INCLUDE more",
+  ])
+    assert.equal(repaired(`${line}\n${text}`, "a.test").text, `${line}\n${text}`);
+});
+
+test("the habits of PowerDNS, Windows DNS and GoDaddy", () => {
+  const head = `a.test. 60 IN ${SOA}\n${NS}\n`;
+  assert.deepEqual(
+    imported(`${head}_s._tls.@ 60 IN SRV 1 1 443 b.test.\nw [AGE:36] 60 A 192.0.2.1`).records,
+    ["_s._tls.a.test. 60 IN SRV 1 1 443 b.test.", NS, "w.a.test. 60 IN A 192.0.2.1"],
   );
+  assert.deepEqual(imported(`$ORIGIN .\na.test 60 IN ${SOA}\n${NS}`).notes, []);
+  const set = (type: string, ...contents: string[]) => {
+    const records = contents.map((content, i) => ({ content, disabled: i > 0 }));
+    return { name: "a.test.", type, ttl: 60, records };
+  };
+  const rrsets = [set("NS", "ns.b.test.", "old.b.test."), set("SOA", SOA.slice(4))];
+  assert.deepEqual(imported(JSON.stringify({ name: "a.test.", rrsets })), {
+    records: [NS],
+    notes: ["Records that are disabled in PowerDNS are left out."],
+  });
 });
