@@ -45,6 +45,8 @@ export interface Problem {
   readonly reasons?: readonly string[];
   /** The invalid fields of the request, if they are known. */
   readonly errors?: readonly FieldError[];
+  /** Of a change of records with `ifTag` that is saved, though not served everywhere. */
+  readonly tags?: readonly string[];
 }
 
 /** A parameter of the path or of the query that is not valid. */
@@ -88,6 +90,7 @@ export function problemReply(
   detail: string,
   reasons?: readonly string[],
   errors?: readonly FieldError[],
+  tags?: readonly string[],
 ): Reply {
   const title = STATUS_CODES[status] ?? "Error";
   const problem: Problem = {
@@ -97,6 +100,7 @@ export function problemReply(
     detail,
     ...(reasons === undefined ? {} : { reasons }),
     ...(errors === undefined ? {} : { errors }),
+    ...(tags === undefined ? {} : { tags }),
   };
   return { ...jsonReply(problem, status), media: PROBLEM_MEDIA };
 }

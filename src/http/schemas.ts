@@ -50,6 +50,10 @@ export const problemShape: z.ZodType<Problem> = z.looseObject({
     .array(z.looseObject({ field: text, detail: text }))
     .optional()
     .describe("Parameters that are not valid."),
+  tags: z
+    .array(text)
+    .optional()
+    .describe("The new tags of a change of records with `ifTag` that is saved but not served yet."),
 });
 
 /** Shapes by the names that OpenAPI gives them. */

@@ -249,6 +249,9 @@ async function meetErrors({ page, button, open, fill, field, errorAt, dig }: Han
   await fill({ Name: "shop", Type: "CNAME", Target: "mail" });
   await button("Add").click();
   await errorAt(field("Name"), /can have only one/);
+  await fill({ Name: "@" });
+  await button("Add").click();
+  await errorAt(field("Name"), /ALIAS does that job/);
   assert.deepEqual(await dig("x"), []);
 }
 
@@ -357,12 +360,42 @@ async function meetConflict({
   assert.deepEqual(await dig("app"), ["192.0.2.10", "192.0.2.11"]);
 }
 
+async function changeTwice({ page, button, open, send, field, messages, dig, other }: Hands) {
+  await other("twice", "A", "192.0.2.1");
+  await open("example.org");
+  // The table stays as it is, as for a while in a large zone.
+  await page.route(/search\?limit/, () => {});
+  for (const last of [1, 2]) {
+    await button("Edit twice A").click();
+    assert.equal(await field("IPv4 address").inputValue(), `192.0.2.${last}`);
+    await send({ "IPv4 address": `192.0.2.${last + 1}` }, /Changed twice/);
+  }
+  await button("Delete twice A").click();
+  await send({}, /Deleted twice/, /^Delete 1 record$/);
+  assert.deepEqual(await dig("twice"), []);
+  await button("Edit twice A").click();
+  await sees(messages, /has no records any more/);
+  await page.unroute(/search\?limit/);
+}
+
+async function changeSerial({ button, open, send, fill, field, errorAt, server }: Hands) {
+  await open("example.org");
+  await button("Edit @ SOA").click();
+  await fill({ Serial: "1" });
+  await button("Save").click();
+  await errorAt(field("Serial"), /older than/);
+  await send({ Serial: "2024010101" }, /Raised the serial/);
+  assert.match((await ask(server.v4, "example.org", "SOA"))[0]!, / 2024010101 /);
+}
+
 async function editSigned({ page, button, open, send, table, server }: Hands) {
   await open("signed.test");
   assert.doesNotMatch(await table.textContent(), /DNSKEY|RRSIG|NSEC/);
   await button("Add record").click();
   await send({ Name: "new", "IPv4 address": "192.0.2.1" }, /Added new\.signed\.test A/);
   assert.deepEqual(await ask(server.v4, "new.signed.test"), ["192.0.2.1"]);
+  const [soa] = await ask(server.v4, "signed.test", "SOA");
+  await sees(table, new RegExp(`Signing adds to this serial: ${soa!.split(" ")[2]} is served`));
   await page.getByLabel("DNSSEC records").check();
   await sees(table, /@\s+DNSKEY.*by signing.*new\s+RRSIG/s);
   assert.equal(await button("Edit @ DNSKEY").count(), 0);
@@ -418,6 +451,8 @@ test("records in the console", { skip: skipBrowser }, async (t) => {
     "errors are at their field": meetErrors,
     "an undo is exact, and refused after another change": changeAndUndo,
     "meet a conflict with another writer": meetConflict,
+    "an own change is no conflict, however late the table shows it": changeTwice,
+    "the serial can be raised, but not lowered": changeSerial,
     "a signed zone is edited like any other": editSigned,
     "only what may be changed is offered": readOnly,
   };

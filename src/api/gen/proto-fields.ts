@@ -188,7 +188,7 @@ export const protoFields: Readonly<Record<string, readonly string[]>> = {
   PreviewRevisionRequest: "files removed".split(" "),
   PreviewRevisionRequestFiles: "path digest".split(" "),
   PreviewRollbackRequest: "revision".split(" "),
-  Problem: "type title status detail reasons errors".split(" "),
+  Problem: "type title status detail reasons errors tags".split(" "),
   ProblemErrors: "field detail".split(" "),
   PromoteRolloutRequest: "author reason percent after revision".split(" "),
   PutEndpointResourceRequest: "pool endpoint dryRun force value replace".split(" "),

@@ -11,12 +11,14 @@ export class Refusal extends Error {
   readonly status: number;
   readonly reasons: readonly string[];
   readonly errors: readonly FieldError[];
+  readonly tags: Problem["tags"];
 
-  constructor({ detail = "", status = 0, reasons = [], errors = [] }: Partial<Problem>) {
+  constructor({ detail = "", status = 0, reasons = [], errors = [], tags }: Partial<Problem>) {
     super(detail);
     this.status = status;
     this.reasons = reasons;
     this.errors = errors;
+    this.tags = tags;
   }
 }
 

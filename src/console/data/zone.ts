@@ -10,6 +10,6 @@ export function zonePath(zone: string, parts: readonly string[] = [], query: Que
 }
 
 /** Without its steered names, of which there may be a million. */
-export function useZone(zone: string): Loaded<ZoneStatus> {
-  return useDocument<ZoneStatus>(zonePath(zone, [], { steeredMax: 0 }));
+export function useZone(zone: string, everyMs?: number): Loaded<ZoneStatus> {
+  return useDocument<ZoneStatus>(zonePath(zone, [], { steeredMax: 0 }), everyMs);
 }

@@ -13,7 +13,7 @@ import { Refusal, refusalOf, request } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
 import { tell } from "../parts/dialog.tsx";
-import type { Wanted } from "./draft.ts";
+import { serialOf, type Wanted } from "./draft.ts";
 import { isSingle } from "./types.ts";
 
 type SetName = Pick<RecordSet, "name" | "type">;
@@ -52,6 +52,15 @@ const TRIES_MAX = 5;
 let made: readonly Made[] = [];
 const listeners = new Set<(all: readonly Made[]) => void>();
 
+/** The sets that this page has changed. */
+const touched = new Set<string>();
+const touchedKey = (zone: string, { name, type }: SetName): string => `${zone} ${name} ${type}`;
+
+/** The table follows an own change a moment later. Its old row would seem to conflict with another writer. */
+export async function latestOf(zone: string, row: RecordRow): Promise<RecordRow> {
+  return touched.has(touchedKey(zone, row)) ? readSet(zone, row).catch(() => row) : row;
+}
+
 function setMade(all: readonly Made[]): void {
   made = all.slice(0, KEPT_MAX);
   for (const listener of listeners) listener(made);
@@ -79,20 +88,35 @@ async function readSet(zone: string, { name, type }: SetName): Promise<RecordRow
   return data[0] ?? { name, type, ttl: 0, data: [] };
 }
 
-/** Null if the change is saved but not served yet, which has been told. */
-async function send(zone: string, steps: readonly Step[]): Promise<ZoneVersion | null> {
+interface Sent extends Partial<ZoneVersion> {
+  /** To be said after it: the servers that do not serve it. "" if all do. */
+  readonly lacking: string;
+}
+
+/** Resolves if the change is saved. */
+async function send(zone: string, steps: readonly Step[]): Promise<Sent> {
   const changes = steps.map(({ before, after: { name, type, ttl, data } }) => {
     return { name, type, ttl, data, ifTag: before.tag ?? "" };
   });
-  try {
-    const path = zonePath(zone, ["records"]);
-    return (await change<ZoneVersion>("POST", path, { body: { changes } })).data;
-  } catch (error) {
-    const { status, message } = refusalOf(error);
-    if (status !== 503 || !message.startsWith("the change was saved")) throw error;
-    tell(`${setText(steps[0]!.after)}: ${message}`, undefined, true);
-    return null;
+  const path = zonePath(zone, ["records"]);
+  const sent = await change<ZoneVersion>("POST", path, { body: { changes } }).then(
+    ({ data }): Sent => ({ ...data, lacking: absentText(data) }),
+    savedIn,
+  );
+  for (const { before } of steps) touched.add(touchedKey(zone, before));
+  return sent;
+}
+
+/** Throws the error, unless it is about a change that is saved. */
+function savedIn(error: unknown): Sent {
+  const { status, message, tags } = refusalOf(error);
+  if (tags !== undefined) return { tags, lacking: ` T${message.slice(1)}` };
+  // Its reason would seem to be about what was typed.
+  if (status === 503 && message.startsWith("the zone cannot be compiled")) {
+    const detail = "Nothing was changed. First correct the error that the zone has already:";
+    throw new Refusal({ status, detail, reasons: [message.replace(/^.*?: /, "")] });
   }
+  throw error;
 }
 
 function absentText({ absent = [] }: ZoneVersion): string {
@@ -101,13 +125,15 @@ function absentText({ absent = [] }: ZoneVersion): string {
 }
 
 async function commit(zone: string, text: string, steps: readonly Step[]): Promise<void> {
-  const version = await send(zone, steps);
-  if (version === null) return;
-  if (version.unchanged) return tell(`${setText(steps[0]!.after)} was so already.`);
+  const { unchanged, tags, lacking } = await send(zone, steps);
+  const { before, after } = steps[0]!;
+  if (unchanged && serialOf(after) !== serialOf(before))
+    return tell(`Raised the serial. That cannot be undone.${lacking}`);
+  if (unchanged) return tell(`${setText(after)} was so already.`);
   const [id, at] = [(made[0]?.id ?? 0) + 1, new Date().toISOString()];
-  const one = { id, zone, text, at, steps, tags: version.tags!, isUndone: false };
+  const one = { id, zone, text, at, steps, tags: tags!, isUndone: false };
   setMade([one, ...made]);
-  tell(`${text}.${absentText(version)}`, () => undo(one));
+  tell(`${text}.${lacking}`, () => undo(one));
 }
 
 export async function undo(one: Made): Promise<void> {
@@ -115,7 +141,7 @@ export async function undo(one: Made): Promise<void> {
   const steps = one.steps.map(({ before, after }, i) => {
     return { before: { ...after, tag: one.tags[i]! }, after: before };
   });
-  const version = await send(one.zone, steps).catch((error) => {
+  const { lacking } = await send(one.zone, steps).catch((error) => {
     const set = steps[conflictIn(error)]?.after;
     if (set === undefined) throw error;
     const isLater = ({ id, zone, isUndone, steps }: Made): boolean =>
@@ -130,8 +156,7 @@ export async function undo(one: Made): Promise<void> {
   });
   one.isUndone = true;
   setMade(made);
-  if (version !== null)
-    tell(`Undone: ${one.text}.${absentText(version)}`, undefined, "absent" in version);
+  tell(`Undone: ${one.text}.${lacking}`, undefined, lacking !== "");
 }
 
 /** The index of the step whose set is no longer as it was read; -1 for other errors. */

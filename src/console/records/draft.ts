@@ -38,6 +38,10 @@ export function readDraft(draft: Draft, zone: string): Reading {
   if (typeof name !== "string") errors.push({ field: "name", detail: name.wrong });
   const type = draft.type.trim().toUpperCase();
   if (type === "") errors.push({ field: "type", detail: "This is needed." });
+  if (type === "CNAME" && name === zone) {
+    const detail = "The zone itself cannot have a CNAME. The type ALIAS does that job.";
+    errors.push({ field: "name", detail });
+  }
   const ttl = draft.ttl.trim() === "" ? null : secondsOf(draft.ttl);
   if (ttl !== null && typeof ttl !== "number") errors.push({ field: "ttl", detail: ttl.wrong });
   const filled = draft.values.filter((value) => !isBlank(type, value));
@@ -55,6 +59,19 @@ export function readDraft(draft: Draft, zone: string): Reading {
     ttl: typeof ttl === "number" ? ttl : null,
   };
   return { wanted: { ...wanted, type, data }, errors, fields };
+}
+
+/** Null for anything but a SOA. */
+export function serialOf({ type, data: [first] }: Pick<RecordSet, "type" | "data">): number | null {
+  return type === "SOA" && first !== undefined ? Number(first.split(" ")[2]) : null;
+}
+
+/** The server would take the next serial in place of an older one (RFC 1982), without a word. */
+export function olderSerial(from: RecordSet, { values }: Draft, wanted: Wanted): FieldError[] {
+  const [was, is] = [serialOf(from), serialOf(wanted)];
+  if (was === null || is === null || ((is - was) | 0) >= 0) return [];
+  const detail = `Secondaries would take this for older than ${was}.`;
+  return [{ field: fieldOf(values[0]!, "serial"), detail }];
 }
 
 /** What two writers have made of `before`, together. Where both have changed the TTL, mine holds. */

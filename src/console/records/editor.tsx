@@ -7,7 +7,15 @@ import { useDocument } from "../data/documents.ts";
 import { Form } from "../parts/form.tsx";
 import { countText } from "../parts/words.ts";
 import { addRecords, Conflict, isSameSet, replaceSet, setPath, setText } from "./changes.ts";
-import { combined, type Draft, draftOf, type Reading, readDraft, type Wanted } from "./draft.ts";
+import {
+  combined,
+  type Draft,
+  draftOf,
+  olderSerial,
+  type Reading,
+  readDraft,
+  type Wanted,
+} from "./draft.ts";
 import { Head, Values } from "./fields.tsx";
 import { Data, Versions } from "./lines.tsx";
 import { secondsText } from "./names.ts";
@@ -43,7 +51,8 @@ export function Editor({ zone, defaultTtl, set, close }: EditorProps) {
   const usualTtl = own?.data.length ? own.ttl : defaultTtl;
   const ttl = wanted.ttl ?? usualTtl;
   const save = async (): Promise<void> => {
-    if (reading.errors.length > 0) throw new Refusal({ detail: UNCHANGED, errors: reading.errors });
+    const errors = [...reading.errors, ...(base ? olderSerial(base, draft, wanted) : [])];
+    if (errors.length > 0) throw new Refusal({ detail: UNCHANGED, errors });
     try {
       if (!isInPlace) await addRecords(zone, wanted, { defaultTtl, from });
       else

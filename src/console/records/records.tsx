@@ -35,7 +35,7 @@ export function Records({ zone }: { zone: string }) {
   const page = useDocument<readonly RecordRow[]>(path, Infinity);
   const state = useDocument<RecordState>(zonePath(zone, ["version"])).data;
   useFollowing(path, page, state);
-  const access = useZone(zone).data?.access;
+  const { access, serial = null, dnssec: signing } = useZone(zone).data ?? {};
   const mayChange = useMay()("changeRecords") && access !== "read";
   const canEdit = mayChange && state !== undefined && state.readOnly === undefined;
   const defaultTtl = state?.defaultTtl ?? 0;
@@ -63,7 +63,8 @@ export function Records({ zone }: { zone: string }) {
     </>
   );
   const empty = `No ${type && `${type} `}records${find && ` with “${find}” in their name or data`}.`;
-  const shown = { zone, find, canEdit, defaultTtl, empty };
+  const signedSerial = signing && state?.signed && serial !== state.serial ? serial : null;
+  const shown = { zone, find, canEdit, defaultTtl, signedSerial, empty };
   return (
     <>
       <Card title="Records" actions={actions}>

@@ -4,11 +4,11 @@ import type { ComponentChildren } from "preact";
 import type { RecordRow } from "../../features/zones/schemas.ts";
 import { href } from "../data/address.ts";
 import { useMay } from "../data/caller.ts";
-import { openDialog } from "../parts/dialog.tsx";
+import { openDialog, tell } from "../parts/dialog.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { Badge } from "../parts/values.tsx";
 import { countText } from "../parts/words.ts";
-import { setText } from "./changes.ts";
+import { latestOf, setText } from "./changes.ts";
 import { Editor } from "./editor.tsx";
 import { Data } from "./lines.tsx";
 import { secondsText, shortName, shortUnicode } from "./names.ts";
@@ -20,11 +20,13 @@ interface RecordTableProps {
   readonly find: string;
   readonly canEdit: boolean;
   readonly defaultTtl: number;
+  /** The serial that is served, if signing makes it differ from that of the records. */
+  readonly signedSerial: number | null;
   readonly empty: ComponentChildren;
 }
 
 export function RecordTable(props: RecordTableProps) {
-  const { zone, rows, find, canEdit } = props;
+  const { zone, rows, find, canEdit, signedSerial } = props;
   const columns: readonly (Column<RecordRow> | false)[] = [
     { title: "Name", kind: "name", cell: (row) => <Name row={row} zone={zone} /> },
     { title: "Type", cell: ({ type }) => <Badge>{type}</Badge> },
@@ -37,8 +39,14 @@ export function RecordTable(props: RecordTableProps) {
     {
       title: "Data",
       kind: "long",
-      cell: (row) =>
-        row.policy === undefined ? <Data set={row} find={find} /> : <Policy id={row.policy} />,
+      cell: (row) => (
+        <>
+          {row.policy === undefined ? <Data set={row} find={find} /> : <Policy id={row.policy} />}
+          {row.type === "SOA" && signedSerial !== null && (
+            <p class="hint">Signing adds to this serial: {signedSerial} is served.</p>
+          )}
+        </>
+      ),
     },
     { title: "Actions", kind: "actions", cell: (row) => <Actions {...props} row={row} /> },
   ];
@@ -90,17 +98,24 @@ function Actions({ zone, row, canEdit, defaultTtl }: RecordTableProps & { row: R
   if (row.policy !== undefined) return <a href={href(["zones", zone, "steered"])}>Steered names</a>;
   if (row.bySigning) return <span class="soft">by signing</span>;
   if (!canEdit || row.denied) return null;
-  const edit = (): void =>
+  const withSet = (open: (set: RecordRow) => void) => async () => {
+    const set = await latestOf(zone, row);
+    if (set.data.length === 0) tell(`${setText(set)} has no records any more.`);
+    else open(set);
+  };
+  const edit = withSet((set) =>
     openDialog({
-      title: `Edit ${setText(row)}`,
+      title: `Edit ${setText(set)}`,
       isWide: true,
-      content: (close) => <Editor zone={zone} defaultTtl={defaultTtl} set={row} close={close} />,
-    });
-  const remove = (): void =>
+      content: (close) => <Editor zone={zone} defaultTtl={defaultTtl} set={set} close={close} />,
+    }),
+  );
+  const remove = withSet((set) =>
     openDialog({
-      title: `Delete ${setText(row)}`,
-      content: (close) => <Removal zone={zone} set={row} close={close} />,
-    });
+      title: `Delete ${setText(set)}`,
+      content: (close) => <Removal zone={zone} set={set} close={close} />,
+    }),
+  );
   return (
     <>
       <button type="button" class="small" aria-label={`Edit ${label}`} onClick={edit}>

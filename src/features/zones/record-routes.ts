@@ -295,12 +295,11 @@ function change(
       dryRun,
     });
     if (done === null) return problemReply(404, `There is no zone ${request.params["zone"]}.`);
-    if (done.outcome !== "done") {
-      const errors = errorsOf(done, changes, fieldOf);
-      return problemReply(STATUSES[done.outcome], `${done.reason}.`, undefined, errors);
-    }
-    const tags = expected.length === 0 ? undefined : await tagsOf(changes, read.sets);
-    return doneReply(zones, apex, { ...done, tags }, dryRun);
+    const hasTags = expected.length > 0 && (done.outcome === "done" || done.isSaved);
+    const tags = hasTags ? await tagsOf(changes, read.sets) : undefined;
+    if (done.outcome === "done") return doneReply(zones, apex, { ...done, tags }, dryRun);
+    const errors = errorsOf(done, changes, fieldOf);
+    return problemReply(STATUSES[done.outcome], `${done.reason}.`, undefined, errors, tags);
   });
 }
 
