@@ -20,6 +20,7 @@ import {
 } from "../src/compile/pack-zones.ts";
 import type { CompilerData } from "../src/compile/pool.ts";
 import type { ReplacedRows, ReplacedRowsJob } from "../src/compile/replaced-rows.ts";
+import type { NextConfigJob } from "../src/compile/revision-files.ts";
 import { editRowsVerified, type RowEdit, type RowsJob } from "../src/compile/row-edit.ts";
 import { assist, dismiss, type WorkLink } from "../src/compile/shared-work.ts";
 import type { SignAnswer, SignTask } from "../src/compile/sign-pool.ts";
@@ -149,6 +150,12 @@ export async function signHelper(link: WorkLink): Promise<void> {
 export async function overrides(job: OverridesJob): Promise<Overrides> {
   if (isOther) throw new Error(OTHER);
   return (await import("../src/compile/overrides.ts")).findOverrides(job);
+}
+
+/** Reads the configuration of a revision that is not made yet. */
+export async function nextConfig(job: NextConfigJob): Promise<unknown> {
+  if (isOther) throw new Error(OTHER);
+  return (await import("../src/compile/revision-files.ts")).readNextConfig(job);
 }
 
 /** Compares two revisions of a cluster. */

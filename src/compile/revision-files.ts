@@ -12,7 +12,9 @@ import { expandFolders } from "../config/folders.ts";
 import { parseConfig, withCutNames } from "../config/steer-cut.ts";
 import { checkState } from "../resource/check.ts";
 import { decodeState } from "../resource/decode.ts";
+import { hasOwnFile } from "../resource/roles.ts";
 import type { DesiredState, Zone } from "../resource/types.ts";
+import { writtenSections } from "../resource/written.ts";
 import {
   changedTree,
   FILES_FOLDER,
@@ -109,6 +111,49 @@ export async function readRevisionConfig(source: RevisionSource): Promise<Revisi
     raw,
     pathOf: ({ file }) => relative(root, file),
   };
+}
+
+export interface NextConfigJob {
+  readonly stateFolder: string;
+  readonly changes: TreeChanges;
+  /** `changes` are all files of the revision. */
+  readonly isWhole?: boolean;
+  /** Of the configuration, if the server has not saved it yet. */
+  readonly text?: Uint8Array;
+}
+
+/** Plain data, which can come from another thread. */
+export interface NextConfig {
+  readonly state: DesiredState;
+  /** The sections of steering as they are written. */
+  readonly raw: RevisionConfig["raw"];
+  /** By apex: the path of each zone's own file in the revision. */
+  readonly paths: ReadonlyMap<string, string>;
+}
+
+/** `next` is null if it has errors. `missing`: files that the server needs first. */
+export async function readNextConfig({ stateFolder, changes, isWhole, text }: NextConfigJob) {
+  const missing = new Set<FileDigest>();
+  const source = {
+    ...nextRevision(stateFolder, changes, missing),
+    ...(isWhole && { tree: changedTree(new Map(), changes) }),
+    ...(text && { read: async () => text }),
+  };
+  const config = await readRevisionConfig(source).finally(source.scratch.remove);
+  const zones = [...(config?.state.zones ?? [])];
+  const next: NextConfig | null = config && {
+    state: { ...config.state, zones },
+    raw: Object.fromEntries(writtenSections.map((name) => [name, config.raw[name]])),
+    paths: pathsOf(zones, config.pathOf),
+  };
+  return { next, missing: [...missing] };
+}
+
+export function pathsOf(
+  zones: readonly Zone[],
+  pathOf: (zone: Zone) => string,
+): Map<string, string> {
+  return new Map(zones.filter(hasOwnFile).map((zone) => [zone.apex, pathOf(zone)]));
 }
 
 /** Writes a zone file with all that it includes, and gives its place on disk. */

@@ -1,11 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The zones to which a next revision gives another file. */
-import { join, relative } from "node:path";
-import type { RevisionConfig } from "../../../compile/revision-files.ts";
+import { statSync } from "node:fs";
+import { join, relative, sep } from "node:path";
+import { createPool } from "../../../compile/pool.ts";
+import {
+  type NextConfig,
+  type NextConfigJob,
+  pathsOf,
+  readNextConfig,
+} from "../../../compile/revision-files.ts";
 import type { Host } from "../../../reload/service.ts";
-import { hasOwnFile } from "../../../resource/roles.ts";
-import type { Zone } from "../../../resource/types.ts";
-import { SHARED_FOLDER, type TreeChanges } from "../../../revision/revision.ts";
+import {
+  FILES_FOLDER,
+  SHARED_CONFIG_NAME,
+  SHARED_FOLDER,
+  type TreeChanges,
+} from "../../../revision/revision.ts";
 
 export interface ChangedZone {
   readonly apex: string;
@@ -15,21 +25,41 @@ export interface ChangedZone {
 
 type Parts = Pick<Host, "stateFolder" | "configuration" | "loop">;
 
+/** Up to so many files, and octets of configuration, reading takes less than the start of a thread. */
+const [FILES_MAX, SIZE_MAX] = [500, 32 * 1024];
+
+/** A large one is read in a thread of its own, so that failover does not wait for it. */
+export async function nextConfigOf(
+  { stateFolder, configuration, entries }: Pick<Host, "stateFolder" | "configuration" | "entries">,
+  given: Omit<NextConfigJob, "stateFolder">,
+): ReturnType<typeof readNextConfig> {
+  const job = { ...given, stateFolder };
+  const file = join(stateFolder, FILES_FOLDER, job.changes.get(SHARED_CONFIG_NAME) ?? "");
+  const size = job.text?.length ?? statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+  const files = configuration.state.loaded.state.zones.length + job.changes.size;
+  if (size <= SIZE_MAX && files <= FILES_MAX) return readNextConfig(job);
+  const pool = createPool(entries.compiler);
+  return pool.run(job, { name: "nextConfig" }).finally(() => pool.destroy());
+}
+
 /** By apex: the paths of the zone files in the revision in force. */
 export function presentPaths({ stateFolder, configuration }: Parts): ReadonlyMap<string, string> {
-  const folder = join(stateFolder, SHARED_FOLDER);
-  return pathsOf(configuration.state.loaded.state.zones, ({ file }) => relative(folder, file));
+  const folder = join(stateFolder, SHARED_FOLDER, sep);
+  // For many zones `relative` alone would hold up the thread.
+  return pathsOf(configuration.state.loaded.state.zones, ({ file }) =>
+    file.startsWith(folder) ? file.slice(folder.length) : relative(folder, file),
+  );
 }
 
 /** `next`: null if each zone keeps the name of its file. */
 export function changedZones(
   host: Parts,
   changes: TreeChanges,
-  next: RevisionConfig | null,
+  next: NextConfig | null,
 ): readonly ChangedZone[] {
   const folder = join(host.stateFolder, SHARED_FOLDER);
   const before = presentPaths(host);
-  const after = next === null ? before : pathsOf([...next.state.zones], next.pathOf);
+  const after = next?.paths ?? before;
   const includesChanged = (apex: string): boolean =>
     (host.loop.filesRead.zones.get(apex) ?? []).some(
       ({ file }, i) => i > 0 && changes.has(relative(folder, file)),
@@ -39,8 +69,4 @@ export function changedZones(
     const isSame = path === before.get(apex) && !changes.has(path) && !includesChanged(apex);
     return isSame ? [] : { apex, path };
   });
-}
-
-function pathsOf(zones: readonly Zone[], pathOf: (zone: Zone) => string): Map<string, string> {
-  return new Map(zones.filter(hasOwnFile).map((zone) => [zone.apex, pathOf(zone)]));
 }

@@ -3,24 +3,15 @@
  * What a next revision would do to the changes in the store. Zone files are read in a thread of their
  * own, and only those of zones that have such changes.
  */
+import { setImmediate as turn } from "node:timers/promises";
 import { reasonOf } from "../../../base/reason.ts";
 import type { Overrides, OverridesJob } from "../../../compile/overrides.ts";
 import { createPool } from "../../../compile/pool.ts";
-import {
-  nextRevision,
-  type RevisionConfig,
-  readRevisionConfig,
-} from "../../../compile/revision-files.ts";
 import type { Host } from "../../../reload/service.ts";
 import type { ClusterReply, PreviewDocument } from "../../../revision/documents.ts";
-import {
-  type FileDigest,
-  SHARED_CONFIG_NAME,
-  type Tree,
-  type TreeChanges,
-} from "../../../revision/revision.ts";
+import { SHARED_CONFIG_NAME, type Tree, type TreeChanges } from "../../../revision/revision.ts";
 import { RRSET_KEYS, zoneScope } from "../../../store/zone-rows.ts";
-import { changedZones } from "./changed-zones.ts";
+import { changedZones, nextConfigOf } from "./changed-zones.ts";
 
 const NOTHING: PreviewDocument = { overridden: [], broken: [], missing: [] };
 /** Lines of one list; of more the number is given. */
@@ -41,24 +32,19 @@ export async function preview(host: Host, changes: TreeChanges): Promise<Cluster
 export async function brokenBy(host: Host, tree: Tree): Promise<readonly string[]> {
   host.store.poll();
   if (host.store.head().version === 0) return [];
-  const missing = new Set<FileDigest>();
-  const source = { ...nextRevision(host.stateFolder, new Map(), missing), tree };
-  const next = await readRevisionConfig(source).finally(source.scratch.remove);
+  const { next, missing } = await nextConfigOf(host, { changes: tree, isWhole: true });
   // The cluster refuses a file that was not sent, and each server one with errors.
-  if (next === null || missing.size > 0) return [];
+  if (next === null || missing.length > 0) return [];
   return firstOf((await host.services.previewRevision(next)).broken);
 }
 
 async function effectsOf(host: Host, changes: TreeChanges): Promise<PreviewDocument> {
   const { stateFolder, store, services } = host;
-  const missing = new Set<FileDigest>();
-  let next: RevisionConfig | null = null;
-  if (changes.has(SHARED_CONFIG_NAME)) {
-    const source = nextRevision(stateFolder, changes, missing);
-    next = await readRevisionConfig(source).finally(source.scratch.remove);
-    if (missing.size > 0) return { ...NOTHING, missing: [...missing] };
-    if (next === null) throw new Error("the new configuration has errors");
-  }
+  const read = changes.has(SHARED_CONFIG_NAME) ? await nextConfigOf(host, { changes }) : null;
+  if (read?.missing.length) return { ...NOTHING, missing: read.missing };
+  if (read?.next === null) throw new Error("the new configuration has errors");
+  const next = read?.next ?? null;
+  await turn();
   const changed = changedZones(host, changes, next).filter(
     ({ apex }) =>
       store.reader.list(zoneScope(apex), RRSET_KEYS, { after: "", limit: 1 }).length > 0,

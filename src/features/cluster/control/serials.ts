@@ -11,7 +11,6 @@
  */
 import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
 import { reasonOf } from "../../../base/reason.ts";
-import { nextRevision, readRevisionConfig } from "../../../compile/revision-files.ts";
 import { Type } from "../../../dns/iana.ts";
 import { nameFromText } from "../../../dns/names.ts";
 import type { Host } from "../../../reload/service.ts";
@@ -22,7 +21,7 @@ import { pushPieces } from "../../../zone/chunks.ts";
 import { recordRdata, recordType } from "../../../zone/records.ts";
 import { createScanner } from "../../../zone/scan.ts";
 import { serialNewer, soaSerial } from "../../../zone/serial.ts";
-import { type ChangedZone, changedZones, presentPaths } from "./changed-zones.ts";
+import { type ChangedZone, changedZones, nextConfigOf, presentPaths } from "./changed-zones.ts";
 
 /** For the revision in force to be served here. Milliseconds. */
 const SERVED_MS_MAX = 20_000;
@@ -67,12 +66,7 @@ async function zonesOf(
   const mayMove =
     paths.some((path) => changes.get(path) === null) || new Set(paths).size < paths.length;
   if (!mayMove) return changedZones(host, changes, null);
-  const source = { ...nextRevision(host.stateFolder, changes, new Set()), read: async () => text! };
-  return changedZones(
-    host,
-    changes,
-    await readRevisionConfig(source).finally(source.scratch.remove),
-  );
+  return changedZones(host, changes, (await nextConfigOf(host, { changes, text: text! })).next);
 }
 
 /** Why the revision must wait; "" if it need not. `head`: of the new file, if that has changed. */
