@@ -56,7 +56,10 @@ async function drainAndUndo({ page, dialog, submit, field, ...does }: Driver) {
     dialog.getByRole("table", { name: "Moves" }).getByRole("row").nth(1),
     /^United Kingdom/,
   );
-  await sees(dialog.getByRole("table", { name: /^POPs/ }), /lhr\s+[\d.]+\s+→\s+0\s+\d+ %\s+→\s+0 %/);
+  await sees(
+    dialog.getByRole("table", { name: /^POPs/ }),
+    /lhr\s+[\d.]+\s+→\s+0\s+\d+ %\s+→\s+0 %/,
+  );
   assert.equal(await dialog.getByRole("checkbox").count(), 0);
   await assertSoundEverywhere(page);
   await page.keyboard.press("Escape");
@@ -76,6 +79,8 @@ async function drainAndUndo({ page, dialog, submit, field, ...does }: Driver) {
   assert.deepEqual([subject, reason, Date.parse(end) > Date.now()], ["pop:lhr", NASTY, true]);
   await page.getByRole("button", { name: "End drain of POP lhr" }).first().waitFor();
 
+  await does.undo();
+  await dialog.getByRole("button", { name: "Cancel" }).click();
   await does.undo();
   await sees(dialog.getByRole("table", { name: "Moves" }), /United Kingdom[^\n]*\slhr/);
   assert.equal((await does.forced()).length, 1);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The view Steering in a real browser: what it shows, and changes with their effect on answers. */
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import type { Page } from "playwright-core";
 import { startAliasResolver } from "../support/alias-resolver.ts";
@@ -19,10 +19,10 @@ import { type Cdn, cdnSections, clientIn, startCdn } from "./cdn.ts";
 
 async function startWorld(t: TestContext): Promise<Cdn> {
   const resolver = await startAliasResolver(t, { "cdn.test.": ["198.51.100.1"] });
-  const sha256 = createHash("sha256").update("read-secret").digest("hex");
+  const token = (role: string) => ({ role, sha256: hash("sha256", `${role}-secret`) });
   const node = {
     resolvers: [resolver.address],
-    apiAccess: { tokens: { tv: { role: "read", sha256 } } },
+    apiAccess: { tokens: { tv: token("read"), ada: token("admin") } },
   };
   const sections = { ...cdnSections(), node };
   const cdn = await startCdn(t, () => sections);
@@ -163,8 +163,12 @@ async function changeAndUndo(tools: Tools): Promise<void> {
   await confirm();
   assert.deepEqual(await answer("www.example.org", "DE"), ["203.0.113.250"]);
   await sees(page.getByRole("region", { name: "Definition" }), /API Made or changed at run time/);
-  await button("Undo").last().click();
+  await button("Undo").click();
+  await confirm("Cancel");
+  await button("Undo").click();
   await confirm();
+  await sees(page.getByRole("log", { name: "Messages" }), /is changed/);
+  assert.equal(await button("Undo").count(), 1);
   assert.match((await answer("www.example.org", "DE"))[0]!, /^192\.0\.2\.1\d$/);
   assert.equal((await written("policies/www")).source, "file");
 }
@@ -275,6 +279,41 @@ async function forceAndReset(tools: Tools): Promise<void> {
   assert.equal((await written("endpoints/www/syd3")).source, "file");
 }
 
+async function probesAndMaps(tools: Tools): Promise<void> {
+  const { page, dialog, open, button, field, confirm, written } = tools;
+  await open("/pools");
+  await sees(page.locator("main"), /Probes/);
+  assert.equal(await button("New probe").count(), 0);
+  await page.setExtraHTTPHeaders({ authorization: "Bearer admin-secret" });
+  await page.reload();
+  const cases = [
+    ["/pools", "probe", "kind: tcp\nport: 81", "port", 81, 82],
+    ["", "map", "default: EU", "default", "EU", "NA"],
+  ] as const;
+  for (const [address, kind, text, key, first, second] of cases) {
+    const whole =
+      kind === "map" ? `country: ${(await written("maps/world")).value.country}\n${text}` : text;
+    await open(address);
+    await button(`New ${kind}`).click();
+    await field("Name").fill("extra");
+    await field("YAML").fill(`${whole}\nnonsense: 1`);
+    await button("Preview").click();
+    await sees(dialog.locator(".field", { hasText: "YAML" }), /nonsense/);
+    await field("YAML").fill(whole);
+    await button("Preview").click();
+    await confirm();
+    assert.equal((await written(`${kind}s/extra`)).value[key], first);
+    await button(`Edit ${kind} extra`).click();
+    await field("YAML").fill(whole.replace(`: ${first}`, `: ${second}`));
+    await button("Preview").click();
+    await confirm();
+    assert.equal((await written(`${kind}s/extra`)).value[key], second);
+    await button(`Delete ${kind} extra`).click();
+    await confirm("Delete");
+    assert.equal((await written(`${kind}s/extra`)).status, 404);
+  }
+}
+
 async function readOnly({ page, open, button }: Tools): Promise<void> {
   await page.setExtraHTTPHeaders({ authorization: "Bearer read-secret" });
   await page.reload();
@@ -298,5 +337,6 @@ test("the view Steering", { skip: skipBrowser }, async (t) => {
   await t.test("a loss of addresses needs consent; the files come back", () =>
     forceAndReset(tools),
   );
+  await t.test("probes and maps are edited as text", () => probesAndMaps(tools));
   await t.test("a reader is offered no change", () => readOnly(tools));
 });

@@ -64,10 +64,13 @@ export function Dialogs() {
   );
 }
 
+/** One that only opens a preview returns "asked", and calls `done` if that is confirmed. */
+type Undo = (done: () => void) => Promise<unknown>;
+
 interface Message {
   readonly id: number;
   readonly text: string;
-  readonly undo: (() => Promise<unknown>) | undefined;
+  readonly undo: Undo | undefined;
 }
 
 const MESSAGES_MAX = 3;
@@ -76,11 +79,7 @@ const MESSAGE_MS = 8000;
 let setMessages: (change: (all: readonly Message[]) => readonly Message[]) => void = () => {};
 
 /** Says what was done. With `undo` it has that button, and stays until it is dismissed or pushed out. */
-export function tell(
-  text: string,
-  undo?: () => Promise<unknown>,
-  stays = undo !== undefined,
-): void {
+export function tell(text: string, undo?: Undo, stays = undo !== undefined): void {
   lastId += 1;
   const message = { id: lastId, text, undo };
   setMessages((all) => [...all, message].slice(-MESSAGES_MAX));
@@ -107,8 +106,8 @@ function OneMessage({ message }: { message: Message }) {
   const { run, isBusy, error } = useAction();
   const { text, undo } = message;
   const takeBack = async (): Promise<void> => {
-    await undo?.();
-    dismiss(message);
+    const done = (): void => dismiss(message);
+    if ((await undo?.(done)) !== "asked") done();
   };
   return (
     <div class="message">

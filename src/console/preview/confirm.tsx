@@ -37,6 +37,7 @@ interface ConfirmProps {
   readonly subject: string;
   readonly order: Order;
   readonly close: () => void;
+  readonly onDone?: () => void;
   /** What stands above the preview. It shows the errors about the fields `for` and `rate`. */
   readonly children: (preview: Preview | null, error: Refusal | null) => ComponentChildren;
 }
@@ -44,7 +45,7 @@ interface ConfirmProps {
 /** Traffic and health go on changing while the dialog is open. */
 const PREVIEW_AGE_MS_MAX = 120_000;
 
-export function Confirm({ subject, order, close, children }: ConfirmProps) {
+export function Confirm({ subject, order, close, onDone, children }: ConfirmProps) {
   const { preview, error, isCurrent, ask } = usePreview(subject, order);
   const [news, setNews] = useState("");
   /** The preview for which the box is ticked. */
@@ -63,7 +64,11 @@ export function Confirm({ subject, order, close, children }: ConfirmProps) {
       const path = orderPath(subject, order, { reason: order.reason, force: needsForce });
       const { data } = await change<ForcedResult>("POST", path, { ifMatch: tag });
       close();
-      const undo = async () => openUndo(subject, own, data.forced);
+      onDone?.();
+      const undo = async (done: () => void) => {
+        openUndo(subject, own, data.forced, done);
+        return "asked";
+      };
       tell(doneText(order.action, own, data), order.action === "resume" ? undefined : undo);
     } catch (thrown) {
       const { status } = refusalOf(thrown);
@@ -159,7 +164,12 @@ function Outlook({ result, children }: { result: ForcedResult; children: Compone
 }
 
 /** `made`: the state that the change has left. */
-function openUndo(subject: string, former: ForcedStatus | undefined, made: ForcedStatus | null) {
+function openUndo(
+  subject: string,
+  former: ForcedStatus | undefined,
+  made: ForcedStatus | null,
+  onDone: () => void,
+) {
   const order = restoring(former, Date.now());
   const name = capitalised(nameOf(subject));
   const again = former === undefined || order.action === "auto" ? null : former;
@@ -177,7 +187,7 @@ function openUndo(subject: string, former: ForcedStatus | undefined, made: Force
     title: `Undo the change of ${nameOf(subject)}`,
     isWide: true,
     content: (close) => (
-      <Confirm subject={subject} order={order} close={close}>
+      <Confirm subject={subject} order={order} close={close} onDone={onDone}>
         {(preview) => (
           <>
             <p>{text}</p>

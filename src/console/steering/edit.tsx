@@ -120,7 +120,10 @@ function tellDone(
     ...(absent.length > 0 ? [`Not reached, and changed later: ${absent.join(", ")}.`] : []),
     ...warnings.slice(0, 2).map((one) => `Warning: ${one}.`),
   ].join(" ");
-  const undo = async () => reviewChange(`Undo: ${what}`, { kind, id, before: now, value: old });
+  const undo = async (done: () => void) => {
+    reviewChange(`Undo: ${what}`, { kind, id, before: now, value: old }, done);
+    return "asked";
+  };
   // Records that were replaced would not come back, nor would a change that was not served.
   tell(text, replace || before?.problem ? undefined : undo);
 }
