@@ -74,10 +74,12 @@ export const routes: readonly RouteRow[] = [
     replies: [one("Caller", "Name and role.")],
     handle: (view, _, { caller, role, rights }): Reply => {
       const isLimited = rights !== undefined;
+      const [server, follows] = [view.name(), view.follows()];
       const operations = routes
         .filter((row) => includesRole(role, row.role) && (!isLimited || row.rights !== undefined))
+        .filter((row) => follows.length === 0 || !row.needsMember)
         .map(({ id }) => id);
-      return jsonReply({ name: caller, role, server: view.name(), isLimited, operations });
+      return jsonReply({ name: caller, role, server, isLimited, operations, follows });
     },
   }),
   route({

@@ -49,9 +49,11 @@ export const service = defineService("api", ({ data, configuration, log }) =>
 
 export function viewOf(host: Host): Omit<ControlView, "audit"> {
   const { data, services, transitions, reload } = host;
+  const { cluster } = data.node;
   return {
     get: services.get,
     name: () => data.node.name,
+    follows: () => (cluster && "follow" in cluster ? cluster.follow.map(({ name }) => name) : []),
     ready: services.get(statusService).ready,
     transitions: (limit, after = 0, kinds) => transitions.list({ limit, after, kinds }),
     onTransition: transitions.listen,

@@ -258,7 +258,12 @@ export const callerShape = z.looseObject({
   role: z.enum(roles),
   server: text.describe("Name of this server."),
   isLimited: z.boolean().describe("The token has `rights`, so it may use only some zones."),
-  operations: z.array(text).describe("The `operationId` of each route that its role allows."),
+  operations: z
+    .array(text)
+    .describe("The `operationId` of each route that its role allows, and this server carries out."),
+  follows: z
+    .array(text)
+    .describe("On a follower: the servers that take the changes which it refuses. Else empty."),
 });
 
 export const threadShape = z.looseObject({

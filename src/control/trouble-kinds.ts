@@ -123,6 +123,13 @@ const critical = {
     advice: "Bring back a majority of the servers, or the connections to them.",
     afterSecs: 5,
   },
+  "not-following": {
+    of: "cluster",
+    title: "This follower gets nothing new from its cluster",
+    effect: "It answers with what it has. Changes and drains do not arrive here.",
+    advice: "Check the servers that it follows, and the connections to them.",
+    afterSecs: 5,
+  },
   "store-unreadable": {
     title: "The store cannot be read",
     effect: "Changes are refused, and the last state is served.",
@@ -250,12 +257,14 @@ const warning = {
     effect: "The present signatures are served until they expire.",
     advice: SEE_DNSSEC,
   },
+  // In a cluster the first keys of a zone take a moment to reach each server.
   "signing-fails": {
     of: "zone",
     title: "Zone {id} cannot be signed",
     many: "{n} zones cannot be signed",
     effect: "The last signed version is served, or an unsigned one.",
     advice: SEE_DNSSEC,
+    afterSecs: 5,
   },
   "signing-unconfigured": {
     of: "zone",
@@ -268,6 +277,7 @@ const warning = {
     title: "Signing needs attention",
     effect: "Signatures and keys may not be renewed.",
     advice: SEE_DNSSEC,
+    afterSecs: 5,
   },
   "certificate-expiring": {
     of: "file",

@@ -65,6 +65,8 @@ export interface RouteRow {
    * records must call `refuseWrite` in any case.
    */
   readonly rights?: "read" | "manage" | "own" | undefined;
+  /** It needs the agreement of the cluster, so a follower refuses it, and does not offer it. */
+  readonly needsMember?: true;
   readonly openAs?: OpenKind;
   /** A sentence with an alternative, for a caller without that role. */
   readonly otherwise?: () => string;

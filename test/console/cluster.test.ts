@@ -54,6 +54,7 @@ test("a cluster of three with a follower", { skip: skipBrowser }, async (t) => {
 const STEPS = {
   "servers and followers show what they serve": showServers,
   "without admin there are names of files and no buttons, until the person signs in": signIn,
+  "a follower and the review of a change both name the rollout": meetRollout,
   "a person follows, promotes and aborts a rollout": followRollout,
   "an abort does not hit a rollout that began meanwhile": abortLate,
   "a rollback shows its effects, and meets another admin": rollBack,
@@ -85,6 +86,21 @@ async function signIn(page: Page, cluster: Cluster): Promise<void> {
   await follow(page, "Sign in");
   await sees(page, /token ada, role admin/);
   assert.equal(new URL(page.url()).hash, "#/cluster/rollout");
+}
+
+async function meetRollout(page: Page, cluster: Cluster): Promise<void> {
+  await page.goto(`${cluster.url("edge1")}/#/cluster/rollout`);
+  await sees(page, /1 notice.*20 % of the clients get revision 3/s);
+  await follow(page, "Overview");
+  await sees(page, /Follower\s+follows ns[12].*www \(rollout\)/s);
+  await page.goto(`${cluster.url("ns1")}/sign-in#/steering/endpoints/web/fra1`);
+  await press(page, "Edit endpoint web/fra1");
+  await page.getByLabel("Weight").fill("7");
+  await press(page, "Preview");
+  await sees(page.getByRole("dialog"), /Revision 3 is being rolled out.*to all clients at once/s);
+  await assertSoundEverywhere(page);
+  await press(page, "Close");
+  await follow(page, "Cluster");
 }
 
 async function followRollout(page: Page, cluster: Cluster): Promise<void> {
@@ -184,12 +200,23 @@ async function rollBackRollout(page: Page, cluster: Cluster): Promise<void> {
 
 async function showFollower(page: Page, cluster: Cluster): Promise<void> {
   await page.goto(`${cluster.url("edge1")}/#/cluster`);
-  await sees(page, /Follows\s+ns[12].*up to date.*are made on ns1 or ns2/s);
+  await sees(page, /is a follower.*are made on ns1 or ns2.*Follows\s+ns[12].*up to date/s);
   await assertSoundEverywhere(page);
   await follow(page, "History");
   await follow(page, "Revision 9");
   await sees(page, /return to revision 2.*whole history/s);
   await assertSoundEverywhere(page);
+  const shown = {
+    steering: /www/,
+    zones: /example\.org/,
+    "zones/example.org/settings": /shares this file/,
+  };
+  for (const [address, text] of Object.entries(shown)) {
+    await page.goto(`${cluster.url("edge1")}/#/${address}`);
+    await sees(page.locator(".view"), text);
+    const changes = page.getByRole("button", { name: /^(New|Edit|Delete|Import|Write)/ });
+    assert.equal(await changes.count(), 0, address);
+  }
 }
 
 async function loseServers(page: Page, cluster: Cluster): Promise<void> {
@@ -205,6 +232,10 @@ async function loseServers(page: Page, cluster: Cluster): Promise<void> {
   await cluster.apply(broken, "a mistake");
   await sees(row(page, "ns2"), /refuses revision 10.*example\.org\.zone:5/s);
   await assertSoundEverywhere(page);
+  await sees(
+    page.getByRole("region", { name: "Troubles" }),
+    /^(?!.*cluster\/config).*example\.org\.zone:5/s,
+  );
   await follow(page, "History");
   await sees(page, /Revision 10: Refused by ns1, ns2/);
   await follow(page, "See why");

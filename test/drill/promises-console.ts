@@ -43,7 +43,7 @@ export async function consoleDuringTroubles(world: World, servers: Server[]): Pr
 
 /** What cannot be left when all troubles have ended. */
 const PASSING =
-  /^(not-ready|no-leader|server-(unreachable|refuses|behind|differs)|disk|configuration-refused|other)$/;
+  /^(not-ready|no-leader|not-following|server-(unreachable|refuses|behind|differs)|disk|configuration-refused|other)$/;
 
 export function noFalseAlarm({ servers }: World): Promise<void> {
   return eventually("D9", "troubles that have ended are not listed", () =>

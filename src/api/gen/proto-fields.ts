@@ -14,7 +14,7 @@ export const protoFields: Readonly<Record<string, readonly string[]>> = {
   BusiestNames: "name queriesPerSecond marginPerSecond".split(" "),
   BusiestNetworks: "name queriesPerSecond marginPerSecond".split(" "),
   BusiestZones: "name queriesPerSecond marginPerSecond".split(" "),
-  Caller: "name role server isLimited operations".split(" "),
+  Caller: "name role server isLimited operations follows".split(" "),
   Challenge: "name zone value until missing absent".split(" "),
   ChangeRecordsRequest: "zone changes dryRun".split(" "),
   ChangeRecordsRequestChanges: "ttl data name type ifTag".split(" "),

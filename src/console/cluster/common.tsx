@@ -43,8 +43,7 @@ export function WhereToChange({ cluster }: { cluster: ClusterDocument }) {
   const servers = cluster.following?.servers?.join(" or ") ?? "a server of the cluster";
   return (
     <p class="soft">
-      This server only follows the cluster. Changes are made on {servers}, where you also find the
-      whole history and the rollouts.
+      The whole history, and rollouts with their guards, are in the console of {servers}.
     </p>
   );
 }

@@ -49,7 +49,7 @@ function WhyNoRollback({ cluster }: { cluster: ClusterDocument }) {
 export function History({ cluster }: { cluster: ClusterDocument }) {
   const revisions = useRevisions();
   const [find, setFind] = useQuery("find");
-  const mayRollBack = useMay()("rollBack") && !cluster.following;
+  const mayRollBack = useMay()("rollBack");
   const inForce = inForceOf(revisions.data ?? []);
   const matches = ({ number, author, reason }: RevisionDocument): boolean =>
     `${number}\n${author}\n${reason}`.toLowerCase().includes(find.toLowerCase());
@@ -114,7 +114,7 @@ export function RevisionPage(props: { number: string; cluster: ClusterDocument |
   const revisions = useRevisions();
   const inForce = inForceOf(revisions.data ?? []);
   const revision = revisions.data?.find((one) => String(one.number) === number);
-  const isOffered = useMay()("rollBack") && cluster !== undefined && !cluster.following;
+  const isOffered = useMay()("rollBack") && cluster !== undefined;
   return (
     <View
       title={`Revision ${shorten(number, 12)}`}

@@ -28,7 +28,20 @@ interface Props {
 export function Rollout({ cluster }: { cluster: ClusterDocument }) {
   const path = cluster.following ? null : apiPath(["rollout"]);
   const loaded = useDocument<RolloutDocument>(path, EVERY_MS);
-  if (path === null) return <WhereToChange cluster={cluster} />;
+  if (path === null) {
+    const { rollout } = cluster;
+    return (
+      <Card
+        title={
+          rollout
+            ? `${rollout.percent} % of the clients get revision ${rollout.revision}`
+            : "No rollout is known here"
+        }
+      >
+        <WhereToChange cluster={cluster} />
+      </Card>
+    );
+  }
   return (
     <Await of={loaded}>
       {(rollout) =>

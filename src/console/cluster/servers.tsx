@@ -145,7 +145,7 @@ function Following({ cluster }: Props) {
         </Tile>
         <Tile name="Revision in force" value={<RevisionLink number={self.revision} />}>
           {self.revision === cluster.revision
-            ? "The latest one"
+            ? `The latest one${self.isCutOff ? " that it knows" : ""}`
             : `The latest is ${cluster.revision}`}
         </Tile>
         <Tile

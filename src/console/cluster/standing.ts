@@ -13,6 +13,8 @@ import type { Tone } from "../parts/words.ts";
 export interface Server extends Omit<ClusterMember, "role"> {
   /** In words. */
   readonly role: string;
+  /** A follower that cannot know whether it lacks something. */
+  readonly isCutOff?: boolean;
 }
 
 export interface Note {
@@ -65,11 +67,11 @@ export function followersOf(cluster: ClusterDocument): readonly Server[] {
 }
 
 /** A follower, as it sees itself. */
-export function selfOf({ name, revision, following }: ClusterDocument): Server {
+export function selfOf({ name, revision, following, trouble }: ClusterDocument): Server {
   const { inForce = revision, reasons = [], report, server } = following!;
   const progress = reasons.length > 0 ? "refuses" : inForce < revision ? "pending" : "serves";
   const times = { since: null, revisionSince: null };
-  const about = { name, address: "", role: server ?? "nobody" };
+  const about = { name, address: "", role: server ?? "nobody", isCutOff: trouble !== "" };
   return { ...about, ...times, revision: inForce, reasons, report, progress };
 }
 
@@ -108,9 +110,14 @@ export function toneOf({ state, notes }: Judged): Tone {
   return tones.includes("bad") ? "bad" : tones.includes("warn") ? "warn" : "";
 }
 
-function stateOf({ progress, differs, store }: Server, latest: number, isLate: boolean): Note {
+function stateOf(
+  { progress, differs, store, isCutOff }: Server,
+  latest: number,
+  isLate: boolean,
+): Note {
   if (progress === "unreachable") return { tone: "bad", text: "unreachable" };
   if (progress === "refuses") return { tone: "bad", text: `refuses revision ${latest}` };
+  if (isCutOff) return { tone: "bad", text: "gets nothing new" };
   if (differs?.length) return { tone: "bad", text: "differs" };
   if (isLate) return { tone: "warn", text: "behind" };
   if (progress === "pending") return { tone: "", text: "catching up" };

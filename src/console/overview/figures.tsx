@@ -146,6 +146,12 @@ function serversFigure({ data, error }: Loaded<ClusterDocument>): Figure {
   if (data === undefined) {
     return { ...figure, value: "–", note: error ? "not known" : "", tone: error ? "warn" : "" };
   }
+  if (data.following) {
+    const { server } = data.following;
+    const isCutOff = server === null || data.trouble !== "";
+    const note = isCutOff ? "gets nothing new" : `follows ${server}`;
+    return { ...figure, title: "Cluster", value: "Follower", note, tone: isCutOff ? "bad" : "" };
+  }
   const { members, leader, subscribers = [], absentSubscribers = [] } = data;
   const unreachable = members.filter(({ role }) => role === "unreachable").length;
   const missing = unreachable + absentSubscribers.length;

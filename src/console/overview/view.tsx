@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The view Overview: key figures, the map, POPs, where clients go, and traffic. */
+
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import type {
   Destination,
@@ -15,6 +16,7 @@ import { Select, Switch } from "../parts/form.tsx";
 import { Card, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Ago } from "../parts/values.tsx";
+import { idText } from "../parts/words.ts";
 import { useTroubles } from "../troubles/data.ts";
 import { clientsOf, fullPops } from "./clients.ts";
 import { Figures } from "./figures.tsx";
@@ -136,7 +138,7 @@ function MapCard({ steered, policies }: { steered: Steered; policies: readonly P
   const chosen = pops.find(({ pop }) => pop === wanted);
   const placed = useMemo(() => pops.filter(isPlaced), [pops]);
   const unplaced = pops.filter((one) => !isPlaced(one)).map(({ pop }) => pop);
-  const choices = policies.map(({ policy }) => ({ value: policy, title: policy }));
+  const choices = policies.map(({ policy }) => ({ value: policy, title: idText(policy) }));
   const Chooser = choices.map(({ title }) => title).join("    ").length > 36 ? Select : Switch;
   const chooser = choices.length > 0 && (
     <>

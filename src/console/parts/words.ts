@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Formats numbers, names of regions and states. */
+import { isStagedId, plainId } from "../../base/staged-id.ts";
 import type { Destination, EndpointCounts, ExplainDocument } from "../../control/documents.ts";
 
 const plain = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
@@ -156,4 +157,9 @@ export function whyText({ why, detail }: Pick<Destination, "why" | "detail">): s
 export function shorten(text: string, most: number): string {
   const characters = [...text];
   return characters.length <= most ? text : `${characters.slice(0, most - 1).join("")}…`;
+}
+
+/** The id of a policy, pool or endpoint, which may be the version of a rollout. */
+export function idText(id: string): string {
+  return isStagedId(id) ? `${plainId(id)} (rollout)` : id;
 }

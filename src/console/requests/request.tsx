@@ -57,7 +57,8 @@ export function Request({ route, isAllowed }: { route: Route; isAllowed: boolean
       {wasOpened && (
         <div class="stack">
           <p>
-            Role: {role}. {!isAllowed && "Your token may not send it."}
+            Role: {role}.{" "}
+            {!isAllowed && "Your token may not send it, or this server is a follower."}
           </p>
           {isAllowed && <Trial route={route} />}
           <ul class="soft">

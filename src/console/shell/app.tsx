@@ -63,6 +63,7 @@ function Frame({ caller, error }: { caller: CallerDocument; error: Refusal | nul
         <Boundary key="troubles">
           <Troubles />
         </Boundary>
+        {caller.follows.length > 0 && <Following caller={caller} />}
         <div class="view">
           <Boundary key={view?.path} place={place}>
             {view ? <view.Content parts={parts.slice(1)} /> : <Unknown />}
@@ -126,6 +127,16 @@ function Identity({ caller }: { caller: CallerDocument }) {
       )}
       <a href="./api">API</a>
     </div>
+  );
+}
+
+/** It explains the buttons that are missing in each view. */
+function Following({ caller: { server, follows, operations } }: { caller: CallerDocument }) {
+  return (
+    <p class="following soft">
+      <strong>{server} is a follower.</strong> Changes are made on {follows.join(" or ")}.
+      {operations.includes("drain") && " A drain made here counts on this server alone."}
+    </p>
   );
 }
 

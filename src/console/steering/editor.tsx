@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The dialog that creates or changes a resource: a form for its common keys, and text for all. */
+
 import { useState } from "preact/hooks";
+import { isStagedId } from "../../base/staged-id.ts";
 import type { ResourceDocument } from "../../features/resources/documents.ts";
 import { go } from "../data/address.ts";
 import { apiPath, Refusal, request } from "../data/client.ts";
@@ -173,7 +175,7 @@ function useIds(kind: FieldRow["refers"]): readonly string[] {
       ? apiPath(["steering", "pools"], { limit })
       : apiPath(["resources"], { kind, limit: kind === "pops" ? undefined : limit });
   const { data = [] } = useDocument<{ id?: string; pool?: string }[]>(kind ? path : null, Infinity);
-  return data.map(({ id, pool }) => id ?? pool!);
+  return data.map(({ id, pool }) => id ?? pool!).filter((id) => !isStagedId(id));
 }
 
 interface KeyFieldProps {

@@ -8,7 +8,7 @@ import { Select } from "../parts/form.tsx";
 import { Card } from "../parts/layout.tsx";
 import type { Column } from "../parts/table.tsx";
 import { Ago, Badge, useNow } from "../parts/values.tsx";
-import { countText, numberText, type Tone, timeText, toneOf } from "../parts/words.ts";
+import { countText, idText, numberText, type Tone, timeText, toneOf } from "../parts/words.ts";
 import { ForceButton } from "../preview/force.tsx";
 import { Find, Load, PagedTable, To } from "./frame.tsx";
 import { EditButton, NewButton } from "./origin.tsx";
@@ -136,7 +136,7 @@ const rowToneOf = ({ status }: EndpointStatus): Tone => (status === "up" ? "" : 
 function Filter(props: { name: string; label: string; all: string; values: readonly string[] }) {
   const [value, choose] = useQuery(props.name);
   const values = new Set([...props.values, ...(value === "" ? [] : [value])]);
-  const choices = [...values].map((one) => ({ value: one, title: one }));
+  const choices = [...values].map((one) => ({ value: one, title: idText(one) }));
   return (
     <Select
       label={props.label}

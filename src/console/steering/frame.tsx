@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What the tabs of Steering share: the frame, lists in pages, links, and health. */
 import type { ComponentChildren } from "preact";
-import { plainId } from "../../base/staged-id.ts";
 import type { EndpointCounts } from "../../control/documents.ts";
 import { href, useQuery } from "../data/address.ts";
 import { apiPath, type Query } from "../data/client.ts";
@@ -11,7 +10,7 @@ import { Tabs, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Pager, Table, type TableProps, useCursor } from "../parts/table.tsx";
 import { Badge, Bar } from "../parts/values.tsx";
-import { numberText } from "../parts/words.ts";
+import { idText, numberText } from "../parts/words.ts";
 import { countsOf, loadTone } from "./words.ts";
 
 const PAGE_SIZE = 50;
@@ -82,9 +81,7 @@ export const pageOf = (kind: Linked, id: string): readonly string[] => {
 };
 
 export function To({ kind, id }: { kind: Linked; id: string }) {
-  return (
-    <a href={href(pageOf(kind, id))}>{plainId(id) === id ? id : `${plainId(id)} (rollout)`}</a>
-  );
+  return <a href={href(pageOf(kind, id))}>{idText(id)}</a>;
 }
 
 export function Links(props: { kind: Linked; ids: readonly string[]; count?: number }) {

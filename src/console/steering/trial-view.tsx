@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a dry run has found: a conflict, the difference, warnings, and the clients that move. */
+
 import { Notice } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { numberText, shorten } from "../parts/words.ts";
 import { ImpactView } from "../preview/impact.tsx";
+import { useTroubles } from "../troubles/data.ts";
 import { type Difference, differences, isMapping, valueText } from "./difference.ts";
 import { KEY_WORDS } from "./fields.ts";
 import { KIND_WORDS, type Trial } from "./trial.ts";
@@ -33,6 +35,7 @@ export function TrialView({ trial }: { trial: Trial }) {
           </span>
         )}
       </p>
+      {!isIdle(trial) && <DuringRollout what={what} />}
       <Differences label="Your change" before={old} after={now.value} />
       <Names text="Steered from now on" names={result.added} />
       <Names text="No longer steered" names={result.gone} />
@@ -47,6 +50,21 @@ export function TrialView({ trial }: { trial: Trial }) {
       )}
       {!isIdle(trial) && <ImpactView impact={result.impact} />}
     </>
+  );
+}
+
+function DuringRollout({ what }: { what: string }) {
+  const troubles = useTroubles().data?.troubles;
+  const rollout = troubles?.find(({ kind }) => kind === "rollout" || kind === "rollout-held");
+  if (rollout === undefined) return null;
+  return (
+    <Notice tone="warn">
+      <p>
+        <strong>Revision {rollout.subject.id} is being rolled out.</strong> This change goes to all
+        clients at once. It replaces what that revision says about the {what}, also after the
+        rollout.
+      </p>
+    </Notice>
   );
 }
 

@@ -2,6 +2,7 @@
 /** One trouble: what is broken, since when, whom it affects and what to do. */
 import type { ComponentChildren } from "preact";
 import type { Clients, Subject } from "../../features/troubles/schemas.ts";
+import { withSharedPaths } from "../cluster/standing.ts";
 import { href } from "../data/address.ts";
 import { Marked, useNow } from "../parts/values.tsx";
 import {
@@ -56,7 +57,7 @@ export function TroubleItem(props: Props) {
         </p>
         <ul class="trouble-causes">
           {causes.map((text, i) => (
-            <li key={i}>{withLocalTimes(text)}</li>
+            <li key={i}>{withLocalTimes(withSharedPaths(text))}</li>
           ))}
           <Examples {...props} />
         </ul>
@@ -75,7 +76,7 @@ export function TroubleItem(props: Props) {
 /** Those with the same cause share a line. */
 function Examples(props: Props) {
   const { trouble, isWhole } = props;
-  const lines = [...Map.groupBy(trouble.examples, ({ detail }) => detail)].slice(
+  const lines = [...Map.groupBy(trouble.examples, ({ detail }) => withSharedPaths(detail))].slice(
     0,
     isWhole ? undefined : SHOWN - 1,
   );

@@ -2,6 +2,7 @@
 /** The settings of a zone as they are in force, its file, and its deletion. */
 import type { ZoneStatus } from "../../control/documents.ts";
 import type { ResourceDocument, TransfersDocument } from "../../features/zones/schemas.ts";
+import { withSharedPaths } from "../cluster/standing.ts";
 import { useMay } from "../data/caller.ts";
 import { useDocument } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
@@ -107,6 +108,20 @@ function InForce({
 }
 
 function ZoneFile({ zone }: { zone: ZoneStatus }) {
+  const path = withSharedPaths(zone.file);
+  // The copy of a shared file is neither edited nor written.
+  if (path !== zone.file) {
+    return (
+      <Card title="Zone file">
+        <code>{path}</code>
+        <p class="hint">
+          The cluster shares this file, and <code>azimuth apply</code> changes it. Changes by the
+          console, the API or UPDATE are kept beside it; <code>azimuth export</code> writes them as
+          files.
+        </p>
+      </Card>
+    );
+  }
   const actions = (
     <>
       <ActionButton zone={zone} action="reload" />

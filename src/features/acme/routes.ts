@@ -88,6 +88,7 @@ export const routes: readonly RouteRow[] = [
   }),
   route({
     id: "presentChallenge",
+    needsMember: true,
     tagOf: challengesTag,
     method: "POST",
     role: "operate",
@@ -104,6 +105,7 @@ export const routes: readonly RouteRow[] = [
   }),
   route({
     id: "cleanupChallenge",
+    needsMember: true,
     tagOf: challengesTag,
     method: "POST",
     role: "operate",

@@ -104,6 +104,7 @@ export const historyRoutes: readonly RouteRow[] = [
   }),
   route({
     id: "rollBack",
+    needsMember: true,
     tagOf: "own",
     method: "POST",
     role: "admin",

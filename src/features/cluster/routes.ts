@@ -132,6 +132,7 @@ const fileParam = { digest: "SHA-256 of the file, in hexadecimal." };
 const stagedRoutes: readonly RouteRow[] = [
   route({
     id: "getRollout",
+    needsMember: true,
     method: "GET",
     role: "read",
     path: "/api/v1/rollout",
@@ -142,6 +143,7 @@ const stagedRoutes: readonly RouteRow[] = [
   }),
   route({
     id: "promoteRollout",
+    needsMember: true,
     method: "POST",
     role: "admin",
     path: "/api/v1/rollout",
@@ -154,6 +156,7 @@ const stagedRoutes: readonly RouteRow[] = [
   }),
   route({
     id: "abortRollout",
+    needsMember: true,
     method: "DELETE",
     role: "admin",
     path: "/api/v1/rollout",
@@ -182,6 +185,7 @@ export const routes: readonly RouteRow[] = [
   }),
   route({
     id: "addServer",
+    needsMember: true,
     method: "PUT",
     role: "admin",
     path: "/api/v1/fleet/:server",
@@ -199,6 +203,7 @@ export const routes: readonly RouteRow[] = [
   }),
   route({
     id: "removeServer",
+    needsMember: true,
     method: "DELETE",
     role: "admin",
     path: "/api/v1/fleet/:server",
@@ -226,6 +231,7 @@ export const routes: readonly RouteRow[] = [
   }),
   route({
     id: "createRevision",
+    needsMember: true,
     tagOf: "own",
     method: "POST",
     role: "admin",
@@ -306,6 +312,7 @@ export const routes: readonly RouteRow[] = [
   }),
   route({
     id: "putFile",
+    needsMember: true,
     method: "PUT",
     role: "admin",
     path: "/api/v1/revisions/files/:digest",

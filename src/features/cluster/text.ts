@@ -59,10 +59,11 @@ export function clusterText(cluster: ClusterDocument, colour: boolean): string {
   return `${table}${lines}${rolloutLine(cluster)}${followersText(cluster, colour, timeText)}`;
 }
 
-function rolloutLine({ rollout = null }: ClusterDocument): string {
+function rolloutLine({ rollout = null, following }: ClusterDocument): string {
   if (rollout === null) return "";
   const { revision, percent } = rollout;
-  return `Revision ${revision} is in force for ${percent} % of the clients: see \`azimuth rollout\`.\n`;
+  const where = following ? " on a server of the cluster" : "";
+  return `Revision ${revision} is in force for ${percent} % of the clients: see \`azimuth rollout\`${where}.\n`;
 }
 
 export function historyText(revisions: readonly HistoryRow[], colour: boolean): string {

@@ -23,6 +23,7 @@ export const routes: readonly RouteRow[] = [
   }),
   route({
     id: "acceptSource",
+    needsMember: true,
     method: "POST",
     role: "operate",
     path: "/api/v1/sources/:source/accept",

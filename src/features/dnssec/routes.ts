@@ -57,6 +57,7 @@ export const routes: readonly RouteRow[] = [
   }),
   route({
     id: "rollKey",
+    needsMember: true,
     method: "POST",
     role: "operate",
     rights: "manage",
@@ -73,6 +74,7 @@ export const routes: readonly RouteRow[] = [
   }),
   route({
     id: "confirmDs",
+    needsMember: true,
     method: "POST",
     role: "operate",
     rights: "manage",
@@ -92,6 +94,7 @@ export const routes: readonly RouteRow[] = [
   }),
   route({
     id: "importKeys",
+    needsMember: true,
     method: "POST",
     role: "operate",
     rights: "manage",
@@ -150,6 +153,7 @@ export const routes: readonly RouteRow[] = [
   }),
   route({
     id: "confirmAbsent",
+    needsMember: true,
     method: "POST",
     role: "operate",
     path: "/api/v1/dnssec/absent",

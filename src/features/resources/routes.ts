@@ -107,6 +107,7 @@ export const routes: readonly RouteRow[] = [
   }),
   route({
     id: "changeResources",
+    needsMember: true,
     method: "POST",
     role: "operate",
     path: PATH,
@@ -139,7 +140,14 @@ export const routes: readonly RouteRow[] = [
 ];
 
 function routesAt({ name, what, path, params }: (typeof PLACES)[number]): readonly RouteRow[] {
-  const changing = { path, params, role: "operate", tagOf: "own", query: changeQuery } as const;
+  const changing = {
+    needsMember: true,
+    path,
+    params,
+    role: "operate",
+    tagOf: "own",
+    query: changeQuery,
+  } as const;
   const change = (
     resources: Resources,
     query: z.infer<typeof changeQuery>,

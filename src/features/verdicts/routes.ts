@@ -88,6 +88,7 @@ export const routes: readonly RouteRow[] = [
   }),
   route({
     id: "sendVerdicts",
+    needsMember: true,
     method: "POST",
     role: "verdicts",
     path: `${PATH}/:probe`,

@@ -138,6 +138,7 @@ export const recordRoutes: readonly RouteRow[] = [
   route({
     ...changing,
     id: "changeRecords",
+    needsMember: true,
     method: "POST",
     path: "/api/v1/zones/:zone/records",
     doc: "Replaces and deletes RRsets: all of them or none. The reply is sent when the change is served.",
@@ -150,6 +151,7 @@ export const recordRoutes: readonly RouteRow[] = [
   route({
     ...changing,
     id: "putRecords",
+    needsMember: true,
     method: "PUT",
     path: SET_PATH,
     doc: "Replaces the records of a name and type, or adds them.",
@@ -166,6 +168,7 @@ export const recordRoutes: readonly RouteRow[] = [
   route({
     ...changing,
     id: "deleteRecords",
+    needsMember: true,
     method: "DELETE",
     path: SET_PATH,
     doc: "Deletes the records of a name and type.",
@@ -200,6 +203,7 @@ export const recordRoutes: readonly RouteRow[] = [
   route({
     ...changing,
     id: "addRecords",
+    needsMember: true,
     method: "POST",
     path: `${SET_PATH}/add`,
     doc: "Adds records to those of a name and type. Clients that do so at the same time do not lose each other's.",
@@ -213,6 +217,7 @@ export const recordRoutes: readonly RouteRow[] = [
   route({
     ...changing,
     id: "removeRecords",
+    needsMember: true,
     method: "POST",
     path: `${SET_PATH}/remove`,
     doc: "Removes some of the records of a name and type, and keeps the others.",

@@ -84,6 +84,7 @@ const changingRoute = {
 export const resourceRoutes: readonly RouteRow[] = [
   route({
     id: "createZone",
+    needsMember: true,
     method: "POST",
     role: "operate",
     rights: "own",
@@ -102,6 +103,7 @@ export const resourceRoutes: readonly RouteRow[] = [
   }),
   route({
     id: "deleteZone",
+    needsMember: true,
     method: "DELETE",
     role: "operate",
     rights: "manage",
@@ -140,6 +142,7 @@ export const resourceRoutes: readonly RouteRow[] = [
   route({
     ...changingRoute,
     id: "putZoneSettings",
+    needsMember: true,
     method: "PUT",
     doc: "Replaces all `settings`, all `attributes`, or both. Of a zone of the configuration only the attributes can be changed.",
     body: propertiesBody,
@@ -152,6 +155,7 @@ export const resourceRoutes: readonly RouteRow[] = [
   route({
     ...changingRoute,
     id: "editZoneSettings",
+    needsMember: true,
     method: "POST",
     doc: "Changes the settings and attributes that are given, and keeps the others. An empty attribute is removed.",
     body: editBody,

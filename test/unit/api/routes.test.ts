@@ -259,4 +259,8 @@ test("the caller learns which operations its role and its rights allow", async (
   assert.deepEqual(allowed(await of({ role: "admin" })), some);
   const limited = await of({ role: "operate", rights: [{ zones: ["example.org"] }] });
   assert.deepEqual([limited.isLimited, allowed(limited)], [true, ["listZones", "putRecords"]]);
+  const follower = view({ follows: () => ["ns2", "ns3"] });
+  const there = JSON.parse((await call("getCaller", { role: "admin" }, follower)).body);
+  assert.deepEqual([reader.follows, there.follows], [[], ["ns2", "ns3"]]);
+  assert.deepEqual(allowed(there), ["getStatus", "listZones", "drain", "stop"]);
 });

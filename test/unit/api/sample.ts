@@ -439,6 +439,7 @@ export function view(changes: Partial<SampleView> = {}): SampleView {
         .slice(-limit),
     onTransition: () => () => {},
     name: () => "ns1",
+    follows: () => [],
     audit: async (limit) =>
       [
         {

@@ -79,7 +79,7 @@ const FIRST_CONTACT_MS = 10_000;
 
 export function* fleetSymptoms(cluster: ClusterDocument, own: Own): Generator<Symptom> {
   const { name, members, subscribers = [], absentSubscribers = [], following, trouble } = cluster;
-  yield* warned("no-leader", trouble === "" ? [] : [trouble]);
+  yield* warned(following ? "not-following" : "no-leader", trouble === "" ? [] : [trouble]);
   const reached = members.filter(({ role }) => role !== "unreachable");
   for (const { name: subject, address, since, reasons } of members.filter(
     (one) => !reached.includes(one),
@@ -96,8 +96,10 @@ export function* fleetSymptoms(cluster: ClusterDocument, own: Own): Generator<Sy
   }
   const { inForce: revision = cluster.revision, reasons = [], report } = following ?? {};
   const self = following === undefined ? [] : [{ name, revision, reasons, report }];
-  for (const server of [...reached, ...self, ...subscribers])
-    yield* serverSymptoms(server, cluster, own);
+  const servers: readonly Server[] = [...reached, ...self, ...subscribers];
+  // Where others refuse too, their number must include this server.
+  const othersRefuse = servers.some((one) => one.name !== name && (one.refused ?? 0) > 0);
+  for (const server of servers) yield* serverSymptoms(server, cluster, own, othersRefuse);
   const hasEtcd = members.some(({ role }) => role === "member");
   const copies = members.map((one) => (reached.includes(one) ? one : undefined));
   yield* warned("cluster", !hasEtcd && hasFewCopies(copies) ? [FEW_COPIES] : []);
@@ -111,11 +113,16 @@ const PARTS = {
   store: "changes in its store",
 } as const;
 
-function* serverSymptoms(server: Server, cluster: ClusterDocument, own: Own): Generator<Symptom> {
+function* serverSymptoms(
+  server: Server,
+  cluster: ClusterDocument,
+  own: Own,
+  othersRefuse: boolean,
+): Generator<Symptom> {
   const { name: subject, revision, reasons, refused = 0, differs = [], report, store } = server;
   const isSelf = subject === cluster.name;
   const isSaid = isSelf && (cluster.trouble !== "" || (reasons.length > 0 && own.hasRefusal()));
-  if (refused > 0 && !isSaid) {
+  if (refused > 0 && (othersRefuse || !isSaid)) {
     yield { kind: "server-refuses", subject, details: reasons, figures: { count: refused } };
   } else if (
     !isSaid &&

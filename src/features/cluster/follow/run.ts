@@ -38,6 +38,7 @@ import { listenToOperators } from "../thread/operators.ts";
 import type { ThreadContext } from "../thread/run.ts";
 import {
   REFUSES,
+  rolloutOf,
   type Served,
   type ServedReport,
   servedAfter,
@@ -413,6 +414,7 @@ function clusterOf(
       report,
     },
     subscribers: board.statuses().map(followerDocument),
+    rollout: rolloutOf(store.state),
   };
 }
 

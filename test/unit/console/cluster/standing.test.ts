@@ -7,6 +7,7 @@ import {
   judge,
   LAG_MS,
   membersOf,
+  selfOf,
   sentence,
   spareServers,
   stagesOf,
@@ -80,4 +81,12 @@ test("messages become sentences, and name files as the revision does", () => {
   assert.equal(sentence("no change is possible"), "No change is possible.");
   assert.equal(sentence("ns1 takes no changes."), "ns1 takes no changes.");
   assert.equal(withSharedPaths("ns1: /var/x/cluster/config/z/a.zone:5 bad"), "ns1: z/a.zone:5 bad");
+});
+
+test("a follower that gets nothing new is not up to date", () => {
+  const stateWith = (trouble: string) => {
+    const cluster = { name: "e1", revision: 4, members: [], following: { server: "ns1" }, trouble };
+    return judge([selfOf(cluster)], cluster, new Map(), 0).rows[0].state.text;
+  };
+  assert.deepEqual([stateWith(""), stateWith("silence")], ["up to date", "gets nothing new"]);
 });

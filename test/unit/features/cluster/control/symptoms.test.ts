@@ -45,6 +45,7 @@ test("other servers are named, and what this one says itself is not said twice",
     [
       "server-unreachable ns3: ",
       "follower-absent e3: it had revision 2 from ns1",
+      "server-refuses ns1: no room",
       "server-warns ns1: its clock is 9 s behind",
       "server-refuses ns2: no room",
       "server-behind e1: it serves revision 3, not 4",
@@ -52,6 +53,13 @@ test("other servers are named, and what this one says itself is not said twice",
       "server-warns e2: its own",
     ],
   );
+  const kinds = (more: object) =>
+    Array.from(
+      fleetSymptoms({ name: "ns1", revision: 4, trouble: "", members: [], ...more }, own),
+      ({ kind }) => kind,
+    );
+  assert.deepEqual(kinds({ members: [member("ns1", refusal), member("ns2")] }), []);
+  assert.deepEqual(kinds({ trouble: "silence", following: {} }), ["not-following"]);
 });
 
 test("a rollout is a notice until a guard fails, and its withdrawal is shown for an hour", () => {
