@@ -7,7 +7,7 @@
  * its revisions keeps its saved table until it has one again.
  */
 import { resolve } from "node:path";
-import type { Fault } from "../base/faults.ts";
+import { type Fault, severityOf } from "../base/faults.ts";
 import { reasonOf } from "../base/reason.ts";
 import type { Loaded } from "../config/load.ts";
 import { signingOf } from "../config/node/section.ts";
@@ -27,7 +27,7 @@ import { AS_SERVED, createConfigReader } from "./config-reader.ts";
 import type { Members } from "./folder-events.ts";
 import type { Joining } from "./joining.ts";
 import { createLastGoodWriter, createPacker, openLastGood, readLastGood } from "./last-good.ts";
-import { faultLine } from "./unserved-text.ts";
+import { faultLine, faultText } from "./unserved-text.ts";
 
 export interface ConfigurationState {
   /** In force; without any good one, what stands for it while the saved table serves. */
@@ -96,6 +96,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   const state = firstState(options, chosen, readAt);
   const { isRefused: firstRefused, faults: firstFaults } = state;
   const keep = createKeeper(options, firstRefused ? good : null);
+  const notes = createNotes(options);
   const wanted = (): DesiredState => catalogs.extend(state.loaded.state);
   const { desired, check } = createPeriods(wanted, () => apply());
   const apply = (): void => {
@@ -117,7 +118,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       // With large folders no other thread has read all of it, and printed its warnings.
       const isUnreported = firstRefused || before === null;
       if (isUnreported) for (const fault of firstFaults) log.warn(faultLine(fault));
-      if (firstRefused) noteRefusal(options, state.isConfigured, unasked);
+      if (firstRefused) notes.refused(state, unasked);
       if (state.isConfigured) apply();
     },
     reload(asked, members) {
@@ -131,14 +132,14 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       for (const fault of state.faults) log.warn(faultLine(fault));
       state.isRefused = next.value === null || refusal !== null;
       if (next.value === null || refusal !== null) {
-        noteRefusal(options, state.isConfigured, refusal);
+        notes.refused(state, refusal);
         return false;
       }
       state.unapplied = changesOfNode(next.value.node, data.node);
       if (state.unapplied.length > 0) log.warn({ changed: state.unapplied }, NEEDS_RESTART);
       // Its revision was removed from the disk while it runs: that one stays until the next.
       if (next.value.awaitsRevision && state.loaded.revision !== undefined) return true;
-      if (state.isConfigured) noteChange(options, state.loaded, next.value);
+      notes.loaded(state, next.value);
       state.loaded = next.value;
       state.credentialFaults = readCredentials(state, log);
       if (state.isConfigured || !state.loaded.awaitsRevision) apply();
@@ -265,25 +266,40 @@ function createKeeper(
   };
 }
 
-function noteChange({ transitions }: ConfigurationOptions, before: LastGood, next: LastGood): void {
-  if (next.digest === before.digest) return;
-  const reason =
-    next.revision === undefined ? "its files have changed" : `revision ${next.revision}`;
-  const about = { kind: "server", subject: "configuration" } as const;
-  transitions.record({ atMs: Date.now(), ...about, from: "changed", to: "loaded", reason });
+/** Records a change, a refusal and its end. */
+function createNotes({ log, transitions }: ConfigurationOptions) {
+  /** The reason of the refusal that lasts. */
+  let refusal: string | null = null;
+  const record = (from: string, to: string, reason: string): void => {
+    const about = { kind: "server", subject: "configuration" } as const;
+    transitions.record({ atMs: Date.now(), ...about, from, to, reason });
+  };
+  return {
+    loaded({ isConfigured, loaded: before }: ConfigurationState, next: LastGood): void {
+      const isChanged = next.digest !== before.digest;
+      const what =
+        next.revision === undefined ? "its files have changed" : `revision ${next.revision}`;
+      if (refusal !== null)
+        record("refused", "loaded", isChanged ? what : "it is as it was before");
+      else if (isConfigured && isChanged) record("changed", "loaded", what);
+      refusal = null;
+    },
+    /** `removal`: why a configuration without an error was refused. */
+    refused({ isConfigured, faults }: ConfigurationState, removal: Fault | null): void {
+      log.error(`the configuration was refused; ${isConfigured ? LAST_GOOD : SAVED}`);
+      const reason = removal?.detail ?? errorsText(faults);
+      if (reason !== refusal) record("changed", "refused", reason);
+      refusal = reason;
+    },
+  };
 }
 
-/** `removal`: why a configuration without an error was refused. */
-function noteRefusal(
-  { log, transitions }: ConfigurationOptions,
-  isConfigured: boolean,
-  removal: Fault | null,
-): void {
-  log.error(`the configuration was refused; ${isConfigured ? LAST_GOOD : SAVED}`);
-  if (removal === null) return;
-  const { detail: reason } = removal;
-  const about = { kind: "server", subject: "configuration" } as const;
-  transitions.record({ atMs: Date.now(), ...about, from: "changed", to: "refused", reason });
+/** Without the detail, which may quote the file: transitions are saved and exported. */
+function errorsText(faults: readonly Fault[]): string {
+  const [first, ...more] = faults.filter((one) => severityOf(one) === "error");
+  if (first === undefined) return "";
+  const text = faultText({ ...first, detail: first.key });
+  return more.length === 0 ? text : `${text}, and ${more.length} more`;
 }
 
 /** Keys of the configuration, where the node's own name for it is another. */

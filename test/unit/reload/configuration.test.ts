@@ -7,6 +7,7 @@ import { loadConfig } from "../../../src/config/load.ts";
 import { changesOfNode, openConfiguration } from "../../../src/reload/configuration.ts";
 import { readLastGood } from "../../../src/reload/last-good.ts";
 import { createLog } from "../../../src/telemetry/log.ts";
+import { createTransitionRing } from "../../../src/telemetry/transitions.ts";
 import { createFolder } from "../../support/control.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";
 
@@ -103,17 +104,33 @@ function openAlone(t: TestContext, more = "") {
   const { node } = loadConfig(configFile, { defaultCountryFile: "" }).value!;
   const stateFolder = join(folder, "kept");
   const keeps: (() => unknown)[] = [];
+  const transitions = createTransitionRing();
   const configuration = openConfiguration({
     data: { configFile, lastGood: null, node: { ...node, stateFolder } },
     catalogs: { extend: (state) => state },
     log: createLog({ thread: "test", level: "silent" }),
-    transitions: { record() {} },
+    transitions,
     servesSaved: false,
     onApply: (_, keep) => void keeps.push(keep),
   });
   configuration.begin();
-  return { configuration, configFile, stateFolder, keeps, write };
+  return { configuration, configFile, stateFolder, keeps, write, transitions };
 }
+
+test("a refusal is one transition without the text of the file, and so is its end", (t) => {
+  const { configuration, configFile, transitions, write } = openAlone(t);
+  for (const more of ["hunter2: 1\n", "hunter2: 1\n", "", ""]) {
+    write("azimuth.yaml", `zoneFolders: [old]\n${more}`);
+    configuration.reload(true);
+  }
+  const [refused, ...rest] = transitions.list();
+  assert.equal(refused.to, "refused");
+  assert.match(refused.reason.replace(configFile, ""), /^:2:\d+: CONFIG_[A-Z_]+$/);
+  assert.deepEqual(
+    rest.map(({ from, to }) => [from, to]),
+    [["refused", "loaded"]],
+  );
+});
 
 test("the folders of a refused configuration are listed again: no event tells of them", (t) => {
   const { configuration, write } = openAlone(t);
