@@ -94,7 +94,11 @@ export function createWebhooks(
       for (const config of wanted) {
         const known = receivers.get(config.id);
         if (known === undefined) receivers.set(config.id, open(config));
-        else known.config = config;
+        else {
+          // Without a waiting change nothing would tell that the new address works.
+          if (config.url !== known.config.url) known.hasFailed = false;
+          known.config = config;
+        }
       }
     },
     onTransition(transition) {

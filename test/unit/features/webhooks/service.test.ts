@@ -51,3 +51,18 @@ test("one that fails holds nobody up, and gets the same request until its file h
   webhooks.configured([]);
   assert.deepEqual(webhooks.metrics(), []);
 });
+
+test("a failure is forgotten with the address that had it", async (t) => {
+  const webhooks = createWebhooks("ns1", { warn() {}, error() {} }, () => 3_600_000);
+  t.after(() => webhooks.close());
+  const { url } = await startReceiver(t, (response) => void response.writeHead(404).end());
+  const config = { id: "chat", url, secretFile: "", ca: "", kinds: ["pop"] };
+  webhooks.configured([config]);
+  const ring = createTransitionRing({ onRecord: webhooks.onTransition });
+  ring.record({ atMs: 0, kind: "pop", subject: "fra", from: "up", to: "down", reason: "" });
+  await until("it fails", () => webhooks.symptoms().length === 1);
+  webhooks.configured([config]);
+  assert.equal(webhooks.symptoms().length, 1);
+  webhooks.configured([{ ...config, url: `${url}/right` }]);
+  assert.deepEqual(webhooks.symptoms(), []);
+});
