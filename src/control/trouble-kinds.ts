@@ -41,6 +41,8 @@ type Rows = Readonly<Record<string, Omit<KindRow, "severity">>>;
 
 const STILL_ANSWERS = "Queries are answered as before.";
 const SEE_DNSSEC = "Remove the cause; `azimuth dnssec status` has the details.";
+const SIGN_AGAIN =
+  "Have the zone signed again. If Azimuth signs it, `azimuth dnssec status` has the cause.";
 const RENEW = "Renew the certificate. The file is read again by itself.";
 
 const critical = {
@@ -82,14 +84,14 @@ const critical = {
     title: "The signatures of {id} have expired",
     many: "The signatures of {n} zones have expired",
     effect: "Validating resolvers reject the answers.",
-    advice: SEE_DNSSEC,
+    advice: SIGN_AGAIN,
   },
   "signatures-expiring": {
     of: "zone",
     title: "The signatures of {id} expire soon",
     many: "The signatures of {n} zones expire soon",
     effect: "Validating resolvers will then reject the answers.",
-    advice: SEE_DNSSEC,
+    advice: SIGN_AGAIN,
   },
   "signatures-missing": {
     title: "Steered answers lack their signatures",
@@ -189,7 +191,7 @@ const warning = {
     title: "Zone {id} is served in an older version",
     many: "{n} zones are served in an older version",
     effect: "The latest changes are not served.",
-    advice: "Correct the zone file, or the zone on its primary.",
+    advice: "Remove the cause. Most often it is in the zone file, or in the zone on its primary.",
   },
   "zone-unrefreshed": {
     of: "zone",

@@ -57,6 +57,17 @@ export function firstSignedZone(views: TableViews, root: number): Uint8Array | n
   return null;
 }
 
+/** The refs of the headers of the zones that have signatures of another signer. */
+export function zonesSignedElsewhere(views: TableViews, root: number): number[] {
+  const found: number[] = [];
+  const visit = (zone: number): void => {
+    const flags = views.u16[(zone + layout.SEGMENT_SIZE + layout.ZONE_FLAGS) >> 1]!;
+    if ((flags & (ZONE_FLAG_SIGNED | ZONE_FLAG_SOURCE)) === ZONE_FLAG_SIGNED) found.push(zone);
+  };
+  for (const shard of indexShards(views, root)) forEachSlot(views, shard, visit);
+  return found;
+}
+
 /** Their refs; none for root 0. */
 function indexShards({ u32 }: TableViews, root: number): Uint32Array {
   if (root === 0) return u32.subarray(0, 0);

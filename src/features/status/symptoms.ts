@@ -85,7 +85,9 @@ function configurationSymptoms({
       isOnlySaved ? [ONLY_SAVED] : isOld ? [`saved at ${savedAt.toISOString()}`] : [],
     ),
     ...[...refusedFiles(state, core)].flatMap(([subject, why]) =>
-      why.length === 0 ? [] : [{ kind: "file-refused", subject, details: why } as const],
+      why.length === 0 || isExpiredOfCluster(state, subject)
+        ? []
+        : [{ kind: "file-refused", subject, details: why } as const],
     ),
     ...warned(
       "restart-needed",
@@ -93,6 +95,15 @@ function configurationSymptoms({
     ),
     ...warned("configuration-warnings", lesser.map(faultText)),
   ];
+}
+
+/** The cluster reports that one, and no previous content would help. */
+function isExpiredOfCluster({ credentialFaults }: ConfigurationState, file: string): boolean {
+  return (
+    credentialFaults.some(
+      ({ key, place }) => key === "CLUSTER_CERTIFICATE" && place.file === file,
+    ) && expiriesOf({ certificate: file, ca: "" }).some(({ atMs }) => atMs < Date.now())
+  );
 }
 
 /** By `credentialFaults`, which is another list whenever certificates were read again. */

@@ -14,6 +14,7 @@ import { version } from "../../system/version.ts";
 import { service as impact } from "../impact/service.ts";
 import { clientsOf } from "./clients.ts";
 import { watchCounters } from "./counters.ts";
+import { watchDisk } from "./disk.ts";
 import { createEarlierTraffic } from "./earlier.ts";
 import { readOnsets, TROUBLES_FILE_NAME, writeOnsets } from "./file.ts";
 import { troublesOf } from "./list.ts";
@@ -43,6 +44,7 @@ export function createWatch(host: Host): Watch {
   const { traffic } = services.get(impact);
   const earlier = createEarlierTraffic(core, traffic);
   const counters = watchCounters(host);
+  const disk = watchDisk(host.stateFolder);
   const saved = readOnsets(host.stateFolder);
   logProblem(asWarnings(host), TROUBLES_FILE_NAME, saved);
   const onsets = createOnsets({ saved: new Map(saved.rows), trafficOf: earlier.of });
@@ -56,7 +58,7 @@ export function createWatch(host: Host): Watch {
   const look = async (): Promise<void> => {
     isHurried = false;
     try {
-      const lists = [steeringSymptoms(core), counters(), ...(await services.symptoms())];
+      const lists = [steeringSymptoms(core), counters(), disk(), ...(await services.symptoms())];
       steps = await finishInSlices(onsets.note(chain(lists), Date.now(), now() - openedAt));
       earlier.remember(now());
     } finally {

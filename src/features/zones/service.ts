@@ -23,6 +23,7 @@ import { zoneScope } from "../../store/zone-rows.ts";
 import { serialAdd } from "../../zone/serial.ts";
 import { createZoneActions } from "./actions.ts";
 import { createExchanges } from "./exchange.ts";
+import { watchForeignSignatures } from "./foreign-signatures.ts";
 import { createHandover } from "./handover.ts";
 import { catalogFamilies, zoneFamilies } from "./metrics.ts";
 import { createRebases } from "./rebases.ts";
@@ -98,6 +99,7 @@ export const service = defineService("zones", (host): ZoneService => {
   const zoneAt = (apex: string) => loop.core.zones.get(apex)?.zone;
   const rebase = createRebases(host);
   const handOver = createHandover(host);
+  const foreignSignatures = watchForeignSignatures(memory);
   const wantedAfter = (after: string) => rowsAfter(loop.core.desired.zones, after, apexOf);
   return {
     onStore: loop.rows.changed,
@@ -119,7 +121,7 @@ export const service = defineService("zones", (host): ZoneService => {
     previewRevision: ({ state }) => ({ overridden: [], broken: host.storedZones.brokenBy(state) }),
     metrics: () => [...catalogFamilies(host), ...zoneFamilies(host, secondaries)],
     warnings: () => [...catalogs.warnings(), ...host.storedZones.warnings()],
-    symptoms: () => zoneSymptoms(host, secondaries),
+    symptoms: () => zoneSymptoms(host, secondaries, foreignSignatures(Date.now())),
     *zones(after = "", steeredMax = undefined) {
       const describe = createStatuses(host, secondaries, steeredMax);
       for (const { apex } of wantedAfter(after)) {

@@ -14,7 +14,9 @@ const STEP = 100;
 export function* zoneSymptoms(
   { loop, catalogs, storedZones }: Host,
   secondaries: ReadonlyMap<string, SecondaryStatus>,
+  ofSignatures: Symptoms,
 ): Symptoms {
+  yield* ofSignatures;
   yield* warned("catalogs", catalogs.warnings());
   yield* warned("stored-changes", storedZones.warnings());
   const { unsettled } = loop.core.zones;
