@@ -345,7 +345,7 @@ async function settings(hands: Hands) {
 async function rootZone({ page, main, server, open, create }: Hands) {
   await create(".");
   await open("?find=.");
-  await main.getByRole("link", { name: ".", exact: true }).click();
+  await main.getByRole("link", { name: ". (root)" }).click();
   await page.getByRole("link", { name: "Settings" }).click();
   await sees(main, /Serial 1.*May transfer\s+nobody/s);
   await server.api("/api/v1/zones/@", "DELETE");
