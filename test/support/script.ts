@@ -295,7 +295,9 @@ function print(
   const { queriesTls: _tls, queriesHttps: _https, ...rest } = encrypted;
   assert.equal(octetsIn, asked.length === 0 ? undefined : asked.length);
   assert.equal(octetsOut ?? 0, octets.length);
-  const counted = Object.entries(rest).map(([name, by]) => `${name} +${by}`);
+  const counted = Object.entries(rest)
+    .filter(([name]) => !/^type[A-Z]/.test(name))
+    .map(([name, by]) => `${name} +${by}`);
   const last = [`counters   ${counted.join(", ")}`];
   if (message === null) return ["nothing", ...last];
   const flags = (["aa", "tc", "rd", "ra", "ad", "cd"] as const).filter((flag) => message[flag]);

@@ -54,6 +54,8 @@ const autoQuery = endForcedQuery.extend({
   ),
 });
 
+const TIME = { offset: true, abort: true, error: "is not a time such as 2027-01-31T18:00:00Z" };
+
 const forcedQuery = endForcedQuery.extend({
   for: z
     .string()
@@ -67,7 +69,7 @@ const forcedQuery = endForcedQuery.extend({
     .default("")
     .describe("Reason, which is shown together with the state."),
   until: z.iso
-    .datetime({ offset: true })
+    .datetime(TIME)
     .refine((text) => {
       const ms = Date.parse(text) - Date.now();
       return ms > 0 && ms <= FORCED_MS_MAX;
@@ -84,7 +86,7 @@ const drainQuery = forcedQuery.extend({
     .optional()
     .describe("Clients leave bit by bit, such as 5%/min or 20%/h. Without it, they leave at once."),
   emptyAt: z.iso
-    .datetime({ offset: true })
+    .datetime(TIME)
     .refine((text) => Date.parse(text) >= 0, "is before 1970")
     .optional()
     .describe("With `rate`: continues a drain whose last clients leave, or left, at this time."),

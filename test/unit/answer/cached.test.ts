@@ -39,7 +39,7 @@ test("a client gets its own question, the TTL that is left, and scope 0", () => 
   assert.deepEqual([aa, ra, rd, answers[0]!.ttl], [false, true, true, 1]);
   assert.equal(nameToText(answers[0]!.owner), asked.name);
   assert.deepEqual([...edns!.options[0]!.data], [0, 1, 24, 0, 192, 0, 2]);
-  assert.deepEqual(Object.keys(counters), ["queriesUdp", "octetsIn", "forwardCached"]);
+  assert.deepEqual(Object.keys(counters), ["queriesUdp", "octetsIn", "forwardCached", "typeA"]);
   assert.equal(create(60_000).query().counters.slow, 1);
 });
 

@@ -52,5 +52,6 @@ test("transport, octets in and out are counted", () => {
     octetsOut: octets.length,
     hit: 1,
     noerror: 1,
+    typeA: 1,
   });
 });

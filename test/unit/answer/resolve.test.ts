@@ -34,7 +34,7 @@ test("E1: with forwarded zones, a query for a zone without data leaves as it cam
   const query = composeQuery({ name: "www.c.t.", type: "A", edns: { dnssecOk: true } });
   const { octets, counters: grown } = ask(held, query);
   assert.equal(octets.length, 0);
-  assert.deepEqual(grown, { queriesUdp: 1, octetsIn: query.length, slow: 1 });
+  assert.deepEqual(grown, { queriesUdp: 1, octetsIn: query.length, slow: 1, typeA: 1 });
   const at = slot.PACKET_SLOT_SIZE;
   assert.equal(hex(held.slab.u8.slice(at, at + query.length)), hex(query));
   assert.equal(held.slab.u8[slot.PACKET_SLOT_VERDICT], VERDICT_SLOW);

@@ -24,7 +24,10 @@ test("a field keeps its number when others come before it", () => {
   const zone = moved.messages.find(({ name }) => name === "GetZoneRequest")!;
   assert.deepEqual(
     zone.fields.map(({ name, number }) => [name, number]),
-    [["zone", 2]],
+    [
+      ["steeredMax", 2],
+      ["zone", 3],
+    ],
   );
 });
 

@@ -141,7 +141,10 @@ test("zones, all or one", async (t) => {
     (await run("zone status example.org")).out,
     /^loaded {3}2026-11-22T10.*, \d+ d ago$/m,
   );
-  assert.deepEqual(JSON.parse((await run("zones example.org --json")).out), zone);
+  assert.deepEqual(JSON.parse((await run("zones example.org --json")).out), {
+    ...zone,
+    access: "manage",
+  });
   const none = await run("zones example.com");
   assert.deepEqual(none, { code: 1, out: "", err: "azimuth: There is no zone example.com.\n" });
   // A name is one part of the path, whatever is in it.
