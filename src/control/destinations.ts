@@ -18,6 +18,7 @@ import type { PolicyStructure } from "../steer/lines.ts";
 import type { RegionBranch, RegionPlan } from "../steer/region-plan.ts";
 import type { Strength } from "../steer/strength.ts";
 import type { Destination } from "./documents.ts";
+import { popsNearTarget } from "./endpoint-summary.ts";
 import type { ControlCore, PolicyRecord } from "./state.ts";
 import { roundRate } from "./traffic.ts";
 
@@ -64,6 +65,7 @@ export function groupRegions(core: ControlCore, policy: string): RegionGroups | 
   const record = core.policies.get(policy);
   if (record === undefined || isBranch(policy)) return null;
   const partsOf = createParts(core);
+  const isFull = createIsFull(core);
   const known = new Map<RegionPlan, string>();
   const found = new Map<string, RegionGroups["groups"][number]>();
   const { structure, plans } = record;
@@ -77,7 +79,7 @@ export function groupRegions(core: ControlCore, policy: string): RegionGroups | 
     const like = `${of} ${isShared ? textOf(plans[region]!) : ""} ${textOf(row)}`;
     const before = alike.get(like);
     if (before !== undefined) return before;
-    const to = describe(core, record, region, row, partsOf);
+    const to = describe(core, record, region, row, partsOf, isFull);
     const key = JSON.stringify(to);
     alike.set(like, key);
     if (!found.has(key)) found.set(key, { ...to, of: [] });
@@ -97,7 +99,18 @@ export function groupRegions(core: ControlCore, policy: string): RegionGroups | 
 /** The destination of one region, also within a branch. */
 export function destinationAt(core: ControlCore, record: PolicyRecord, region: number) {
   const row = rowsInForce(core.policies, record)[region]!;
-  return describe(core, record, region, row, createParts(core));
+  return describe(core, record, region, row, createParts(core), createIsFull(core));
+}
+
+type IsFull = (pop: string) => boolean;
+
+/** Reads the loads only if clients have moved. */
+function createIsFull(core: ControlCore): IsFull {
+  let near: ReadonlyMap<string, unknown> | undefined;
+  return (pop) => {
+    near ??= popsNearTarget(core);
+    return near.has(pop);
+  };
 }
 
 function describe(
@@ -106,15 +119,17 @@ function describe(
   region: number,
   row: RegionPlan,
   partsOf: ReturnType<typeof createParts>,
+  isFull: IsFull,
 ): Pick<Destination, "pops"> & Reason {
   const { policy } = record.structure;
   const plan = record.plans[region]!;
   const pops = partsOf(policy, row);
   const calm = row === plan ? pops : partsOf(policy, plan);
+  const full = (): string => fullText(pops, calm, isFull);
   const reason =
     row.branches === undefined || row.state === planStates.ALL_DOWN
-      ? reasonOf(core, record, region, pops, calm)
-      : reasonOfShares(row.branches, pops, calm);
+      ? reasonOf(core, record, region, pops, full)
+      : reasonOfShares(row.branches, full);
   return { pops, ...reason };
 }
 
@@ -233,13 +248,12 @@ function sameParts(a: Destination["pops"], b: Destination["pops"]): boolean {
   );
 }
 
-/** `calm`: where the region would go if there were room everywhere. */
 function reasonOf(
   { planned }: ControlCore,
   { structure, plans, rows }: PolicyRecord,
   region: number,
   pops: Destination["pops"],
-  calm: Destination["pops"],
+  fullText: () => string,
 ): Reason {
   const { regions } = structure;
   const row = rows[region]!;
@@ -258,9 +272,7 @@ function reasonOf(
     plans[region]!,
     absent,
   );
-  // POPs that are equally near share by capacity, full or not. Only full ones send clients farther.
-  const goesFarther = pops.some(({ pop }) => !calm.some((one) => one.pop === pop));
-  const full = isShared && goesFarther ? fullText(pops, calm) : "";
+  const full = isShared ? fullText() : "";
   if (full !== "") return { why: "load", detail: [...passed, full].join("; ") };
   if (passed.length > 0) return { why: "failover", detail: passed.join("; ") };
   // A drain and its end change no state of the plan, since they are no trouble.
@@ -273,18 +285,21 @@ function reasonOf(
     const { pop, pool } = structure.groups[leaving.group]!;
     return { why: "failover", detail: `${pop?.id ?? `pool ${pool}`} is being drained` };
   }
-  if ((row.state === planStates.RECOVERING || partial.length > 0) && pops.length > 1) {
-    return { why: "recovering", detail: "" };
-  }
+  // Not by the state of the plan, which is RECOVERING for as long as the short TTL is held.
+  if (partial.length > 0 && pops.length > 1) return { why: "recovering", detail: "" };
   const byWeight = policy.order === "weight" || regions[region]!.latitude === null;
   const detail = policy === structure.policy ? "" : `policy ${policy.id}`;
   return { why: byWeight ? "weight" : "nearest", detail };
 }
 
-function fullText(pops: Destination["pops"], calm: Destination["pops"]): string {
+/** `calm`: where the region would go if there were room everywhere. */
+function fullText(pops: Destination["pops"], calm: Destination["pops"], isFull: IsFull): string {
+  // POPs that are equally near share by capacity, full or not. Only full ones send clients farther.
+  if (pops.every(({ pop }) => calm.some((one) => one.pop === pop))) return "";
   const parts = new Map(pops.map(({ pop, part }) => [pop, part]));
   const full = calm.filter(({ pop, part }) => (parts.get(pop) ?? 0) < part);
-  return full.map(({ pop }) => `${pop} is full`).join("; ");
+  // After a crowd the clients return in steps, while the POP has room again.
+  return full.map(({ pop }) => `${pop} is ${isFull(pop) ? "full" : "filling slowly"}`).join("; ");
 }
 
 /** For people: what is the matter with a branch. */
@@ -297,11 +312,7 @@ export const BRANCH_WORDS: Readonly<Record<RegionBranch["state"], string>> = {
   empty: "has no endpoints in service",
 };
 
-function reasonOfShares(
-  branches: readonly RegionBranch[],
-  pops: Destination["pops"],
-  calm: Destination["pops"],
-): Reason {
+function reasonOfShares(branches: readonly RegionBranch[], fullText: () => string): Reason {
   const shared = branches.filter(({ share }) => share > 0);
   const troubled = shared.filter(({ state }) => state !== "up");
   if (troubled.length > 0) {
@@ -312,7 +323,7 @@ function reasonOfShares(
   const isByLoad = shared.every(
     ({ plan }) => plan.by === undefined || sharedBy(plan.by) === "load",
   );
-  const full = isByLoad ? fullText(pops, calm) : "";
+  const full = isByLoad ? fullText() : "";
   if (full !== "") return { why: "load", detail: full };
   const parts = shared.map(
     ({ id, share }) => `${wayOfBranch(id)} ${Number((100 * share).toFixed(2))} %`,

@@ -58,18 +58,17 @@ export function targetText({ pops }: Pick<Destination, "pops">): string {
 }
 
 /**
- * The POPs that the troubles call full, so that the map agrees with them. Of many they name only some;
- * then the POPs from which clients have moved are added.
+ * The POPs that a trouble or a reason calls full, so that none of them is green. Troubles come some
+ * seconds later than reasons, and of many POPs they name only some.
  */
 export function fullPops(
   troubles: readonly Trouble[],
-  destinations: readonly Destination[],
+  destinations: readonly Destination[] = [],
 ): ReadonlySet<string> {
   const full = troubles.filter(({ kind }) => kind === "pop-full" || kind === "pop-overloaded");
   const named = full.flatMap((one) => [one, ...one.examples]).map(({ subject }) => subject.id);
-  const isCut = full.some(({ count, examples }) => count > Math.max(1, examples.length));
   const left = destinations
-    .filter(({ why }) => isCut && why === "load")
+    .filter(({ why }) => why === "load")
     .flatMap(({ detail }) => detail.match(/\S+(?= is full)/g) ?? []);
   return new Set([...named, ...left]);
 }

@@ -6,11 +6,14 @@ import type { PoolSummary } from "../../features/steering/schemas.ts";
 import { href, useQuery } from "../data/address.ts";
 import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
+import { fullPops } from "../overview/clients.ts";
 import { Card, Facts, Notice, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { type Column, Table } from "../parts/table.tsx";
+import { Badge, Bar } from "../parts/values.tsx";
 import { numberText, percentText, rateText, regionText } from "../parts/words.ts";
 import { ForceButton } from "../preview/force.tsx";
+import { useTroubles } from "../troubles/data.ts";
 import { Endpoints } from "./endpoints.tsx";
 import { Find, Health, Links, Load, PagedTable, To, tabOf } from "./frame.tsx";
 import { Definition, DeleteButton, EditButton, NewButton, ResourceCard } from "./origin.tsx";
@@ -32,9 +35,30 @@ function Forced({ subject, isNotice = false }: { subject: string; isNotice?: boo
   return <p class="hint">{forcedText(forced, forced.subject)}</p>;
 }
 
-type Place = Pick<PopStatus, "endpoints" | "fullRatio">;
+/** `isFull`: of a POP that sends clients away, which keeps its load below its capacity. */
+type Place = Pick<PopStatus, "endpoints" | "fullRatio"> & { readonly isFull?: boolean };
 
-const toneOfPlace = ({ endpoints, fullRatio }: Place) => rowTone(endpoints, fullRatio);
+const toneOfPlace = ({ endpoints, fullRatio, isFull }: Place) =>
+  rowTone(endpoints, fullRatio) || (isFull ? "warn" : "");
+
+/** Marks the POPs that the troubles call full. */
+function useFull(): <T extends { readonly pop: string }>(pop: T) => T & { isFull: boolean } {
+  const full = fullPops(useTroubles().data?.troubles ?? []);
+  return (one) => ({ ...one, isFull: full.has(one.pop) });
+}
+
+function State({ of }: { of: Place }) {
+  return (
+    <>
+      {of.isFull && <Badge tone="warn">full</Badge>} <Health of={of.endpoints} />
+    </>
+  );
+}
+
+function PlaceLoad({ of: { fullRatio, isFull } }: { of: Place }) {
+  const isHeld = isFull && fullRatio !== null && fullRatio < 1;
+  return isHeld ? <Bar part={fullRatio} tone="warn" /> : <Load of={fullRatio} />;
+}
 
 function troubleFirst<T extends Place>(rows: readonly T[]): readonly T[] {
   return rows.toSorted((a, b) => RANKS[toneOfPlace(a)] - RANKS[toneOfPlace(b)]);
@@ -46,7 +70,7 @@ function stateColumns<T extends Place>(
 ): (Column<T> | false)[] {
   const health = (row: T) => (
     <>
-      <Health of={row.endpoints} />
+      <State of={row} />
       <Forced subject={subjectOf(row)} />
     </>
   );
@@ -54,7 +78,7 @@ function stateColumns<T extends Place>(
     { title: "Endpoints", kind: "long", cell: health },
     rows.some(({ fullRatio }) => fullRatio !== null) && {
       title: "Load",
-      cell: ({ fullRatio }) => <Load of={fullRatio} />,
+      cell: (row) => <PlaceLoad of={row} />,
     },
   ];
 }
@@ -183,6 +207,7 @@ function popColumns(rows: readonly PopStatus[]): (Column<PopStatus> | false)[] {
 export function Pops() {
   const [find] = useQuery("find");
   const pops = useDocument<PopStatus[]>(apiPath(["pops"]));
+  const withFull = useFull();
   const matches = (one: PopStatus): boolean =>
     `${one.pop} ${countryOf(one)}`.toLowerCase().includes(find.toLowerCase());
   return (
@@ -192,7 +217,7 @@ export function Pops() {
           <Table
             key={find}
             label="POPs"
-            rows={troubleFirst(rows.filter(matches))}
+            rows={troubleFirst(rows.filter(matches).map(withFull))}
             columns={popColumns(rows)}
             keyOf={({ pop }) => pop}
             toneOf={toneOfPlace}
@@ -210,7 +235,8 @@ export function Pops() {
 
 export function PopPage({ id }: { id: string }) {
   const pops = useDocument<PopStatus[]>(apiPath(["pops"]));
-  const one = pops.data?.find(({ pop }) => pop === id);
+  const withFull = useFull();
+  const one = pops.data?.map(withFull).find(({ pop }) => pop === id);
   const up = tabOf("POPs");
   const actions = one && (
     <>
@@ -221,7 +247,7 @@ export function PopPage({ id }: { id: string }) {
   );
   const map = <a href={href(["overview"], { pop: id })}>Show on the map</a>;
   return (
-    <View title={id} up={up} note={one && <Health of={one.endpoints} />} actions={actions}>
+    <View title={id} up={up} note={one && <State of={one} />} actions={actions}>
       <Await of={pops}>
         {() =>
           one === undefined ? (
@@ -233,7 +259,7 @@ export function PopPage({ id }: { id: string }) {
                 <Facts
                   facts={{
                     Answers: rateText(one.answersPerSecond),
-                    Load: one.fullRatio !== null && <Load of={one.fullRatio} />,
+                    Load: one.fullRatio !== null && <PlaceLoad of={one} />,
                     Country: countryOf(one),
                     Coordinates: `${one.latitude}°, ${one.longitude}°`,
                   }}

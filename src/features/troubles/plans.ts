@@ -76,10 +76,10 @@ export function createParts(core: Pick<ControlCore, "planned">) {
   };
 }
 
-/** Less is the usual play of load sharing. */
-const MOVED_MIN = 0.05;
+/** Less is 0 % in a destination. */
+const MOVED_MIN = 0.005;
 
-/** Regions that load has moved away from a POP, each with the part of its clients. */
+/** Regions that load has moved from a POP to farther ones, each with the part of its clients. */
 export function* movedFrom(
   { moved, plans, rows, structure }: PolicyRecord,
   pop: string,
@@ -89,6 +89,13 @@ export function* movedFrom(
     const [calm, row] = [plans[region]!, rows[region]!];
     const usual = partsOf(calm).get(pop);
     if (usual === undefined || sharedBy(row.by ?? structure.policy) !== "load") continue;
+    // POPs that are equally near share by capacity, full or not.
+    if (
+      partsOf(row)
+        .keys()
+        .every((one) => partsOf(calm).has(one))
+    )
+      continue;
     const part = usual - (partsOf(row).get(pop) ?? 0);
     if (part >= MOVED_MIN) yield [region, part];
   }

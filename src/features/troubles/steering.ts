@@ -2,10 +2,11 @@
 /** The symptoms of POPs, endpoints and policies. What an operator has forced is no failure. */
 import { isHidden } from "../../base/alias-id.ts";
 import { ALL_DOWN, PENDING } from "../../control/destinations.ts";
+import { popsNearTarget } from "../../control/endpoint-summary.ts";
 import { type ControlCore, type PolicyRecord, served } from "../../control/state.ts";
 import type { Symptom } from "../../control/symptom.ts";
 import { isBranch } from "../../resource/shares.ts";
-import { type IndexedEndpoint, shownEndpoints } from "../../steer/endpoints.ts";
+import { shownEndpoints } from "../../steer/endpoints.ts";
 import { createParts, movedFrom, surveyOf } from "./plans.ts";
 
 export function* steeringSymptoms(core: ControlCore): Generator<Symptom> {
@@ -77,46 +78,14 @@ function* policySymptoms({ policies }: ControlCore): Generator<Symptom> {
   }
 }
 
-/** A POP that sends clients away is held at about the target of its pool. */
-const NEAR_TARGET = 0.85;
-
 function loadSymptoms(core: ControlCore): readonly Symptom[] {
-  if (core.loads.size === 0) return [];
-  const { endpoints: index, verdicts } = core.planned;
-  /** By POP: its fullest pool of those near their target. */
-  const fullest = new Map<string, { readonly pool: string; readonly ratio: number }>();
-  for (const [pool, { service, targetRatio }] of index.pools) {
-    for (const { pop, endpoints } of service) {
-      const serving = endpoints.filter((i) => ["up", "degraded"].includes(verdicts[i]!.status));
-      const ratio = ratioOf(
-        core,
-        serving.map((i) => index.endpoints[i]!),
-      );
-      const least = fullest.get(pop.id)?.ratio ?? NEAR_TARGET * targetRatio;
-      if (ratio > least) fullest.set(pop.id, { pool, ratio });
-    }
-  }
   const partsOf = createParts(core);
-  return [...fullest].flatMap(([subject, { pool, ratio }]): Symptom[] => {
+  return [...popsNearTarget(core)].flatMap(([subject, { pool, ratio, targetRatio }]): Symptom[] => {
     const figures = { count: Math.round(100 * ratio) };
-    const about = { subject, details: [`in pool ${pool}`], figures };
-    if (ratio > 1) return [{ kind: "pop-overloaded", ...about }];
+    const details = [`in pool ${pool}, whose target load is ${Math.round(100 * targetRatio)} %`];
+    if (ratio > 1) return [{ kind: "pop-overloaded", subject, details, figures }];
     const isLeft = (one: PolicyRecord) => !movedFrom(one, subject, partsOf).next().done;
-    return core.policies.values().some(isLeft) ? [{ kind: "pop-full", ...about }] : [];
+    const isFull = core.policies.values().some(isLeft);
+    return isFull ? [{ kind: "pop-full", subject, details, figures }] : [];
   });
-}
-
-/** Load ÷ capacity of the scarcest resource; 0 without reports. */
-function ratioOf({ loads }: ControlCore, endpoints: readonly IndexedEndpoint[]): number {
-  const sums = new Map<string, readonly [load: number, capacity: number]>();
-  for (const { id, endpoint } of endpoints) {
-    const fact = loads.get(id);
-    if (fact === undefined) continue;
-    const main = { load: fact.load, capacity: fact.capacity || endpoint.capacity };
-    for (const [resource, one] of Object.entries({ "": main, ...fact.resources })) {
-      const [load, capacity] = sums.get(resource) ?? [0, 0];
-      if (one.capacity > 0) sums.set(resource, [load + one.load, capacity + one.capacity]);
-    }
-  }
-  return Math.max(0, ...sums.values().map(([load, capacity]) => load / capacity));
 }

@@ -131,3 +131,30 @@ test("a POP that is passed over is named first, and equally near ones are not ca
     /fra .*: load \(iad is draining; b is full; a is full\)$/,
   );
 });
+
+test("a POP that has room again is not called full while its clients return", (t) => {
+  const text = CONFIG.replaceAll("v4:", "capacity: 100, v4:").replace("    probes: [web]\n", "");
+  const core = created(t, text);
+  const loadsOf = (fra: number) =>
+    new Map([
+      ["web/fra1", { load: fra, capacity: 0 }],
+      ["web/iad1", { load: 5, capacity: 0 }],
+    ]);
+  core.loads = loadsOf(110);
+  step(core, { kind: "tick", now: 10_000 });
+  core.loads = loadsOf(30);
+  assert.match(lines(core)[1]!, /load \(fra is filling slowly\)$/);
+});
+
+test("equally near POPs are the nearest again when the slow start is over", (t) => {
+  const text = CONFIG.replace("pops:\n", "pops:\n  a: { latitude: 50, longitude: 8 }\n").replace(
+    "endpoints:\n",
+    "endpoints:\n      a1: { pop: a, v4: 192.0.2.2 }\n",
+  );
+  const core = created(t, text);
+  const calm = lines(core);
+  assert.match(calm[1]!, /0\.5 .* 0\.5: nearest$/);
+  for (const now of [3000, 6000, 9000]) probe(core, now, (key) => !key.includes("192.0.2.2"));
+  for (let now = 12_000; now <= 90_000; now += 3000) probe(core, now, () => true);
+  assert.deepEqual(lines(core), calm);
+});

@@ -46,8 +46,8 @@ test("a country is shaded if much of its traffic has moved, or goes to the chose
   assert.deepEqual([...shadesOf(all, "gru")], [["BR", "warn"]], "also those that it has lost");
 });
 
-test("the troubles decide which POPs are full, unless they name only some", () => {
+test("a POP is full if a trouble or a reason says so", () => {
   const one = { kind: "pop-full", subject: { id: "gru" }, count: 1, examples: [] };
-  assert.deepEqual([...fullPops([one], DESTINATIONS)], ["gru"]);
-  assert.ok(fullPops([{ ...one, count: 9 }], DESTINATIONS).has("sjc"));
+  assert.deepEqual([...fullPops([one])], ["gru"]);
+  assert.deepEqual([...fullPops([], DESTINATIONS)], ["sjc", "gru"]);
 });
