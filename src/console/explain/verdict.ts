@@ -70,7 +70,13 @@ function steeredVerdict(steering: SteeringExplanation, type: string): Verdict {
   const troubled = shares.filter(({ state, share }) => state !== "up" && share > 0);
   const whys = troubled.map(({ why }) => why).join("; ");
   const within = branch === undefined ? "" : `, in the branch ${branch}${whys && ` (${whys})`}`;
-  const because = destination ? `, because ${reasonOf(steering, destination, site)}` : "";
+  const reason = destination ? reasonOf(steering, destination, site) : "";
+  // A POP that is full, or is being drained, keeps some clients: they do not go there because of that.
+  if (destination && pops.some((pop) => ` ${destination.detail}`.includes(` ${pop} is `))) {
+    const text = `${who} is split, because ${reason}: ${targetText(destination)}. This client goes to ${where}${within}.`;
+    if (destination.pops.length > 1) return { tone: movedTone(destination), text };
+  }
+  const because = reason && `, because ${reason}`;
   const isSplit = (destination?.pops.length ?? 0) > 1;
   const split = isSplit ? ` The region is split: ${targetText(destination!)}.` : "";
   const tone = (destination && movedTone(destination)) || (whys === "" ? "good" : "warn");

@@ -40,3 +40,11 @@ test("a forwarded query has no reply to explain", () => {
   const { text } = verdictOf({ ...sample, steering: null, hints: [], replyBase64: "", replyText });
   assert.equal(text, "The query is forwarded to 127.0.0.1.");
 });
+
+test("a client does not go to a POP because that is full", () => {
+  const pops = ["iad", "fra"].map((pop) => ({ pop, part: 0.5, family: null }));
+  assert.match(
+    told({ destination: { why: "load", detail: "iad is full", pops } }).text,
+    /^Brazil is split, because iad is full \(load 80 %\): iad 50 %, fra 50 %\. This client goes to iad/,
+  );
+});
