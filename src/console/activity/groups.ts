@@ -10,6 +10,8 @@ export type Group = readonly Change[];
 const STEERING = new Set(["forced", "endpoint", "pop", "pool", "policy"]);
 /** All in milliseconds: within one step; between the machines of one POP; between other equal changes. */
 const [STEP_MS, POP_MS, SAME_MS] = [100, 15_000, 5000];
+/** Between the machines of POPs that fail or return together. */
+const TOGETHER_MS = 2000;
 
 const ofKind = (group: Group, kind: string): Group => group.filter((one) => one.kind === kind);
 
@@ -38,6 +40,10 @@ function continues(group: Group, step: Group): boolean {
   if (first.kind !== "endpoint" || first.to !== next.to) return false;
   const pops = new Map(ofKind(group, "pop").map(({ subject, to }) => [subject, to]));
   const own = ofKind(step, "pop");
+  // A start, and an outage of many POPs, in which the machines of all of them take turns.
+  const isUnfinished = first.from === "unknown" || [...pops.values()].includes("degraded");
+  const isAlike = first.from === next.from && next.atMs - group.at(-1)!.atMs <= TOGETHER_MS;
+  if (isUnfinished && isAlike) return true;
   if (own.length === 0) return pops.size === 0 || [...pops.values()].includes("degraded");
   return pops.size === 0 || own.every(({ subject }) => pops.has(subject));
 }
@@ -61,10 +67,10 @@ export function groupsOf(changes: readonly Change[]): readonly Group[] {
 }
 
 const TONES: readonly (readonly [Tone, RegExp])[] = [
-  ["bad", /^(down|all-down|failed|expired|refused|critical|damaged|overloaded|failing)$/],
+  ["bad", /^(down|all-down|failed|expired|refused|critical|damaged|overloaded)$/],
   [
     "warn",
-    /^(degraded|stale|held|doubted|withdrawn|expiring|unsigned|unknown|stopped|unreachable|abstains)$/,
+    /^(degraded|failing|stale|held|doubted|withdrawn|expiring|unsigned|unknown|stopped|unreachable|abstains)$/,
   ],
   ["good", /^(up|normal|loaded|ok|running|announced|believed|trusted|100 %)$/],
 ];
@@ -149,7 +155,9 @@ export function headlineOf(group: Group): Headline {
   const names = same.slice(0, NAMED_MAX).map((one) => subjectOf(one).id.replace(FINAL_DOT, ""));
   const rest = same.length > NAMED_MAX ? ` and ${numberText(same.length - NAMED_MAX)} more` : "";
   const noun = NOUNS[subjectOf(worst).kind]?.[1] ?? kind;
-  const cause = kind === "pop" ? ofKind(group, "endpoint")[0]?.reason : "";
+  const causes = new Set(ofKind(group, "endpoint").map(({ reason }) => reason));
+  const cause = kind === "pop" ? [...causes].filter(Boolean).slice(0, NAMED_MAX).join(", ") : "";
+  const others = kind === "pop" ? ends.filter(({ to }) => to !== worst.to) : [];
   const lost =
     ofKind(group, "policy").filter(({ to }) => to === "all-down").length > 0 && kind !== "policy";
   const serial =
@@ -158,6 +166,7 @@ export function headlineOf(group: Group): Headline {
     serial,
     same.length === 1 || !cause ? worst.reason : "",
     cause,
+    ...others.slice(0, NAMED_MAX).map(({ subject, to }) => `${subject} is ${to}`),
     lost && "a policy has no healthy endpoint left",
   ];
   const isUndrain = kind === "forced" && worst.from === "draining" && worst.to === "auto";

@@ -66,3 +66,13 @@ test("many zones with one fate are one row", () => {
   const zones = [1, 2, 3, 4, 5].map((i) => `${i} zone z${i}. loaded stale ${i}`);
   assert.deepEqual(rowsOf(...zones), ["Zones z1, z2, z3 and 2 more stale 5!"]);
 });
+
+test("POPs that fail together are one row", () => {
+  const rows = rowsOf(
+    ...["1 endpoint w/g1 up down", "1 pop gru up degraded"],
+    ...["1.5 endpoint w/f1 up down", "1.5 pop fra up degraded"],
+    ...["2 endpoint w/g2 up down", "2 pop gru degraded down"],
+    ...["3 endpoint w/f2 up down", "3 pop fra degraded down"],
+  );
+  assert.deepEqual(rows, ["POPs gru, fra down 8!"]);
+});
