@@ -79,6 +79,13 @@ test("the overview", { skip: skipBrowser }, async (t) => {
   await t.test("the map moves by keyboard, mouse and touch", () => move(page));
   await t.test("trouble comes first, and is told without colour", () => incident(page, cdn));
   await t.test("a token that may only read is offered no change", () => read(page, cdn));
+  await t.test("a POP that sends clients away is full in Steering too", async () => {
+    clients.crowds["US"] = 3;
+    await page.goto(`${cdn.url}/#/steering/pops`);
+    await sees(tableOf(page, "POPs"), /iad\s+full/);
+    await page.goto(`${cdn.url}/#/overview`);
+    await sees(tableOf(page, "POPs"), /iad\s+full/);
+  });
   clients.perSecond = 0;
   await t.test("sixty POPs have names; hundreds share marks, but no dead one", () =>
     crowd(page, cdn),
@@ -93,6 +100,15 @@ test("the overview", { skip: skipBrowser }, async (t) => {
     await sees(figuresOf(page), /^Queries per second(?![\s\S]*POPs)[\s\S]*Zones\s+1\s/);
     assert.equal(await mapOf(page).count(), 0);
     await assertSoundEverywhere(page);
+  });
+  await t.test("a zone without data is counted, and an empty server says what to do", async () => {
+    cdn.site.write("broken.zone", "no zone\n");
+    const zones = { "example.net": { file: "example.net.zone" }, test: { file: "broken.zone" } };
+    cdn.site.configure({ node: withToken({}).node, zones });
+    assert.equal((await cdn.api("/api/v1/reload", "POST")).status, 422);
+    await sees(figuresOf(page), /Zones\s+1\s+of 2\s+1 problem/);
+    await reconfigure(cdn, { node: { name: "ns1" }, zones: {} });
+    await sees(page, /This server has no zones yet/);
   });
 });
 

@@ -37,7 +37,8 @@ function Lists({ data }: { data: BusiestDocument }) {
       </div>
       <p class="chart-note">
         The last {durationText(windowSecs)} at this server, estimated from{" "}
-        {countText(samples, "sample")}. Shares are of all {perSecondText(total)}.
+        {countText(samples, "sample")}. Shares are of all {perSecondText(total)}. A network is where
+        the queries come from, not the client subnet in them.
       </p>
     </>
   );

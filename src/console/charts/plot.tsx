@@ -89,7 +89,7 @@ function optionsOf(props: PlotProps, width: number, place: HTMLElement): uPlot.O
     },
     series: [{}, ...lines],
     axes: [
-      { ...axis, size: MARGINS.bottom, space: 56, grid: { show: false }, values: timeLabels },
+      { ...axis, size: MARGINS.bottom, space: 64, grid: { show: false }, values: timeLabels },
       {
         ...axis,
         size: MARGINS.left,

@@ -131,10 +131,13 @@ function endpointsFigure({ endpoints }: StatusDocument): Figure {
 function zonesFigure({ zones }: StatusDocument, troubles: readonly Trouble[]): Figure {
   const own = troubles.filter((one) => one.subject.kind === "zone" && one.severity !== "notice");
   const count = own.reduce((sum, one) => sum + one.count, 0);
+  // The status counts only zones that have data.
+  const failed = own.reduce((sum, one) => sum + (one.kind === "zone-failed" ? one.count : 0), 0);
   return {
     title: "Zones",
     value: numberText(zones),
-    note: count === 0 ? "no problems" : countText(count, "problem"),
+    rest: failed === 0 ? "" : `of ${numberText(zones + failed)}`,
+    note: count > 0 ? countText(count, "problem") : zones === 0 ? "none yet" : "no problems",
     tone: own.some(({ severity }) => severity === "critical") ? "bad" : count > 0 ? "warn" : "",
     link: href(["zones"]),
   };

@@ -78,8 +78,10 @@ function labelOf(spots: readonly PopSpot[]): string {
   const { pop, arrow } = spots[0]!;
   const state =
     spots.length === 1 || !isTrouble(pop.state) ? stateText(pop) : STATES[pop.state].title;
-  const more = spots.length === 1 ? "" : `+${spots.length - 1}`;
-  const name = shorten(pop.pop, NAME_MAX) + (/^\d/.test(state) ? ":" : "");
+  const all = spots.map((one) => one.pop.pop).join(", ");
+  const isNamed = spots.length === 1 || (isTrouble(pop.state) && all.length <= NAME_MAX);
+  const more = isNamed ? "" : `+${spots.length - 1}`;
+  const name = shorten(isNamed ? all : pop.pop, NAME_MAX) + (/^\d/.test(state) ? ":" : "");
   return [name, more, state, arrow].filter((one) => one !== "").join(" ");
 }
 

@@ -89,6 +89,17 @@ export function PopTable({ steered }: { steered: Steered }) {
   );
 }
 
+/** A line breaks only between two POPs. */
+function Targets({ to }: Pick<Clients, "to">) {
+  return (
+    <>
+      {targetText(to)
+        .split(/(?<=,) /)
+        .flatMap((text, i) => [i > 0 && " ", <span class="nowrap">{text}</span>])}
+    </>
+  );
+}
+
 function clientColumns(policy: string): readonly Column<Clients>[] {
   return [
     {
@@ -97,7 +108,7 @@ function clientColumns(policy: string): readonly Column<Clients>[] {
       cell: (one) => <ExplainLink policy={policy} clients={one} />,
       sortBy: ({ name }) => name,
     },
-    { title: "Goes to", cell: ({ to }) => targetText(to), sortBy: ({ to }) => targetText(to) },
+    { title: "Goes to", cell: ({ to }) => <Targets to={to} />, sortBy: ({ to }) => targetText(to) },
     { title: "Why", cell: ({ to, tone }) => <span class={tone || "soft"}>{whyText(to)}</span> },
     {
       title: "Queries",

@@ -13,7 +13,7 @@ import { href, setQuery, useQuery } from "../data/address.ts";
 import { apiPath } from "../data/client.ts";
 import { refresh, useDocument } from "../data/documents.ts";
 import { Select, Switch } from "../parts/form.tsx";
-import { Card, View } from "../parts/layout.tsx";
+import { Card, Notice, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Ago } from "../parts/values.tsx";
 import { idText } from "../parts/words.ts";
@@ -107,6 +107,11 @@ function Content({ status, pops: given, policies }: ContentProps) {
   const steered = { policy: policy?.policy ?? "", pops, clients, forced };
   return (
     <>
+      {status.zones === 0 && troubles.length === 0 && (
+        <Notice>
+          This server has no zones yet. Create or import one in <a href={href(["zones"])}>Zones</a>.
+        </Notice>
+      )}
       <Figures status={status} pops={pops} troubles={troubles} />
       {pops.length > 0 && <MapCard steered={steered} policies={policies} />}
       {pops.length > 0 && (

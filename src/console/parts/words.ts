@@ -150,6 +150,8 @@ const WHY: Readonly<Record<Destination["why"], string>> = {
 
 export function whyText({ why, detail }: Pick<Destination, "why" | "detail">): string {
   if (why === "wish") return `${WHY.wish} ${detail}`;
+  if (why === "weight" && detail.startsWith("shares: ")) return detail;
+  if (why === "failover" && detail.startsWith("pool ")) return `next pool: ${detail}`;
   return [WHY[why], detail].filter((one) => one !== "").join(": ");
 }
 

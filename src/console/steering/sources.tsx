@@ -21,7 +21,8 @@ type State = SourceStatus["status"] | Alias["state"];
 
 function toneOf(state: State): Tone {
   if (state === "ok") return "";
-  return state === "failing" || state === "failed" ? "bad" : "warn";
+  // What fails is still served from its last result, so its trouble is a warning too.
+  return state === "failed" ? "bad" : "warn";
 }
 
 function Condition({ state, since = null }: { state: State; since?: string | null }) {

@@ -118,7 +118,8 @@ export function Since({ trouble: { since, isSinceKnown } }: { trouble: Trouble }
 function Affected({ clients, of: { trouble, isWhole } }: { clients: Clients; of: Props }) {
   const { queriesPerSecond: rate, regionCount, names, nameCount, zoneCount } = clients;
   const regions = clients.regions.slice(0, isWhole ? undefined : SHOWN);
-  const when = trouble.kind === "pop-down" ? " before it failed" : "";
+  const before = trouble.count > 1 ? " before they failed" : " before it failed";
+  const when = trouble.kind === "pop-down" ? before : "";
   const where = regionCount > 0 ? ` in ${countText(regionCount, "region")}` : "";
   const zones = zoneCount > 1 ? `, in ${countText(zoneCount, "zone")}` : "";
   return (

@@ -44,11 +44,14 @@ export function troublesText({ troubles }: TroublesDocument, colour: boolean): s
 }
 
 function linesOf(trouble: Trouble): readonly string[] {
-  const { since, isSinceKnown, details, examples, effect, clients, advice } = trouble;
+  const { since, isSinceKnown, details, count, examples, effect, clients, advice } = trouble;
   return [
     `since ${since.slice(0, 19).replace("T", " ")}Z${isSinceKnown ? "" : " or earlier"}`,
     ...details,
     ...examples.map(({ subject, detail }) => (detail ? `${subject.id}: ${detail}` : subject.id)),
+    ...(examples.length > 0 && count > examples.length
+      ? [`and ${count - examples.length} more`]
+      : []),
     effect,
     ...(clients === null ? [] : clientLines(clients)),
     advice,
