@@ -186,7 +186,7 @@ test("a full POP, and policies with nothing left", async (t) => {
     node: { ...given.node, apiAccess: { tokens } },
   }));
   const ask = askerOf(cdn);
-  cdn.startClients(400).crowds["BR"] = 4;
+  cdn.startClients(400).crowds["BR"] = 3;
   const { clients, title } = await found(ask, "pop-full:gru");
   assert.match(title, /^POP gru is full, at \d+ % of its capacity$/);
   assert.deepEqual(clients!.names, ["www.example.org."]);

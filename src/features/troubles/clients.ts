@@ -89,7 +89,7 @@ export function* clientsOf(
   }
   const { countries, policies } = yield* countriesOf(core, traffic(), subjects, find);
   if (policies.size === 0) return null;
-  const before = kind === "pop-down" ? earlierRates(noted) : null;
+  const before = kind === "pop-down" ? earlierRates(noted, countries) : null;
   if (before !== null) for (const [name, one] of countries) one.rate = before.get(name) ?? 0;
   const all = before?.values() ?? countries.values().map(({ rate }) => rate);
   const total = all.reduce((sum, rate) => sum + rate, 0);
@@ -114,8 +114,14 @@ export function* clientsOf(
 }
 
 /** POPs that failed one after the other had the same clients, so their rates are not added. */
-function earlierRates(noted: readonly Noted[]): ReadonlyMap<string, number> {
-  const rates = new Map<string, number>();
+function earlierRates(
+  noted: readonly Noted[],
+  countries: ReadonlyMap<string, Country>,
+): ReadonlyMap<string, number> {
+  // If some failed while the server did not run, the rates of the others alone would be far too low.
+  const known = noted.filter(({ onset }) => onset.before !== undefined).length;
+  const isPartial = known > 0 && known < noted.length;
+  const rates = new Map(isPartial ? Array.from(countries, ([id, { rate }]) => [id, rate]) : []);
   for (const { onset } of noted) {
     for (const [country, rate] of Object.entries(onset.before ?? {})) {
       rates.set(country, Math.max(rate, rates.get(country) ?? 0));

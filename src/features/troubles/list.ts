@@ -25,8 +25,10 @@ export function* troublesOf(book: Book, options: ListOptions): Generator<void, T
   for (const [kind, row] of troubleKinds) {
     const shown: Noted[] = [];
     for (const noted of book.get(kind)?.values() ?? []) {
-      const lastedMs = options.nowMs - noted.onset.sinceMs;
-      if (row.afterSecs !== undefined && lastedMs < 1000 * row.afterSecs) continue;
+      if (!hasLasted(noted, options.nowMs)) continue;
+      // Both are noted, so that no wait without a trouble lies between them.
+      const worse = kind === "pop-full" && book.get("pop-overloaded")?.get(noted.symptom.subject);
+      if (worse && hasLasted(worse, options.nowMs)) continue;
       if (yield* isShown(noted, row, options)) shown.push(noted);
     }
     const isGroup = shown.length > SINGLE_MAX && row.many !== undefined;
@@ -36,6 +38,11 @@ export function* troublesOf(book: Book, options: ListOptions): Generator<void, T
     }
   }
   return troubles.sort((a, b) => severities.indexOf(a.severity) - severities.indexOf(b.severity));
+}
+
+function hasLasted({ symptom, onset }: Noted, nowMs: number): boolean {
+  const { afterSecs } = troubleKinds.get(symptom.kind)!;
+  return afterSecs === undefined || nowMs - onset.sinceMs >= 1000 * afterSecs;
 }
 
 /** A token with rights sees the troubles of its zones, and of the policies that steer names in them. */

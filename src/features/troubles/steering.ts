@@ -83,9 +83,11 @@ function loadSymptoms(core: ControlCore): readonly Symptom[] {
   return [...popsNearTarget(core)].flatMap(([subject, { pool, ratio, targetRatio }]): Symptom[] => {
     const figures = { count: Math.round(100 * ratio) };
     const details = [`in pool ${pool}, whose target load is ${Math.round(100 * targetRatio)} %`];
-    if (ratio > 1) return [{ kind: "pop-overloaded", subject, details, figures }];
     const isLeft = (one: PolicyRecord) => !movedFrom(one, subject, partsOf).next().done;
-    const isFull = core.policies.values().some(isLeft);
-    return isFull ? [{ kind: "pop-full", subject, details, figures }] : [];
+    const about = { subject, details, figures };
+    return [
+      ...(ratio > 1 ? [{ kind: "pop-overloaded", ...about } as const] : []),
+      ...(core.policies.values().some(isLeft) ? [{ kind: "pop-full", ...about } as const] : []),
+    ];
   });
 }

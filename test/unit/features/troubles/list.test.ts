@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Symptom } from "../../../../src/control/symptom.ts";
 import { troubleKinds } from "../../../../src/control/trouble-kinds.ts";
+import { troublesText } from "../../../../src/features/troubles/commands.ts";
 import { troublesOf } from "../../../../src/features/troubles/list.ts";
 
 const of = (kind: Symptom["kind"], subject = "", more = {}): Symptom => ({
@@ -68,4 +69,15 @@ test("every kind has whole titles, and one for many if it can have many", () => 
     for (const { title } of [...listOf(all), ...listOf(all.slice(2))])
       assert.doesNotMatch(title, /undefined|\{/);
   }
+});
+
+test("a POP is full until it has been overloaded for long enough, and at once after that", () => {
+  const both = [of("pop-full", "gru"), of("pop-overloaded", "gru")];
+  const kindsAt = (nowMs: number) => listOf(both, nowMs).map(({ kind }) => kind);
+  assert.deepEqual([kindsAt(10_000), kindsAt(60_000)], [["pop-full"], ["pop-overloaded"]]);
+});
+
+test("the command says how many it does not name", () => {
+  const troubles = listOf(Array.from({ length: 8 }, (_, i) => of("pop-down", `p${i}`)));
+  assert.match(troublesText({ troubles }, false), /\n {2}p4\n {2}and 3 more\n/);
 });
