@@ -29,6 +29,10 @@ test("a source, a host and an ALIAS are served, and stay without source and reso
   await serves("shop", "203.0.113.1");
   site.write("eu.json", targetsText(addresses(2, 2)));
   await serves("www", "192.0.2.2", "192.0.2.3", "198.51.100.1");
+  // While the store is slow, results are served before they are saved.
+  await until("the results are saved", async () => {
+    return !(await server.api("/readyz")).text.includes("its own lookups");
+  });
 
   await server.daemon.stop();
   resolver.names.clear();
