@@ -173,7 +173,7 @@ const warning = {
   },
   "pop-full": {
     of: "pop",
-    title: "POP {id} is full, at {count} % of its capacity",
+    title: "POP {id} is full, and passes clients on",
     many: "{n} POPs are full",
     effect: "Some of its clients are sent to POPs farther away.",
     advice: "Add capacity there, or raise the target load of the pool.",

@@ -22,6 +22,7 @@ const WARM_MS = 45_000;
 async function save(page: Page, name: string, height = 900, selector?: string): Promise<void> {
   await page.setViewportSize({ width: 1440, height });
   await settled(page);
+  await page.evaluate("scrollTo(0, 0)");
   await page.mouse.move(0, 0);
   await pause(1000);
   const box = selector === undefined ? null : await page.locator(selector).boundingBox();
@@ -47,15 +48,14 @@ async function ofCdn(): Promise<void> {
   await sees(page.getByRole("table", { name: "Moves" }), /United Kingdom/);
   await save(page, "drain", 1000, "dialog");
   await page.keyboard.press("Escape");
-  await page.evaluate("scrollTo(0, 0)");
   await page.emulateMedia({ colorScheme: "dark" });
   await save(page, "traffic", 2600, 'section:has(h2:text-is("Traffic"))');
   await page.emulateMedia({ colorScheme: "light" });
   await cdn.report("gru", "down");
   await cdn.report("fra2", "down");
   await pause(WARM_MS);
-  await save(page, "incident", 940);
-  await page.getByRole("button", { name: "Fold" }).click();
+  await save(page, "incident", 1010);
+  await page.getByRole("button", { name: "Collapse" }).click();
   await page.getByRole("link", { name: "Brazil", exact: true }).last().click();
   await sees(page, /Brazil goes to/);
   await save(page, "explain");

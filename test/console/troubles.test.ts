@@ -90,7 +90,7 @@ test("troubles above every view", { skip: skipBrowser }, async (t) => {
   await t.test("without an answer nothing is green", async () => {
     await cdn.stop();
     await sees(banner(page), /^Troubles are not known\. The server does not answer/);
-    assert.doesNotMatch(await banner(page).textContent(), /is ready/);
+    assert.doesNotMatch(await banner(page).textContent(), /is ready|ns1 answers/);
     assert.match(await icon(page), /#66738a/);
     await assertSoundEverywhere(page);
   });
@@ -99,7 +99,7 @@ test("troubles above every view", { skip: skipBrowser }, async (t) => {
     const text = readFileSync(cdn.site.configFile, "utf8");
     cdn.site.replace("azimuth.yaml", text.replace(/api: .*/, `api: ${new URL(cdn.url).host}`));
     await startTestDaemon(cdn.site);
-    await sees(banner(page), /8 POPs are down[\s\S]*ns1 is ready/);
+    await sees(banner(page), /8 POPs are down[\s\S]*ns1 answers/);
     await sees(
       page.locator(".view"),
       /running\s+Server ns1[\s\S]*stopped\s+Server ns1[\s\S]*POP gru/,

@@ -188,7 +188,7 @@ test("a full POP, and policies with nothing left", async (t) => {
   const ask = askerOf(cdn);
   cdn.startClients(400).crowds["BR"] = 3;
   const { clients, title } = await found(ask, "pop-full:gru");
-  assert.match(title, /^POP gru is full, at \d+ % of its capacity$/);
+  assert.match(title, /^POP gru is full, and passes clients on$/);
   assert.deepEqual(clients!.names, ["www.example.org."]);
   assert.ok(
     clients!.queriesPerSecond! > 0 && clients!.regions.every(({ pops }) => pops.length > 0),

@@ -63,7 +63,7 @@ export function Troubles() {
         <strong>{error === null ? text : `Troubles are not known. ${error.message}`}</strong>
         {isBroken && extent === "folded" && <span>{troubles[0]!.title}</span>}
         {!isBroken && extent !== "all" && <Notices notices={troubles} />}
-        {data && <Server of={data} isCurrent={error === null} />}
+        {data && <Server of={data} state={state} isCurrent={error === null} />}
         {troubles.length > 0 && (
           <Buttons
             extent={extent}
@@ -142,10 +142,13 @@ function Notices({ notices }: { notices: readonly Trouble[] }) {
   );
 }
 
-function Server({ of, isCurrent }: { of: TroublesDocument; isCurrent: boolean }) {
+function Server(props: { of: TroublesDocument; state: State; isCurrent: boolean }) {
+  const { of, state, isCurrent } = props;
+  // Beside what is broken, "ready" would sound like an all-clear.
+  const ready = state === "critical" || state === "warning" ? "answers" : "is ready";
   const ageMs = useNow(5000) - answeredAtMs(TROUBLES);
   const parts = [
-    isCurrent ? `${of.server} is ${of.isReady ? "ready" : "not ready"}` : "",
+    isCurrent ? `${of.server} ${of.isReady ? ready : "is not ready"}` : "",
     of.version === "" ? "" : `version ${of.version}`,
     `updated ${agoText(-ageMs)}`,
   ];

@@ -82,7 +82,9 @@ function loadSymptoms(core: ControlCore): readonly Symptom[] {
   const partsOf = createParts(core);
   return [...popsNearTarget(core)].flatMap(([subject, { pool, ratio, targetRatio }]): Symptom[] => {
     const figures = { count: Math.round(100 * ratio) };
-    const details = [`in pool ${pool}, whose target load is ${Math.round(100 * targetRatio)} %`];
+    const details = [
+      `pool ${pool} is at ${figures.count} % of its capacity there; its target is ${Math.round(100 * targetRatio)} %`,
+    ];
     const isLeft = (one: PolicyRecord) => !movedFrom(one, subject, partsOf).next().done;
     const about = { subject, details, figures };
     return [
