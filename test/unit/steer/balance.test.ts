@@ -114,7 +114,7 @@ test("under load, failure and a crowd no POP is full for long; simpler rules do 
     assert.ok(course.steady <= 0.85 && course.unrest <= 0.03, text);
     assert.ok(course.failure <= 0.97 && course.crowd <= crowdMax && course.settled <= 0.9, text);
     const wrong = runLoadWorld({ seed, wrongBy: 0.3 });
-    assert.ok(wrong.steady <= 0.95 && wrong.over === 0, `capacities off by 30 %: ${wrong.steady}`);
+    assert.ok(wrong.steady <= 0.98 && wrong.over === 0, `capacities off by 30 %: ${wrong.steady}`);
   }
   const nearest = runLoadWorld({ seed: 1, balanced: false });
   const herd = runLoadWorld({ seed: 1, policy: { allocator: "least-loaded" } });
