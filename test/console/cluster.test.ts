@@ -84,7 +84,7 @@ async function signIn(page: Page, cluster: Cluster): Promise<void> {
   assert.equal((await httpRequest(`${cluster.url("ns1")}/api/v1/revisions/3/diff`)).status, 403);
   await assertSoundEverywhere(page);
   await follow(page, "Sign in");
-  await sees(page, /token ada, role admin/);
+  await sees(page, /token ops, role admin/);
   assert.equal(new URL(page.url()).hash, "#/cluster/rollout");
 }
 
@@ -117,14 +117,14 @@ async function followRollout(page: Page, cluster: Cluster): Promise<void> {
   await press(page, "Promote to 60 %");
   await assertSoundEverywhere(page);
   await confirm(page, "Promote to 60 %", "looks fine");
-  await sees(page, /60 % of the clients get revision 3.*by token ada: looks fine/s);
+  await sees(page, /60 % of the clients get revision 3.*by token ops: looks fine/s);
   await cluster.untilShare("192.0.2.2", 20, 45);
   await assertSoundEverywhere(page);
   await press(page, "Abort");
   await confirm(page, "Abort the rollout", "slow & 100% wrong");
   await sees(
     page,
-    /Revision 3 was withdrawn.*token ada: slow & 100% wrong.*Revision 2 is in force/s,
+    /Revision 3 was withdrawn.*token ops: slow & 100% wrong.*Revision 2 is in force/s,
   );
   await cluster.untilShare("192.0.2.1", 50, 50);
   await assertSoundEverywhere(page);
@@ -134,10 +134,10 @@ async function abortLate(page: Page, cluster: Cluster): Promise<void> {
   await cluster.apply(filesOf(3, 26), "second try", STAGED);
   await sees(page, /clients get revision 4/);
   await press(page, "Abort");
-  await cluster.ask("ns2", { kind: "move", percent: 0, author: "bob", reason: "" });
+  await cluster.ask("ns2", { kind: "move", percent: 0, author: "deploy", reason: "" });
   await cluster.apply(filesOf(4, 26), "third try", STAGED);
   await confirm(page, "Abort the rollout", "typed");
-  await sees(page.getByRole("dialog"), /bob has begun that of revision 5: third try/);
+  await sees(page.getByRole("dialog"), /deploy has begun that of revision 5: third try/);
   assert.equal((await cluster.ask("ns1", { kind: "rollout" })).percent, 20);
   await press(page, "Cancel");
   await sees(page, /clients get revision 5/);
@@ -154,7 +154,7 @@ async function rollBack(page: Page, cluster: Cluster): Promise<void> {
   });
   assert.ok(put.status < 300, put.text);
   await follow(page, "History");
-  await sees(row(page, "Revision 5"), /in force\s+third try\s+bob/);
+  await sees(row(page, "Revision 5"), /in force\s+third try\s+deploy/);
   await sees(row(page, "Revision 3"), /withdrawn.*slow/s);
   await assertSoundEverywhere(page);
   await follow(page, "Revision 2");
@@ -169,14 +169,14 @@ async function rollBack(page: Page, cluster: Cluster): Promise<void> {
   await cluster.apply(filesOf(4, 26, ', v6: "2001:db8::4"'), "add IPv6");
   await cluster.until("ns1", ({ revision }) => revision === 6);
   await confirm(page, "Roll back", "mail is broken");
-  await sees(dialog, /bob has made revision 6 meanwhile: add IPv6/);
+  await sees(dialog, /deploy has made revision 6 meanwhile: add IPv6/);
   await sees(
     dialog,
     /replaces revision 6.*lose addresses\s+www.example.org.*no IPv6 address.*files differ/s,
   );
   await assertSoundEverywhere(page);
   await confirm(page, "Roll back");
-  await sees(row(page, "Revision 7"), /in force\s+mail is broken\s+token ada/);
+  await sees(row(page, "Revision 7"), /in force\s+mail is broken\s+token ops/);
   await cluster.untilMail("192.0.2.25");
   const [soa] = await ask({ host: "127.0.0.1", port: cluster.port("ns2") }, "example.org", "SOA");
   assert.ok(Number(soa.split(" ")[2]) > 1, soa);
@@ -190,7 +190,7 @@ async function rollBackRollout(page: Page, cluster: Cluster): Promise<void> {
   await cluster.apply(filesOf(5, 25), "fourth try", STAGED);
   await cluster.until("ns1", ({ rollout }) => rollout?.revision === 8);
   await confirm(page, "Roll back");
-  await sees(dialog, /Revision 8, which 20 % of the clients have.*bob has made revision 8/s);
+  await sees(dialog, /Revision 8, which 20 % of the clients have.*deploy has made revision 8/s);
   assert.equal((await cluster.ask("ns1", { kind: "rollout" })).percent, 20);
   await confirm(page, "Roll back");
   await sees(row(page, "Revision 9"), /in force\s+return to revision 2/);

@@ -56,7 +56,7 @@ export async function startCluster(t: TestContext, etcd?: string) {
       api: (name) => `127.0.0.1:${ports.get(name)}`,
       more: () => [
         'resolvers: ["127.0.0.1:9"]',
-        `apiAccess: { tokens: { ada: { role: admin, sha256: "${hash("sha256", TOKEN)}" } } }`,
+        `apiAccess: { tokens: { ops: { role: admin, sha256: "${hash("sha256", TOKEN)}" } } }`,
       ],
     },
     ["edge1"],
@@ -66,7 +66,7 @@ export async function startCluster(t: TestContext, etcd?: string) {
   for (const name of names) {
     writeFileSync(
       join(cluster.folder(name), "country.mmdb"),
-      countryMmdb({ "44.0.0.0/8": "DE", "2a00::/16": "DE" }),
+      countryMmdb({ "44.0.0.0/8": "DE", "2a00::/16": "DE" }, Math.floor(Date.now() / 1000)),
     );
     cluster.start(name);
   }
@@ -85,7 +85,7 @@ export async function startCluster(t: TestContext, etcd?: string) {
       );
       const base =
         (await cluster.ask("ns2", { kind: "files", revision: null })).revision?.number ?? 0;
-      const change = { base, author: "bob", reason, files, contents, staged };
+      const change = { base, author: "deploy", reason, files, contents, staged };
       assert.equal((await cluster.ask("ns2", { kind: "change", ...change })).kind, "accepted");
     },
     /** Waits until so many of 50 networks get this address, on a server and on the follower. */

@@ -46,7 +46,7 @@ async function ofCdn(): Promise<void> {
   await pause(WARM_MS);
   await page.getByRole("button", { name: "Drain POP lhr" }).click();
   await sees(page.getByRole("table", { name: "Moves" }), /United Kingdom/);
-  await save(page, "drain", 1000, "dialog");
+  await save(page, "drain", 1100, "dialog");
   await page.keyboard.press("Escape");
   await page.emulateMedia({ colorScheme: "dark" });
   await save(page, "traffic", 2600, 'section:has(h2:text-is("Traffic"))');
@@ -54,7 +54,7 @@ async function ofCdn(): Promise<void> {
   await cdn.report("gru", "down");
   await cdn.report("fra2", "down");
   await pause(WARM_MS);
-  await save(page, "incident", 1010);
+  await save(page, "incident", 980);
   await page.getByRole("button", { name: "Collapse" }).click();
   await page.getByRole("link", { name: "Brazil", exact: true }).last().click();
   await sees(page, /Brazil goes to/);
@@ -70,7 +70,9 @@ async function ofCluster(): Promise<void> {
   const url = `${cluster.url("ns1")}/#/cluster/rollout`;
   const page = await openConsole({ atEnd: t.after }, url, { extraHTTPHeaders });
   await cluster.untilShare("192.0.2.2", 1, 25);
-  await pause(WARM_MS / 3);
+  // The guards need queries to compare.
+  for (const end = Date.now() + WARM_MS / 2; Date.now() < end; await pause(200))
+    await cluster.untilShare("192.0.2.2", 1, 25);
   await save(page, "rollout");
 }
 

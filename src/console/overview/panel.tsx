@@ -50,7 +50,7 @@ export function Panel({
         <Chosen steered={steered} pop={chosen} onClose={onClose} />
       ) : (
         <>
-          <List title="Moved clients" policy={policy} clients={moved} />
+          <List title={`Moved clients of ${policy}`} policy={policy} clients={moved} />
           <List
             title={clients.some(({ rate }) => rate > 0) ? "Busiest regions" : "Regions"}
             policy={policy}

@@ -40,7 +40,7 @@ export function Overview(_: { parts: readonly string[] }) {
   const policies = useDocument<readonly PolicyStatus[]>(apiPath(["policies"]), 2 * OFTEN_MS);
   const note = status.data && (
     <span class="soft">
-      Started <Ago at={status.data.startedAt} /> · table revision {status.data.revision}
+      Server started <Ago at={status.data.startedAt} /> · table revision {status.data.revision}
     </span>
   );
   return (

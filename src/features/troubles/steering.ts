@@ -83,7 +83,7 @@ function loadSymptoms(core: ControlCore): readonly Symptom[] {
   return [...popsNearTarget(core)].flatMap(([subject, { pool, ratio, targetRatio }]): Symptom[] => {
     const figures = { count: Math.round(100 * ratio) };
     const details = [
-      `pool ${pool} is at ${figures.count} % of its capacity there; its target is ${Math.round(100 * targetRatio)} %`,
+      `pool ${pool}: ${figures.count} % in use; load sharing aims at ${Math.round(100 * targetRatio)} % or less`,
     ];
     const isLeft = (one: PolicyRecord) => !movedFrom(one, subject, partsOf).next().done;
     const about = { subject, details, figures };
