@@ -232,9 +232,10 @@ test("drains and forced states in the console", { skip: skipBrowser }, async (t)
     "a person drains London with a preview, and undoes it": drainAndUndo,
     "an undo restores the former state with its end, reason and pace": undoExactly,
     "after a change by another writer there is a new preview": meetConflict,
+    // Before the slow drain of its pool, from which clients also return slowly.
+    "endpoints that wait are resumed": resume,
     "the last endpoints need a second decision": loseLast,
     "the state of a POP or of the configuration leads to its origin": followOrigin,
-    "endpoints that wait are resumed": resume,
     "a state that is not saved is reported": failToSave,
   };
   for (const [name, part] of Object.entries(parts)) {
