@@ -27,7 +27,7 @@ import { installedIn, serveRegistry } from "../support/registry.ts";
 const ROOT = join(import.meta.dirname, "../..");
 const ADDON = join(ROOT, "native/build/azimuth.node");
 /** The rest of the development dependencies is a third of a gigabyte, and is not needed here. */
-const TOOLS = ["esbuild", "typescript", "@types/node", "world-atlas"];
+const TOOLS = ["esbuild", "typescript", "@types/node", "preact", "uplot", "world-atlas"];
 
 const { reason } = nativeForTests();
 const missing = ["npm", "git"].filter((name) => spawnSync(name, ["--version"]).status !== 0);
