@@ -105,7 +105,6 @@ async function measure(folder: string, program: string, browser: Browser, size: 
   const server = await startAzimuth(options);
   try {
     await waitForRest(server, `http://${api}`, size);
-    const restPercent = await cpuPercent(server);
     const ms: Record<string, number> = {};
     for (const [name, [address, text]] of Object.entries(viewsOf(size))) {
       const times: number[] = [];
@@ -129,6 +128,8 @@ async function measure(folder: string, program: string, browser: Browser, size: 
       ) / 1024;
     const openPercent = await cpuPercent(server);
     await page.close();
+    // Last, since a server that has just loaded its zones still saves its table and frees memory.
+    const restPercent = await cpuPercent(server);
     const figures = { filesKiB: kibOf(false), dataKiB: kibOf(true), restPercent, openPercent };
     return { size, figures: { ...ms, ...figures } as Record<string, number> };
   } finally {
