@@ -90,7 +90,7 @@ async function signIn(page: Page, cluster: Cluster): Promise<void> {
 
 async function meetRollout(page: Page, cluster: Cluster): Promise<void> {
   await page.goto(`${cluster.url("edge1")}/#/cluster/rollout`);
-  await sees(page, /1 notice.*20 % of the clients get revision 3/s);
+  await sees(page, /Revision 3 is being rolled out.*20 % of the clients get revision 3/s);
   await follow(page, "Overview");
   await sees(page, /Follower\s+follows ns[12].*www \(rollout\)/s);
   await page.goto(`${cluster.url("ns1")}/sign-in#/steering/endpoints/web/fra1`);
