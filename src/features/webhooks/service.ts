@@ -94,11 +94,7 @@ export function createWebhooks(
       for (const config of wanted) {
         const known = receivers.get(config.id);
         if (known === undefined) receivers.set(config.id, open(config));
-        else {
-          // Without a waiting change nothing would tell that the new address works.
-          if (config.url !== known.config.url) known.hasFailed = false;
-          known.config = config;
-        }
+        else reconfigure(known, config);
       }
     },
     onTransition(transition) {
@@ -112,6 +108,12 @@ export function createWebhooks(
       for (const { queue } of receivers.values()) queue.close();
     },
   };
+}
+
+function reconfigure(receiver: Receiver, config: WebhookConfig): void {
+  // Without a waiting change nothing would tell that the new address works.
+  if (config.url !== receiver.config.url) receiver.hasFailed = false;
+  receiver.config = config;
 }
 
 /** Without the reason, which may have the URL, and so a secret. */
