@@ -6,7 +6,7 @@ import { apiPath } from "../data/client.ts";
 import { useDocument } from "../data/documents.ts";
 import { Card, Empty } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
-import { countText, durationText, percentText } from "../parts/words.ts";
+import { bareName, countText, durationText, percentText } from "../parts/words.ts";
 import { perSecondText } from "./series.ts";
 
 const LIMIT = 8;
@@ -59,7 +59,7 @@ function List({ title, rows, total, linkOf }: ListProps) {
       <ol class="chart-list" aria-label={title}>
         {rows.map(({ name, queriesPerSecond: rate, marginPerSecond: margin }) => {
           const part = Math.min(1, rate / total);
-          const text = name === "." ? name : name.replace(/\.$/, "");
+          const text = bareName(name);
           return (
             <li key={name}>
               <span class="chart-list-bar" style={{ width: `${100 * part}%` }} />

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The events that charts mark: those changes of state that can explain a change of the traffic. */
 import type { TransitionDocument } from "../../control/documents.ts";
-import type { Tone } from "../parts/words.ts";
+import { capitalised, type Tone } from "../parts/words.ts";
 import type { Range } from "./series.ts";
 
 export interface Event {
@@ -56,7 +56,7 @@ function wordsOf({ kind, subject, from, to, reason }: Change): readonly [Tone, s
         return ["", `New configuration: ${reason}`];
       if (to === "too many") return ["bad", "Overload: queries are dropped"];
       if (from === "too many") return ["good", "The overload ends"];
-      return [to === "refused" ? "bad" : "", `${capital(subject || "new data")}: ${to}`];
+      return [to === "refused" ? "bad" : "", `${capitalised(subject || "new data")}: ${to}`];
     case "rollout":
       return [to === "withdrawn" ? "warn" : "", `Rollout of ${subject}: ${to}`];
     case "anycast":
@@ -65,8 +65,6 @@ function wordsOf({ kind, subject, from, to, reason }: Change): readonly [Tone, s
       return null;
   }
 }
-
-const capital = (text: string): string => text.replace(/^./, (first) => first.toUpperCase());
 
 export function marksOf(events: readonly Event[], { from, to }: Range): readonly Mark[] {
   const groups: Event[][] = [];

@@ -9,7 +9,7 @@ import { outlines } from "../overview/land.ts";
 import { Field, Form } from "../parts/form.tsx";
 import { Card, Empty, Notice } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
-import { regionText } from "../parts/words.ts";
+import { bareName, regionText } from "../parts/words.ts";
 import { Path } from "./path.tsx";
 import { fieldOf, parametersOf, type Typed, typedOf } from "./question.ts";
 import { verdictOf } from "./verdict.ts";
@@ -21,8 +21,6 @@ const TYPING_MS = 250;
 
 const pathOf = (typed: Typed): string => apiPath(["explain"], parametersOf(typed));
 
-const bare = (name: string): string => name.replace(/(.)\.$/, "$1");
-
 /** A link may name a policy in place of a name. Returns it until a name of it is in the address. */
 function usePolicyOfLink(query: URLSearchParams) {
   const policy = query.has("name") ? "" : (query.get("policy") ?? "");
@@ -33,7 +31,7 @@ function usePolicyOfLink(query: URLSearchParams) {
     const found = data.find(({ name }) => !name.startsWith("*")) ?? data[0];
     if (found === undefined || isOutdated) return;
     const type = query.get("type") ?? (found.types.includes("A") ? "" : found.types[0]);
-    setQuery({ policy: "", name: bare(found.name), type });
+    setQuery({ policy: "", name: bareName(found.name), type });
   }, [names.data]);
   return { policy, names };
 }
@@ -83,7 +81,7 @@ function useSuggestions(name: string): readonly string[] {
     apiPath(["steered-names"], { find }),
     Infinity,
   );
-  return [...new Set(data.map((one) => bare(one.name)))];
+  return [...new Set(data.map((one) => bareName(one.name)))];
 }
 
 /** A country is shown by its name, which the API takes too. */

@@ -2,7 +2,7 @@
 /** The one sentence that answers the question. */
 import type { ExplainDocument, SteeringExplanation } from "../../control/documents.ts";
 import { movedTone, targetText } from "../overview/clients.ts";
-import { numberText, percentText, regionText, type Tone } from "../parts/words.ts";
+import { bareName, numberText, percentText, regionText, type Tone } from "../parts/words.ts";
 
 export interface Verdict {
   readonly text: string;
@@ -23,7 +23,7 @@ export function verdictOf(story: ExplainDocument): Verdict {
     return { tone: "", text: replyText.replace(/^;; /, "").trim() || "No answer is sent." };
   }
   if (steering !== undefined && isSteered(steering)) return steeredVerdict(steering, question.type);
-  const name = question.name.replace(/(.)\.$/, "$1");
+  const name = bareName(question.name);
   // RFC 1035 §4.1.1: the response code, and the number of answers.
   const [, , , flags = 0, , , high, low] = Uint8Array.from(atob(replyBase64), (c) =>
     c.charCodeAt(0),

@@ -165,3 +165,8 @@ export function shorten(text: string, most: number): string {
 export function idText(id: string): string {
   return isStagedId(id) ? `${plainId(id)} (rollout)` : id;
 }
+
+/** Without the final dot, which the root keeps. */
+export const bareName = (name: string): string => name.replace(/(.)\.$/s, "$1");
+
+export const capitalised = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);

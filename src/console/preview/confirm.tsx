@@ -16,10 +16,9 @@ import { Check, Form } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
 import { Marked } from "../parts/values.tsx";
-import { timeText } from "../parts/words.ts";
+import { capitalised, timeText } from "../parts/words.ts";
 import { ImpactView } from "./impact.tsx";
 import {
-  capitalised,
   changesText,
   doneText,
   isSameState,

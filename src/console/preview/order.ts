@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Orders that force a state or end it, and the words about them. */
 import type { ForcedResult, ForcedStatus } from "../../control/documents.ts";
-import { countText, shorten } from "../parts/words.ts";
+import { capitalised, countText, shorten } from "../parts/words.ts";
 
 export type Action = "drain" | "down" | "up" | "auto" | "resume";
 
@@ -20,8 +20,6 @@ export function nameOf(subject: string): string {
   if (subject === "server") return "this server";
   return `${scope === "pop" ? "POP" : (scope ?? "endpoint")} ${shorten(id, NAME_MAX)}`;
 }
-
-export const capitalised = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
 export const STATE_WORDS = { draining: "drained", down: "forced down", up: "forced up" } as const;
 

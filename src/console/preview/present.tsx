@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The forced states that apply to a subject now, and where each can be ended. */
+
 import type { ForcedStatus } from "../../control/documents.ts";
 import { href } from "../data/address.ts";
 import { Notice } from "../parts/layout.tsx";
 import { Ago } from "../parts/values.tsx";
-import { authorOf, capitalised, nameOf, STATE_WORDS } from "./order.ts";
+import { capitalised } from "../parts/words.ts";
+import { authorOf, nameOf, STATE_WORDS } from "./order.ts";
 
 interface PresentProps {
   readonly subject: string;

@@ -6,6 +6,7 @@
  *   R1  Every change, also an undo, has the tag of each set as it was read. So it never overwrites what
  *       another writer has done to those sets, and nothing else in the zone can make it fail.
  */
+
 import { useEffect, useState } from "preact/hooks";
 import type { RecordSet, ZoneVersion } from "../../control/documents.ts";
 import type { RecordRow } from "../../features/zones/schemas.ts";
@@ -13,6 +14,7 @@ import { Refusal, refusalOf, request } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
 import { tell } from "../parts/dialog.tsx";
+import { bareName } from "../parts/words.ts";
 import { serialOf, type Wanted } from "./draft.ts";
 import { isSingle } from "./types.ts";
 
@@ -76,8 +78,7 @@ export function useMade(zone: string): readonly Made[] {
   return all.filter((one) => one.zone === zone);
 }
 
-export const setText = ({ name, type }: SetName): string =>
-  `${name.replace(/(.)\.$/, "$1")} ${type}`;
+export const setText = ({ name, type }: SetName): string => `${bareName(name)} ${type}`;
 export const isSameSet = (a: SetName, b: SetName): boolean =>
   a.name === b.name && a.type === b.type;
 export const setPath = (zone: string, { name, type }: SetName): string =>

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Buttons that ask the server to do something with a zone, and say what came of it. */
+
 import type { ComponentChildren } from "preact";
 import type { Condition, ZoneAction, ZoneStatus } from "../../control/documents.ts";
 import { useMay } from "../data/caller.ts";
@@ -9,7 +10,8 @@ import { zonePath } from "../data/zone.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
 import { Form, useAction, type Values } from "../parts/form.tsx";
 import { Problem } from "../parts/problem.tsx";
-import { bareName, briefFinding } from "./words.ts";
+import { bareName } from "../parts/words.ts";
+import { briefFinding } from "./words.ts";
 
 const ACTIONS: Readonly<Record<ZoneAction, readonly [button: string, done: string]>> = {
   reload: ["Reload the file", "The file is loaded and served."],

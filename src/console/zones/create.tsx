@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The dialog for a new zone: an empty primary, or a secondary. */
+
 import { useState } from "preact/hooks";
 import type { ResourceDocument } from "../../features/zones/schemas.ts";
 import { go } from "../data/address.ts";
@@ -7,7 +8,8 @@ import { apiPath, Refusal } from "../data/client.ts";
 import { change } from "../data/documents.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
 import { Check, Field, Form, Switch, type Values } from "../parts/form.tsx";
-import { absentText, asciiName, bareName, doubtAbout, wordsOf } from "./words.ts";
+import { bareName } from "../parts/words.ts";
+import { absentText, asciiName, doubtAbout, wordsOf } from "./words.ts";
 
 const ROLES = [
   { value: "primary", title: "Primary" },

@@ -9,9 +9,9 @@ import { Check, Field, Form, useAction, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
 import { Badge } from "../parts/values.tsx";
-import { countText, numberText, shorten } from "../parts/words.ts";
+import { bareName, countText, numberText, shorten } from "../parts/words.ts";
 import { createZone, NameServers, zoneIn } from "./create.tsx";
-import { asciiName, bareName, isSameName, wordsOf } from "./words.ts";
+import { asciiName, isSameName, wordsOf } from "./words.ts";
 import {
   decodeZoneFile,
   fromJson,

@@ -10,10 +10,10 @@ import { View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { type Column, Pager, Table, useCursor } from "../parts/table.tsx";
 import { Badge } from "../parts/values.tsx";
-import { countText, numberText, type Tone } from "../parts/words.ts";
+import { bareName, countText, numberText, type Tone } from "../parts/words.ts";
 import { openCreate } from "./create.tsx";
 import { openImport } from "./import.tsx";
-import { bareName, briefFinding, kindText, signingWords, stateWords } from "./words.ts";
+import { briefFinding, kindText, signingWords, stateWords } from "./words.ts";
 
 type Row = SearchDocument["zones"][number];
 

@@ -8,14 +8,14 @@ import { useZone, zonePath } from "../data/zone.ts";
 import { Empty, Tabs, View } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { Ago, Badge } from "../parts/values.tsx";
-import { countText } from "../parts/words.ts";
+import { bareName, countText } from "../parts/words.ts";
 import { Records } from "../records/records.tsx";
 import { DnssecTab } from "./dnssec.tsx";
 import { SettingsTab } from "./settings.tsx";
 import { SteeredTab } from "./steered.tsx";
 import { TransfersTab } from "./transfers.tsx";
 import { ZoneTroubles } from "./trouble.tsx";
-import { asciiName, bareName, kindText, signingWords, stateWords, troubleTone } from "./words.ts";
+import { asciiName, kindText, signingWords, stateWords, troubleTone } from "./words.ts";
 
 interface Tab {
   readonly path: string;

@@ -11,8 +11,8 @@ import { openDialog, tell } from "../parts/dialog.tsx";
 import { Field, Form, useAction } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
 import { Problem } from "../parts/problem.tsx";
-import { countText } from "../parts/words.ts";
-import { absentText, bareName, isSameName } from "./words.ts";
+import { bareName, countText } from "../parts/words.ts";
+import { absentText, isSameName } from "./words.ts";
 
 export function openRemove(zone: ZoneStatus): void {
   const title = `Delete ${bareName(zone.unicode ?? zone.zone)}`;

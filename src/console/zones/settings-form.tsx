@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The dialog that changes the settings of a zone that was made by API. */
+
 import { useState } from "preact/hooks";
 import type { ResourceDocument } from "../../features/zones/schemas.ts";
 import { type Answer, refusalOf, request } from "../data/client.ts";
@@ -8,8 +9,9 @@ import { zonePath } from "../data/zone.ts";
 import { openDialog, tell } from "../parts/dialog.tsx";
 import { Check, Field, Form, type Values } from "../parts/form.tsx";
 import { Notice } from "../parts/layout.tsx";
+import { bareName } from "../parts/words.ts";
 import { editOf, SETTINGS, type Setting, textOf } from "./settings-values.ts";
-import { absentText, bareName } from "./words.ts";
+import { absentText } from "./words.ts";
 
 type Version = Answer<ResourceDocument>;
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The settings of a zone as they are in force, its file, and its deletion. */
+
 import type { ZoneStatus } from "../../control/documents.ts";
 import type { ResourceDocument, TransfersDocument } from "../../features/zones/schemas.ts";
 import { withSharedPaths } from "../cluster/standing.ts";
@@ -8,12 +9,12 @@ import { useDocument } from "../data/documents.ts";
 import { zonePath } from "../data/zone.ts";
 import { Card, Facts, Notice } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
+import { bareName } from "../parts/words.ts";
 import { ActionButton } from "./actions.tsx";
 import { openRemove } from "./remove.tsx";
 import { openSettings } from "./settings-form.tsx";
 import { ruleText, serverText } from "./settings-values.ts";
 import { useTransfers } from "./transfers.tsx";
-import { bareName } from "./words.ts";
 
 export function SettingsTab({ zone }: { zone: ZoneStatus }) {
   const own = useDocument<ResourceDocument>(zonePath(zone.zone, ["settings"]));

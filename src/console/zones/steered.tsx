@@ -13,10 +13,10 @@ import { Card } from "../parts/layout.tsx";
 import { Await, Problem } from "../parts/problem.tsx";
 import { type Column, Pager, Table, useCursor } from "../parts/table.tsx";
 import { Badge } from "../parts/values.tsx";
-import { countText, type Tone } from "../parts/words.ts";
+import { bareName, countText, type Tone } from "../parts/words.ts";
 import { ChangeForm, readResource, reviewChange } from "../steering/edit.tsx";
 import { type Steered, withoutTypes, withSteering } from "./steered-value.ts";
-import { bareName, nameIn, wordsOf } from "./words.ts";
+import { nameIn, wordsOf } from "./words.ts";
 
 type Alias = NonNullable<ZoneStatus["aliases"]>[number];
 

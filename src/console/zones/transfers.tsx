@@ -9,10 +9,9 @@ import { Card, Facts, Notice } from "../parts/layout.tsx";
 import { Await } from "../parts/problem.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { Ago, Badge } from "../parts/values.tsx";
-import { countText, numberText, type Tone } from "../parts/words.ts";
+import { bareName, countText, numberText, type Tone } from "../parts/words.ts";
 import { ActionButton } from "./actions.tsx";
 import { ruleText, serverText } from "./settings-values.ts";
-import { bareName } from "./words.ts";
 
 type Target = TransfersDocument["notify"][number];
 type Sent = TransfersDocument["sent"][number];

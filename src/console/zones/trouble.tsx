@@ -4,9 +4,9 @@ import type { ZoneStatus } from "../../control/documents.ts";
 import { href } from "../data/address.ts";
 import { Notice } from "../parts/layout.tsx";
 import { Ago, Marked } from "../parts/values.tsx";
-import { countText } from "../parts/words.ts";
+import { bareName, countText } from "../parts/words.ts";
 import { ActionButton } from "./actions.tsx";
-import { bareName, type Finding, findingOf, sentence, signingWords } from "./words.ts";
+import { type Finding, findingOf, sentence, signingWords } from "./words.ts";
 
 const FINDINGS_SHOWN = 5;
 

@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Names, kinds, states and findings of zones in words. */
 import type { ZoneStatus } from "../../control/documents.ts";
-import type { Tone } from "../parts/words.ts";
-
-/** Without the final dot, which the root keeps. */
-export const bareName = (name: string): string => name.replace(/(.)\.$/s, "$1");
+import { bareName, type Tone } from "../parts/words.ts";
 
 /** International labels in Punycode. What cannot be converted is left for the server to refuse. */
 export function asciiName(name: string): string {

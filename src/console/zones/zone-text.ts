@@ -3,6 +3,7 @@
  * Zone files as people have them, made fit for the API. Lines keep their numbers, so that an error
  * of the server names the line that the person sees.
  */
+import { bareName } from "../parts/words.ts";
 import { isSameName } from "./words.ts";
 
 /** Throws for what is no text. */
@@ -38,7 +39,7 @@ export function zoneNameOf(text: string): string {
   const owner = soa?.[1] ?? "@";
   const isWhole = owner.endsWith(".") || origin === "" || isSameName(owner, origin);
   const name = owner === "@" ? origin : isWhole ? owner : `${owner}.${origin.replace(/^\./, "")}`;
-  return name.replace(/(.)\.$/, "$1");
+  return bareName(name);
 }
 
 export const hasSoa = (text: string): boolean => SOA_OWNER.test(text);

@@ -1,13 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  asciiName,
-  bareName,
-  briefFinding,
-  findingOf,
-  nameIn,
-} from "../../../../src/console/zones/words.ts";
+import { bareName } from "../../../../src/console/parts/words.ts";
+import { asciiName, briefFinding, findingOf, nameIn } from "../../../../src/console/zones/words.ts";
 
 test("names are converted label by label, and odd ones stay", () => {
   assert.deepEqual([" Bücher.Test ", "0/25.ü", "."].map(asciiName), [
