@@ -36,7 +36,7 @@ const tree = resolve(options.tree);
 
 async function programOf(root: string): Promise<LoopProgram> {
   const files = [
-    "src/control/core.ts",
+    "src/reconcile/core.ts",
     "src/features/probes/saved-health.ts",
     "test/support/control.ts",
   ];

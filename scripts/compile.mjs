@@ -33,6 +33,7 @@ const ENTRIES = [
     "xdp",
   ].map((one) => `workers/${one}/index.ts`),
   "workers/compiler.ts",
+  "workers/failover.ts",
   "workers/launcher.ts",
   "workers/store.ts",
   "workers/verifier.ts",

@@ -7,7 +7,7 @@
  */
 
 import { runOf, runStart } from "../base/runs.ts";
-import type { AnswerCounts, ControlCore } from "./state.ts";
+import type { AnswerCounts, SteeringCore } from "./state.ts";
 
 /** What is left of a count after one step. The last minute counts for most. */
 const DECAY = 0.92;
@@ -29,7 +29,7 @@ const RISE_SIGMAS = 5;
 
 /** `answers`: totals of this server. Those of the other servers are added. */
 export function countAnswers(
-  core: ControlCore,
+  core: SteeringCore,
   answers: ReadonlyMap<string, Float64Array>,
   now: number,
 ): ReadonlyMap<string, AnswerCounts> {
@@ -67,7 +67,7 @@ function withStep(before: AnswerCounts["flow"], counts: Float64Array, servers: n
 }
 
 /** How many times its usual queries a region has just begun to send; 1 without such a rise. */
-export function riseOf(core: ControlCore, policy: string, region: number): number {
+export function riseOf(core: SteeringCore, policy: string, region: number): number {
   const flow = core.answered.get(policy)?.flow;
   const regions = core.policies.get(policy)?.structure.regions;
   if (flow === undefined || regions === undefined || flow.known < WARM_STEPS) return 1;
@@ -78,7 +78,7 @@ export function riseOf(core: ControlCore, policy: string, region: number): numbe
 }
 
 /** What a region of a policy has asked of late; null while nothing is known of the policy. */
-export function askedBy(core: ControlCore, policy: string, region: number): number | null {
+export function askedBy(core: SteeringCore, policy: string, region: number): number | null {
   const counts = core.answered.get(policy);
   const regions = core.policies.get(policy)?.structure.regions;
   if (counts === undefined || regions === undefined || !counts.isAsked) return null;

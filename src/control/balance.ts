@@ -20,14 +20,14 @@ import { askedBy, riseOf } from "./answers.ts";
 import { clientLatency } from "./latencies.ts";
 import { earlierBalanceOf } from "./learned.ts";
 import { allProbeLatencies, probedMs } from "./probe-latencies.ts";
-import type { ControlCore, PlannedWith, PolicyRecord } from "./state.ts";
+import type { PlannedWith, PolicyRecord, SteeringCore } from "./state.ts";
 
 /**
  * The balance by the plans of `records`. It is looked at when reports are due, and at once when other
  * plans or strengths give it another reason.
  */
 export function balanceOf(
-  core: ControlCore,
+  core: SteeringCore,
   next: PlannedWith,
   records: readonly PolicyRecord[],
   now: number,
@@ -43,16 +43,16 @@ export function balanceOf(
 }
 
 /** Whether `balanceOf` would keep this balance for the plans in force. */
-export function isBalanced(core: ControlCore, balance: Balance, now: number): boolean {
+export function isBalanced(core: SteeringCore, balance: Balance, now: number): boolean {
   return core.planned.strengths === balance.strengths && !isDue(core, balance, now);
 }
 
-function sharedOf({ sharedEstimate }: ControlCore): Balance["shared"] {
+function sharedOf({ sharedEstimate }: SteeringCore): Balance["shared"] {
   return sharedEstimate?.balance ?? null;
 }
 
 /** Changes of health and of endpoints make a new balance at any time, and must not put off the reports. */
-function isDue(core: ControlCore, balance: Balance, now: number): boolean {
+function isDue(core: SteeringCore, balance: Balance, now: number): boolean {
   const { shared, movedAt, observedAt, rowCount } = balance;
   const since = shared === null ? observedAt : movedAt;
   return shared !== sharedOf(core) || now - since >= balanceStepMs(rowCount);
@@ -62,7 +62,7 @@ function isDue(core: ControlCore, balance: Balance, now: number): boolean {
 const QUICK_ROWS_MAX = 20_000;
 
 function isCurrent(
-  core: ControlCore,
+  core: SteeringCore,
   before: Balance,
   { strengths }: PlannedWith,
   records: readonly PolicyRecord[],
@@ -80,7 +80,7 @@ function isCurrent(
 
 /** Everything that the balance follows from. */
 export function inputOf(
-  core: ControlCore,
+  core: SteeringCore,
   { endpoints: index, groups, strengths }: PlannedWith,
   policies: readonly PolicyRecord[],
 ): BalanceInput {
@@ -103,7 +103,7 @@ const TIMED = new Set<ScorerName>(["rtt", "health-latency", "geo-latency-inverse
 
 /** By POP: the latencies that a policy compares for a region, and who has measured them. */
 export function comparedLatencies(
-  core: ControlCore,
+  core: SteeringCore,
   policy: string,
   region: number,
 ): ReadonlyMap<string, { readonly latencyMs: number; readonly latencyBy: string }> {
@@ -130,7 +130,7 @@ export function comparedLatencies(
 }
 
 /** Gives how full the site of a group is, for `azimuth explain`. */
-export function createFullness(core: ControlCore) {
+export function createFullness(core: SteeringCore) {
   const { balance } = core.planned;
   if (balance === null) return () => ({});
   const { rows, demand } = balance;
@@ -147,7 +147,7 @@ export function createFullness(core: ControlCore) {
 }
 
 /** What each machine's load allows; looked at together with the reports of all. */
-export function reliefOf(core: ControlCore, now: number): Uint8Array | null {
+export function reliefOf(core: SteeringCore, now: number): Uint8Array | null {
   const { loads, planned } = core;
   if (loads.size === 0) return null;
   const { relief, balance, groups, endpoints } = planned;
@@ -158,7 +158,7 @@ export function reliefOf(core: ControlCore, now: number): Uint8Array | null {
 
 /** That of the server which estimates for the cluster; null without one. */
 export function sharedRelief(
-  core: ControlCore,
+  core: SteeringCore,
   { endpoints, at }: EndpointIndex,
 ): Uint8Array | null {
   if (core.sharedEstimate === null) return null;
@@ -169,7 +169,7 @@ export function sharedRelief(
 
 /** The last reports of endpoints that serve, and whose load is not known any more. */
 export function silentLoads(
-  { loads, loadTable }: ControlCore,
+  { loads, loadTable }: SteeringCore,
   { endpoints, verdicts }: Pick<PlannedWith, "endpoints" | "verdicts">,
 ): ReadonlyMap<string, EndpointLoad> {
   const isUp = (id: string): boolean =>
@@ -220,7 +220,7 @@ function shareRow(plan: RegionPlan, sharing: Sharing, strengths: readonly Streng
   return { ...plan, entries, considered };
 }
 
-/** Key of a score of `ControlCore.scores`. */
+/** Key of a score of `SteeringCore.scores`. */
 export function scoreKey(policy: string, region: string, pool: string, pop: string): string {
   return `${policy}\n${region}\n${pool}\n${pop}`;
 }

@@ -1,38 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The whole control plane as one function: an event in, its effects out.
+ * Health and plans as one function: an event in, its effects out.
  *
  * Invariants
- *   N1  The result depends on the core and the event alone: no clock, no I/O, no randomness.
- *   N2  A change comes into force whole or not at all, and waits for no other. New steering waits for
- *       the maps, for the zones that were changed with it, and for those whose steered names have
- *       changed. All other zones neither delay it nor wait for it. A start is one change of everything.
- *   N3  The reason why a publication was refused stays visible until one succeeds. The previous
- *       version stays in service.
- *   N4  Steering that was refused, or lacks a map that was never valid, delays only steered names.
- *   N5  Plans in force keep the endpoint numbers that they were published with, until the next
- *       publication has succeeded.
- *   N6  While a good table serves, new plans wait for the first outcomes, at most as long as a round
- *       of probes can take and never longer than SETTLE_MS_MAX: a restart must not answer with
- *       endpoints it knows nothing of. Zones wait only if they name a policy that is not in force.
- *   N7  Results that arrive together are published together: the first one schedules a call for the
- *       end of the turn, and while more are expected, publications are at least PUBLISH_INTERVAL_MS
- *       apart. A single result is published at the end of its turn.
- *   N8  Every publication contains every zone of the changes in force. A zone that is not loaded yet,
- *       or was never valid, is a placeholder that answers SERVFAIL. Otherwise an enclosing zone
- *       would deny its names with authority.
- *   N9  An expired zone is also a placeholder, even if it is compiled meanwhile, until it is
- *       reported valid again, or is no secondary any more. Then it is compiled again.
- *   N10 Endpoints in service are probed and judged until others replace them. They are probed
- *       beside those of a configuration whose steering is not published yet, or was refused.
- *   N11 A saved table follows verdicts as soon as N6 allows, and does not wait for what N2 waits for:
- *       its own steering is planned anew, on the regions of its own maps.
- *   N12 Until each target of a start has an outcome, but no longer than N6 allows, those that are up
- *       count as unknown like the others. Otherwise all clients would go to the first one.
- *   N13 A zone with a new ALIAS waits until the desired state has the hidden policies of that record.
- *   N14 If a policy in force gets a pool whose source or host name has not answered yet, the new steering
- *       waits for that, at most SOURCES_MS_MAX. So a pool changes over to discovery without a gap, and
- *       a saved table serves on while a lost store is fetched.
+ *   same-events-same-state  The result depends on the state and the event alone: no clock, no I/O, no
+ *       randomness. The control thread relies on this for its copy of what the failover thread has.
+ *   plans-keep-numbers  Plans in force keep the endpoint numbers that they were published with, until
+ *       others are committed.
+ *   probe-what-serves  Endpoints in service are probed and judged until others replace them, beside
+ *       those of a configuration whose steering is not published yet, or was refused.
+ *   first-round  Until each target of a start has an outcome, but no longer than `settleTime`, those that
+ *       are up count as unknown like the others. Otherwise all clients would go to the first one.
+ *   saved-table-follows  After the first round the rows of a saved table are planned in place, by its own
+ *       rules and on the regions of its own maps. That waits for no configuration and no publication.
  */
 
 import { unreachable } from "../base/assert.ts";
@@ -41,76 +21,39 @@ import { inheritTracks } from "../health/inherit.ts";
 import { planTargets } from "../health/targets.ts";
 import { keepTracks, observeOutcome, type Track } from "../health/track.ts";
 import type { ProbeTarget } from "../health/types.ts";
-import { zoneChanges } from "../resource/changes.ts";
-import type { DesiredState, PlainState } from "../resource/types.ts";
+import type { DesiredState } from "../resource/types.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import { countAnswers } from "./answers.ts";
 import { inheritStates } from "./delays.ts";
 import { recallTargets } from "./earlier.ts";
-import type { ControlEffect, TransitionNote } from "./effect.ts";
+import { noteEffect, type SteeringEffect, type TransitionNote } from "./effect.ts";
 import type {
-  Configured,
-  ControlEvent,
-  FilesChanged,
   Forced,
   LoadReported,
+  Prepare,
   ProbeReported,
-  PublicationDone,
+  SteeringEvent,
+  Wanted,
 } from "./event.ts";
 import { admitOutcome, follow, probedHere, takeFollowed } from "./following.ts";
 import { forcedTable, noteForced } from "./forced.ts";
 import { recallLearned } from "./learned.ts";
 import { ageLoads, createLoadTable, reportLoads, wantLoads } from "./loads.ts";
-import { judgeAll, noteOverload, replan, retime } from "./plan.ts";
-import {
-  callAgain,
-  noteEffect,
-  onTurnEnded,
-  publishFewer,
-  publishIfReady,
-  publishSaved,
-  publishUnsteered,
-  refusalNote,
-  savedPlanned,
-  settleTime,
-  takeSaved,
-} from "./publication.ts";
-import { noteRemovals } from "./removals.ts";
-import { retimedPolicies } from "./retime.ts";
-import { noteSigned } from "./signed-zones.ts";
-import { type ControlCore, served } from "./state.ts";
-import { onMapCompiled, wantMap, wantMaps } from "./wanted-maps.ts";
-import {
-  compileZones,
-  onZoneCompiled,
-  onZoneExpired,
-  onZoneSigned,
-  onZonesKnown,
-  wantZones,
-} from "./wanted-zones.ts";
-import { createZoneTable, putZone } from "./zone-table.ts";
+import { isFirstRound, judgeAll, noteOverload, planAll, replan, retime } from "./plan.ts";
+import { NOTHING_DESIRED, type SavedSteering, type SteeringCore, served } from "./state.ts";
 
-export const NOTHING_DESIRED: PlainState = {
-  pops: [],
-  pools: [],
-  probes: [],
-  maps: [],
-  policies: [],
-  keys: [],
-  remotes: [],
-  zones: [],
-};
+/** Beyond a round of probes: spread of first rounds and the way of the message. Milliseconds. */
+const SETTLE_SLACK_MS = 1500;
+/** A probe that may take minutes must not keep a changed policy waiting for minutes. */
+const SETTLE_MS_MAX = 5000;
 
-export function createCore(): ControlCore {
+export function createSteeringCore(): SteeringCore {
   const loadTable = createLoadTable();
   return {
-    revision: 0,
     desired: NOTHING_DESIRED,
     endpoints: indexEndpoints(NOTHING_DESIRED),
     targets: planTargets(NOTHING_DESIRED),
     tracks: new Map(),
-    signedVersions: new Map(),
-    signingFaults: new Map(),
     vantages: null,
     agreed: new Map(),
     places: [],
@@ -136,12 +79,10 @@ export function createCore(): ControlCore {
     delays: new Map(),
     ends: new Map(),
     serving: null,
-    heldBack: [],
     saved: null,
     probed: new Map(),
     recentLists: new Map(),
-    zones: createZoneTable(),
-    maps: new Map(),
+    mapFacts: new Map(),
     policies: new Map(),
     planned: {
       endpoints: indexEndpoints(NOTHING_DESIRED),
@@ -152,39 +93,22 @@ export function createCore(): ControlCore {
       balance: null,
       overloadedSince: null,
     },
-    steeringDirty: false,
-    hasStarted: false,
-    zonesDirty: false,
-    mayHaveUnwanted: true,
-    removed: new Set(),
-    settleBy: null,
+    prepared: null,
     firstRoundBy: null,
-    sourcesBy: null,
-    policiesInForce: new Set(),
-    publishing: null,
-    publishedAt: Number.NEGATIVE_INFINITY,
-    isPublishScheduled: false,
-    refusal: [],
-    steeringRefusal: [],
   };
 }
 
-export function step(core: ControlCore, event: ControlEvent): readonly ControlEffect[] {
+export function stepSteering(core: SteeringCore, event: SteeringEvent): readonly SteeringEffect[] {
   switch (event.kind) {
-    case "configured":
-      return onConfigured(core, event);
-    case "zone-compiled":
-      return onZoneCompiled(core, event);
-    case "zone-signed":
-      return onZoneSigned(core, event);
-    case "zones-known":
-      return onZonesKnown(core, event);
-    case "map-compiled":
-      return onMapCompiled(core, event);
-    case "files-changed":
-      return onFilesChanged(core, event);
-    case "zone-expired":
-      return onZoneExpired(core, event);
+    case "wanted":
+      return onWanted(core, event);
+    case "prepare":
+      return onPrepare(core, event);
+    case "commit":
+      return onCommit(core, event.now);
+    case "abort":
+      core.prepared = null;
+      return [];
     case "forced":
       return onForced(core, event);
     case "delays":
@@ -221,10 +145,6 @@ export function step(core: ControlCore, event: ControlEvent): readonly ControlEf
       return onProbeReported(core, event);
     case "load-reported":
       return onLoadReported(core, event);
-    case "publication-done":
-      return onPublicationDone(core, event);
-    case "turn-ended":
-      return onTurnEnded(core, event.now);
     case "tick":
       return onTick(core, event.now);
     default:
@@ -232,50 +152,35 @@ export function step(core: ControlCore, event: ControlEvent): readonly ControlEf
   }
 }
 
-function onConfigured(core: ControlCore, event: Configured): readonly ControlEffect[] {
-  const { state, now } = event;
-  const effects: ControlEffect[] = [];
+function onWanted(core: SteeringCore, event: Wanted): readonly SteeringEffect[] {
+  const { state, change, now } = event;
   const before = core.desired;
-  const differs = before !== state && !isSameSteering(before, state);
-  const retimed = differs ? retimedPolicies(core, state) : null;
-  const isOther = differs && retimed === null;
-  const inherited = takeWanted(core, state, isOther, now);
+  const inherited = takeWanted(core, state, change === "structure", now);
   const isFirst = before === NOTHING_DESIRED;
   const beliefs = isFirst ? recallTargets(core, event.earlier ?? [], now) : inherited;
   const saved = isFirst ? event.saved : null;
   if (saved) takeSaved(core, saved, !isSameSteering(saved.state, state));
-  core.ends = event.ends ?? new Map();
+  core.ends = event.ends;
   core.verdicts = [];
-  effects.push(probe(core, now, beliefs));
+  const effects = [probe(core, now, beliefs)];
   if (isFirst && event.recalled) recallLearned(core, event.recalled, event.earlier ?? [], now);
   effects.push(...follow(core, now));
   // What serves may have turned since the last tick.
   effects.push(...noteEffect(judgeAll(core, now)));
   if (isFirst) core.firstRoundBy = settleTime(core, now);
-  if (event.tableInForce && isFirst) {
-    core.settleBy = core.firstRoundBy;
-    core.policiesInForce = new Set(event.policiesInForce);
-    core.revision = event.revisionInForce ?? 0;
-  }
-
-  core.steeringDirty ||= isOther;
-  core.steeringRefusal = [];
-  effects.push(...wantMaps(core));
-  effects.push(...noteEffect(noteRemovals(before, state)));
   const forcedBefore = forcedTable(before, core.forced);
   const forced = forcedTable(state, core.forced);
   effects.push(...noteEffect(noteForced(forcedBefore, forced, "no longer configured")));
-  effects.push(...wantZones(core, zoneChanges(before, state), event.zonesInForce, isOther));
-  if (retimed !== null) effects.push(...planEffects(retime(core, now, retimed)));
-  return [...effects, ...publishIfReady(core, now)];
+  if (change === "structure" || change.length === 0) return effects;
+  return [...effects, ...planEffects(retime(core, now, change))];
 }
 
 /**
- * N10: takes the configuration that is wanted, and sets aside the one that serves if its steering
+ * probe-what-serves: takes the configuration that is wanted, and sets aside the one that serves if its steering
  * `isOther`. Gives what is believed of new targets because of what was asked before.
  */
 function takeWanted(
-  core: ControlCore,
+  core: SteeringCore,
   state: DesiredState,
   isOther: boolean,
   now: number,
@@ -291,7 +196,7 @@ function takeWanted(
     const { byProbes, delays, drains, ends } = core;
     const kept = { desired, endpoints, targets, byProbes, judged, verdicts, delays, drains, ends };
     const before = { ...kept, returns: new Map(returns) };
-    // A saved table serves before it has plans here (N11).
+    // A saved table serves before it has plans here.
     if (isOther && (core.policies.size > 0 || core.saved !== null)) core.serving = before;
   } else if (isSameSteering(core.serving.desired, state)) {
     core.returns = core.serving.returns;
@@ -306,12 +211,12 @@ function takeWanted(
   return new Map(beliefs);
 }
 
-/** N10: has everything asked that is wanted or serves, and forgets what was known of others. */
+/** probe-what-serves: has everything asked that is wanted or serves, and forgets what was known of others. */
 function probe(
-  core: ControlCore,
+  core: SteeringCore,
   now: number,
   beliefs?: ReadonlyMap<string, Track>,
-): ControlEffect {
+): SteeringEffect {
   const probed = new Map<string, ProbeTarget>();
   for (const { targets } of new Set([served(core), core])) {
     for (const target of targets.targets) probed.set(target.key, target);
@@ -327,23 +232,67 @@ function probe(
 }
 
 /** A drain changes words of plans and no structure. */
-function isSameSteering(before: DesiredState, state: DesiredState): boolean {
+export function isSameSteering(before: DesiredState, state: DesiredState): boolean {
   if (before === NOTHING_DESIRED) return false;
   const parts = ["pops", "pools", "maps", "policies"] as const;
   return parts.every((part) => sameValue(before[part], state[part], "drain"));
 }
 
-function onFilesChanged(core: ControlCore, event: FilesChanged): readonly ControlEffect[] {
-  const known = event.zones.flatMap((apex) => core.zones.get(apex)?.zone ?? []);
-  const zones = known.filter(({ forward }) => forward === undefined);
-  const maps = core.desired.maps.filter((map) => event.maps.includes(map.id));
-  const effects = compileZones(core, zones);
-  for (const map of maps) effects.push(wantMap(core, map));
-  return effects;
+/** `isOther`: something else is wanted by now, and what serves is judged beside it. */
+function takeSaved(core: SteeringCore, saved: SavedSteering, isOther: boolean): void {
+  core.saved = saved;
+  if (!isOther) return;
+  const { delays, drains } = core;
+  core.serving = {
+    desired: saved.state,
+    endpoints: indexEndpoints(saved.state),
+    targets: planTargets(saved.state),
+    byProbes: [],
+    judged: [],
+    verdicts: [],
+    returns: new Map(),
+    delays,
+    ends: new Map(),
+    drains,
+  };
+}
+
+/** The latest time at which the first outcome of every target should be there. */
+export function settleTime(core: SteeringCore, now: number): number | null {
+  let longest = 0;
+  for (const { probe } of core.targets.targets) {
+    longest = Math.max(longest, (probe.retries + 1) * (probe.timeoutMs + 150));
+  }
+  return longest === 0 ? null : now + Math.min(longest + SETTLE_SLACK_MS, SETTLE_MS_MAX);
+}
+
+function onPrepare(core: SteeringCore, { maps, now }: Prepare): readonly SteeringEffect[] {
+  const known = core.mapFacts;
+  core.mapFacts = new Map(
+    core.desired.maps.flatMap(({ id }) => {
+      const facts = maps.get(id) ?? known.get(id);
+      return facts === undefined ? [] : [[id, facts]];
+    }),
+  );
+  const notes = judgeAll(core, now);
+  core.prepared = planAll(core, now);
+  return noteEffect(notes);
+}
+
+function onCommit(core: SteeringCore, now: number): readonly SteeringEffect[] {
+  const { prepared, serving } = core;
+  core.policies = new Map(prepared!.policies);
+  core.planned = prepared!.planned;
+  core.prepared = null;
+  core.saved = null;
+  core.serving = null;
+  // Endpoints may have turned since they were prepared.
+  const turned = planEffects(replan(core, now));
+  return serving === null ? turned : [probe(core, now), ...turned];
 }
 
 /** In force at once: the verb that asked for it reports what is so. */
-function onForced(core: ControlCore, event: Forced): readonly ControlEffect[] {
+function onForced(core: SteeringCore, event: Forced): readonly SteeringEffect[] {
   const { states, why, now, unixMs } = event;
   core.unixOffsetMs = unixMs - now;
   const before = forcedTable(core.desired, core.forced);
@@ -353,7 +302,7 @@ function onForced(core: ControlCore, event: Forced): readonly ControlEffect[] {
   return [...noteEffect(notes), ...onTick(core, now)];
 }
 
-function onProbeReported(core: ControlCore, event: ProbeReported): readonly ControlEffect[] {
+function onProbeReported(core: SteeringCore, event: ProbeReported): readonly SteeringEffect[] {
   for (const outcome of event.outcomes) {
     const track = core.tracks.get(outcome.key);
     const rule = core.probed.get(outcome.key)?.probe;
@@ -364,82 +313,40 @@ function onProbeReported(core: ControlCore, event: ProbeReported): readonly Cont
   return [];
 }
 
-function onLoadReported(core: ControlCore, event: LoadReported): readonly ControlEffect[] {
+function onLoadReported(core: SteeringCore, event: LoadReported): readonly SteeringEffect[] {
   return noteEffect(reportLoads(core.loadTable, event.readings, event.now));
 }
 
-function onPublicationDone(core: ControlCore, event: PublicationDone): readonly ControlEffect[] {
-  const { publishing } = core;
-  core.publishing = null;
-  if (publishing?.isSaved === true) return savedPlanned(core, event, publishing.steering!);
-  const ofSteering = publishing !== null && publishing.steering !== null;
-  const wasRefused = core.refusal.length > 0;
-  if (ofSteering) core.steeringRefusal = event.faults;
-  core.refusal = core.steeringRefusal.length > 0 ? core.steeringRefusal : event.faults;
-  // The number was not used.
-  if (event.unchanged === true) core.revision -= 1;
-  if (publishing === null) return refusalNote(event.faults);
-  if (event.faults.length > 0) {
-    const { now } = event;
-    const rest = ofSteering ? publishUnsteered(core, now) : publishFewer(core, now, publishing);
-    return [...refusalNote(event.faults), ...rest];
-  }
-  for (const { zone, waiting } of publishing.put) {
-    noteSigned(core, zone.apex, waiting);
-    const record = core.zones.get(zone.apex);
-    if (record === undefined) continue;
-    // A newer result may have come meanwhile: it still waits.
-    const left = record.waiting === waiting ? null : record.waiting;
-    putZone(core.zones, zone.apex, {
-      ...record,
-      waiting: left,
-      inForce: true,
-      held: false,
-      serial: waiting!.serial,
-      owners: waiting!.ownerCount,
-    });
-  }
-  if (publishing.isAhead) return [];
-  for (const apex of core.removed) noteSigned(core, apex, null);
-  for (const apex of publishing.hold) {
-    const record = core.zones.get(apex);
-    if (record !== undefined) putZone(core.zones, apex, { ...record, held: true });
-  }
-  if (publishing.steering !== null) {
-    core.policies = new Map(publishing.steering.policies);
-    core.policiesInForce = new Set(core.policies.keys());
-    core.planned = publishing.steering.planned;
-    core.steeringDirty = false;
-    core.hasStarted = true;
-    core.sourcesBy = null;
-    core.saved = null;
-  }
-  if (core.zonesDirty || publishing.steering !== null) core.mayHaveUnwanted = false;
-  core.zonesDirty = false;
-  core.removed.clear();
-  // N3: those that were left out get their refusal again.
-  if (wasRefused && core.refusal.length === 0 && core.zones.waiting.size > 0 && !ofSteering)
-    return callAgain(core);
-  if (publishing.steering === null || core.serving === null) return [];
-  core.serving = null;
-  return [probe(core, event.now)];
-}
-
-/** Leases, verdicts, plans; and what waited for outcomes or for company. */
-function onTick(core: ControlCore, now: number): readonly ControlEffect[] {
+/** Leases, verdicts, plans. */
+function onTick(core: SteeringCore, now: number): readonly SteeringEffect[] {
   const effects = follow(core, now);
   const notes = [...ageLoads(core.loadTable, now), ...judgeAll(core, now)];
-  const isRefused = core.refusal.length > 0;
-  const published = isRefused ? publishSaved(core, now) : publishIfReady(core, now);
-  if (published.length > 0) return [...effects, ...noteEffect(notes), ...published];
-  return [...effects, ...planEffects(replan(core, now), notes)];
+  return [...effects, ...planEffects(planSaved(core, now) ?? replan(core, now), notes)];
+}
+
+/** saved-table-follows. Gives all groups and rows, once. */
+function planSaved(core: SteeringCore, now: number): ReturnType<typeof replan> | null {
+  const { saved, following } = core;
+  const awaitsCluster = following !== null && following.latest === null && following.alone === null;
+  if (saved === null || isFirstRound(core, now) || awaitsCluster) return null;
+  const { policies, planned } = planAll(core, now, served(core), (map) => saved.regions.get(map)!);
+  core.saved = null;
+  core.policies = new Map(policies);
+  core.planned = planned;
+  return {
+    groups: planned.strengths.map(({ shares }, group) => ({ group, shares })),
+    rows: [...policies].flatMap(([policy, { rows }]) =>
+      rows.map((content, region) => ({ policy, region, content })),
+    ),
+    notes: [],
+  };
 }
 
 /** The notes of the plans follow `earlier` ones. */
 function planEffects(
   { groups, rows, notes }: ReturnType<typeof replan>,
   earlier: readonly TransitionNote[] = [],
-): ControlEffect[] {
+): SteeringEffect[] {
   const noted = noteEffect([...earlier, ...notes]);
   return groups.length + rows.length > 0
     ? [{ kind: "write-plans", groups, rows }, ...noted]

@@ -19,7 +19,7 @@ import type { RegionBranch, RegionPlan } from "../steer/region-plan.ts";
 import type { Strength } from "../steer/strength.ts";
 import type { Destination } from "./documents.ts";
 import { popsNearTarget } from "./endpoint-summary.ts";
-import type { ControlCore, PolicyRecord } from "./state.ts";
+import type { PolicyRecord, SteeringCore } from "./state.ts";
 import { roundRate } from "./traffic.ts";
 
 type Reason = Pick<Destination, "why" | "detail">;
@@ -35,7 +35,7 @@ export interface RegionGroups {
 }
 
 /** Destinations of a policy in force, that of most regions first; null if there is no such policy. */
-export function destinationsOf(core: ControlCore, policy: string): readonly Destination[] | null {
+export function destinationsOf(core: SteeringCore, policy: string): readonly Destination[] | null {
   const found = groupRegions(core, policy);
   return found && withTraffic(found, null);
 }
@@ -61,7 +61,7 @@ export function withTraffic(
   });
 }
 
-export function groupRegions(core: ControlCore, policy: string): RegionGroups | null {
+export function groupRegions(core: SteeringCore, policy: string): RegionGroups | null {
   const record = core.policies.get(policy);
   if (record === undefined || isBranch(policy)) return null;
   const partsOf = createParts(core);
@@ -97,7 +97,7 @@ export function groupRegions(core: ControlCore, policy: string): RegionGroups | 
 }
 
 /** The destination of one region, also within a branch. */
-export function destinationAt(core: ControlCore, record: PolicyRecord, region: number) {
+export function destinationAt(core: SteeringCore, record: PolicyRecord, region: number) {
   const row = rowsInForce(core.policies, record)[region]!;
   return describe(core, record, region, row, createParts(core), createIsFull(core));
 }
@@ -105,7 +105,7 @@ export function destinationAt(core: ControlCore, record: PolicyRecord, region: n
 type IsFull = (pop: string) => boolean;
 
 /** Reads the loads only if clients have moved. */
-function createIsFull(core: ControlCore): IsFull {
+function createIsFull(core: SteeringCore): IsFull {
   let near: ReadonlyMap<string, unknown> | undefined;
   return (pop) => {
     near ??= popsNearTarget(core);
@@ -114,7 +114,7 @@ function createIsFull(core: ControlCore): IsFull {
 }
 
 function describe(
-  core: ControlCore,
+  core: SteeringCore,
   record: PolicyRecord,
   region: number,
   row: RegionPlan,
@@ -153,13 +153,13 @@ const FAMILIES = [
  * Gives the weights of POPs in a plan, for answers of the endpointFlags `flag`. What a group gives to each
  * POP is summed up once.
  */
-export function createPopWeights(core: Pick<ControlCore, "planned">) {
+export function createPopWeights(core: Pick<SteeringCore, "planned">) {
   return createWeights(core, ({ pop }) => pop.id);
 }
 
 /** The same for other sets of endpoints than POPs. */
 export function createWeights(
-  { planned }: Pick<ControlCore, "planned">,
+  { planned }: Pick<SteeringCore, "planned">,
   setOf: (endpoint: IndexedEndpoint) => string,
 ) {
   const { endpoints, groups, strengths } = planned;
@@ -218,7 +218,7 @@ export function rowsInForce(
 }
 
 /** Gives the parts of POPs in a plan. */
-function createParts(core: ControlCore) {
+function createParts(core: SteeringCore) {
   const weightsOf = createPopWeights(core);
   return ({ allDown }: Policy, plan: RegionPlan): Destination["pops"] => {
     if (plan.state === planStates.ALL_DOWN && allDown !== "all") return [];
@@ -249,7 +249,7 @@ function sameParts(a: Destination["pops"], b: Destination["pops"]): boolean {
 }
 
 function reasonOf(
-  { planned }: ControlCore,
+  { planned }: SteeringCore,
   { structure, plans, rows }: PolicyRecord,
   region: number,
   pops: Destination["pops"],

@@ -16,7 +16,7 @@ import type { AgreedTrack } from "../health/agree.ts";
 import type { PlaceStatuses } from "../health/speakers.ts";
 import { askedPart } from "../health/targets.ts";
 import { newTrack, type Track } from "../health/track.ts";
-import type { ControlCore } from "./state.ts";
+import type { SteeringCore } from "./state.ts";
 
 /** A target that was down, that has recovered lately, or of which regions believe different things. */
 export interface EarlierTarget {
@@ -31,7 +31,7 @@ export interface EarlierTarget {
 const RETURN_MS_MAX = 86_400_000;
 
 /** What a server after this one is to know, in the order of the targets. */
-export function targetsToRemember(core: ControlCore, now: number): readonly EarlierTarget[] {
+export function targetsToRemember(core: SteeringCore, now: number): readonly EarlierTarget[] {
   const { tracks, agreed, following, earlierPlaces } = core;
   const rows: EarlierTarget[] = [];
   for (const [target, own] of tracks) {
@@ -54,7 +54,7 @@ function wasDown({ status, fallen }: Track): boolean {
 
 /** Gives the first tracks of a start. Call it when the targets are planned. */
 export function recallTargets(
-  core: ControlCore,
+  core: SteeringCore,
   earlier: readonly EarlierTarget[],
   now: number,
 ): ReadonlyMap<string, Track> {
@@ -84,9 +84,9 @@ export function recallTargets(
 
 /** What was agreed on last, with what regions believed before the start. `isCutOff`: E2. */
 export function agreedBefore(
-  { agreed, earlierPlaces, tracks }: Pick<ControlCore, "agreed" | "earlierPlaces" | "tracks">,
+  { agreed, earlierPlaces, tracks }: Pick<SteeringCore, "agreed" | "earlierPlaces" | "tracks">,
   isCutOff: boolean,
-): ControlCore["agreed"] {
+): SteeringCore["agreed"] {
   if (earlierPlaces.size === 0) return agreed;
   const before = new Map(agreed);
   for (const [target, places] of earlierPlaces) {
@@ -100,7 +100,7 @@ export function agreedBefore(
 }
 
 /** Call when enough other servers report: from the first outcome on, the new beliefs count. */
-export function forgetEarlierPlaces(core: ControlCore): void {
+export function forgetEarlierPlaces(core: SteeringCore): void {
   if (core.earlierPlaces.size === 0) return;
   core.earlierPlaces = new Map(
     [...core.earlierPlaces].filter(([target]) => core.tracks.get(target)?.status === "unknown"),

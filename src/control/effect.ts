@@ -1,16 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * The effects that the control plane can request. No effect relies on an earlier one having
- * finished: a dependent effect is requested when the event arrives that reports the end of the
- * first.
- */
+/** What health and plans ask for after an event. */
 import type { ProbeTarget } from "../health/types.ts";
-import type { DesiredState, GeoMap, Policy, Pop, Zone } from "../resource/types.ts";
+import type { Policy } from "../resource/types.ts";
 import type { RegionBranch, RegionEntry } from "../steer/region-plan.ts";
 import type { MemberShare } from "../steer/strength.ts";
-import type { BuiltMap } from "../table/build-map.ts";
 import type { GroupMember } from "../table/groups.ts";
-import type { ReadyZone } from "../table/packed-zone.ts";
 import type { PlanRule } from "../table/plans.ts";
 
 /** The current row of one region. */
@@ -53,12 +47,8 @@ export interface GroupChange {
   readonly shares: readonly MemberShare[];
 }
 
-/** Steering that is to be in force: all policies with their plans. */
-export interface SteeringChange {
-  readonly state: Pick<DesiredState, "pops" | "pools" | "policies">;
-  /** All maps; null: those of the table. */
-  readonly maps: readonly BuiltMap[] | null;
-  /** By the numbers that the plans name them by. */
+/** All plans that are to be in force, and the groups that they name by their numbers. */
+export interface PlansChange {
   readonly groups: readonly GroupContent[];
   readonly policies: readonly PolicyPlans[];
 }
@@ -81,27 +71,22 @@ export interface TransitionNote {
   readonly reason: string;
 }
 
-export type ControlEffect =
-  | { readonly kind: "compile-zones"; readonly zones: readonly Zone[] }
-  | { readonly kind: "compile-map"; readonly map: GeoMap; readonly pops: readonly Pop[] }
+export type SteeringEffect =
   | { readonly kind: "probe"; readonly targets: readonly ProbeTarget[] }
-  | {
-      readonly kind: "publish";
-      /** Apexes of zones without data: a placeholder keeps a zone around them from answering. */
-      readonly hold: readonly string[];
-      readonly revision: number;
-      readonly put: readonly ReadyZone[];
-      /** Apexes in text form of zones that are to be gone. */
-      readonly remove: readonly string[];
-      /** Unless it is null, so is every zone that is not listed here. */
-      readonly keep: readonly string[] | null;
-      readonly steering: SteeringChange | null;
-    }
-  /** An event `turn-ended` is wanted: after all events that are at hand, or so much later. */
-  | { readonly kind: "call-again"; readonly afterMs: number }
   | {
       readonly kind: "write-plans";
       readonly groups: readonly GroupChange[];
       readonly rows: readonly RowChange[];
     }
-  | { readonly kind: "note"; readonly notes: readonly TransitionNote[] };
+  | NoteEffect;
+
+export interface NoteEffect {
+  readonly kind: "note";
+  readonly notes: readonly TransitionNote[];
+  /** When it happened, by the clock of events. Not given: just now. */
+  readonly at?: number;
+}
+
+export function noteEffect(notes: readonly TransitionNote[]): NoteEffect[] {
+  return notes.length === 0 ? [] : [{ kind: "note", notes }];
+}

@@ -2,7 +2,7 @@
 /** Health and load of several endpoints together, such as those of a POP or a pool. */
 import type { IndexedEndpoint } from "../steer/endpoints.ts";
 import type { EndpointCounts } from "./documents.ts";
-import { type ControlCore, served } from "./state.ts";
+import { type SteeringCore, served } from "./state.ts";
 
 export interface EndpointSummary {
   readonly endpoints: EndpointCounts;
@@ -11,7 +11,7 @@ export interface EndpointSummary {
 }
 
 /** `indices`: of the endpoints that are served. A host name counts once, not for each address. */
-export function summaryOf(core: ControlCore, indices: readonly number[]): EndpointSummary {
+export function summaryOf(core: SteeringCore, indices: readonly number[]): EndpointSummary {
   const { endpoints: index, verdicts } = served(core);
   const own = indices.filter((i) => index.endpoints[i]!.parent === undefined);
   const counts = { up: 0, degraded: 0, down: 0, unknown: 0, draining: 0, forced: 0 };
@@ -46,7 +46,7 @@ interface PoolLoad {
 }
 
 /** Only these POPs may be called full. Each has its fullest pool of those near their target. */
-export function popsNearTarget(core: ControlCore): ReadonlyMap<string, PoolLoad> {
+export function popsNearTarget(core: SteeringCore): ReadonlyMap<string, PoolLoad> {
   const fullest = new Map<string, PoolLoad>();
   if (core.loads.size === 0) return fullest;
   const { endpoints: index, verdicts } = core.planned;
@@ -65,7 +65,7 @@ export function popsNearTarget(core: ControlCore): ReadonlyMap<string, PoolLoad>
 }
 
 /** Load ÷ capacity of the scarcest resource; 0 without reports. */
-function ratioOf({ loads }: ControlCore, endpoints: readonly IndexedEndpoint[]): number {
+function ratioOf({ loads }: SteeringCore, endpoints: readonly IndexedEndpoint[]): number {
   const sums = new Map<string, readonly [load: number, capacity: number]>();
   for (const { id, endpoint } of endpoints) {
     const fact = loads.get(id);

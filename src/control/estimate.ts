@@ -5,7 +5,7 @@ import type { Balance } from "../steer/balance.ts";
 import type { Trust } from "../steer/demand.ts";
 import { learnedOf } from "../steer/learned.ts";
 import type { PolicyStructure } from "../steer/lines.ts";
-import type { ControlCore, SharedEstimate } from "./state.ts";
+import type { SharedEstimate, SteeringCore } from "./state.ts";
 
 /** An estimate is sent every few seconds to hundreds of followers. */
 const SHARED_ROWS_MAX = 10_000;
@@ -18,7 +18,7 @@ function canShare({ rowCount, structures, shares, rows }: Balance): boolean {
 }
 
 /** For the other servers; null if there is none to share. */
-export function estimateOf(core: ControlCore, server: string): SharedEstimate | null {
+export function estimateOf(core: SteeringCore, server: string): SharedEstimate | null {
   const { balance, relief, endpoints } = core.planned;
   if (balance === null || core.loads.size === 0 || !canShare(balance)) return null;
   const relieved = [...(relief ?? [])].flatMap((steps, i) =>
@@ -29,7 +29,7 @@ export function estimateOf(core: ControlCore, server: string): SharedEstimate | 
 }
 
 /** By policy with load: the answers of this server in the last step, by run of regions. */
-export function ownAnswers({ answered, planned }: ControlCore): ReadonlyMap<string, Float32Array> {
+export function ownAnswers({ answered, planned }: SteeringCore): ReadonlyMap<string, Float32Array> {
   const found = new Map<string, Float32Array>();
   const { balance } = planned;
   balance?.structures.forEach(({ policy }, i) => {
@@ -57,7 +57,7 @@ export interface DoubtedSite {
 /** By `pool@pop`. */
 export function doubtedSites({
   planned: { balance },
-}: ControlCore): ReadonlyMap<string, DoubtedSite> {
+}: SteeringCore): ReadonlyMap<string, DoubtedSite> {
   const found = new Map<string, DoubtedSite>();
   balance?.demand.trust.forEach(({ cause, estimate }, site) => {
     if (cause === null) return;

@@ -1,95 +1,55 @@
 // SPDX-License-Identifier: Apache-2.0
-/** What can happen to the control plane. Every event carries the time; the core has no clock. */
+/** What can happen to health and plans. Every event carries the time; the core has no clock. */
 
-import type { Fault } from "../base/faults.ts";
-import type { Latency } from "../geo/latency.ts";
-import type { Region } from "../geo/types.ts";
 import type { EndpointDelays } from "../health/delay.ts";
 import type { LoadReading, Outcome, Vantages } from "../health/types.ts";
 import type { ForcedState } from "../health/verdict.ts";
-import type { DesiredState } from "../resource/types.ts";
-import type { BuiltMap } from "../table/build-map.ts";
-import type { ReadyZone } from "../table/packed-zone.ts";
+import type { DesiredState, Policy } from "../resource/types.ts";
 import type { EarlierTarget } from "./earlier.ts";
 import type { Recalled } from "./learned.ts";
 import type {
   Followed,
   GatheredAnswers,
+  MapFacts,
   MeasuredLatencies,
   SavedSteering,
   SharedEstimate,
 } from "./state.ts";
 import type { Unreached } from "./unreached.ts";
 
-/** A new configuration, complete and checked. */
-export interface Configured {
-  readonly kind: "configured";
-  readonly now: number;
-  readonly state: DesiredState;
-  /** A table that can serve is in force already: a restart, or the saved table. */
-  readonly tableInForce: boolean;
-  /** Serials of the zones in that table by apex; a zone among them serves though its file is bad. */
-  readonly zonesInForce?: Pick<ReadonlyMap<string, number>, "get">;
-  /** Ids of the policies in that table: zones may name them before the new steering is published. */
-  readonly policiesInForce?: Iterable<string>;
-  /** By endpoint: when it goes out of service by its schedule (plannedEnds of src/resource/periods.ts). */
-  readonly ends?: ReadonlyMap<string, number>;
-  /** Revision of that table: the next one follows it. */
-  readonly revisionInForce?: number;
-  /** What that table steers by, if it is known. */
+/** What a start knows from the server before it. Only the first state takes it. */
+export interface Restored {
+  /** What the table in force steers by, if its rows may be planned in place. */
   readonly saved?: SavedSteering | null;
-  /** What a server before this one has remembered; only the first configuration takes it. */
+  /** What that server has remembered of targets. */
   readonly earlier?: readonly EarlierTarget[];
-  /** The same for what it has learned. */
+  /** What it has learned. */
   readonly recalled?: Recalled | null;
 }
 
-/** A zone was compiled, or could not be (`built` null: faults give the reason). */
-export interface ZoneCompiled {
-  readonly kind: "zone-compiled";
+/** These endpoints are to be probed and judged. Their plans come with `prepare`. */
+export interface Wanted extends Restored {
+  readonly kind: "wanted";
   readonly now: number;
-  readonly apex: string;
-  readonly built: ReadyZone | null;
-  readonly faults: readonly Fault[];
-  /** It is what was served, with updates on top: its file is as good or bad as before. */
-  readonly updated?: boolean;
+  readonly state: DesiredState;
+  /** By endpoint: when it goes out of service by its schedule (plannedEnds of src/resource/periods.ts). */
+  readonly ends: ReadonlyMap<string, number>;
+  /** `structure`: it needs a publication. Otherwise the policies that only have other TTLs. */
+  readonly change: "structure" | readonly Policy[];
 }
 
-/** These zones need no compiling: what serves was compiled from their files as they are. */
-export interface ZonesKnown {
-  readonly kind: "zones-known";
+/** Makes the plans of what is wanted, beside those in force. */
+export interface Prepare {
+  readonly kind: "prepare";
   readonly now: number;
-  readonly zones: readonly {
-    readonly apex: string;
-    readonly owners: number;
-    readonly faults: readonly Fault[];
-  }[];
+  /** Those that differ from `mapFacts`. */
+  readonly maps: ReadonlyMap<string, MapFacts>;
 }
 
-export interface MapCompiled {
-  readonly kind: "map-compiled";
+/** The prepared plans take the place of those in force, or are dropped. */
+export interface PreparedEnded {
+  readonly kind: "commit" | "abort";
   readonly now: number;
-  readonly id: string;
-  readonly built: BuiltMap | null;
-  readonly regions: readonly Region[];
-  readonly latencies?: readonly Latency[];
-  readonly faults: readonly Fault[];
-}
-
-/** Files of these zones or maps changed on disk. */
-export interface FilesChanged {
-  readonly kind: "files-changed";
-  readonly now: number;
-  readonly zones: readonly string[];
-  readonly maps: readonly string[];
-}
-
-/** A secondary's data may be served no longer, or may be again (RFC 1035 §3.3.13). */
-export interface ZoneExpired {
-  readonly kind: "zone-expired";
-  readonly now: number;
-  readonly apex: string;
-  readonly expired: boolean;
 }
 
 /** What operators force by verbs: the whole list, each subject once. */
@@ -144,15 +104,6 @@ export interface LoadReported {
   readonly readings: readonly LoadReading[];
 }
 
-/** The publisher carried out or refused what it was asked for. */
-export interface PublicationDone {
-  readonly kind: "publication-done";
-  readonly now: number;
-  readonly faults: readonly Fault[];
-  /** The table was the same already: its revision stays. */
-  readonly unchanged?: boolean;
-}
-
 /** Answers since the policy's words were taken, by run of neighbouring regions; every few seconds. */
 export interface AnswersCounted {
   readonly kind: "answers-counted";
@@ -195,36 +146,15 @@ export interface Overloaded {
   readonly since: number | null;
 }
 
-/** What an effect `call-again` asked for. */
-export interface TurnEnded {
-  readonly kind: "turn-ended";
-  readonly now: number;
-}
-
 export interface Tick {
   readonly kind: "tick";
   readonly now: number;
 }
 
-/** The version of a zone that is in force, or waits, was signed again. */
-export interface ZoneSigned {
-  readonly kind: "zone-signed";
-  readonly now: number;
-  readonly apex: string;
-  /** Null: nothing new is to be published. */
-  readonly built: ReadyZone | null;
-  /** Why it is not signed for all that is wanted. */
-  readonly fault: Fault | null;
-}
-
-export type ControlEvent =
-  | ZoneSigned
-  | Configured
-  | ZoneCompiled
-  | ZonesKnown
-  | MapCompiled
-  | FilesChanged
-  | ZoneExpired
+export type SteeringEvent =
+  | Wanted
+  | Prepare
+  | PreparedEnded
   | Forced
   | DelaysChanged
   | ProbeReported
@@ -232,12 +162,10 @@ export type ControlEvent =
   | VantagesReported
   | FollowedUpdate
   | LoadReported
-  | PublicationDone
   | AnswersCounted
   | AnswersGathered
   | EstimateShared
   | RegionsScored
   | LatenciesMeasured
   | Overloaded
-  | TurnEnded
   | Tick;

@@ -31,13 +31,13 @@ import { rememberList } from "../health/recent-lists.ts";
 import type { Track } from "../health/track.ts";
 import type { Outcome, ProbeTarget } from "../health/types.ts";
 import { doubtTargets, type GuardedWay } from "../revision/guard.ts";
-import type { ControlEffect, TransitionNote } from "./effect.ts";
+import type { SteeringEffect, TransitionNote } from "./effect.ts";
 import { forcedFor, forcedTable } from "./forced.ts";
 import {
-  type ControlCore,
   type Followed,
   type FollowedRegions,
   type Following,
+  type SteeringCore,
   served,
 } from "./state.ts";
 
@@ -62,12 +62,12 @@ export const LOADS_FRESH_MS = 600_000;
 export const LOADS_FADE_MS = 1_800_000;
 
 /** From now on this server follows a cluster; `latest` null: from which nothing has come yet. */
-export function takeFollowed(core: ControlCore, latest: Followed | null): void {
+export function takeFollowed(core: SteeringCore, latest: Followed | null): void {
   core.following = { ...(core.following ?? NOTHING_FOLLOWED), latest, takenFor: null };
 }
 
 /** Lets the regions of the cluster count as if this server had agreed on them with others. */
-export function agreeWithFollowed(core: ControlCore): void {
+export function agreeWithFollowed(core: SteeringCore): void {
   const { following } = core;
   // What this server probes by itself is no matter of regions.
   const regions = following === null || following.alone?.size ? null : following.regions;
@@ -82,7 +82,7 @@ export function agreeWithFollowed(core: ControlCore): void {
 }
 
 /** What the prober of this server asks (W4, W5). */
-export function probedHere(core: ControlCore): readonly ProbeTarget[] {
+export function probedHere(core: SteeringCore): readonly ProbeTarget[] {
   const { following, loadTable, probed } = core;
   const targets = [...probed.values()];
   if (following?.alone) return targets;
@@ -93,7 +93,7 @@ export function probedHere(core: ControlCore): readonly ProbeTarget[] {
 }
 
 /** Whether the outcome of an own probe counts. It may answer what was in doubt a moment ago. */
-export function admitOutcome(core: ControlCore, outcome: Outcome): boolean {
+export function admitOutcome(core: SteeringCore, outcome: Outcome): boolean {
   const { following, probed } = core;
   if (following === null || isPushed(outcome.key)) return true;
   const { alone, doubted } = following;
@@ -115,7 +115,7 @@ export function admitOutcome(core: ControlCore, outcome: Outcome): boolean {
 }
 
 /** Takes over what is new, and asks for the probes that it takes. */
-export function follow(core: ControlCore, now: number): ControlEffect[] {
+export function follow(core: SteeringCore, now: number): SteeringEffect[] {
   if (core.following === null) return [];
   const notes = [...(takeOver(core, now) ? [doubtNote(core)] : []), ...checkAge(core, now)];
   if (notes.length === 0) return [];
@@ -128,7 +128,7 @@ export function follow(core: ControlCore, now: number): ControlEffect[] {
 const ABOUT = { subject: "table", name: "health of the cluster" } as const;
 
 /** W5. Gives a note if that begins or ends. */
-function checkAge(core: ControlCore, now: number): readonly TransitionNote[] {
+function checkAge(core: SteeringCore, now: number): readonly TransitionNote[] {
   const following = core.following!;
   if (following.oldAt === null) {
     if (core.probed.size > 0) core.following = { ...following, oldAt: now + HEALTH_OLD_MS };
@@ -142,7 +142,7 @@ function checkAge(core: ControlCore, now: number): readonly TransitionNote[] {
     : [{ ...ABOUT, from: "old", to: "current", reason: "this server goes by the cluster again" }];
 }
 
-function doubtNote(core: ControlCore): TransitionNote {
+function doubtNote(core: SteeringCore): TransitionNote {
   const { size } = core.following!.doubted;
   const doubted = `${size} failures in doubt`;
   const reason = "a pool would lose too many endpoints at once: this server probes them";
@@ -152,7 +152,7 @@ function doubtNote(core: ControlCore): TransitionNote {
 }
 
 /** True if other targets are in doubt than before. */
-function takeOver(core: ControlCore, now: number): boolean {
+function takeOver(core: SteeringCore, now: number): boolean {
   const { following } = core;
   if (following === null || following.latest === null) return false;
   const { latest, takenFor, doubted } = following;
@@ -206,7 +206,7 @@ function regionsOf(
 }
 
 /** The list of targets with this digest: of all, of one of two configurations, or a recent one; null if none has it. */
-function keysOf(core: ControlCore, digest: string): readonly string[] | null {
+function keysOf(core: SteeringCore, digest: string): readonly string[] | null {
   rememberList(core.recentLists, targetList(core.probed));
   const recent = core.recentLists.get(digest);
   if (recent !== undefined) return recent;
@@ -230,7 +230,7 @@ function readStatuses(keys: readonly string[], statuses: string): Map<string, Tr
 }
 
 function doubtsOf(
-  core: ControlCore,
+  core: SteeringCore,
   wanted: ReadonlyMap<string, Track["status"]>,
   isOtherList: boolean,
 ): ReadonlySet<string> {
@@ -245,7 +245,7 @@ function doubtsOf(
 }
 
 /** W3: endpoints that are not forced, in each of their families. */
-function waysOf(core: ControlCore): readonly GuardedWay[] {
+function waysOf(core: SteeringCore): readonly GuardedWay[] {
   const { desired, endpoints, targets, drains } = served(core);
   const forced = forcedTable(desired, core.forced, drains);
   return endpoints.endpoints.flatMap((one): readonly GuardedWay[] => {
@@ -266,7 +266,11 @@ function waysOf(core: ControlCore): readonly GuardedWay[] {
   });
 }
 
-function write(core: ControlCore, wanted: ReadonlyMap<string, Track["status"]>, now: number): void {
+function write(
+  core: SteeringCore,
+  wanted: ReadonlyMap<string, Track["status"]>,
+  now: number,
+): void {
   for (const [key, status] of wanted) {
     const track = core.tracks.get(key);
     if (track !== undefined) core.tracks.set(key, reportedTrack(track, status, now));
@@ -295,7 +299,7 @@ function reportedTrack(track: Track, status: Track["status"], now: number): Trac
 }
 
 /** W1. */
-function takeLoads(core: ControlCore, { beliefs, at }: Followed, now: number): void {
+function takeLoads(core: SteeringCore, { beliefs, at }: Followed, now: number): void {
   const { facts, draining, plan } = core.loadTable;
   const { loads } = beliefs;
   const read = loads === null ? null : unpackLoads(plan.endpoints.keys(), loads);

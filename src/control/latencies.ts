@@ -23,12 +23,13 @@
  *   Y5  A report of a browser is refused whole if one of its figures is far less than light needs: it is
  *       false, or its user is not where the map says.
  */
+
 import { distanceKm } from "../geo/distance.ts";
 import type { clientSources } from "../geo/latency.ts";
 import type { Region } from "../geo/types.ts";
 import { leastMs } from "../steer/score.ts";
 import type { LatencyDocument } from "./documents.ts";
-import type { ControlCore, MeasuredLatencies } from "./state.ts";
+import type { MapFacts, MeasuredLatencies, SteeringCore } from "./state.ts";
 
 /** Below it a median is the luck of a few. */
 const NETWORKS_MIN = 20;
@@ -122,7 +123,7 @@ function pairOf({ pairs }: LatencyTable, { map, region, pop, source }: LatencyPa
 
 /** Y5 */
 export function isImpossible(
-  { maps, desired }: Pick<ControlCore, "maps" | "desired">,
+  { maps, desired }: CompiledMaps,
   { map, region }: Pick<LatencyPair, "map" | "region">,
   report: readonly { readonly pop: string; readonly ms: number }[],
 ): boolean {
@@ -212,13 +213,13 @@ export function knownLatencies({ pairs }: LatencyTable): readonly MeasuredLatenc
 /** Where the latency between a region and a POP is looked up, the first one first. */
 const lookups = {
   browsers: ({ measured }, map, key) => measured.browsers.get(map)?.get(key),
-  list: ({ maps }, map, key) => maps.get(map)?.latencies.get(key),
+  list: ({ mapFacts }, map, key) => mapFacts.get(map)?.latencies.get(key),
   agents: ({ measured }, map, key) => measured.agents.get(map)?.get(key),
-} satisfies Record<string, (core: ControlCore, map: string, key: string) => number | undefined>;
+} satisfies Record<string, (core: SteeringCore, map: string, key: string) => number | undefined>;
 
 /** As clients have measured it; null if none has. */
 export function clientLatency(
-  core: ControlCore,
+  core: SteeringCore,
   map: string,
   region: string,
   pop: string,
@@ -236,7 +237,7 @@ const LOOKUPS = Object.keys(lookups) as readonly (keyof typeof lookups)[];
 /** The same for steering. */
 export function latencyMatrices(
   table: LatencyTable,
-  { maps, desired }: Pick<ControlCore, "maps" | "desired">,
+  { maps, desired }: CompiledMaps,
 ): Omit<MeasuredLatencies, "probes"> {
   const matrices = {
     browsers: new Map<string, Map<string, number>>(),
@@ -260,4 +261,8 @@ export function latencyMatrices(
     matrices[source].set(map, ofMap.set(`${region} ${pop}`, counted));
   }
   return matrices;
+}
+
+interface CompiledMaps extends Pick<SteeringCore, "desired"> {
+  readonly maps: ReadonlyMap<string, MapFacts>;
 }

@@ -19,7 +19,7 @@ import type { PlacedLatencies } from "../health/types.ts";
 import { type LearnedBalance, learnedOf } from "../steer/learned.ts";
 import type { EarlierTarget } from "./earlier.ts";
 import { type LearnedLoad, learnedLoads, recallLoads } from "./loads.ts";
-import { type ControlCore, served } from "./state.ts";
+import { type SteeringCore, served } from "./state.ts";
 
 /** R1. Milliseconds. */
 const GAP_MS_MAX = 30_000;
@@ -61,7 +61,7 @@ export interface Recalled {
   readonly ageMs: number;
 }
 
-export function learnedBy(core: ControlCore, now: number): Learned {
+export function learnedBy(core: SteeringCore, now: number): Learned {
   const { balance } = core.planned;
   // A server that follows a cluster keeps the table of the cluster instead.
   const tracks = core.following === null ? [...core.tracks] : [];
@@ -87,14 +87,14 @@ export function learnedBy(core: ControlCore, now: number): Learned {
 }
 
 /** The balance of the server before, until this one has its own or it is too old. */
-export function earlierBalanceOf(core: ControlCore, now: number): LearnedBalance | null {
+export function earlierBalanceOf(core: SteeringCore, now: number): LearnedBalance | null {
   const { earlierBalance: earlier } = core;
   return earlier !== null && now < earlier.until ? earlier.balance : null;
 }
 
 /** To be called once, when the targets and loads of the first configuration are known. */
 export function recallLearned(
-  core: ControlCore,
+  core: SteeringCore,
   { learned, ageMs }: Recalled,
   earlier: readonly EarlierTarget[],
   now: number,

@@ -31,7 +31,7 @@ import {
 import { endpointFlags } from "../layout/table.ts";
 import { familiesOf } from "../steer/endpoints.ts";
 import { downForOf, downForText } from "./endpoint-status.ts";
-import type { ControlCore, Judged } from "./state.ts";
+import type { Judged, SteeringCore } from "./state.ts";
 
 type Agreed = ReadonlyMap<string, AgreedTrack>;
 
@@ -154,7 +154,7 @@ function keepFamilies(
 }
 
 /** Places for which too few servers speak to decide anything. */
-export function placeWarnings({ vantages }: Pick<ControlCore, "vantages">): readonly string[] {
+export function placeWarnings({ vantages }: Pick<SteeringCore, "vantages">): readonly string[] {
   if (vantages === null || isCutOff(vantages)) return [];
   return listSpeakers(vantages).flatMap(({ place, servers }) =>
     servers.length > 1 || place === ELSEWHERE

@@ -9,8 +9,12 @@ import { bundleRings } from "../steer/bundles.ts";
 import { familiesOf } from "../steer/endpoints.ts";
 import type { Group } from "../steer/groups.ts";
 import type { PlanRule } from "../table/plans.ts";
-import type { GroupContent, PolicyPlans } from "./effect.ts";
-import type { PlannedWith, PolicyRecord } from "./state.ts";
+import type { GroupContent, PlansChange, PolicyPlans } from "./effect.ts";
+import type { PlannedWith, PlanSet, PolicyRecord } from "./state.ts";
+
+export function plansOf({ planned, policies }: PlanSet): PlansChange {
+  return { groups: groupContents(planned), policies: policyPlans(policies) };
+}
 
 export function groupContents({
   endpoints,

@@ -5,8 +5,6 @@
  * Level, not edge: each time, everything that may have changed is computed from the present state
  * and compared with the previous result. A lost message costs a tick, never correctness.
  */
-import { isHidden } from "../base/alias-id.ts";
-import { type Fault, fault } from "../base/faults.ts";
 import { sameValue } from "../base/same-value.ts";
 import type { Region } from "../geo/types.ts";
 import { agreeOnTracks, speakersOf, targetList } from "../health/agree.ts";
@@ -15,9 +13,8 @@ import type { EndpointTargets } from "../health/targets.ts";
 import { expireTrack, periodOf, type Track } from "../health/track.ts";
 import type { HealthStatus } from "../health/types.ts";
 import { type EndpointVerdict, judgeEndpoint, VERDICT_UNPROBED } from "../health/verdict.ts";
-import { POLICY_REGIONS_MAX } from "../layout/limits.ts";
 import { planStates } from "../layout/plan.ts";
-import { isBranch, withBranches } from "../resource/shares.ts";
+import { isBranch } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
 import { withItsBranches } from "../steer/branches.ts";
 import { structuresOf } from "../steer/compose.ts";
@@ -26,9 +23,7 @@ import type { PolicyStructure } from "../steer/lines.ts";
 import { createPlanner } from "../steer/plans.ts";
 import type { RegionBranch, RegionPlan } from "../steer/region-plan.ts";
 import { relieve } from "../steer/relief.ts";
-import { regionsOfPolicy } from "../steer/site-region.ts";
 import { type Strength, strengthOf } from "../steer/strength.ts";
-import { STAGE_POLICIES_MAX } from "../table/plans.ts";
 import {
   balanceOf,
   isBalanced,
@@ -45,17 +40,17 @@ import { agreeWithFollowed } from "./following.ts";
 import { forcedTable, forceVerdicts } from "./forced.ts";
 import { judgePlaces } from "./places.ts";
 import {
-  type ControlCore,
   type Judged,
   type PlannedWith,
+  type PlanSet,
   type PolicyRecord,
-  type Publishing,
+  type SteeringCore,
   served,
 } from "./state.ts";
 import { judgeUnreached } from "./unreached.ts";
 
 /** Lets leases run out and judges every endpoint again; gives notes on those that turned. */
-export function judgeAll(core: ControlCore, now: number): readonly TransitionNote[] {
+export function judgeAll(core: SteeringCore, now: number): readonly TransitionNote[] {
   // What a cluster has said holds until it says something else (W1 of following.ts).
   const expiring = core.following === null ? core.tracks : [];
   for (const [key, track] of expiring) {
@@ -71,15 +66,15 @@ export function judgeAll(core: ControlCore, now: number): readonly TransitionNot
 }
 
 /** Whether a target has no outcome yet. */
-export function isAwaitingOutcomes({ tracks }: Pick<ControlCore, "tracks">): boolean {
+export function isAwaitingOutcomes({ tracks }: Pick<SteeringCore, "tracks">): boolean {
   for (const { status, provisional, abstained, noVerdict } of tracks.values()) {
     if ((status === "unknown" || provisional) && !abstained && !noVerdict) return true;
   }
   return false;
 }
 
-/** core.ts N12. */
-function isFirstRound(core: ControlCore, now: number): boolean {
+/** first-round of core.ts. */
+export function isFirstRound(core: SteeringCore, now: number): boolean {
   if (core.firstRoundBy === null) return false;
   if (now < core.firstRoundBy && isAwaitingOutcomes(core)) return true;
   core.firstRoundBy = null;
@@ -88,7 +83,7 @@ function isFirstRound(core: ControlCore, now: number): boolean {
 
 /** What steering goes by. */
 function settledVerdicts(
-  core: ControlCore,
+  core: SteeringCore,
   verdicts: readonly EndpointVerdict[],
   now: number,
 ): readonly EndpointVerdict[] {
@@ -102,7 +97,7 @@ function settledVerdicts(
 }
 
 /** What is believed of targets, by all servers of a cluster together. */
-function tracksOfAll(core: ControlCore, now: number): ReadonlyMap<string, Track> {
+function tracksOfAll(core: SteeringCore, now: number): ReadonlyMap<string, Track> {
   const { tracks, recentLists } = core;
   if (core.vantages === null) {
     agreeWithFollowed(core);
@@ -125,14 +120,14 @@ export function believedTracks({
   agreed,
   tracks,
   vantages,
-}: Pick<ControlCore, "agreed" | "tracks" | "vantages">): ReadonlyMap<string, Track> {
+}: Pick<SteeringCore, "agreed" | "tracks" | "vantages">): ReadonlyMap<string, Track> {
   return vantages === null ? tracks : new Map([...agreed].map(([key, { track }]) => [key, track]));
 }
 
 /** The same for the endpoints of one configuration. */
 function judge(
   of: Judged,
-  core: ControlCore,
+  core: SteeringCore,
   tracks: ReadonlyMap<string, Track>,
   now: number,
 ): readonly TransitionNote[] {
@@ -226,40 +221,13 @@ export function popStatus(endpoints: readonly HealthStatus[]): HealthStatus {
   return is("down") ? "down" : "draining";
 }
 
-/** Every policy has a map that could be compiled; without it there are no regions to plan for. */
-export function mapsComplete(core: ControlCore): boolean {
-  return core.desired.policies.every(({ map }) => (core.maps.get(map)?.built ?? null) !== null);
-}
-
-/**
- * Why there is no room for the plans of all policies; null if there is. Known before they are made:
- * to make a hundred times too many would keep the thread busy for minutes.
- */
-export function refusePlans({ desired, maps }: ControlCore): Fault | null {
-  const policies = withBranches(desired.policies);
-  const rows = policies.reduce(
-    (sum, one) => sum + regionsOfPolicy(one, maps.get(one.map)!.regions).length,
-    0,
-  );
-  // Rows name stages and branches by number. Those of ALIAS records come last, and few have a branch.
-  const isNamed = policies.some(({ id }) => isHidden(id) && isBranch(id));
-  const { length } = isNamed ? policies : policies.filter(({ id }) => !isHidden(id));
-  const isStaged =
-    length > STAGE_POLICIES_MAX && policies.some(({ id, staged }) => staged || isBranch(id));
-  if (rows <= POLICY_REGIONS_MAX && !isStaged) return null;
-  const detail = isStaged
-    ? `${length} policies are too many for shares or a staged revision, the maximum is ${STAGE_POLICIES_MAX}`
-    : `policies times regions make ${rows} plan rows, but the maximum is ${POLICY_REGIONS_MAX}`;
-  return fault("TABLE_TOO_MANY", { file: "", line: 0, column: 0 }, detail);
-}
-
 /** Groups, structure and rows of every policy of a configuration, for publication. */
 export function planAll(
-  core: ControlCore,
+  core: SteeringCore,
   now: number,
   { desired, endpoints, verdicts: judged }: Judged = core,
-  regionsOf: (map: string) => readonly Region[] = (map) => core.maps.get(map)!.regions,
-): NonNullable<Publishing["steering"]> {
+  regionsOf: (map: string) => readonly Region[] = (map) => core.mapFacts.get(map)!.regions,
+): PlanSet {
   const table = createGroups(endpoints);
   const structures = structuresOf(desired.policies, regionsOf, table).flatMap(withItsBranches);
   const { groups } = table;
@@ -331,7 +299,7 @@ function recordOf(structure: PolicyStructure, plans: readonly RegionPlan[]): Pol
 }
 
 /** Verdicts by the numbers of the policies in force; an endpoint that is gone keeps its last one. */
-function plannedVerdicts(core: ControlCore): readonly EndpointVerdict[] {
+function plannedVerdicts(core: SteeringCore): readonly EndpointVerdict[] {
   const { endpoints, verdicts } = core.planned;
   const now = served(core);
   if (endpoints === now.endpoints) return now.verdicts;
@@ -367,7 +335,7 @@ const LIVES_OTHERWISE = 2;
 
 /** Brings the strengths up to date, and returns the changes of each group. */
 function restrengthen(
-  core: ControlCore,
+  core: SteeringCore,
   now: number,
 ): { readonly groups: readonly GroupChange[]; readonly changed: Uint8Array } {
   const { endpoints, groups, strengths: before } = core.planned;
@@ -406,7 +374,7 @@ function sameShares(a: Strength, b: Strength): boolean {
 }
 
 /** Takes in that the server is overloaded since then, or not (null); the TTLs follow with the next plans. */
-export function noteOverload(core: ControlCore, since: number | null): TransitionNote {
+export function noteOverload(core: SteeringCore, since: number | null): TransitionNote {
   core.overloadedSince = since;
   const about = { subject: "table", name: "queries" } as const;
   return since === null
@@ -420,7 +388,7 @@ export function noteOverload(core: ControlCore, since: number | null): Transitio
  * machine costs one group, that of a POP the regions that it served.
  */
 export function replan(
-  core: ControlCore,
+  core: SteeringCore,
   now: number,
 ): {
   readonly groups: readonly GroupChange[];
@@ -456,7 +424,7 @@ export function replan(
 }
 
 /** Neither time nor a balance can change a plan. Most ticks end here, and look at no policy. */
-function isAtRest(core: ControlCore, now: number): boolean {
+function isAtRest(core: SteeringCore, now: number): boolean {
   const { balance, nextChangeAt } = core.planned;
   if (balance === null ? core.loads.size > 0 : !isBalanced(core, balance, now)) return false;
   if (nextChangeAt !== undefined) return now < nextChangeAt;
@@ -468,7 +436,7 @@ function isAtRest(core: ControlCore, now: number): boolean {
 
 /** Plans these policies anew for their other TTLs (retime.ts), and looks at no other. */
 export function retime(
-  core: ControlCore,
+  core: SteeringCore,
   now: number,
   retimed: readonly Policy[],
 ): ReturnType<typeof replan> {
@@ -481,7 +449,7 @@ export function retime(
 
 /** Puts records with new plans in the place of the old ones. `isTurned`: strengths are others. */
 function putRecords(
-  core: ControlCore,
+  core: SteeringCore,
   records: readonly PolicyRecord[],
   now: number,
   isTurned: boolean,
@@ -520,7 +488,7 @@ const BY_SEVERITY: readonly number[] = [
  * is one event for its operator.
  */
 function noteOf(
-  core: ControlCore,
+  core: SteeringCore,
   name: string,
   before: readonly RegionPlan[],
   after: readonly RegionPlan[],
@@ -539,7 +507,7 @@ function noteOf(
 const NAMED_MAX = 5;
 
 /** Which endpoints that concern the region are not up, for the log. */
-function reasonOf({ planned }: ControlCore, { considered }: RegionPlan): string {
+function reasonOf({ planned }: SteeringCore, { considered }: RegionPlan): string {
   const { endpoints, verdicts, groups } = planned;
   const concerned = new Set(considered.flatMap((group) => groups[group]!.endpoints));
   const parts = [...concerned].flatMap((endpoint) => {

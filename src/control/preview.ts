@@ -23,7 +23,7 @@ import type { RegionEntry, RegionPlan } from "../steer/region-plan.ts";
 import { type Strength, strengthOf, ways } from "../steer/strength.ts";
 import { type Delays, delayVerdicts } from "./delays.ts";
 import { type ForcedTable, forcedTable, overlayForced } from "./forced.ts";
-import { type ControlCore, type PlannedWith, type PolicyRecord, served } from "./state.ts";
+import { type PlannedWith, type PolicyRecord, type SteeringCore, served } from "./state.ts";
 
 export interface Preview {
   /** By policy, the largest move first. */
@@ -54,7 +54,7 @@ export interface Preview {
  * of endpoints.
  */
 export function previewForced(
-  core: ControlCore,
+  core: SteeringCore,
   forced: readonly ForcedState[],
   now: number,
   delays: Delays = served(core).delays,

@@ -5,11 +5,11 @@
  */
 import type { PlacedLatencies } from "../health/types.ts";
 import type { LatencyDocument } from "./documents.ts";
-import type { ControlCore } from "./state.ts";
+import type { SteeringCore } from "./state.ts";
 
 /** What this server has measured. Whole milliseconds, because every change is sent to others. */
 export function probeLatencies(
-  { desired, targets, tracks }: Pick<ControlCore, "desired" | "targets" | "tracks">,
+  { desired, targets, tracks }: Pick<SteeringCore, "desired" | "targets" | "tracks">,
   location: string,
 ): PlacedLatencies {
   const ms: Record<string, number> = {};
@@ -29,7 +29,7 @@ export function probeLatencies(
 
 const NO_TARGETS = { v4: null, v6: null, whole: [] };
 
-type Measured = Pick<ControlCore, "measured" | "vantages" | "following">;
+type Measured = Pick<SteeringCore, "measured" | "vantages" | "following">;
 
 /** Of this server, of those that share their probe results with it, and of a cluster that it follows. */
 export function allProbeLatencies({
@@ -63,7 +63,7 @@ function isBelow(path: string, other: string): boolean {
 
 /** For people. */
 export function probeDocuments(
-  core: Measured & Pick<ControlCore, "desired">,
+  core: Measured & Pick<SteeringCore, "desired">,
 ): readonly LatencyDocument[] {
   const all = allProbeLatencies(core);
   const places = new Set(all.map(({ location }) => location));

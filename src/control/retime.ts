@@ -8,12 +8,12 @@
 import { sameValue } from "../base/same-value.ts";
 import { policyChanges } from "../resource/changes.ts";
 import type { DesiredState, Policy } from "../resource/types.ts";
-import type { ControlCore } from "./state.ts";
+import type { SteeringCore } from "./state.ts";
 
 /** The policies of `state` with other TTLs than those in force; null if anything else of steering differs. */
-export function retimedPolicies(core: ControlCore, state: DesiredState): readonly Policy[] | null {
+export function retimedPolicies(core: SteeringCore, state: DesiredState): readonly Policy[] | null {
   const { desired, policies } = core;
-  if (core.steeringDirty || core.serving !== null || core.saved !== null) return null;
+  if (core.serving !== null || core.saved !== null) return null;
   const parts = ["pops", "pools", "maps"] as const;
   if (!parts.every((part) => sameValue(desired[part], state[part], "drain"))) return null;
   const { removed, put } = policyChanges(desired, state);

@@ -15,7 +15,7 @@ import type { DesiredState } from "../resource/types.ts";
 import type { ProbeCounts, StageFigures } from "../revision/rollout-guard.ts";
 import { shownEndpoints } from "../steer/endpoints.ts";
 import { fullestOf } from "../steer/resources.ts";
-import type { ControlCore } from "./state.ts";
+import type { SteeringCore } from "./state.ts";
 
 /** Totals since the start of the server. */
 export interface AnswerTotals {
@@ -71,7 +71,7 @@ interface Before {
   readonly load: number;
 }
 
-type Measured = Pick<ControlCore, "desired" | "targets" | "endpoints" | "loads">;
+type Measured = Pick<SteeringCore, "desired" | "targets" | "endpoints" | "loads">;
 
 export function createRolloutMeter(core: Measured): RolloutMeter {
   const rolesNow = createRoles(core);
@@ -114,7 +114,7 @@ export function createRolloutMeter(core: Measured): RolloutMeter {
 
 /** By key of the target; listed anew when there is another configuration. */
 function createRoles(core: Measured) {
-  let last: ControlCore["targets"] | null = null;
+  let last: SteeringCore["targets"] | null = null;
   let roles: ReadonlyMap<string, Role> = new Map();
   return (): ReadonlyMap<string, Role> => {
     if (core.targets !== last) roles = rolesOf(core);

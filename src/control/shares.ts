@@ -22,7 +22,7 @@ import { isBranch, policyOfBranch } from "../resource/shares.ts";
 import type { Policy } from "../resource/types.ts";
 import type { RegionPlan } from "../steer/region-plan.ts";
 import { createPopWeights, rowsInForce } from "./destinations.ts";
-import type { ControlCore, PolicyRecord } from "./state.ts";
+import type { PolicyRecord, SteeringCore } from "./state.ts";
 
 /** Answers since their words were taken; for each run of neighbouring regions a count for each POP. */
 export interface AnswerCells {
@@ -55,7 +55,7 @@ const DEVIATIONS_MIN = 5;
 /** A policy with the sums of its last answers. Lists are by POP, unless noted otherwise. */
 interface Watched {
   readonly rows: PolicyRecord["rows"];
-  readonly strengths: ControlCore["planned"]["strengths"];
+  readonly strengths: SteeringCore["planned"]["strengths"];
   readonly pops: readonly string[];
   readonly cells: Float64Array;
   /** By run of regions: the shares that each of its regions wants; null if they differ. */
@@ -72,7 +72,7 @@ export type ShareWatch = Map<string, Watched>;
  * thousand policies every few seconds would make the engine collect the whole heap.
  */
 export function watchShares(
-  core: Pick<ControlCore, "policies" | "planned">,
+  core: Pick<SteeringCore, "policies" | "planned">,
   watch: ShareWatch,
   { pops, cells: counted }: AnswerCells,
 ): void {
@@ -165,7 +165,7 @@ type ExpectedShares = (row: RegionPlan) => Float64Array | null;
 
 /** Gives the shares of POPs in a plan; null if they are others for IPv6 than for IPv4, or nobody serves. */
 function createExpectedShares(
-  core: Pick<ControlCore, "planned">,
+  core: Pick<SteeringCore, "planned">,
   pops: readonly string[],
 ): ExpectedShares {
   const weightsOf = createPopWeights(core);
@@ -215,7 +215,7 @@ function isEqual(a: Float64Array | null, b: Float64Array | null): boolean {
 
 /** Of all policies that share clients among POPs, and have been asked of late. */
 export function popShares(
-  { policies }: Pick<ControlCore, "policies">,
+  { policies }: Pick<SteeringCore, "policies">,
   watch: ReadonlyMap<string, Watched>,
 ): readonly PopShare[] {
   return [...watch].flatMap(([id, { pops, given, expected, variance }]): PopShare[] => {

@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * The state of the control plane between two events: desired state, compiled parts, health, plans.
- */
+/** The state of health and plans between two events. */
 
-import type { Fault } from "../base/faults.ts";
-import type { PlacedPop, Region } from "../geo/types.ts";
+import type { Region } from "../geo/types.ts";
 import type { AgreedTrack } from "../health/agree.ts";
 import type { Beliefs } from "../health/beliefs.ts";
 import type { EndpointDelays } from "../health/delay.ts";
@@ -15,7 +12,7 @@ import type { TargetPlan } from "../health/targets.ts";
 import type { Track } from "../health/track.ts";
 import type { PlacedLatencies, ProbeTarget, Vantages } from "../health/types.ts";
 import type { EndpointVerdict, ForcedState, Leaving } from "../health/verdict.ts";
-import type { DesiredState, GeoMap, Zone } from "../resource/types.ts";
+import type { DesiredState, PlainState } from "../resource/types.ts";
 import type { Balance } from "../steer/balance.ts";
 import type { EndpointIndex } from "../steer/endpoints.ts";
 import type { Group } from "../steer/groups.ts";
@@ -24,52 +21,8 @@ import type { PolicyStructure } from "../steer/lines.ts";
 import type { Sharing } from "../steer/overlay.ts";
 import type { RegionPlan } from "../steer/region-plan.ts";
 import type { Strength } from "../steer/strength.ts";
-import type { BuiltMap } from "../table/build-map.ts";
-import type { ReadyZone } from "../table/packed-zone.ts";
-import type { SignedFacts } from "../table/signed-facts.ts";
 import type { LoadTable } from "./loads.ts";
 import type { Unreached } from "./unreached.ts";
-
-export type ZonePhase = "loading" | "loaded" | "stale" | "failed" | "expired";
-
-/** One zone of the configuration. */
-export interface ZoneRecord {
-  readonly zone: Zone;
-  readonly phase: ZonePhase;
-  /** Serial and owner names of the version that serves; 0 if none does. */
-  readonly serial: number;
-  readonly owners: number;
-  readonly faults: readonly Fault[];
-  /** Compiled and not yet published. */
-  readonly waiting: ReadyZone | null;
-  /** Asked for and not yet reported. */
-  readonly compiling: boolean;
-  /** What is compiled or waits is published together with new steering (core.ts N2). */
-  readonly isWithSteering: boolean;
-  /** A version of it is in the table: compiled by this core, or by one before it. */
-  readonly inForce: boolean;
-  /**
-   * A placeholder is in the table, or is to be: no primary has confirmed what we have for too long, or
-   * the zone is forwarded.
-   */
-  readonly expired: boolean;
-  /** A placeholder is in the table: it has never been good, and its names get SERVFAIL. */
-  readonly held: boolean;
-  readonly loadedAt: number | null;
-}
-
-export interface MapRecord {
-  /** What it was compiled from: the map's own fields, and the places of the POPs. */
-  readonly source: readonly [GeoMap, readonly PlacedPop[]];
-  readonly built: BuiltMap | null;
-  readonly regions: readonly Region[];
-  /** Milliseconds by region and POP, as `EU/DE fra`. */
-  readonly latencies: ReadonlyMap<string, number>;
-  readonly faults: readonly Fault[];
-  readonly compiling: boolean;
-  /** It is compiled from its rules alone, because its databases were refused. */
-  readonly bare: boolean;
-}
 
 /** One policy with the rows that are in force. */
 export interface PolicyRecord {
@@ -98,7 +51,7 @@ export interface PlannedWith {
   readonly relief: Uint8Array | null;
   /** How clients are shared by load; null while nobody reports any. */
   readonly balance: Balance | null;
-  /** See ControlCore. */
+  /** See SteeringCore. */
   readonly overloadedSince: number | null;
   /** The earliest `nextChangeAt` of all policies; undefined until a tick has looked for it. */
   readonly nextChangeAt?: number | undefined;
@@ -111,19 +64,17 @@ export interface SavedSteering {
   readonly regions: ReadonlyMap<string, readonly Region[]>;
 }
 
-export interface Publishing {
-  readonly put: readonly ZoneRecord[];
-  /** Apexes of zones that get a placeholder. */
-  readonly hold: readonly string[];
-  /** Steering that is in force if the publication succeeds; null if it stays as it is. */
-  readonly steering: {
-    readonly policies: ReadonlyMap<string, PolicyRecord>;
-    readonly planned: PlannedWith;
-  } | null;
-  /** It is that of the saved table: what is wanted still waits (core.ts N11). */
-  readonly isSaved: boolean;
-  /** Only `put` is published: all else belongs to steering that still waits (core.ts N2). */
-  readonly isAhead: boolean;
+/** The policies of one configuration with their rows. */
+export interface PlanSet {
+  readonly policies: ReadonlyMap<string, PolicyRecord>;
+  readonly planned: PlannedWith;
+}
+
+/** What plans need of a compiled map. */
+export interface MapFacts {
+  readonly regions: readonly Region[];
+  /** Milliseconds by region and POP, as `EU/DE fra`. */
+  readonly latencies: ReadonlyMap<string, number>;
 }
 
 /** A configuration, and what is thought of its endpoints. */
@@ -152,17 +103,13 @@ export interface Judged {
  * Mutable on purpose: one owner, the step function. Everything inside is a value. What it extends is
  * the configuration that is wanted.
  */
-export interface ControlCore extends Judged {
-  /** Counts publications that changed something: the revision in force, or asked for. */
-  revision: number;
+export interface SteeringCore extends Judged {
   /**
    * The configuration whose steering is in force, while the one that is wanted has another that is
    * not published yet or was refused; null if they do not differ.
    */
   serving: Judged | null;
-  /** States that would be wanted if signed zones covered them, the latest first (src/features/discovery/signed.ts). */
-  heldBack: readonly DesiredState[];
-  /** Null if no table was there at the start, or new plans are in force. */
+  /** Null if no table was there at the start, or its rows have been planned or replaced. */
   saved: SavedSteering | null;
   /** By key: the targets of what is wanted and of what serves. */
   probed: ReadonlyMap<string, ProbeTarget>;
@@ -203,58 +150,40 @@ export interface ControlCore extends Judged {
   forced: readonly ForcedState[];
   /** From the clock of events to UNIX time, in which forced states are. Milliseconds. */
   unixOffsetMs: number;
-  /** Written by the functions of zone-table.ts alone. */
-  readonly zones: ZoneTable;
-  readonly maps: Map<string, MapRecord>;
+  /** By id: the maps that plans were last prepared with. */
+  mapFacts: ReadonlyMap<string, MapFacts>;
   /** The policies in force, as they were published. */
   policies: Map<string, PolicyRecord>;
   planned: PlannedWith;
-  /** Maps, POPs, pools or policies differ from what was published. */
-  steeringDirty: boolean;
-  /** The first configuration has been published, with its steering. */
-  hasStarted: boolean;
-  /** Since the last publication zones lost their data, or came without. */
-  zonesDirty: boolean;
-  /** The table may have data that is not wanted: of a former run, or of a zone that has expired. */
-  mayHaveUnwanted: boolean;
-  /** Apexes that have left the configuration since the last publication. */
-  readonly removed: Set<string>;
-  /** Until then plans wait for the first outcomes, because a good table serves; null: no wait. */
-  settleBy: number | null;
-  /** Until then the first round of probes may last (core.ts N12); null: it is over. */
+  /** Plans of what is wanted, while their publication is under way. */
+  prepared: PlanSet | null;
+  /** Until then the first round of probes may last (core.ts, first-round); null: it is over. */
   firstRoundBy: number | null;
-  /** core.ts N14: the end of the wait; null without one. */
-  sourcesBy: number | null;
-  /** Policies that a zone may name without new steering. */
-  policiesInForce: ReadonlySet<string>;
-  /** By apex: the versions of policies that the signed zones in the table cover (signed-zones.ts). */
-  readonly signedVersions: Map<string, SignedFacts["versions"]>;
-  /** By apex: why a zone cannot be signed as it is wanted. */
-  readonly signingFaults: Map<string, Fault>;
-  /** What was asked to be published and is not reported yet; null if nothing is under way. */
-  publishing: Publishing | null;
-  /** When something was last asked to be published; minus infinity if nothing ever was. */
-  publishedAt: number;
-  isPublishScheduled: boolean;
-  /** What the last publication was refused for; it is tried again when something has changed. */
-  refusal: readonly Fault[];
-  /** The part of it that is about steering: it stays while zones alone are published. */
-  steeringRefusal: readonly Fault[];
+}
+
+export const NOTHING_DESIRED: PlainState = {
+  pops: [],
+  pools: [],
+  probes: [],
+  maps: [],
+  policies: [],
+  keys: [],
+  remotes: [],
+  zones: [],
+};
+
+export const RULE_PARTS = ["pops", "pools", "probes", "loads", "maps", "policies"] as const;
+
+/** The part of a state that health and plans depend on. */
+export function steeringRules(state: DesiredState): PlainState {
+  const { pops, pools, probes, loads = [], maps, policies, sources, allowAddresses } = state;
+  const outside = { ...(sources && { sources }), ...(allowAddresses && { allowAddresses }) };
+  return { ...NOTHING_DESIRED, pops, pools, probes, loads, maps, policies, ...outside };
 }
 
 /** The configuration by which clients are steered, and what is thought of its endpoints. */
-export function served(core: ControlCore): Judged {
+export function served(core: SteeringCore): Judged {
   return core.serving ?? core;
-}
-
-/** A secondary whose first transfer has not come yet: nothing is wrong with it. */
-export function isAwaited(
-  core: ControlCore,
-  { apex, faults }: { readonly apex: string; readonly faults: readonly Fault[] },
-): boolean {
-  const zone = core.zones.get(apex)?.zone;
-  const isSecondary = zone !== undefined && zone.transfer.primaries.length > 0;
-  return isSecondary && faults.every((one) => one.key === "FILE_UNREADABLE");
 }
 
 export interface AnswerCounts {
@@ -298,32 +227,6 @@ export interface SharedEstimate {
   readonly relief: readonly (readonly [endpoint: string, steps: number])[];
 }
 
-/** Zones by apex. A record is made when it is asked for, so two of one zone are not the same object. */
-export interface ZoneList {
-  readonly size: number;
-  has(apex: string): boolean;
-  get(apex: string): ZoneRecord | undefined;
-  keys(): IteratorObject<string>;
-  values(): IteratorObject<ZoneRecord>;
-}
-
-/** Only putZone and dropZone of zone-table.ts change it. */
-export interface ZoneTable extends ZoneList {
-  readonly compiling: ZoneList;
-  /** Compiled and not yet published. */
-  readonly waiting: ZoneList;
-  /** Those of `compiling` that new steering waits for. */
-  readonly awaited: ZoneList;
-  /** Those of `waiting` that do not belong to new steering. */
-  readonly independent: ZoneList;
-  /** Neither data nor a placeholder of them is in the table. */
-  readonly absent: ZoneList;
-  /** All but those that are loaded and served in their last version. Forwarded zones are here too. */
-  readonly unsettled: ZoneList;
-  /** Those with a new record since `takeTouched`. */
-  readonly touched: ZoneList;
-}
-
 /** Milliseconds by map and `region pop`. */
 export type LatencyMatrix = ReadonlyMap<string, ReadonlyMap<string, number>>;
 
@@ -361,7 +264,7 @@ interface TakenTable {
 export interface Following {
   readonly latest: Followed | null;
   /** Targets for which `latest` was taken over; null: it was not. */
-  readonly takenFor: ControlCore["probed"] | null;
+  readonly takenFor: SteeringCore["probed"] | null;
   /** Of the table that was taken over last; null before the first. */
   readonly taken: TakenTable | null;
   /** W2. */

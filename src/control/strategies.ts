@@ -5,7 +5,7 @@ import type { Policy } from "../resource/types.ts";
 import { candidatesOf, nearSitesByPool } from "../steer/preferences.ts";
 import { rowAt, siteLoads } from "../steer/rows.ts";
 import { inputOf, scoreKey } from "./balance.ts";
-import type { ControlCore } from "./state.ts";
+import type { SteeringCore } from "./state.ts";
 
 /** One region of one policy, with the sites of one pool. Fits a StrategyInput of src/plugins. */
 export interface StrategyQuestion {
@@ -24,7 +24,7 @@ export interface StrategyQuestion {
   readonly isOverflow: boolean;
 }
 
-export function strategyQuestions(core: ControlCore): readonly StrategyQuestion[] {
+export function strategyQuestions(core: SteeringCore): readonly StrategyQuestion[] {
   const { balance } = core.planned;
   if (balance === null) return [];
   const { rows } = balance;
@@ -53,7 +53,7 @@ export function strategyQuestions(core: ControlCore): readonly StrategyQuestion[
   });
 }
 
-type Scores = ControlCore["scores"];
+type Scores = SteeringCore["scores"];
 
 /** Scores by the key of `scoreKey`; null: filtered out. A question without any keeps those of `before`. */
 export function scoreTable(
@@ -74,7 +74,7 @@ export function scoreTable(
 
 /** All scores, with new ones for the policies of these questions. */
 export function mergeScores(
-  core: ControlCore,
+  core: SteeringCore,
   questions: readonly StrategyQuestion[],
   scores: readonly (readonly (number | null)[] | null)[],
 ): Scores {
@@ -84,7 +84,7 @@ export function mergeScores(
 }
 
 /** The scores of the policies that have one of these strategies. */
-export function keepScores(core: ControlCore, isKept: (strategy: string) => boolean): Scores {
+export function keepScores(core: SteeringCore, isKept: (strategy: string) => boolean): Scores {
   if (core.scores.size === 0) return core.scores;
   const kept = new Set(
     policiesOf(core).flatMap(({ id, strategy }) => (isKept(strategy!) ? id : [])),
@@ -92,12 +92,12 @@ export function keepScores(core: ControlCore, isKept: (strategy: string) => bool
   return new Map([...core.scores].filter(([key]) => kept.has(policyOf(key))));
 }
 
-export function wantedStrategies(core: ControlCore): ReadonlySet<string> {
+export function wantedStrategies(core: SteeringCore): ReadonlySet<string> {
   return new Set(policiesOf(core).map(({ strategy }) => strategy!));
 }
 
 /** The policies with a strategy: those that are wanted, and those that serve meanwhile. */
-function policiesOf({ desired, serving }: ControlCore): readonly Policy[] {
+function policiesOf({ desired, serving }: SteeringCore): readonly Policy[] {
   return [desired, ...(serving ? [serving.desired] : [])].flatMap(({ policies }) => {
     const found = withStrategy.get(policies) ?? policies.filter(({ strategy }) => strategy);
     withStrategy.set(policies, found);

@@ -3,7 +3,7 @@
 import { runStart } from "../base/runs.ts";
 import type { Region } from "../geo/types.ts";
 import { policyOfBranch } from "../resource/shares.ts";
-import type { ControlCore } from "./state.ts";
+import type { SteeringCore } from "./state.ts";
 
 /** As src/dataplane/rates.ts gives them. */
 type RunRates = ReadonlyMap<
@@ -23,7 +23,7 @@ export interface Traffic {
 }
 
 /** The answers of branches, and of the copies that ALIAS records use, count for their policy. */
-export function trafficOf({ policies }: Pick<ControlCore, "policies">, rates: RunRates): Traffic {
+export function trafficOf({ policies }: Pick<SteeringCore, "policies">, rates: RunRates): Traffic {
   const byPolicy = Map.groupBy(rates, ([id, { copyOf = id }]) => policyOfBranch(copyOf));
   const listsOf = (policy: string): readonly Float64Array[] => {
     const count = policies.get(policy)?.structure.regions.length;

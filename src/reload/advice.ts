@@ -9,7 +9,7 @@
  */
 import { isHidden } from "../base/alias-id.ts";
 import type { Fault } from "../base/faults.ts";
-import type { ControlCore, MapRecord } from "../control/state.ts";
+import type { ControlCore, MapRecord } from "../reconcile/state.ts";
 import { checkPlanRows } from "../resource/check.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import type { DesiredState } from "../resource/types.ts";

@@ -25,8 +25,8 @@
 import { sameOctets } from "../base/octets.ts";
 import { reasonOf } from "../base/reason.ts";
 import { createFilter, type SortedList, withChanges } from "../base/sorted-list.ts";
-import { countGuarded, massRemoval } from "../control/removals.ts";
 import { nameFromText } from "../dns/names.ts";
+import { countGuarded, massRemoval } from "../reconcile/removals.ts";
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
 import { savedFile } from "../resource/decode-zones.ts";
 import { dnssecOf } from "../resource/signing.ts";

@@ -13,14 +13,15 @@ import type { StoreJob } from "../compile/stored-rows.ts";
 import { compileZone } from "../compile/zone.ts";
 import { type Loaded, loadConfig } from "../config/load.ts";
 import { signingOf } from "../config/node/section.ts";
-import { createCore, step } from "../control/core.ts";
-import type { ControlEffect } from "../control/effect.ts";
-import type { ControlEvent } from "../control/event.ts";
-import { type ControlCore, isAwaited } from "../control/state.ts";
 import { createMemory, type Memory } from "../dataplane/memory.ts";
-import { createPublisher, type Publisher, publish, writePlans } from "../dataplane/publisher.ts";
+import { writePlans } from "../dataplane/plan-writer.ts";
+import { createPublisher, type Publisher, publish } from "../dataplane/publisher.ts";
 import { onlyAllowed } from "../discovery/addresses.ts";
 import { nameFromText } from "../dns/names.ts";
+import { createCore, step } from "../reconcile/core.ts";
+import type { ControlEffect } from "../reconcile/effect.ts";
+import type { ControlEvent } from "../reconcile/event.ts";
+import { type ControlCore, isAwaited } from "../reconcile/state.ts";
 import { applyPeriods, plannedEnds } from "../resource/periods.ts";
 import type { PlaceOf } from "../resource/place.ts";
 import { isPrimary } from "../resource/roles.ts";
@@ -258,9 +259,7 @@ function publishNow(
     const done = publish(publisher, { revision, put, hold });
     return "epoch" in done ? [] : done;
   }
-  // Null is for a saved table, and here none serves.
-  const { maps: given, groups, policies } = steering;
-  const maps = given ?? [];
+  const { maps, groups, policies } = steering;
   const built = buildSteering(steering.state, maps, sha256);
   if (built.value === null) return built.faults;
   const plans = { groups, policies };

@@ -19,7 +19,7 @@ import type {
   ExplainRefusal,
   SelectDocument,
 } from "../control/documents.ts";
-import { type ControlCore, served } from "../control/state.ts";
+import { served } from "../control/state.ts";
 import { type Memory, planRowsOf } from "../dataplane/memory.ts";
 import { composeQuery } from "../dns/compose.ts";
 import { typeNumber, typeText } from "../dns/iana.ts";
@@ -31,6 +31,7 @@ import { COUNTER_BLOCK_WORDS } from "../layout/gen/counters.ts";
 import { SETTINGS_FLAGS } from "../layout/gen/settings.ts";
 import { settingsFlags } from "../layout/settings.ts";
 import { endpointFlags } from "../layout/table.ts";
+import type { ControlCore } from "../reconcile/state.ts";
 import { printServer } from "../resource/server-address.ts";
 import { policyOfBranch, wayOfBranch } from "../resource/shares.ts";
 import type { Forwarding } from "../resource/types.ts";

@@ -9,7 +9,6 @@
  *   I3  After close() no event is handled, and a job that is interrupted by the end is not a fault.
  */
 
-import type { MessagePort } from "node:worker_threads";
 import { isHidden } from "../base/alias-id.ts";
 import type { Fault } from "../base/faults.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
@@ -20,23 +19,23 @@ import { HELPER_SIZE_MIN } from "../compile/pool.ts";
 import { serialFaults } from "../compile/serials.ts";
 import { type FileStamp, QUICK_SIZE_MAX, stampOf } from "../compile/zone.ts";
 import type { ZoneInForce } from "../compile/zone-source.ts";
-import { createCore, step } from "../control/core.ts";
-import type { ControlEffect, TransitionNote } from "../control/effect.ts";
-import type { ControlEvent, PublicationDone } from "../control/event.ts";
-import { createServingView, type ServingView } from "../control/serving.ts";
-import { type ControlCore, isAwaited } from "../control/state.ts";
-import { isSameZone } from "../control/zone-table.ts";
+import type { NoteEffect } from "../control/effect.ts";
 import {
   type Publisher,
   publish,
   reclaimAll,
   releaseHold,
   takeHold,
-  writePlans,
 } from "../dataplane/publisher.ts";
 import type { ReceivedText, ZoneBasis } from "../dataplane/transfer-link.ts";
 import { nameFromText } from "../dns/names.ts";
-import type { ProbeTarget } from "../health/types.ts";
+import { createFailover, type Failover, type FailoverOptions } from "../failover/link.ts";
+import { createCore, step } from "../reconcile/core.ts";
+import type { ControlEffect, PublishEffect, SteeringChange } from "../reconcile/effect.ts";
+import type { ControlEvent, PublicationDone } from "../reconcile/event.ts";
+import { createServingView, type ServingView } from "../reconcile/serving.ts";
+import { type ControlCore, isAwaited } from "../reconcile/state.ts";
+import { isSameZone } from "../reconcile/zone-table.ts";
 import { type PlaceOf, placeNowhere } from "../resource/place.ts";
 import { isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
@@ -81,8 +80,7 @@ export interface Loop {
   put(apex: string, built: BuiltZone): void;
   /** The text of a secondary that could not be saved; null if its file is up to date. */
   setUnsaved(apex: string, text: Uint8Array | null): void;
-  /** The other end of the prober's channel; the targets are sent again. */
-  setProber(port: MessagePort): void;
+  readonly failover: Omit<Failover, "steer">;
   /** Files that were read for each zone and map, for the watcher. */
   readonly filesRead: { readonly zones: FilesRead; readonly maps: FilesRead };
   readonly serving: ServingView;
@@ -143,8 +141,8 @@ export interface LoopOptions {
   readonly onTableChanged: () => void;
   /** A job has read these files; `before`: what the last job of the same zone or map has read. */
   readonly onFiles: (files: readonly FileStamp[], before: readonly FileStamp[]) => void;
-  /** There is something to probe, and there was nothing before. */
-  readonly onProbes?: () => void;
+  /** Without it the server is in no cluster, and nobody listens to the prober or to its needs. */
+  readonly health?: Pick<FailoverOptions, "node" | "post" | "onProbes">;
 }
 
 /** What lies between two events, beside the state of the core. */
@@ -161,8 +159,7 @@ interface LoopState {
   onZone?: (apex: string, policies: readonly string[]) => void;
   /** Why a compiled version must not be served; null if it may. */
   admit?: (apex: string, policies: readonly string[]) => Fault | null;
-  prober: MessagePort | null;
-  targets: readonly ProbeTarget[];
+  readonly failover: Failover;
   closed: boolean;
   /** Apexes and ids that are to be read again soon. */
   retries: { readonly zones: Set<string>; readonly maps: Set<string> };
@@ -205,8 +202,7 @@ export function createLoop(options: LoopOptions): Loop {
     adviser,
     filesRead,
     last,
-    prober: null,
-    targets: [],
+    failover: openFailover(options, core, last),
     closed: false,
     retries: { zones: new Set(), maps: new Set() },
     unsaved: new Map(),
@@ -231,17 +227,32 @@ export function createLoop(options: LoopOptions): Loop {
     put: (apex, built) => putEdited(state, apex, built),
     setUnsaved: (apex, text) =>
       void (text ? state.unsaved.set(apex, text) : state.unsaved.delete(apex)),
-    setProber(port) {
-      state.prober = port;
-      if (state.targets.length > 0) port.postMessage({ kind: "targets", targets: state.targets });
-    },
+    failover: state.failover,
     close() {
+      state.failover.close();
       state.closed = true;
       adviser.close();
       signing.close();
       return compilers.close();
     },
   };
+}
+
+const ALONE: Required<LoopOptions>["health"] = { node: { name: "" }, post() {}, onProbes() {} };
+
+function openFailover(options: LoopOptions, core: ControlCore, last: LastPublication): Failover {
+  return createFailover({
+    ...(options.health ?? ALONE),
+    core,
+    writer: options.publisher,
+    now: options.now,
+    onNotes: (notes) => notes.forEach((one) => void record(options, one)),
+    onWritten(words) {
+      last.wordsWritten += words;
+      // The saved plans are what a restart answers from until its own probes have spoken.
+      options.onTableChanged();
+    },
+  });
 }
 
 const NO_STORE: ServedRowsOptions["store"] = {
@@ -326,13 +337,13 @@ function isAsRead({ filesRead }: LoopState, apex: string): boolean {
 function feed(s: LoopState, event: ControlEvent): void {
   if (s.closed) return;
   if ("built" in event && "apex" in event) s.onZone?.(event.apex, event.built?.policies ?? []);
-  for (const effect of step(s.core, event)) {
+  for (const effect of step(s.core, event, s.failover.steer)) {
     carryOut(s, effect);
     if (event.kind === "configured" && effect.kind === "compile-zones")
       holdExpired(s, effect.zones);
   }
   if (event.kind === "configured") s.signing.configured();
-  if (event.kind !== "tick") return;
+  if (event.kind !== "tick" && event.kind !== "publication-tick") return;
   reclaimAll(s.options.publisher);
   s.signing.tick();
 }
@@ -403,7 +414,7 @@ function mapCompiled(
 
 function carryOut(s: LoopState, effect: ControlEffect): void {
   const { options, compilers } = s;
-  const { publisher, now } = options;
+  const { now } = options;
   const endTurn = (): void => feed(s, { kind: "turn-ended", now: now() });
   switch (effect.kind) {
     case "compile-zones":
@@ -413,11 +424,6 @@ function carryOut(s: LoopState, effect: ControlEffect): void {
       options.tracer?.compiling(`map ${effect.map.id}`);
       compilers.map({ map: effect.map, pops: effect.pops });
       break;
-    case "probe":
-      if (s.targets.length === 0 && effect.targets.length > 0) options.onProbes?.();
-      s.targets = effect.targets;
-      s.prober?.postMessage({ kind: "targets", targets: effect.targets });
-      break;
     case "publish":
       publishAndReport(s, effect);
       break;
@@ -426,18 +432,13 @@ function carryOut(s: LoopState, effect: ControlEffect): void {
       if (effect.afterMs > 0) setTimeout(endTurn, effect.afterMs);
       else setImmediate(endTurn);
       break;
-    case "write-plans":
-      s.last.wordsWritten += writePlans(publisher, effect.groups, effect.rows);
-      // The saved plans are what a restart answers from until its own probes have spoken.
-      options.onTableChanged();
-      break;
     case "note":
-      for (const note of effect.notes) if (!isHidden(note.name)) record(options.transitions, note);
+      record(options, effect);
       break;
   }
 }
 
-function publishAndReport(s: LoopState, effect: ControlEffect & { kind: "publish" }): void {
+function publishAndReport(s: LoopState, effect: PublishEffect): void {
   const put = s.core.publishing?.put.map(({ zone }) => zone.apex) ?? [];
   const apexes = [...effect.remove, ...put];
   s.rows.published(apexes);
@@ -507,19 +508,13 @@ function startJobs(s: LoopState, zones: readonly Zone[]): void {
 /** What is said of a publication that was carried out or refused. */
 type PublicationReport = Pick<PublicationDone, "faults" | "unchanged">;
 
-function publishTraced(
-  s: LoopState,
-  effect: ControlEffect & { kind: "publish" },
-): PublicationReport {
+function publishTraced(s: LoopState, effect: PublishEffect): PublicationReport {
   const { tracer = null } = s.options;
   const work = (): PublicationReport => publishTable(s, effect);
   return tracer === null ? work() : tracer.publish(work, ({ faults }) => faults[0]?.detail ?? "");
 }
 
-function publishTable(
-  s: LoopState,
-  effect: ControlEffect & { kind: "publish" },
-): PublicationReport {
+function publishTable(s: LoopState, effect: PublishEffect): PublicationReport {
   const { publisher, log, onTableChanged } = s.options;
   const { steering, revision, put } = effect;
   const refused = (faults: readonly Fault[]): PublicationReport => {
@@ -528,8 +523,9 @@ function publishTable(
     return { faults };
   };
   const remove = forgetZones(s, effect);
-  const built = steering === null ? null : builtSteering(steering, publisher);
+  const built = steering === null ? null : builtSteering(steering);
   if (built !== null && !("steering" in built)) return refused(built);
+  const turned: NoteEffect[] = [];
   const epochBefore = currentEpoch(publisher.memory.control);
   const done = publish(publisher, {
     revision,
@@ -537,9 +533,17 @@ function publishTable(
     hold: effect.hold.flatMap((apex) => nameFromText(apex) ?? []),
     remove,
     ...built,
+    fill(layout) {
+      turned.push(...s.failover.steer({ kind: "commit", now: s.options.now() }, layout));
+    },
   });
+  for (const notes of turned) record(s.options, notes);
   if (!("epoch" in done)) return refused(done);
-  if (done.epoch === epochBefore) return { faults: [], unchanged: true };
+  if (done.epoch === epochBefore) {
+    // Rows that were kept may have other plans.
+    if (steering !== null) onTableChanged();
+    return { faults: [], unchanged: true };
+  }
   const { epoch, placedOctets: octets } = done;
   s.last.publications += 1;
   s.last.placedOctets = octets;
@@ -547,20 +551,14 @@ function publishTable(
   const { zoneCount: zones } = publisher.image;
   log.info({ epoch, revision, digest, zones, changed: put.length, octets }, "table published");
   onTableChanged();
-  // What the saved table steers by had its advice when it was published first.
-  if (steering !== null && steering.maps !== null) s.adviser.published(s.core);
+  if (steering !== null) s.adviser.published(s.core);
   return { faults: [] };
 }
 
-type Steering = NonNullable<(ControlEffect & { kind: "publish" })["steering"]>;
-
 /** The segment of all policies, with its maps and plans; or why there is none. */
-function builtSteering({ state, maps, groups, policies }: Steering, { image }: Publisher) {
-  const sizes = (maps ?? image.maps).map(({ id, regionCount }) => ({ id, regionCount }));
-  const result = buildSteering(state, sizes, sha256);
-  if (result.value === null) return result.faults;
-  const rest = { steering: result.value, plans: { groups, policies } };
-  return maps === null ? { isStale: true, ...rest } : { maps, ...rest };
+function builtSteering({ state, maps, groups, policies }: SteeringChange) {
+  const { value: steering, faults } = buildSteering(state, maps, sha256);
+  return steering === null ? faults : { maps, steering, plans: { groups, policies } };
 }
 
 const hasTable = ({ publisher }: LoopOptions) => currentRoot(publisher.memory.control) !== 0;
@@ -574,7 +572,7 @@ function zoneInForce(s: LoopState, apex: string): ZoneInForce | null {
 /** Drops what was kept about zones that leave the table; gives their apexes. */
 function forgetZones(
   { compilers, core, filesRead, options }: LoopState,
-  { keep, remove }: ControlEffect & { kind: "publish" },
+  { keep, remove }: PublishEffect,
 ): readonly Uint8Array[] {
   const unread = filesRead.zones.forget(remove);
   if (unread.length > 0) options.onFiles([], unread);
@@ -594,9 +592,10 @@ function forgetZones(
   return zonesBeyond(options.publisher.image, kept);
 }
 
-function record(ring: TransitionRing, note: TransitionNote): void {
-  const kinds = { configuration: "server", table: "server" } as const;
-  const { subject: kind, name: subject, from, to, reason } = note;
-  const known = kind === "configuration" || kind === "table" ? kinds[kind] : kind;
-  ring.record({ atMs: Date.now(), kind: known, subject, from, to, reason });
+function record({ transitions, now }: LoopOptions, { notes, at }: NoteEffect): void {
+  const atMs = Date.now() - (at === undefined ? 0 : Math.round(now() - at));
+  for (const { subject: about, name: subject, from, to, reason } of notes) {
+    const kind = about === "configuration" || about === "table" ? "server" : about;
+    if (!isHidden(subject)) transitions.record({ atMs, kind, subject, from, to, reason });
+  }
 }

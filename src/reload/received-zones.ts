@@ -6,10 +6,10 @@
 import { type Fault, severityOf } from "../base/faults.ts";
 import { sameValue } from "../base/same-value.ts";
 import type { FileStamp } from "../compile/zone.ts";
-import type { ControlEvent } from "../control/event.ts";
-import { type ControlCore, isAwaited as isFirstTransfer } from "../control/state.ts";
 import type { Publisher } from "../dataplane/publisher.ts";
 import type { ZoneBasis } from "../dataplane/transfer-link.ts";
+import type { ControlEvent } from "../reconcile/event.ts";
+import { type ControlCore, isAwaited as isFirstTransfer } from "../reconcile/state.ts";
 import type { Zone } from "../resource/types.ts";
 import type { Lag } from "../store/progress.ts";
 import type { BuiltZone } from "../table/build-zone.ts";

@@ -8,7 +8,7 @@
  */
 import { severityOf } from "../base/faults.ts";
 import { credentialFiles } from "../config/load.ts";
-import type { ControlCore } from "../control/state.ts";
+import type { ControlCore } from "../reconcile/state.ts";
 import type { Family } from "../telemetry/metrics.ts";
 import type { ConfigurationState } from "./configuration.ts";
 

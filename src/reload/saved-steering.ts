@@ -1,41 +1,56 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The steering rules of the saved table, so that its plans follow health before anything is
- * compiled (N11 of src/control/core.ts).
+ * The steering rules of the saved table, so that its plans follow health before anything is read or
+ * compiled (saved-table-follows of src/control/core.ts).
  *
- * The table contains the numbers of policies and endpoints, but not their rules. These are in the
- * configuration from which it was made: the present one, or the last good one before it. Signed zones can keep
- * new steering waiting for long, so beside them the rules in force have a file of their own.
+ * The table contains the numbers of policies and endpoints, but not their rules. These are saved in a
+ * file beside it. Without that file they are looked for in the present and the last good configuration.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { deserialize, serialize } from "node:v8";
-import { reasonOf } from "../base/reason.ts";
-import { hasOutside } from "../control/outside-limits.ts";
-import { type ControlCore, type SavedSteering, served } from "../control/state.ts";
-import type { Publisher } from "../dataplane/publisher.ts";
+import { createSteeringCore } from "../control/core.ts";
+import { planAll } from "../control/plan.ts";
+import { plansOf } from "../control/plan-contents.ts";
+import {
+  RULE_PARTS,
+  type SavedSteering,
+  type SteeringCore,
+  served,
+  steeringRules,
+} from "../control/state.ts";
+import { adoptPlans, type Publisher } from "../dataplane/publisher.ts";
 import type { Region } from "../geo/types.ts";
+import { VERDICT_UNPROBED } from "../health/verdict.ts";
 import type { DesiredState } from "../resource/types.ts";
-import { writePieces, writeSynced } from "../state/write-file.ts";
+import { writeSynced } from "../state/write-file.ts";
+import { indexEndpoints } from "../steer/endpoints.ts";
 import { sha256 } from "../system/digest.ts";
-import { buildSteering } from "../table/build-steering.ts";
+import { type BuiltSteering, buildSteering } from "../table/build-steering.ts";
 import { equalDigests } from "../table/digest.ts";
 import { regionsOf } from "../table/map-regions.ts";
 import type { TableImage } from "../table/table-image.ts";
-import type { Log } from "../telemetry/log.ts";
-import type { ControlData } from "../threads/messages.ts";
-import type { Configuration } from "./configuration.ts";
 import { readLastGood } from "./last-good.ts";
 
 const RULES_NAME = "steering.last";
 
-/** What the saved table steers by. */
-export function steeringOf(
-  { image }: Pick<Publisher, "image">,
-  { desired }: Pick<Configuration, "desired">,
-  { configFile, node }: ControlData,
-): SavedSteering | null {
-  return findSteering(image, statesOf(desired(), node.stateFolder, configFile));
+interface SavedRules extends DesiredState {
+  /** Releases before 0.4.0 wrote the file only in some cases, so theirs may be outdated. */
+  readonly isOfLastTable?: true;
+}
+
+/** The rules that were saved with the table, if there are any. */
+export function savedRules(stateFolder: string): readonly DesiredState[] {
+  return readRules(stateFolder).filter(({ isOfLastTable }) => isOfLastTable);
+}
+
+function readRules(stateFolder: string): readonly SavedRules[] {
+  try {
+    return [deserialize(readFileSync(join(stateFolder, RULES_NAME)))];
+  } catch {
+    // A table without policies has no such file.
+    return [];
+  }
 }
 
 /**
@@ -50,64 +65,60 @@ export function* statesOf(
   yield wanted;
   const lastGood = readLastGood(stateFolder, configFile);
   if (lastGood !== null) yield lastGood.state;
-  try {
-    yield deserialize(readFileSync(join(stateFolder, RULES_NAME)));
-  } catch {
-    // Most servers have no such file.
-  }
+  yield* readRules(stateFolder);
 }
 
-/** Gives the function to call after each configuration. It saves the rules in force while others wait. */
-export function createRulesKeeper(core: ControlCore, stateFolder: string, log: Log): () => void {
+export interface RulesKeeper {
+  /** The rules in force may be others than those of the file. */
+  isOutdated(): boolean;
+  /** To be called when a save of the table begins. Takes its rules, and gives the function that writes them. */
+  take(): () => Promise<void>;
+}
+
+export function createRulesKeeper(core: () => SteeringCore, stateFolder: string): RulesKeeper {
   let kept: DesiredState | null = null;
-  return () => {
-    const state = core.serving?.desired;
-    if (state === undefined || state === kept || core.signedVersions.size === 0) return;
-    if (isFromLookups(state)) return;
-    try {
-      writePieces(join(stateFolder, RULES_NAME), [rulesOf(state)]);
-      kept = state;
-    } catch (error) {
-      log.warn({ reason: reasonOf(error) }, "the steering in force could not be saved");
-    }
+  const differs = (state: DesiredState): boolean =>
+    state.policies.length > 0 && RULE_PARTS.some((part) => state[part] !== kept?.[part]);
+  return {
+    isOutdated: () => kept !== null && differs(served(core()).desired),
+    take() {
+      const state = served(core()).desired;
+      return async () => {
+        if (!differs(state)) return;
+        const rules: SavedRules = { ...steeringRules(state), isOfLastTable: true };
+        await writeSynced(join(stateFolder, RULES_NAME), serialize(rules));
+        kept = state;
+      };
+    },
   };
 }
 
-/**
- * Gives the function to call when a save of the table begins. Lookups may have gone on since that table, so
- * no configuration gives its endpoints. The rules are taken at once, and written by the function that it returns.
- */
-export function createLookupKeeper(
-  core: () => ControlCore,
-  stateFolder: string,
-): () => () => Promise<void> {
-  let kept: DesiredState | null = null;
-  return () => {
-    const state = served(core()).desired;
-    return async () => {
-      const isKept = state.pools === kept?.pools && state.policies === kept.policies;
-      if (isKept || !isFromLookups(state)) return;
-      await writeSynced(join(stateFolder, RULES_NAME), rulesOf(state));
-      kept = state;
-    };
-  };
-}
-
-const isFromLookups = ({ pools }: DesiredState): boolean =>
-  pools.some((pool) => pool.discover !== undefined || pool.isPending || hasOutside(pool));
-
-function rulesOf(state: DesiredState): Buffer {
-  const { pops, pools, probes, loads = [], maps, policies, sources, allowAddresses } = state;
-  const outside = { ...(sources && { sources }), ...(allowAddresses && { allowAddresses }) };
-  const rules = { pops, pools, probes, loads, maps, policies, keys: [], remotes: [], zones: [] };
-  return serialize({ ...rules, ...outside } satisfies DesiredState);
+/** Lets the rows of the table be planned by the first of `states` that fits; null if none does. */
+export function adoptSteering(
+  publisher: Publisher,
+  states: Iterable<DesiredState>,
+): SavedSteering | null {
+  const found = findSteering(publisher.image, states);
+  if (found === null) return null;
+  const { built, state, regions } = found;
+  // Only the shape of the plans is needed, which does not depend on health.
+  const core = createSteeringCore();
+  const endpoints = indexEndpoints(state);
+  const verdicts = endpoints.endpoints.map(() => VERDICT_UNPROBED);
+  const shape = planAll(
+    core,
+    0,
+    { ...core, desired: state, endpoints, verdicts },
+    (map) => regions.get(map)!,
+  );
+  return adoptPlans(publisher, plansOf(shape), built) ? { state, regions } : null;
 }
 
 /** The first of `states` that gives the steering of the table; null if none does. */
 export function findSteering(
   { maps, steering, views }: TableImage,
   states: Iterable<DesiredState>,
-): SavedSteering | null {
+): (SavedSteering & { readonly built: BuiltSteering }) | null {
   if (steering === null) return null;
   for (const state of states) {
     const built = buildSteering(state, maps, sha256).value;
@@ -118,7 +129,7 @@ export function findSteering(
       if (list === null) return null;
       regions.set(id, list);
     }
-    return { state, regions };
+    return { state, regions, built };
   }
   return null;
 }

@@ -19,8 +19,8 @@ import { editRows, isQuickEdit, type RowEdit, type RowsJob } from "../compile/ro
 import type { SettledBasis } from "../compile/steering-edit.ts";
 import type { ZoneJob } from "../compile/zone.ts";
 import type { ZoneInForce } from "../compile/zone-source.ts";
-import type { ControlCore, ZoneRecord } from "../control/state.ts";
 import type { ZoneBasis } from "../dataplane/transfer-link.ts";
+import type { ControlCore, ZoneRecord } from "../reconcile/state.ts";
 import { isPrimary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
 import type { Lag } from "../store/progress.ts";

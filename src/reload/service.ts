@@ -7,11 +7,11 @@
  */
 
 import type { HistoryPoints, ReloadResult, Status, ZoneStatus } from "../control/documents.ts";
-import type { Configured } from "../control/event.ts";
 import { type Symptoms, warned } from "../control/symptom.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import type { ProberReport } from "../health/types.ts";
 import type { ServiceKey } from "../http/view.ts";
+import type { Configured } from "../reconcile/event.ts";
 import type { DesiredState } from "../resource/types.ts";
 import type { ServerReport } from "../revision/served.ts";
 import type { Transaction } from "../store/transaction.ts";

@@ -3,9 +3,9 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { errorsOf, type Fault } from "../base/faults.ts";
 import type { ReloadResult } from "../control/documents.ts";
-import { isCompiling } from "../control/publication.ts";
-import { errorsOfAll } from "../control/serving.ts";
-import type { ZoneRecord } from "../control/state.ts";
+import { isCompiling } from "../reconcile/publication.ts";
+import { errorsOfAll } from "../reconcile/serving.ts";
+import type { ZoneRecord } from "../reconcile/state.ts";
 import type { ChangedFiles } from "./changed-files.ts";
 import { type Configuration, NEEDS_RESTART } from "./configuration.ts";
 import { changedMembers, hasLargeFolders } from "./large-folders.ts";

@@ -6,8 +6,8 @@
 import { hash } from "node:crypto";
 import type { ZoneVersion } from "../compile/serials.ts";
 import type { ZoneInForce } from "../compile/zone-source.ts";
-import type { ControlCore } from "../control/state.ts";
 import { nameFromText, nameToText } from "../dns/names.ts";
+import type { ControlCore } from "../reconcile/state.ts";
 import { apexAt, forEachSlot } from "../table/find-zone.ts";
 import { shardDigestsOf } from "../table/packed-zone.ts";
 import type { SignedFacts } from "../table/signed-facts.ts";

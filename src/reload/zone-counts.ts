@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The states of zones as the status, the metrics and the list of zones show them. */
 
-import type { ZoneRecord } from "../control/state.ts";
+import type { ZoneRecord } from "../reconcile/state.ts";
 import type { Loop } from "./loop.ts";
 
 /** A version that the table refuses, as for want of room, leaves an older one in force, or none. */

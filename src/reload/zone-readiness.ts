@@ -3,10 +3,12 @@
  * The part of `/readyz` that concerns zones. A table can be in force and still return SERVFAIL: zones
  * without data are in it as placeholders, and such a table is saved like any other.
  */
-import { isBusy, isUnknownPool, SOURCES_MS_MAX } from "../control/publication.ts";
-import { lackOf } from "../control/serving.ts";
-import { type ControlCore, served, type ZoneRecord } from "../control/state.ts";
+
+import { served } from "../control/state.ts";
 import type { Memory } from "../dataplane/memory.ts";
+import { isBusy, isUnknownPool, SOURCES_MS_MAX } from "../reconcile/publication.ts";
+import { lackOf } from "../reconcile/serving.ts";
+import type { ControlCore, ZoneRecord } from "../reconcile/state.ts";
 import { isPrimary } from "../resource/roles.ts";
 import { hasData } from "../table/find-zone.ts";
 import { currentRoot } from "../table/publish.ts";

@@ -127,7 +127,7 @@ async function stopThreads({ threads, memory, watch, upgrader }: Wiring): Promis
   // Its requests under way need the others: an update is confirmed when it is served.
   await threads.supervised.stopFirst("transfer");
   Atomics.store(memory.control, CONTROL_BLOCK_STOP >> 2, 1);
-  await threads.supervised.stop(["raft", "control", "prober", "xdp"]);
+  await threads.supervised.stop(["raft", "control", "xdp"]);
 }
 
 /** After a handover the store belongs to the next program. */

@@ -13,3 +13,6 @@ export function monotonicMs(): number {
   const [secs, nanos] = process.hrtime();
   return (secs * 1000 + Math.floor(nanos / 1e6)) % 0x1_0000_0000;
 }
+
+/** The same clock with fractions, which does not wrap: the time of events in all threads. */
+export const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6;

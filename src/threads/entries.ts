@@ -13,6 +13,7 @@ export interface Entries {
   readonly stream: URL;
   readonly control: URL;
   readonly prober: URL;
+  readonly failover: URL;
   readonly transfer: URL;
   readonly strategy: URL;
   readonly verifier: URL;
@@ -30,6 +31,7 @@ export function threadEntries(): Entries {
     stream: entry("stream/index"),
     control: entry("control/index"),
     prober: entry("prober/index"),
+    failover: entry("failover"),
     transfer: entry("transfer/index"),
     strategy: entry("strategy/index"),
     verifier: entry("verifier"),

@@ -12,7 +12,9 @@ import type { Fault } from "../base/faults.ts";
 import type { Loaded } from "../config/load.ts";
 import type { ClusterConfig } from "../config/node/cluster.ts";
 import type { NodeConfig } from "../config/node.ts";
+import type { Delays } from "../control/delays.ts";
 import type { UpgradeRequest, UpgradeStatus } from "../control/documents.ts";
+import type { Restored } from "../control/event.ts";
 import type { Followed, GatheredAnswers } from "../control/state.ts";
 import type { SharedMemory } from "../dataplane/memory.ts";
 import type { DataPlane, ReaderInfo, ThreadReport, XdpStatus } from "../dataplane/threads.ts";
@@ -75,6 +77,8 @@ export interface ControlData extends ListeningReport {
   readonly isClaimed: boolean;
   /** The end of a channel to the prober; also in the transfer list. */
   readonly prober: MessagePort;
+  /** Where a failover thread answers that has gone on without a control thread; also in the transfer list. */
+  readonly handBack?: MessagePort | undefined;
   readonly readers: readonly ReaderInfo[];
   /** Reader number of the transfer thread: whose counters those are. */
   readonly transferReader: number;
@@ -106,12 +110,11 @@ export type ControlCommand =
   /** What is forced on all servers of the cluster. */
   | ({ readonly kind: "shared-forced" } & AgreedForced)
   | ClusterClockReport
-  /** What the other servers believe of endpoints; null while that is unknown. */
-  | { readonly kind: "vantages"; readonly vantages: Vantages | null }
+  | ClusterHealth
+  | FailoverChannel
   /** A revision for a part of the clients; null: there is none any more. */
   | { readonly kind: "staged"; readonly staged: StagedRevision | null }
   | RolloutMoved
-  | FollowedReport
   | LoadNews
   | StoreChanged
   | RevisionProposed
@@ -120,6 +123,37 @@ export type ControlCommand =
   | { readonly kind: "cluster-figures"; readonly figures: SharedArrayBuffer }
   /** The end of a new channel to the transfer thread (src/dataplane/transfer-link.ts). */
   | { readonly kind: "transfer"; readonly port: MessagePort };
+
+/** Sent to the control thread and to the failover thread. The one that runs health and plans uses it. */
+export type ClusterHealth =
+  /** What the other servers believe of endpoints; null while that is unknown. */
+  { readonly kind: "vantages"; readonly vantages: Vantages | null } | FollowedReport;
+
+/** One end of a new channel between those two (src/failover/channel.ts). */
+export interface FailoverChannel {
+  readonly kind: "failover";
+  readonly port: MessagePort;
+  readonly signal: Int32Array;
+}
+
+/** Main → failover. */
+export type FailoverCommand =
+  | FailoverChannel
+  | ClusterHealth
+  /** A new control thread waits at this port for the `KnownHealth`, or null. */
+  | { readonly kind: "hand-back"; readonly port: MessagePort }
+  | { readonly kind: "stop" };
+
+/** Failover → main. It is `ready` after its start, and after it has handed back. */
+export type FailoverReport = { readonly kind: "ready" } | HealthReport;
+
+/** To the main thread, from the one that runs health and plans. `probes`: there is something to probe. */
+export type HealthReport = ClusterReport | { readonly kind: "probes" };
+
+/** What the failover thread knows when a new control thread starts. It is newer than the files. */
+export interface KnownHealth extends Required<Pick<Restored, "earlier" | "recalled">> {
+  readonly delays: Delays;
+}
 
 /** The cluster thread has written the file of the store. */
 export interface StoreChanged {
@@ -149,11 +183,11 @@ export type ControlReport =
   | { readonly kind: "ready"; readonly api: readonly string[]; readonly task: number }
   /** A configuration came into force; its octets (last-good.ts), or null if it is the one before. */
   | { readonly kind: "configured"; readonly lastGood: Packed | null }
-  | ClusterReport
+  | HealthReport
   /** Forced states have changed; the next control thread gets them. */
   | { readonly kind: "forced"; readonly states: readonly ForcedState[] }
-  /** There is something to probe; sent whenever that is so anew. */
-  | { readonly kind: "probes" }
+  /** There is health or load to follow; sent once. */
+  | { readonly kind: "needs-failover" }
   /** There is something for the transfer thread to do, and no such thread. */
   | { readonly kind: "transfers" }
   /** It takes the channel to the transfer thread, although it is not ready yet. */

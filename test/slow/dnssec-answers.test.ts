@@ -152,7 +152,7 @@ test("both kernels give the same octets, also for plans that were never signed",
   const grammar = createGrammar(random, names);
   let missing = 0;
   for (const world of worlds) {
-    const held = [...world.publisher.held.values()];
+    const held = [...world.publisher.layout.policies.values()];
     const rows = held.flatMap(({ row, count }) => Array.from({ length: count }, (_, i) => row + i));
     const pair = createPair(addon!, world.memory, world.kernel.root, slab.u8.length);
     for (let batch = 0; batch < 300; batch += 1) {

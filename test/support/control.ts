@@ -8,10 +8,10 @@ import type { TestContext } from "node:test";
 import { compileMap } from "../../src/compile/map.ts";
 import { compileZone } from "../../src/compile/zone.ts";
 import { loadConfigText } from "../../src/config/load.ts";
-import { step } from "../../src/control/core.ts";
-import type { ControlEffect } from "../../src/control/effect.ts";
-import type { ControlEvent } from "../../src/control/event.ts";
-import type { ControlCore } from "../../src/control/state.ts";
+import { step } from "../../src/reconcile/core.ts";
+import type { ControlEffect } from "../../src/reconcile/effect.ts";
+import type { ControlEvent } from "../../src/reconcile/event.ts";
+import type { ControlCore } from "../../src/reconcile/state.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
 import { countryMmdb, zoneText } from "./daemon.ts";
 

@@ -6,10 +6,10 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { mixHash } from "../../src/base/hash.ts";
-import { createCore } from "../../src/control/core.ts";
-import type { ControlEvent } from "../../src/control/event.ts";
-import type { ControlCore } from "../../src/control/state.ts";
 import { createSavedHealth, type SavedHealth } from "../../src/features/probes/saved-health.ts";
+import { createCore } from "../../src/reconcile/core.ts";
+import type { ControlEvent } from "../../src/reconcile/event.ts";
+import type { ControlCore } from "../../src/reconcile/state.ts";
 import { createLog } from "../../src/telemetry/log.ts";
 import { desiredState, drive } from "./control.ts";
 import {

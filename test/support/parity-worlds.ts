@@ -335,7 +335,7 @@ function assemble(
   return {
     world,
     names: texts.map((text) => nameFromText(text.toLowerCase())!),
-    rows: [...world.publisher.held.values()].flatMap(({ row, count }) =>
+    rows: [...world.publisher.layout.policies.values()].flatMap(({ row, count }) =>
       Array.from({ length: count }, (_, i) => row + i),
     ),
   };

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Pools and policies of chance, large enough for bundles, and all that can happen to their plans. */
-import { writePlans } from "../../src/dataplane/publisher.ts";
+import { writePlans } from "../../src/dataplane/plan-writer.ts";
 import type { EndpointVerdict } from "../../src/health/verdict.ts";
 import type { Policy } from "../../src/resource/types.ts";
 import type { PoolsAndPolicies } from "../../src/sign/offers.ts";

@@ -4,7 +4,7 @@
  * one store, as the members of a cluster have equal ones, and each has a zone file of its own.
  */
 import type { TestContext } from "node:test";
-import { NOTHING_DESIRED } from "../../src/control/core.ts";
+import { NOTHING_DESIRED } from "../../src/control/state.ts";
 import { createMemory } from "../../src/dataplane/memory.ts";
 import { createPublisher } from "../../src/dataplane/publisher.ts";
 import type { ChangeRequest } from "../../src/features/zones/change.ts";

@@ -12,16 +12,12 @@ import { createKernel, type Kernel } from "../../src/answer/scratch.ts";
 import { observeSettings } from "../../src/answer/settings.ts";
 import { addressFromText } from "../../src/base/address.ts";
 import { type Fault, hasError } from "../../src/base/faults.ts";
+import type { PlansChange } from "../../src/control/effect.ts";
 import { groupContents, policyPlans } from "../../src/control/plan-contents.ts";
 import { counterBlock, type Memory, mapMemory, READER_WORDS } from "../../src/dataplane/memory.ts";
 import { OVERLOAD_MEMORY_SIZE } from "../../src/dataplane/overload.ts";
-import {
-  createPublisher,
-  type PlansChange,
-  type Publisher,
-  publish,
-  writePlans,
-} from "../../src/dataplane/publisher.ts";
+import { writePlans } from "../../src/dataplane/plan-writer.ts";
+import { createPublisher, type Publisher, publish } from "../../src/dataplane/publisher.ts";
 import { typeNumber } from "../../src/dns/iana.ts";
 import { isMessage, type Message, readMessage } from "../../src/dns/message.ts";
 import { nameFromText } from "../../src/dns/names.ts";

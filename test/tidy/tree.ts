@@ -14,6 +14,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["table"],
   ["answer", "transfer", "forward", "sign"],
   ["control", "alias"],
+  ["reconcile"],
   ["plugins"],
   ["system", "agent"],
   ["net", "mmdb", "state", "store"],
@@ -21,7 +22,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["dataplane"],
   ["keys"],
   ["compile", "threads"],
-  ["http", "terminal"],
+  ["failover", "http", "terminal"],
   ["reload"],
   ["features"],
   ["api", "cli", "console"],
@@ -30,7 +31,7 @@ export const LAYERS: readonly (readonly string[])[] = [
 ];
 
 /** The highest layer of the pure core. */
-export const CORE_LAYER_MAX = 6;
+export const CORE_LAYER_MAX = 7;
 
 /** Layer of a room, or -1 where nobody gave it one. */
 export function layerOf(room: string): number {

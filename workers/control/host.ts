@@ -7,9 +7,11 @@
 import { join } from "node:path";
 import { SAVED_ZONES_FOLDER } from "../../src/config/load.ts";
 import type { ReloadResult } from "../../src/control/documents.ts";
+import type { Restored } from "../../src/control/event.ts";
 import { mapMemory } from "../../src/dataplane/memory.ts";
 import { createPublisher } from "../../src/dataplane/publisher.ts";
 import { nameFromText, nameToText } from "../../src/dns/names.ts";
+import { eventOfReport } from "../../src/failover/runner.ts";
 import { readHistory } from "../../src/features/overview/saved-history.ts";
 import type { ProberReport } from "../../src/health/types.ts";
 import { ZONE_SERIAL } from "../../src/layout/gen/table.ts";
@@ -29,9 +31,11 @@ import { createLoop, type Loop } from "../../src/reload/loop.ts";
 import { createNodeSettings, createZoneKinds } from "../../src/reload/node-settings.ts";
 import { createReloads } from "../../src/reload/reloads.ts";
 import {
-  createLookupKeeper,
+  adoptSteering,
   createRulesKeeper,
-  steeringOf,
+  type RulesKeeper,
+  savedRules,
+  statesOf,
 } from "../../src/reload/saved-steering.ts";
 import { createSaver } from "../../src/reload/saver.ts";
 import {
@@ -52,15 +56,15 @@ import { createTransferHandlers } from "../../src/reload/transfer-reports.ts";
 import { createWants } from "../../src/reload/wanted-transfers.ts";
 import { plannedEnds } from "../../src/resource/periods.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
+import { nowMs as now } from "../../src/system/clock.ts";
 import { makeFolder } from "../../src/system/folder.ts";
-import { giveWay, NICE_CONTROL } from "../../src/system/priority.ts";
 import { apexAt, hasData, headerWord } from "../../src/table/find-zone.ts";
 import { currentRoot } from "../../src/table/publish.ts";
 import { allHeaders, headerOf, type TableImage } from "../../src/table/table-image.ts";
 import { createLog, type Log } from "../../src/telemetry/log.ts";
 import { createTransitionLog } from "../../src/telemetry/transition-log.ts";
 import { createTransitionRing } from "../../src/telemetry/transitions.ts";
-import type { ControlData } from "../../src/threads/messages.ts";
+import type { ControlData, KnownHealth } from "../../src/threads/messages.ts";
 
 /** The host, and the parts of it that only the thread itself uses. */
 export interface ControlHost extends Host {
@@ -73,8 +77,6 @@ export interface ControlHost extends Host {
   readonly checkCatalogs: () => void;
 }
 
-const now = (): number => Number(process.hrtime.bigint()) / 1e6;
-
 const canHold = ({ node }: ControlData, { control }: Host["memory"]): boolean =>
   Boolean(node.cluster) && currentRoot(control) !== 0;
 
@@ -82,6 +84,7 @@ const canHold = ({ node }: ControlData, { control }: Host["memory"]): boolean =>
 export function openHost(
   { data, entries, post }: Pick<Host, "data" | "entries" | "post">,
   definitions: readonly ServiceDefinition[],
+  known: KnownHealth | null = null,
 ): ControlHost {
   const { stateFolder, logLevel, watch, udpPayloadSizeMax } = data.node;
   const log = createLog({ thread: "control", level: logLevel });
@@ -127,7 +130,7 @@ export function openHost(
   const transfer = openTransfer(configuration, log, handlers);
   const store = openStore({ ...basics, configuration, transfer });
   const parts = { ...basics, configuration, checkCatalogs, files, transfer, store };
-  const { loop, saver, firstTable } = openLoop(parts);
+  const { loop, saver, rules, firstTable } = openLoop(parts);
   const reloadFiles = createReloads(() => reloadAll(host));
   let explainer: Explainer | undefined;
   const host: ControlHost = {
@@ -145,7 +148,7 @@ export function openHost(
   };
   services.open(definitions, host);
   for (const transition of sinceStart()) services.onTransition(transition);
-  const apply = createApply(host);
+  const apply = createApply(host, rules, resumeSteering(host, known));
   return host;
 }
 
@@ -292,12 +295,11 @@ function openLoop(
     host.store.reader,
   );
   const onSaved = (): Promise<void> => known.save(loop);
-  const onSaving = createLookupKeeper(() => loop.core, stateFolder);
+  const rules = createRulesKeeper(() => loop.core, stateFolder);
+  const onSaving = rules.take;
   const saver = createSaver(publisher, stateFolder, log, { historyMiB, onSaved, onSaving });
   const { promise: firstTable, resolve: onFirstTable } = Promise.withResolvers<void>();
   if (host.servesSaved) onFirstTable();
-  // With a table in force, this thread gives way to those that answer from it.
-  void firstTable.then(() => giveWay(NICE_CONTROL));
   const loop: Loop = createLoop({
     log,
     transitions,
@@ -323,21 +325,52 @@ function openLoop(
         host.store.report();
       });
     },
-    onProbes: () => post({ kind: "probes" }),
+    health: { node: data.node, post, onProbes: services.onProbes },
     onFiles: host.files.read,
   });
-  return { loop, saver, firstTable };
+  return { loop, saver, rules, firstTable };
+}
+
+/**
+ * Lets the saved table follow health by the rules that were saved with it. Without those, the function that
+ * it returns gives the first configuration what is needed for that.
+ */
+function resumeSteering(host: ControlHost, known: KnownHealth | null): () => Restored {
+  const { configuration, data, loop, services, servesSaved, stateFolder } = host;
+  const { publisher } = loop;
+  if (known !== null) loop.feed({ kind: "delays", now: now(), delays: known.delays });
+  const restored = (): Restored => ({ ...services.restored(), ...known });
+  const saved = servesSaved ? adoptSteering(publisher, savedRules(stateFolder)) : null;
+  if (saved !== null) {
+    const { state } = saved;
+    const ends = plannedEnds(state, Date.now(), now());
+    loop.feed({
+      ...restored(),
+      kind: "wanted",
+      now: now(),
+      state,
+      ends,
+      change: "structure",
+      saved,
+    });
+    return () => ({});
+  }
+  const states = servesSaved ? statesOf(configuration.desired(), stateFolder, data.configFile) : [];
+  const found = adoptSteering(publisher, states);
+  return () => ({ ...restored(), saved: found });
 }
 
 /** Returns the function that brings a configuration into force. */
-function createApply(host: ControlHost): ConfigurationOptions["onApply"] {
+function createApply(
+  host: ControlHost,
+  rules: RulesKeeper,
+  restored: () => Restored,
+): ConfigurationOptions["onApply"] {
   const { catalogs, configuration, data, files, log, loop, memory, post, services, transfer } =
     host;
   const { publisher } = loop;
-  const saved = host.servesSaved ? steeringOf(publisher, configuration, data) : null;
   const settings = createNodeSettings(memory.settings, data.cookieSecret);
   const kindsOf = createZoneKinds();
-  const keepRules = createRulesKeeper(loop.core, data.node.stateFolder, log);
   return (loaded, keep) => {
     const root = currentRoot(memory.control);
     // Members of a saved table's catalogs are wanted from the first moment.
@@ -357,10 +390,10 @@ function createApply(host: ControlHost): ConfigurationOptions["onApply"] {
       zonesInForce: { get: (apex: string) => servedSerial(image, apex) },
       policiesInForce: image.steering?.policyIndex.keys() ?? [],
       revisionInForce: image.revision,
-      saved,
-      ...services.restored(),
+      ...(!loop.core.isConfigured && restored()),
     });
-    keepRules();
+    // Other probes change no word of the table.
+    if (rules.isOutdated()) host.saver.soon();
     // After a small zone, which is compiled at once.
     setImmediate(() => post({ kind: "configured", lastGood: keep() }));
     transfer.configured();
@@ -390,8 +423,6 @@ async function reloadConfirming(host: ControlHost): Promise<ReloadResult> {
 
 function reportProbes({ services, loop }: Host, report: ProberReport): void {
   services.onProbes(report);
-  if (report.kind === "loads")
-    loop.feed({ kind: "load-reported", now: now(), readings: report.readings });
-  else if (report.kind === "outcomes")
-    loop.feed({ kind: "probe-reported", now: now(), outcomes: report.outcomes });
+  const event = eventOfReport(report, now());
+  if (event !== null) loop.feed(event);
 }

@@ -13,8 +13,7 @@ import { isOneBatch } from "../../src/compile/batches.ts";
 import { beginPool, HELPER_SIZE_MIN } from "../../src/compile/pool.ts";
 import { KNOWN_ZONES_NAME } from "../../src/state/known-zones.ts";
 import { collectAfterStart } from "../../src/system/garbage.ts";
-import { giveWay, NICE_CONTROL, setKeepPriorities } from "../../src/system/priority.ts";
-import { currentRoot } from "../../src/table/publish.ts";
+import { setKeepPriorities } from "../../src/system/priority.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import type {
   ConfigurationOrder,
@@ -39,7 +38,6 @@ const data = (workerData as ControlData | null) ?? (await dataToCome());
 // A spare thread was started before the configuration was read.
 setKeepPriorities(data.node.keepPriorities ?? false);
 const { control } = data.memory;
-if (currentRoot(new Int32Array(control)) !== 0) giveWay(NICE_CONTROL);
 if (needsCompilerPool(data)) beginPool(compiler, control);
 const { runControl } = await import("./run.ts");
 collectAfterStart();

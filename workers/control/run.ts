@@ -10,25 +10,28 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { MessagePort } from "node:worker_threads";
 import { service as apiService, viewOf } from "../../src/api/service.ts";
+import { TICK_MS } from "../../src/failover/runner.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
 import { defineService, type Host, type ThreadEntries } from "../../src/reload/service.ts";
 import { reloadAll } from "../../src/reload/settled.ts";
-import { ownTask } from "../../src/system/priority.ts";
-import type { ControlCommand, ControlData } from "../../src/threads/messages.ts";
+import { giveWay, NICE_CONTROL, ownTask } from "../../src/system/priority.ts";
+import type { ControlCommand, ControlData, KnownHealth } from "../../src/threads/messages.ts";
 import { type ControlHost, openHost } from "./host.ts";
 import { createLifeSign } from "./life-sign.ts";
 import { createTicks } from "./ticks.ts";
 
 export { readFirst } from "../../src/reload/config-reader.ts";
 
-/** Also the longest that a verdict waits for its plan. Milliseconds. */
-const TICK_MS = 250;
-
 /**
  * The API's libraries take longer to load than a usual zone to compile, and meanwhile this thread
  * could not publish it: they wait for the first table, but no longer than this. Milliseconds.
  */
 const API_AFTER_MS = 1000;
+
+/** So long a start waits for the failover thread before it compiles. Milliseconds. */
+const HANDOVER_MS_MAX = 5000;
+/** After this silence the failover thread hangs. The main thread then restarts both. Milliseconds. */
+const FAILOVER_SILENCE_MS_MAX = 10_000;
 
 type OnCommand = (handle: (command: ControlCommand) => void) => void;
 
@@ -41,21 +44,35 @@ export async function runControl(
 ): Promise<void> {
   const ticks = createTicks();
   const tickService = defineService("ticks", () => ({ metrics: ticks.families }));
-  const host = openHost({ data, entries, post }, [...featureServices, apiService, tickService]);
-  const { services } = host;
+  const known = await handedBack(data.handBack);
+  const host = openHost(
+    { data, entries, post },
+    [...featureServices, apiService, tickService],
+    known,
+  );
+  const {
+    services,
+    loop: { failover },
+  } = host;
 
+  failover.setProber(data.prober);
+  const { takeCommands, handedOver } = deferCommands(host, onCommand);
+  if (failover.isAwaited())
+    await Promise.race([handedOver, pause(HANDOVER_MS_MAX, null, { ref: false })]);
+  // With a table in force, this thread gives way to those that answer from it.
+  if (host.servesSaved) giveWay(NICE_CONTROL);
+  else void host.firstTable.then(() => giveWay(NICE_CONTROL));
   beginCompiling(host);
-  const takeCommands = deferCommands(host, onCommand);
+  post({ kind: "takes-transfers" });
   await Promise.race([host.firstTable, pause(API_AFTER_MS)]);
 
   const showLife = createLifeSign(host.memory.control, post);
   showLife();
   // With a saved table the server answers even if a listener of the API is taken.
   const api = await services.get(apiService).open(viewOf(host), host.servesSaved);
-  let prober = listenToProber(host, data.prober);
   ticks.start(TICK_MS, () => {
     tick(host);
-    showLife();
+    if (failover.silentMs() < FAILOVER_SILENCE_MS_MAX) showLife();
   });
   services.started();
   post({ kind: "ready", api: api.addresses, task: ownTask() });
@@ -64,14 +81,14 @@ export async function runControl(
     takeCommands((command) => {
       if (command.kind === "stop") stop();
       else if (command.kind === "reload") void host.reload();
-      else if (command.kind === "prober") prober = listenToProber(host, command.port);
+      else if (command.kind === "vantages" || command.kind === "followed") failover.take(command);
       else if (command.kind === "store-changed") host.store.poll();
       else services.onCommand(command);
     });
   });
 
   ticks.stop();
-  await close(host, prober, api);
+  await close(host, api);
   post({ kind: "stopped", unsaved: host.unsaved() });
 }
 
@@ -83,23 +100,32 @@ function beginCompiling({ data, files, configuration, saver }: ControlHost): voi
   if (!data.isClaimed) saver.soon();
 }
 
-/** NOTIFY and UPDATE do not wait for the API: their channel is taken at once, other commands later. */
-function deferCommands({ transfer, post }: Host, onCommand: OnCommand): OnCommand {
+/** Resolves when a failover thread that has outlived the last control thread writes no more plans. */
+async function handedBack(port: MessagePort | undefined): Promise<KnownHealth | null> {
+  if (port === undefined) return null;
+  const known = await new Promise<KnownHealth | null>((resolve) => {
+    port.once("message", resolve).once("close", () => resolve(null));
+  });
+  port.close();
+  return known;
+}
+
+/** Failover, NOTIFY and UPDATE do not wait for the API. Other commands do. */
+function deferCommands({ transfer, loop: { failover } }: Host, onCommand: OnCommand) {
   const early: ControlCommand[] = [];
+  const { promise: handedOver, resolve: onHandover } = Promise.withResolvers<void>();
   let take = (command: ControlCommand): void => void early.push(command);
-  onCommand((command) =>
-    command.kind === "transfer" ? transfer.connect(command.port) : take(command),
-  );
-  post({ kind: "takes-transfers" });
-  return (handle) => {
+  onCommand((command) => {
+    if (command.kind === "transfer") transfer.connect(command.port);
+    else if (command.kind === "prober") failover.setProber(command.port);
+    else if (command.kind === "failover") onHandover(failover.handOver(command));
+    else take(command);
+  });
+  const takeCommands: OnCommand = (handle) => {
     take = handle;
     for (const command of early.splice(0)) handle(command);
   };
-}
-
-function listenToProber({ loop, reportProbes }: Host, port: MessagePort): MessagePort {
-  loop.setProber(port);
-  return port.on("message", reportProbes);
+  return { takeCommands, handedOver };
 }
 
 function tick(host: ControlHost): void {
@@ -110,7 +136,7 @@ function tick(host: ControlHost): void {
     store.poll();
   }
   configuration.checkPeriods();
-  loop.feed({ kind: "tick", now: now() });
+  loop.feed({ kind: loop.failover.isHandedOver() ? "publication-tick" : "tick", now: now() });
   services.tick();
   // A report of a change may be lost with its thread.
   store.poll();
@@ -120,14 +146,13 @@ function tick(host: ControlHost): void {
 
 async function close(
   { services, loop, transfer, files, saver, store }: ControlHost,
-  prober: MessagePort,
   api: { close(): Promise<void> },
 ): Promise<void> {
   services.stopping();
   // Before the rest: a job that is cut off from here on must not be taken for a fault of its zone.
   const compilersEnd = loop.close();
-  // The prober ends with its port, and this thread could not end while it listens.
-  for (const one of [prober, transfer, files]) one.close();
+  transfer.close();
+  files.close();
   await api.close();
   await Promise.all([services.close(), compilersEnd]);
   await saver.close();

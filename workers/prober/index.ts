@@ -2,13 +2,14 @@
 /**
  * The prober: sends the probes that are due, and reports the outcomes.
  *
- * It exchanges messages with the control thread over the port in `workerData`. When the control thread ends, the
- * port closes and the prober ends as well, because nobody would read the outcomes. If the prober
+ * It exchanges messages over the port in `workerData` with the thread that runs health and plans (src/failover).
+ * When that port closes the prober ends as well, because nobody would read the outcomes. If the prober
  * dies, endpoints become unknown, never down.
  *
  * Times are those of CLOCK_MONOTONIC, which all threads of the process share. `performance.now()`
  * would count from the start of each thread.
  */
+
 import { networkInterfaces } from "node:os";
 import { fileURLToPath } from "node:url";
 import { type MessagePort, parentPort, workerData } from "node:worker_threads";
@@ -19,6 +20,7 @@ import type { ControlTarget, ProbeTarget } from "../../src/health/types.ts";
 import { createAuthorities } from "../../src/net/authorities.ts";
 import { createSecrets, createTokens } from "../../src/net/token-file.ts";
 import { startProbes } from "../../src/plugins/registry.ts";
+import { nowMs } from "../../src/system/clock.ts";
 import { collectAfterStart } from "../../src/system/garbage.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 
@@ -55,7 +57,7 @@ let own: ReadonlySet<string> = new Set();
 const prober = createProber({
   ...bounds,
   post: (report) => port.postMessage(report),
-  now: () => Number(process.hrtime.bigint()) / 1e6,
+  now: nowMs,
   after: (delayMs, fn) => {
     const timer = setTimeout(fn, delayMs);
     return () => clearTimeout(timer);

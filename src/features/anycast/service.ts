@@ -11,8 +11,8 @@ import type {
   AnycastStatus,
   ForcedStatus,
 } from "../../control/documents.ts";
-import type { ControlCore } from "../../control/state.ts";
 import { warned } from "../../control/symptom.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import { defineService } from "../../reload/service.ts";
 import { type Family, gauge } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";

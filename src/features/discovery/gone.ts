@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Finds the forced states of endpoints from outside that are gone. Their ids rarely come back. */
-import type { ControlCore } from "../../control/state.ts";
+
 import type { ForcedState } from "../../health/verdict.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import { resourceOf } from "../../resource/changes.ts";
 
 /** A machine that is restarted under the same name keeps its drain for so long. Milliseconds. */

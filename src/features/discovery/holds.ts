@@ -2,12 +2,12 @@
 /** Gives the holds of sources their rules, and what the probes of this server find. */
 
 import { sameValue } from "../../base/same-value.ts";
-import type { ControlCore } from "../../control/state.ts";
 import { isAllowed } from "../../discovery/addresses.ts";
 import { lookupKey } from "../../discovery/lookups.ts";
 import { hasMember, memberId } from "../../discovery/members.ts";
 import type { Target } from "../../discovery/types.ts";
 import { type Guard, type Probed, reviewHold, type Watch } from "../../discovery/watch.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import type { Host } from "../../reload/service.ts";
 import type { DiscoverySource } from "../../resource/types-sources.ts";
 

@@ -9,9 +9,10 @@
  */
 import { isHidden } from "../../base/alias-id.ts";
 import { sameValue } from "../../base/same-value.ts";
-import { uncoveredPolicies, uncoveredZones } from "../../control/signed-zones.ts";
-import { type ControlCore, served } from "../../control/state.ts";
+import { served } from "../../control/state.ts";
 import { markPending } from "../../discovery/pools.ts";
+import { uncoveredPolicies, uncoveredZones } from "../../reconcile/signed-zones.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import { reachOf } from "../../resource/chain.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { byCode } from "../../resource/decode-rows.ts";

@@ -4,9 +4,9 @@
 import type { Fault } from "../../base/faults.ts";
 import type { SortedList } from "../../base/sorted-list.ts";
 import { signingOf } from "../../config/node/section.ts";
-import type { ControlCore } from "../../control/state.ts";
 import { warned } from "../../control/symptom.ts";
 import { nameToText } from "../../dns/names.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import type { Host, Service } from "../../reload/service.ts";
 import type { SigningOrder } from "../../reload/signing.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";

@@ -4,7 +4,8 @@ import { resumeEndpoints, waitingOf } from "../../control/delays.ts";
 import type { ForcedReply, ForcedRequest, ForcedStatus } from "../../control/documents.ts";
 import { type ForcedSubject, forcedFor, forcedTable, subjectText } from "../../control/forced.ts";
 import { decideForced } from "../../control/forced-order.ts";
-import { type ControlCore, served } from "../../control/state.ts";
+import { served } from "../../control/state.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import type { Host } from "../../reload/service.ts";
 import { service as impact } from "../impact/service.ts";
 

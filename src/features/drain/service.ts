@@ -38,8 +38,9 @@ import {
   type ForcedRefusal,
 } from "../../control/forced-order.ts";
 import { type Preview, previewForced } from "../../control/preview.ts";
-import { type ControlCore, served } from "../../control/state.ts";
+import { served } from "../../control/state.ts";
 import type { ForcedState } from "../../health/verdict.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import type { Loop } from "../../reload/loop.ts";
 import { defineService, type Service } from "../../reload/service.ts";
 import { periodsAt } from "../../resource/periods.ts";

@@ -3,15 +3,18 @@
  * Copies all that a prediction needs out of the control core. The prediction plans every region twice,
  * and may have to compile a map, so it runs in a thread of its own.
  */
+
 import { isHidden } from "../../base/alias-id.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { type Delays, delayVerdicts } from "../../control/delays.ts";
 import type { Impact } from "../../control/documents.ts";
 import { forcedTable } from "../../control/forced.ts";
-import { type ControlCore, type MapRecord, served } from "../../control/state.ts";
+import type { MapFacts } from "../../control/state.ts";
+import { served } from "../../control/state.ts";
 import type { Traffic } from "../../control/traffic.ts";
 import { judgeUnreached } from "../../control/unreached.ts";
 import type { EndpointVerdict, ForcedState } from "../../health/verdict.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import { innerPolicies } from "../../resource/chain.ts";
 import { applyPeriods } from "../../resource/periods.ts";
 import { sampleNames } from "../../resource/steered-names.ts";
@@ -43,7 +46,7 @@ export interface ImpactJob {
   readonly versions: readonly [before: Version, after: Version];
   readonly handovers: readonly Handover[];
   /** The maps in force. */
-  readonly maps: ReadonlyMap<string, Pick<MapRecord, "regions" | "latencies">>;
+  readonly maps: ReadonlyMap<string, MapFacts>;
   readonly facts: Pick<ControlCore, "loads" | "scores" | "measured" | "vantages" | "following">;
   readonly lastLoads: ControlCore["loadTable"]["lastFacts"];
   readonly drains: readonly string[];
@@ -194,7 +197,7 @@ function handoversOf([before, after]: readonly [DesiredState, DesiredState]): re
 
 /** From the plans, since `core.maps` may have those of a configuration that does not serve yet. */
 function mapsInForce({ policies, maps }: ControlCore): ImpactJob["maps"] {
-  const found = new Map<string, Pick<MapRecord, "regions" | "latencies">>();
+  const found = new Map<string, MapFacts>();
   for (const { structure } of policies.values()) {
     const { map, client } = structure.policy;
     if (found.has(map)) continue;

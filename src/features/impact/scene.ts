@@ -3,12 +3,12 @@
  * Where the clients of each region go in one version of the steering, once all slow starts are over.
  * The plans are made by the code that makes those in force, with the present health and demand.
  */
-import { createCore } from "../../control/core.ts";
+import { createSteeringCore } from "../../control/core.ts";
 import { createWeights, rowsInForce, textOf } from "../../control/destinations.ts";
 import { forcedTable, overlayForced } from "../../control/forced.ts";
 import { planAll } from "../../control/plan.ts";
 import { type Served, servedBy } from "../../control/preview.ts";
-import type { MapRecord, PlannedWith } from "../../control/state.ts";
+import type { PlannedWith } from "../../control/state.ts";
 import type { Region } from "../../geo/types.ts";
 import { VERDICT_UNPROBED } from "../../health/verdict.ts";
 import { planStates } from "../../layout/plan.ts";
@@ -67,10 +67,9 @@ export function sceneOf(
   maps: ImpactJob["maps"],
   learned: LearnedBalance,
 ): Scene {
-  const core = Object.assign(createCore(), job.facts);
+  const core = Object.assign(createSteeringCore(), job.facts);
   for (const [id, fact] of job.lastLoads) core.loadTable.lastFacts.set(id, fact);
-  // Plans read only the latencies of a record.
-  for (const [id, map] of maps) core.maps.set(id, map as MapRecord);
+  core.mapFacts = maps;
   core.earlierBalance = { balance: learned, until: Number.POSITIVE_INFINITY };
   const endpoints = indexEndpoints(state);
   const settled = endpoints.endpoints.map(({ id }) => {

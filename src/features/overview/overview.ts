@@ -13,8 +13,9 @@ import type {
   TrafficDocument,
 } from "../../control/documents.ts";
 import { summaryOf } from "../../control/endpoint-summary.ts";
-import { type ControlCore, served } from "../../control/state.ts";
+import { served } from "../../control/state.ts";
 import { roundRate, type Traffic, trafficOf } from "../../control/traffic.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import { isBranch } from "../../resource/shares.ts";
 import { keyOf } from "../../telemetry/breakdown.ts";
 import { createHistory, type History, type SavedBreakdowns } from "../../telemetry/history.ts";

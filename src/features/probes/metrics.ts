@@ -10,9 +10,10 @@
 
 import { downForOf } from "../../control/endpoint-status.ts";
 import { loadOf, resourcesOf } from "../../control/loads.ts";
-import { type ControlCore, served } from "../../control/state.ts";
+import { served } from "../../control/state.ts";
 import type { Track } from "../../health/track.ts";
 import { healthStatuses } from "../../health/types.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import type { Family, Labels, Sample } from "../../telemetry/metrics.ts";
 import type { Transition } from "../../telemetry/transitions.ts";

@@ -2,9 +2,10 @@
 /** What is wrong with endpoints that are in service: certificates, load reports, probes that observe. */
 
 import { loadOf } from "../../control/loads.ts";
-import { type ControlCore, served } from "../../control/state.ts";
+import { served } from "../../control/state.ts";
 import type { Symptom } from "../../control/symptom.ts";
 import { probeIdOf } from "../../health/targets.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import { warnAtMs } from "../../reload/expiries.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import type { Observed } from "./observed.ts";

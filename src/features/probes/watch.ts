@@ -8,9 +8,10 @@
  * often have the same certificate, and would displace everything else in the list. The earliest
  * expiry counts, so a renewal is complete when the last endpoint has the new certificate.
  */
-import type { ControlCore } from "../../control/state.ts";
+
 import { addressWithPort } from "../../health/targets.ts";
 import type { CertificateDates, ProberStats, ProbeTarget } from "../../health/types.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import { type Family, gauge } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 

@@ -7,11 +7,11 @@
 import { type Fault, severityOf } from "../../base/faults.ts";
 import { compileMap } from "../../compile/map.ts";
 import { readZone } from "../../compile/zone.ts";
-import type { ControlCore } from "../../control/state.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import { Type, typeNumber } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
 import type { FieldError } from "../../http/problem.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import { resourceOf, zoneAt } from "../../resource/changes.ts";
 import { checkPlanRows } from "../../resource/check.ts";
 import { pathOfKey, type ResourceKey } from "../../resource/overlay/keys.ts";

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Follows changes of steering resources from the store into the table, for `Service.storeLags`. */
 import { errorsOf, type Fault } from "../../base/faults.ts";
-import type { ServingView } from "../../control/serving.ts";
-import type { ControlCore } from "../../control/state.ts";
+import type { ServingView } from "../../reconcile/serving.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import { keyOf } from "../../resource/overlay/keys.ts";
 import type { Merged } from "../../resource/overlay/merge.ts";
 import type { Lag } from "../../store/progress.ts";

@@ -3,8 +3,8 @@
 import { forcedTable } from "../../control/forced.ts";
 import { lostAddresses, type PresentHealth } from "../../control/lost-addresses.ts";
 import { believedTracks } from "../../control/plan.ts";
-import type { ControlCore } from "../../control/state.ts";
 import type { Memory } from "../../dataplane/memory.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import { withZones, zoneAt } from "../../resource/changes.ts";
 import { type CombineContext, combine, withCombined } from "../../resource/overlay/combine.ts";
 import { keyOf, type Overrides, pathOfKey } from "../../resource/overlay/keys.ts";

@@ -2,7 +2,7 @@
 /** Tells operators whose estimate of demand is in use, and which load reports are doubted. */
 import type { Status } from "../../control/documents.ts";
 import { type DoubtedSite, doubtedSites, doubtText } from "../../control/estimate.ts";
-import type { ControlCore } from "../../control/state.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 

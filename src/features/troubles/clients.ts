@@ -3,10 +3,11 @@
 
 import { isHidden } from "../../base/alias-id.ts";
 import { rowsInForce } from "../../control/destinations.ts";
-import { type ControlCore, type PolicyRecord, served } from "../../control/state.ts";
+import { type PolicyRecord, served } from "../../control/state.ts";
 import type { Symptom } from "../../control/symptom.ts";
 import { roundRate, type Traffic } from "../../control/traffic.ts";
 import { planStates } from "../../layout/plan.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import { policyOfBranch } from "../../resource/shares.ts";
 import { namesIn } from "../../resource/steered-names.ts";
 import type { DesiredState } from "../../resource/types.ts";

@@ -2,8 +2,8 @@
 /** The traffic of POPs before a failure: the rates of regions, divided by the plans of some seconds ago. */
 import { isHidden } from "../../base/alias-id.ts";
 import { rowsInForce } from "../../control/destinations.ts";
-import type { ControlCore } from "../../control/state.ts";
 import type { Traffic } from "../../control/traffic.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import { isBranch } from "../../resource/shares.ts";
 import type { Rates } from "./onsets.ts";
 import { createParts } from "./plans.ts";

@@ -3,8 +3,9 @@
 import { isHidden } from "../../base/alias-id.ts";
 import { ALL_DOWN, PENDING } from "../../control/destinations.ts";
 import { popsNearTarget } from "../../control/endpoint-summary.ts";
-import { type ControlCore, type PolicyRecord, served } from "../../control/state.ts";
+import { type PolicyRecord, served } from "../../control/state.ts";
 import type { Symptom } from "../../control/symptom.ts";
+import type { ControlCore } from "../../reconcile/state.ts";
 import { isBranch } from "../../resource/shares.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import { createParts, movedFrom, surveyOf } from "./plans.ts";

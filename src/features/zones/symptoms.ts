@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Zones that are not served as they should be, for the list of troubles. */
 import { mainFault } from "../../base/faults.ts";
-import { isAwaited } from "../../control/state.ts";
 import { type Symptoms, warned } from "../../control/symptom.ts";
 import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
+import { isAwaited } from "../../reconcile/state.ts";
 import type { Host } from "../../reload/service.ts";
 import { faultText } from "../../reload/unserved-text.ts";
 import { phaseOf } from "../../reload/zone-counts.ts";

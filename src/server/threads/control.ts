@@ -29,6 +29,7 @@ import {
   type SupervisedThread,
   type SupervisedThreads,
 } from "../../threads/supervised-threads.ts";
+import { createFailoverThread } from "./failover.ts";
 
 /** The control thread speaks every five seconds; after this silence it hangs. Milliseconds. */
 const SILENCE_MS_MAX = 30_000;
@@ -75,7 +76,7 @@ export interface ControlHandlers {
 }
 
 export function createControlThread(
-  entries: Pick<Entries, "control" | "prober">,
+  entries: Pick<Entries, "control" | "prober" | "failover">,
   supervised: SupervisedThreads,
   log: Log,
   handlers: ControlHandlers,
@@ -95,8 +96,16 @@ export function createControlThread(
   /** Doubled each time: a configuration that takes long to take in is taken in at last. */
   let silenceMs = SILENCE_MS_MAX;
 
-  const send = (command: ControlCommand, transfer: readonly MessagePort[] = []): void =>
+  const send = (command: ControlCommand, transfer: readonly MessagePort[] = []): void => {
+    if (command.kind === "vantages" || command.kind === "followed") failover.send(command);
     control?.worker?.postMessage(command, [...transfer]);
+  };
+  const failover = createFailoverThread(
+    entries.failover,
+    supervised,
+    (channel) => send(channel, [channel.port]),
+    (report) => (report.kind === "probes" ? needProber() : handlers.toCluster?.(report)),
+  );
 
   const startProber = (node: NodeConfig): Worker => {
     let port = forProber;
@@ -112,6 +121,7 @@ export function createControlThread(
     return worker;
   };
   let prober: SupervisedThread | null = null;
+  let needProber = (): void => {};
 
   const addControl = (
     given: Omit<ControlData, "prober" | "lastGood">,
@@ -121,6 +131,11 @@ export function createControlThread(
     let { node } = given;
     const saved: SavedForNext = { lastGood: before };
     let isConfigured = false;
+    needProber = () => {
+      if (prober !== null || closed) return;
+      prober = supervised.add("prober", () => startProber(node));
+      supervised.run(prober);
+    };
     const post = supervised.add("control", () => {
       let port = forControl;
       forControl = null;
@@ -129,8 +144,13 @@ export function createControlThread(
         port = channel.port1;
         forProber = channel.port2;
       }
-      const data: ControlData = { ...given, ...saved, node, prober: port };
-      const worker = startWorker(entries.control, data, spare);
+      const handBack = failover.controlStarts();
+      const data: ControlData = { ...given, ...saved, node, prober: port, handBack };
+      const isServing = currentRoot(new Int32Array(data.memory.control)) !== 0;
+      // Failover waits for the first steps of the control thread, which then gives way by itself.
+      const isAwaited = handBack !== undefined || (before?.state.probes.length ?? 0) > 0;
+      const worker = startWorker(entries.control, data, spare, isServing && !isAwaited);
+      if (isServing && isAwaited) failover.start();
       unsaved = "the control thread did not end in order";
       silentMs = 0;
       worker.on("message", (report: ControlReport) => {
@@ -145,10 +165,9 @@ export function createControlThread(
           if (isConfigured) handlers.onConfigured?.();
           isConfigured = true;
           keepLastGood(saved, report.lastGood);
-        } else if (report.kind === "probes" && prober === null && !closed) {
-          prober = supervised.add("prober", () => startProber(node));
-          supervised.run(prober);
-        } else if (report.kind === "forced") saved.forced = report.states;
+        } else if (report.kind === "probes") needProber();
+        else if (report.kind === "needs-failover") failover.need();
+        else if (report.kind === "forced") saved.forced = report.states;
         else if (report.kind === "stopped") unsaved = report.unsaved;
         else passOn(report, handlers);
       });
@@ -207,12 +226,16 @@ function startProberWorker(
 }
 
 /** A spare thread gets its data by a message. When it has ended, others follow that are given theirs. */
-function startWorker(entry: URL, data: ControlData, spare: Worker | null): Worker {
-  const transferList = [data.prober];
+function startWorker(
+  entry: URL,
+  data: ControlData,
+  spare: Worker | null,
+  givesWay: boolean,
+): Worker {
+  const transferList = data.handBack ? [data.prober, data.handBack] : [data.prober];
   if (spare === null || !isAlive(spare)) {
     const start = () => new Worker(entry, { workerData: data, transferList, name: "control" });
-    const isServing = currentRoot(new Int32Array(data.memory.control)) !== 0;
-    return isServing ? startGivingWay(NICE_CONTROL, start) : start();
+    return givesWay ? startGivingWay(NICE_CONTROL, start) : start();
   }
   spare.ref();
   spare.postMessage(data, transferList);

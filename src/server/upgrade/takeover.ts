@@ -8,7 +8,7 @@
  */
 import { errorsOf, type Fault, severityOf } from "../../base/faults.ts";
 import { listText } from "../../base/list-text.ts";
-import { refuseRemoval } from "../../control/removals.ts";
+import { refuseRemoval } from "../../reconcile/removals.ts";
 import { fileFaults } from "../../reload/certificates.ts";
 import { findLastGood } from "../../reload/find-last-good.ts";
 import { faultText } from "../../reload/unserved-text.ts";

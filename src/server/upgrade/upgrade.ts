@@ -33,7 +33,7 @@ import type { Counts, Offer, Prepared } from "./handover.ts";
 import { renumbered, type Successor, startSuccessor } from "./successor.ts";
 
 /** Threads that write into the state folder, or need what does, in the order in which they end. */
-const WRITERS = ["transfer", "raft", "control", "prober", "xdp"] as const;
+const WRITERS = ["transfer", "raft", "control", "failover", "prober", "xdp"] as const;
 /** The old program takes requests on open connections that long. Milliseconds. */
 const DRAIN_MS_MAX = 10_000;
 /** A program that was killed has ended by then, on a busy machine too. Milliseconds. */

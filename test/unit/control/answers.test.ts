@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { askedBy, riseOf } from "../../../src/control/answers.ts";
-import { createCore, step } from "../../../src/control/core.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
 import { createFolder, desiredState, drive } from "../../support/control.ts";
 
 test("what regions ask of late counts, and neighbours counted together share by addresses", (t) => {

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { balanceOf, reliefOf, shareRows } from "../../../src/control/balance.ts";
-import { createCore, step } from "../../../src/control/core.ts";
 import { estimateOf } from "../../../src/control/estimate.ts";
 import { sharedEstimateSchema } from "../../../src/control/estimate-check.ts";
 import { replan } from "../../../src/control/plan.ts";
-import type { ControlCore } from "../../../src/control/state.ts";
 import { scoreTable, strategyQuestions } from "../../../src/control/strategies.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
+import type { ControlCore } from "../../../src/reconcile/state.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 import { type LoopCase, runLoop } from "../../support/load-loop.ts";
 import { openLoopCore } from "../../support/load-loop-core.ts";

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore, step } from "../../../src/control/core.ts";
 import { resumeEndpoints, waitingOf } from "../../../src/control/delays.ts";
-import type { ControlEffect } from "../../../src/control/effect.ts";
 import { previewForced } from "../../../src/control/preview.ts";
-import type { ControlCore } from "../../../src/control/state.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
+import type { ControlEffect } from "../../../src/reconcile/effect.ts";
+import type { ControlCore } from "../../../src/reconcile/state.ts";
 import { withStaged } from "../../../src/resource/staged.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { createCore, step } from "../../../src/control/core.ts";
 import { destinationsOf } from "../../../src/control/destinations.ts";
 import { decideForced, type ForcedAction } from "../../../src/control/forced-order.ts";
-import type { ControlCore } from "../../../src/control/state.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
+import type { ControlCore } from "../../../src/reconcile/state.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 
 /** The two POPs, and clients in the United States and in Europe. */

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { createCore, step } from "../../../src/control/core.ts";
 import { type EarlierTarget, targetsToRemember } from "../../../src/control/earlier.ts";
 import { downForOf } from "../../../src/control/endpoint-status.ts";
 import { targetList } from "../../../src/health/agree.ts";
 import type { VantageReport } from "../../../src/health/types.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
 import { createFolder, desiredState, drive } from "../../support/control.ts";
 
 const HOUR = 3_600_000;

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { createCore } from "../../../src/control/core.ts";
-import type { ControlEffect } from "../../../src/control/effect.ts";
 import { HEALTH_OLD_MS, LOADS_FADE_MS, LOADS_FRESH_MS } from "../../../src/control/following.ts";
-import type { ControlCore, Followed, OwnBeliefs } from "../../../src/control/state.ts";
+import type { Followed, OwnBeliefs } from "../../../src/control/state.ts";
 import { targetList } from "../../../src/health/agree.ts";
 import { packLoads } from "../../../src/health/beliefs.ts";
 import type { ForcedState } from "../../../src/health/verdict.ts";
+import { createCore } from "../../../src/reconcile/core.ts";
+import type { ControlEffect } from "../../../src/reconcile/effect.ts";
+import type { ControlCore } from "../../../src/reconcile/state.ts";
 import { createFolder, desiredState, drive } from "../../support/control.ts";
 
 const COUNT = 10;

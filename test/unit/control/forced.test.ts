@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore, step } from "../../../src/control/core.ts";
-import type { ControlEffect } from "../../../src/control/effect.ts";
 import {
   configuredDrains,
   expireForced,
@@ -10,8 +8,10 @@ import {
   resumeForced,
   shiftForced,
 } from "../../../src/control/forced.ts";
-import type { ControlCore } from "../../../src/control/state.ts";
 import type { ForcedState } from "../../../src/health/verdict.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
+import type { ControlEffect } from "../../../src/reconcile/effect.ts";
+import type { ControlCore } from "../../../src/reconcile/state.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 
 const NOON = Date.UTC(2026, 10, 22, 12);

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore, step } from "../../../src/control/core.ts";
 import {
   createLatencies,
   knownLatencies,
@@ -13,6 +12,7 @@ import {
   PAIRS_MAX,
   settleLatencies,
 } from "../../../src/control/latencies.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 import { createPrng, nextRandom } from "../../support/prng.ts";
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { createCore, step } from "../../../src/control/core.ts";
 import { targetsToRemember } from "../../../src/control/earlier.ts";
 import { learnedBy } from "../../../src/control/learned.ts";
-import type { ControlCore } from "../../../src/control/state.ts";
 import { scoreTable, strategyQuestions } from "../../../src/control/strategies.ts";
 import type { ForcedState } from "../../../src/health/verdict.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
+import type { ControlCore } from "../../../src/reconcile/state.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 
 const FRA = "192.0.2.1";

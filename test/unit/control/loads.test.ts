@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { createCore, step } from "../../../src/control/core.ts";
-import type { ControlEffect } from "../../../src/control/effect.ts";
 import { loadOf, NOTES_MAX } from "../../../src/control/loads.ts";
-import type { ControlCore } from "../../../src/control/state.ts";
 import type { Figure } from "../../../src/health/types.ts";
 import type { ForcedState } from "../../../src/health/verdict.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
+import type { ControlEffect } from "../../../src/reconcile/effect.ts";
+import type { ControlCore } from "../../../src/reconcile/state.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 
 const LOADS = "loads: { agent: { load: requests } }\npools:";

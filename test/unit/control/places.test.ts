@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import fc from "fast-check";
-import { createCore, step } from "../../../src/control/core.ts";
 import { destinationsOf } from "../../../src/control/destinations.ts";
-import type { ControlEffect } from "../../../src/control/effect.ts";
 import { downForOf } from "../../../src/control/endpoint-status.ts";
 import { placeWarnings } from "../../../src/control/places.ts";
 import { previewForced } from "../../../src/control/preview.ts";
 import { targetList } from "../../../src/health/agree.ts";
 import type { ForcedState } from "../../../src/health/verdict.ts";
 import { endpointFlags } from "../../../src/layout/table.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
+import type { ControlEffect } from "../../../src/reconcile/effect.ts";
 import { createPlanner } from "../../../src/steer/plans.ts";
 import "../../support/seeded.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";

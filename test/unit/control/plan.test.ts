@@ -1,16 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore, step } from "../../../src/control/core.ts";
-import {
-  judgeAll,
-  mapsComplete,
-  planAll,
-  popStatus,
-  refusePlans,
-  replan,
-} from "../../../src/control/plan.ts";
+import { judgeAll, planAll, popStatus, replan } from "../../../src/control/plan.ts";
 import { groupContents, policyPlans } from "../../../src/control/plan-contents.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
+import { mapsComplete, refusePlans } from "../../../src/reconcile/publication.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 
 test("policies have plans for every region, which name groups that there are", (t) => {

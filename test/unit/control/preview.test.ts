@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore, step } from "../../../src/control/core.ts";
 import { decideForced, type ForcedAction } from "../../../src/control/forced-order.ts";
 import { previewForced } from "../../../src/control/preview.ts";
-import type { ControlCore } from "../../../src/control/state.ts";
 import { expandPools } from "../../../src/discovery/pools.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
+import type { ControlCore } from "../../../src/reconcile/state.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 import { foundOf } from "../../support/hosts.ts";
 

@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { comparedLatencies } from "../../../src/control/balance.ts";
-import { createCore, step } from "../../../src/control/core.ts";
 import {
   allProbeLatencies,
   probeDocuments,
   probedMs,
   probeLatencies,
 } from "../../../src/control/probe-latencies.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 
 test("a server's probes count for its region, and for those above and below it", () => {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { createCore } from "../../../src/control/core.ts";
+import { createCore } from "../../../src/reconcile/core.ts";
 import { CONFIG, createFolder, desiredState, drive, publications } from "../../support/control.ts";
 
 const TEXT = CONFIG.replace("    probes: [web]\n", "").replace(

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore } from "../../../src/control/core.ts";
 import { createRolloutMeter } from "../../../src/control/rollout-figures.ts";
 import type { LoadFact } from "../../../src/health/load.ts";
 import { planTargets } from "../../../src/health/targets.ts";
 import type { ProbeSettings } from "../../../src/health/types.ts";
+import { createCore } from "../../../src/reconcile/core.ts";
 import type { Policy, Pool } from "../../../src/resource/types.ts";
 import { indexEndpoints } from "../../../src/steer/endpoints.ts";
 import { endpoint, policy, pool, pop } from "../steer/world.ts";

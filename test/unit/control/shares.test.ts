@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { createCore } from "../../../src/control/core.ts";
 import { type PopShare, popShares, watchShares } from "../../../src/control/shares.ts";
-import type { ControlCore } from "../../../src/control/state.ts";
+import { createCore } from "../../../src/reconcile/core.ts";
+import type { ControlCore } from "../../../src/reconcile/state.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 import { createPrng, nextRandom } from "../../support/prng.ts";
 

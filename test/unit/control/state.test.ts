@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore, step } from "../../../src/control/core.ts";
-import { isAwaited } from "../../../src/control/state.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
+import { isAwaited } from "../../../src/reconcile/state.ts";
 import { createFolder, desiredState } from "../../support/control.ts";
 
 const CONFIG = `

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore, step } from "../../../src/control/core.ts";
 import { replan } from "../../../src/control/plan.ts";
 import { scoreTable, strategyQuestions } from "../../../src/control/strategies.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 
 test("regions of a policy with a strategy are asked about, and its scores decide", (t) => {

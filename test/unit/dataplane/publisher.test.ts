@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore } from "../../../src/control/core.ts";
 import { createMemory, type Memory } from "../../../src/dataplane/memory.ts";
+import { writePlans } from "../../../src/dataplane/plan-writer.ts";
 import {
   createPublisher,
   isHeld,
@@ -12,10 +12,10 @@ import {
   releaseHold,
   tableUse,
   takeHold,
-  writePlans,
 } from "../../../src/dataplane/publisher.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
 import { pickers } from "../../../src/layout/plan.ts";
+import { createCore } from "../../../src/reconcile/core.ts";
 import { sha256 } from "../../../src/system/digest.ts";
 import { buildSteering } from "../../../src/table/build-steering.ts";
 import { readPlan } from "../../../src/table/plans.ts";
@@ -123,7 +123,7 @@ test("a row has the picker and the number of answers of the policy that serves i
   const by = { ...core.desired.policies[0]!, picker: "all", answers: 4 } as const;
   const content = { ...plans.policies[0]!.rows[0]!, by };
   writePlans(p, [], [{ policy: "nearest", region: 0, content }]);
-  const { row } = p.held.get("nearest")!;
+  const { row } = p.layout.policies.get("nearest")!;
   const rules = [row, row + 1].map((one) => readPlan(p.memory.plans, one));
   assert.deepEqual(
     rules.map(({ picker, answers }) => [picker, answers]),

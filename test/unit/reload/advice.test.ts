@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Fault } from "../../../src/base/faults.ts";
-import { createCore } from "../../../src/control/core.ts";
+import { createCore } from "../../../src/reconcile/core.ts";
 import { createAdviser } from "../../../src/reload/advice.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../support/control.ts";
 import { until } from "../../support/daemon.ts";

@@ -4,7 +4,7 @@ import { renameSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { loadConfig } from "../../../src/config/load.ts";
-import { createCore } from "../../../src/control/core.ts";
+import { createCore } from "../../../src/reconcile/core.ts";
 import { createChangedFiles } from "../../../src/reload/changed-files.ts";
 import { openConfiguration } from "../../../src/reload/configuration.ts";
 import { createFilesRead } from "../../../src/reload/files-read.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { NOTHING_DESIRED } from "../../../src/control/core.ts";
+import { NOTHING_DESIRED } from "../../../src/control/state.ts";
 import { createMemory } from "../../../src/dataplane/memory.ts";
 import { createPublisher } from "../../../src/dataplane/publisher.ts";
 import { createKnownZones } from "../../../src/reload/known-zones.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { errorsOfAll } from "../../../src/control/serving.ts";
+import { errorsOfAll } from "../../../src/reconcile/serving.ts";
 import { createChangeWorld } from "../../support/change-world.ts";
 import { createFolder } from "../../support/control.ts";
 import { zoneText } from "../../support/daemon.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { type TestContext, test } from "node:test";
-import { NOTHING_DESIRED } from "../../../src/control/core.ts";
+import { NOTHING_DESIRED } from "../../../src/control/state.ts";
 import {
   createStoredZones,
   encodeStoredZone,

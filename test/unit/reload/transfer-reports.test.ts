@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createServingView } from "../../../src/control/serving.ts";
 import type { SecondaryStatus } from "../../../src/dataplane/transfer-link.ts";
+import { createServingView } from "../../../src/reconcile/serving.ts";
 import { createTransferHandlers } from "../../../src/reload/transfer-reports.ts";
 
 function create() {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createZoneTable, putZone } from "../../../src/control/zone-table.ts";
+import { createZoneTable, putZone } from "../../../src/reconcile/zone-table.ts";
 import { phaseOf, zoneCounts } from "../../../src/reload/zone-counts.ts";
 
 test("a version that the table refuses is not called loaded", () => {

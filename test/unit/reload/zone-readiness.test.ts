@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
-import { createCore } from "../../../src/control/core.ts";
-import { SOURCES_MS_MAX } from "../../../src/control/publication.ts";
-import { putZone } from "../../../src/control/zone-table.ts";
 import { createMemory } from "../../../src/dataplane/memory.ts";
 import { createPublisher, publish } from "../../../src/dataplane/publisher.ts";
+import { createCore } from "../../../src/reconcile/core.ts";
+import { SOURCES_MS_MAX } from "../../../src/reconcile/publication.ts";
+import { putZone } from "../../../src/reconcile/zone-table.ts";
 import { LAST_GOOD_NAME } from "../../../src/reload/last-good.ts";
 import { createZoneReadiness } from "../../../src/reload/zone-readiness.ts";
 import { createSite, startTestDaemon, until, zoneText } from "../../support/daemon.ts";

@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The cluster as the control thread sees it: common forced states, the probe results of the other
- * servers, and requests to the raft thread. Without `node.cluster` it does nothing.
+ * The cluster as the control thread sees it: common forced states, rollouts,
+ * and requests to the raft thread. Without `node.cluster` it does nothing.
  */
 import { join } from "node:path";
 import type { NodeConfig } from "../../../config/node.ts";
 import type { ForcedReply, ForcedRequest } from "../../../control/documents.ts";
 import { type AnswerTotals, createRolloutMeter } from "../../../control/rollout-figures.ts";
-import type { ControlCore } from "../../../control/state.ts";
 import { counterBlock } from "../../../dataplane/memory.ts";
 import type { ReaderInfo } from "../../../dataplane/threads.ts";
-import { reportOf, targetList } from "../../../health/agree.ts";
+import { healthRole } from "../../../failover/cluster-health.ts";
 import type { Outcome } from "../../../health/types.ts";
 import { CONTROL_SOCKET_NAME } from "../../../http/socket.ts";
 import {
@@ -22,6 +21,7 @@ import {
   COUNTER_SERVFAIL,
   COUNTER_YXDOMAIN,
 } from "../../../layout/gen/counters.ts";
+import type { ControlCore } from "../../../reconcile/state.ts";
 import type { Loop } from "../../../reload/loop.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../revision/documents.ts";
 import type { Family } from "../../../telemetry/metrics.ts";
@@ -35,7 +35,6 @@ import type {
 import type { ForcedService } from "../../drain/service.ts";
 import type { VaultQuestion } from "../keys/vault.ts";
 import { clusterFamilies, type Figures, figureOf } from "../thread/figures.ts";
-import { createBeliefReporter } from "./beliefs.ts";
 import { createSharedForced } from "./shared-forced.ts";
 
 /** How often the figures of a rollout are sent. Milliseconds. */
@@ -52,7 +51,7 @@ export interface ClusterService {
   take(command: ControlCommand): boolean;
   /** Results of probes. */
   probed(outcomes: readonly Outcome[]): void;
-  /** Says what this server believes of endpoints if that has changed, and measures a rollout. */
+  /** Measures a rollout. */
   tick(): void;
   families(): readonly Family[];
   /** The clock of the cluster is so much ahead of that of this server. */
@@ -73,23 +72,16 @@ export interface ClusterServiceOptions {
 }
 
 export function createClusterService(options: ClusterServiceOptions): ClusterService {
-  const { node, loop, forced, now, post } = options;
+  const { node, loop, forced } = options;
   const { name, cluster = null, stateFolder } = node;
-  const sharesVerdicts = cluster?.verdicts === "majority";
-  const speaking =
-    cluster !== null && "speaksFor" in cluster ? { speaksFor: cluster.speaksFor } : {};
-  const follows = cluster !== null && "follow" in cluster && sharesVerdicts;
-  const believe = cluster === null ? () => {} : createBeliefReporter(loop.core, post);
+  const follows = healthRole(node) === "follows";
   let figures: SharedArrayBuffer | null = null;
-  let lastReport = "";
   const ask: ClusterService["ask"] = async (question) => {
     if (cluster === null) return { kind: "unreachable", detail: "this server has no cluster" };
     const { askCluster } = await import("../client.ts");
     return askCluster(join(stateFolder, CONTROL_SOCKET_NAME), question);
   };
   const stage = createStageMeter(options);
-  // Before there is a configuration: nothing of it is to be probed here.
-  if (follows) loop.feed({ kind: "followed", now: now(), followed: null });
   const shared = createSharedForced({
     core: loop.core,
     forced,
@@ -106,14 +98,7 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
       if (command.kind === "cluster-figures") figures = command.figures;
       else if (command.kind === "shared-forced") shared.agreed(command);
       else if (command.kind === "cluster-clock") shared.setClock(command.offsetMs);
-      else if (command.kind === "vantages") {
-        const vantages = command.vantages && { ...command.vantages, name, ...speaking };
-        if (sharesVerdicts && !follows) loop.feed({ kind: "vantages", now: now(), vantages });
-      } else if (command.kind === "followed") {
-        const { kind, unixMs, ...followed } = command;
-        const at = now() - Math.max(0, Date.now() - unixMs);
-        if (follows) loop.feed({ kind, now: now(), followed: { ...followed, at } });
-      } else if (command.kind === "staged") {
+      else if (command.kind === "staged") {
         stage.revision = command.staged?.revision ?? null;
         options.onStaged(command.staged);
       } else if (command.kind === "rollout-moved") options.transitions.record(turnOf(command));
@@ -123,18 +108,6 @@ export function createClusterService(options: ClusterServiceOptions): ClusterSer
     probed: stage.probed,
     tick() {
       if (cluster !== null) stage.measure();
-      believe();
-      if (!sharesVerdicts || follows) return;
-      const { probes: latencies } = loop.core.measured;
-      const report = {
-        ...reportOf(targetList(loop.core.probed), loop.core.tracks),
-        ...(latencies ? { latencies } : {}),
-        ...speaking,
-      };
-      const text = JSON.stringify(report);
-      if (text === lastReport) return;
-      lastReport = text;
-      post({ kind: "vantage", report });
     },
     families: () => [
       ...(figures === null ? [] : clusterFamilies(figures)),

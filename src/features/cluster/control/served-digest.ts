@@ -11,9 +11,10 @@
  */
 import { createHash, hash } from "node:crypto";
 import { subjectText } from "../../../control/forced.ts";
-import { type ControlCore, type MapRecord, served } from "../../../control/state.ts";
+import { served } from "../../../control/state.ts";
 import { nameToText } from "../../../dns/names.ts";
 import { SEGMENT_DIGEST, SEGMENT_SIZE } from "../../../layout/gen/table.ts";
+import type { ControlCore, MapRecord } from "../../../reconcile/state.ts";
 import { zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import { isSecondary } from "../../../resource/roles.ts";
 import { unpackedZones } from "../../../resource/steered-names.ts";

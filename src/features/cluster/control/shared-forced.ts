@@ -21,8 +21,8 @@
 import type { ForcedReply, ForcedRequest } from "../../../control/documents.ts";
 import { expireForced, SERVER, shiftForced, subjectText } from "../../../control/forced.ts";
 import { parseSubject } from "../../../control/forced-order.ts";
-import type { ControlCore } from "../../../control/state.ts";
 import type { ForcedState } from "../../../health/verdict.ts";
+import type { ControlCore } from "../../../reconcile/state.ts";
 import type { LocalForced } from "../../../revision/changes.ts";
 import type {
   AgreedForced,

@@ -12,8 +12,8 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { fault } from "../../../base/faults.ts";
 import { reasonOf } from "../../../base/reason.ts";
-import { canBeServed } from "../../../control/signed-zones.ts";
 import { served } from "../../../control/state.ts";
+import { canBeServed } from "../../../reconcile/signed-zones.ts";
 import type { Loop } from "../../../reload/loop.ts";
 import { signedTable } from "../../../reload/table-zones.ts";
 import type { SigningSpec } from "../../../sign/types.ts";

@@ -16,7 +16,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type Fault, fault } from "../../../base/faults.ts";
 import { reasonOf } from "../../../base/reason.ts";
 import { sameValue } from "../../../base/same-value.ts";
-import { uncoveredZones } from "../../../control/signed-zones.ts";
+import { uncoveredZones } from "../../../reconcile/signed-zones.ts";
 import type { Supplier } from "../../../reload/received-zones.ts";
 import { PIECES_FORMAT } from "../../../table/zone-pieces.ts";
 import type { Log } from "../../../telemetry/log.ts";

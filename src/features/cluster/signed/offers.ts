@@ -6,7 +6,7 @@
 import { randomUUID } from "node:crypto";
 import { errorsFirst } from "../../../base/faults.ts";
 import { sameValue } from "../../../base/same-value.ts";
-import type { ZoneRecord } from "../../../control/state.ts";
+import type { ZoneRecord } from "../../../reconcile/state.ts";
 import type { Loop } from "../../../reload/loop.ts";
 import { signedTable } from "../../../reload/table-zones.ts";
 import { apexOfScope } from "../../../store/zone-rows.ts";

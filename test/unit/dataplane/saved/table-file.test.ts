@@ -4,21 +4,21 @@ import { copyFileSync, readFileSync, renameSync, rmSync, statSync, writeFileSync
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { compileZone } from "../../../../src/compile/zone.ts";
-import { createCore } from "../../../../src/control/core.ts";
 import { createMemory, type Memory } from "../../../../src/dataplane/memory.ts";
+import { writePlans } from "../../../../src/dataplane/plan-writer.ts";
 import {
   createPublisher,
   type Publication,
   planRuns,
   publish,
   reclaimAll,
-  writePlans,
 } from "../../../../src/dataplane/publisher.ts";
 import { readTable, readTableFile } from "../../../../src/dataplane/saved/read-table.ts";
 import { memoriesOf } from "../../../../src/dataplane/saved/saved.ts";
 import { SAVED_TABLE_NAME } from "../../../../src/dataplane/saved/saved-name.ts";
 import { createTableFile } from "../../../../src/dataplane/saved/table-file.ts";
 import { nameFromText } from "../../../../src/dns/names.ts";
+import { createCore } from "../../../../src/reconcile/core.ts";
 import { sha256 } from "../../../../src/system/digest.ts";
 import { buildSteering } from "../../../../src/table/build-steering.ts";
 import { PLAN_ROW_SIZE } from "../../../../src/table/plans.ts";

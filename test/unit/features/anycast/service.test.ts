@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore } from "../../../../src/control/core.ts";
 import { SERVER } from "../../../../src/control/forced.ts";
 import { createAnycastService } from "../../../../src/features/anycast/service.ts";
+import { createCore } from "../../../../src/reconcile/core.ts";
 import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
 
 const GOOD = { announced: true, reason: "", trouble: "" };

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore } from "../../../../src/control/core.ts";
 import { createOverview } from "../../../../src/features/overview/overview.ts";
+import { createCore } from "../../../../src/reconcile/core.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 
 test("POPs with health, load and traffic", (t) => {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore, step } from "../../../../src/control/core.ts";
 import { endpointFamilies } from "../../../../src/features/probes/metrics.ts";
 import { targetList } from "../../../../src/health/agree.ts";
 import type { ForcedState } from "../../../../src/health/verdict.ts";
+import { createCore, step } from "../../../../src/reconcile/core.ts";
 import { exposition } from "../../../../src/telemetry/metrics.ts";
 import { CONFIG, createFolder, desiredState, drive } from "../../../support/control.ts";
 

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createCore, step } from "../../../../src/control/core.ts";
-import type { ControlEvent } from "../../../../src/control/event.ts";
 import { readDelays } from "../../../../src/features/probes/delays-file.ts";
 import { createSavedDelays } from "../../../../src/features/probes/saved-delays.ts";
 import type { EndpointDelays } from "../../../../src/health/delay.ts";
+import { createCore, step } from "../../../../src/reconcile/core.ts";
+import type { ControlEvent } from "../../../../src/reconcile/event.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createFolder } from "../../../support/control.ts";
 

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { createCore, step } from "../../../../src/control/core.ts";
 import { readHealth } from "../../../../src/features/probes/health-file.ts";
 import { createSavedHealth } from "../../../../src/features/probes/saved-health.ts";
+import { createCore, step } from "../../../../src/reconcile/core.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { createFolder, desiredState, drive } from "../../../support/control.ts";
 

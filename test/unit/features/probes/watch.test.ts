@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore, step } from "../../../../src/control/core.ts";
 import { createProbeWatch, stateOf } from "../../../../src/features/probes/watch.ts";
 import type { CertificateDates, ProberStats } from "../../../../src/health/types.ts";
+import { createCore, step } from "../../../../src/reconcile/core.ts";
 import { exposition } from "../../../../src/telemetry/metrics.ts";
 import { createTransitionRing } from "../../../../src/telemetry/transitions.ts";
 import { CONFIG, createFolder, desiredState } from "../../../support/control.ts";

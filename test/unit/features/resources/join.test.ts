@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore } from "../../../../src/control/core.ts";
 import { joinRows } from "../../../../src/features/resources/join.ts";
+import { createCore } from "../../../../src/reconcile/core.ts";
 import { changeOf, createWorld } from "../../resource/overlay/support.ts";
 
 type World = ReturnType<typeof createWorld>;

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fault } from "../../../../src/base/faults.ts";
-import { createCore } from "../../../../src/control/core.ts";
-import { createServingView } from "../../../../src/control/serving.ts";
-import { putZone } from "../../../../src/control/zone-table.ts";
 import { createLags } from "../../../../src/features/resources/lags.ts";
+import { createCore } from "../../../../src/reconcile/core.ts";
+import { createServingView } from "../../../../src/reconcile/serving.ts";
+import { putZone } from "../../../../src/reconcile/zone-table.ts";
 
 const fitting = () => ({ suspended: new Map(), early: [] });
 const lag = (since: number, reason?: string) => [

@@ -2,9 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore, NOTHING_DESIRED } from "../../../../src/control/core.ts";
-import { createZoneTable, putZone } from "../../../../src/control/zone-table.ts";
+import { NOTHING_DESIRED } from "../../../../src/control/state.ts";
 import { dataWarnings } from "../../../../src/features/status/readiness.ts";
+import { createCore } from "../../../../src/reconcile/core.ts";
+import { createZoneTable, putZone } from "../../../../src/reconcile/zone-table.ts";
 
 test("after a start, zones of the saved table are warnings until their files are read", () => {
   const zone = (phase: string, inForce: boolean) => ({ phase, inForce, waiting: null, faults: [] });

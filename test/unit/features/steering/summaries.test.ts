@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore } from "../../../../src/control/core.ts";
 import { policySummaryShape, poolSummaryShape } from "../../../../src/features/steering/schemas.ts";
 import { policySummaries, poolSummaries } from "../../../../src/features/steering/summaries.ts";
+import { createCore } from "../../../../src/reconcile/core.ts";
 import { drive } from "../../../support/control.ts";
 import { stateOf } from "../../../support/discovery.ts";
 

@@ -2,10 +2,10 @@
 /** Small configurations, and changes by API on top of them, without a server. */
 import assert from "node:assert/strict";
 import { loadConfigText } from "../../../../src/config/load.ts";
-import { createCore } from "../../../../src/control/core.ts";
 import type { Memory } from "../../../../src/dataplane/memory.ts";
 import { type Present, prepareChange } from "../../../../src/features/resources/prepare.ts";
 import type { ChangeOptions, ResourceChange } from "../../../../src/features/resources/types.ts";
+import { createCore } from "../../../../src/reconcile/core.ts";
 import { combineContext } from "../../../../src/reload/stored-steering.ts";
 import { keyOf, NO_OVERRIDES } from "../../../../src/resource/overlay/keys.ts";
 import { merge, wantedCopies } from "../../../../src/resource/overlay/merge.ts";

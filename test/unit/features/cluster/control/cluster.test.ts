@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { FollowCluster } from "../../../../../src/config/node/follow.ts";
-import { createCore } from "../../../../../src/control/core.ts";
 import { createMemory } from "../../../../../src/dataplane/memory.ts";
 import { createClusterService } from "../../../../../src/features/cluster/control/cluster.ts";
 import { targetList } from "../../../../../src/health/agree.ts";
+import { createCore } from "../../../../../src/reconcile/core.ts";
 import type { ClusterReport } from "../../../../../src/threads/messages.ts";
 import { createFolder, desiredState, drive } from "../../../../support/control.ts";
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore } from "../../../../../src/control/core.ts";
 import { createServedDigester } from "../../../../../src/features/cluster/control/served-digest.ts";
+import { createCore } from "../../../../../src/reconcile/core.ts";
 import { packedNames } from "../../../../../src/resource/steered-names.ts";
 import type { DesiredState } from "../../../../../src/resource/types.ts";
 import { createArena } from "../../../../../src/table/arena.ts";

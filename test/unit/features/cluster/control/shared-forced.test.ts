@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { createCore, step } from "../../../../../src/control/core.ts";
 import type { ForcedReply, ForcedRequest } from "../../../../../src/control/documents.ts";
 import { localForcedOf } from "../../../../../src/control/forced.ts";
 import { createSharedForced } from "../../../../../src/features/cluster/control/shared-forced.ts";
 import { readForced } from "../../../../../src/features/drain/file.ts";
 import { createForcedService } from "../../../../../src/features/drain/service.ts";
+import { createCore, step } from "../../../../../src/reconcile/core.ts";
 import { applyCommand, createClusterState } from "../../../../../src/revision/changes.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../../../src/revision/documents.ts";
 import { createLog } from "../../../../../src/telemetry/log.ts";

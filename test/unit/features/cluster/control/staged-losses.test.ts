@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore } from "../../../../../src/control/core.ts";
 import { stagedLosses } from "../../../../../src/features/cluster/control/staged-losses.ts";
+import { createCore } from "../../../../../src/reconcile/core.ts";
 import { CONFIG, createFolder, desiredState } from "../../../../support/control.ts";
 
 test("a rollout is judged by empty answers of names that stay steered", (t) => {

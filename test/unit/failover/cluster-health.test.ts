@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore, step } from "../../../../../src/control/core.ts";
-import { createBeliefReporter } from "../../../../../src/features/cluster/control/beliefs.ts";
-import type { ClusterReport } from "../../../../../src/threads/messages.ts";
+import { createBeliefReporter } from "../../../src/failover/cluster-health.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
+import type { ClusterReport } from "../../../src/threads/messages.ts";
 
 test("a server tells what its cluster has measured, and one that follows does not", () => {
   const core = createCore();

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { compileZone } from "../../../src/compile/zone.ts";
-import { createCore, step } from "../../../src/control/core.ts";
-import type { ControlEffect } from "../../../src/control/effect.ts";
-import type { ControlEvent } from "../../../src/control/event.ts";
-import { SOURCES_MS_MAX } from "../../../src/control/publication.ts";
 import { POLICY_REGIONS_MAX } from "../../../src/layout/limits.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
+import type { ControlEffect } from "../../../src/reconcile/effect.ts";
+import type { ControlEvent } from "../../../src/reconcile/event.ts";
+import { SOURCES_MS_MAX } from "../../../src/reconcile/publication.ts";
 import { CONFIG, createFolder, desiredState, drive, publications } from "../../support/control.ts";
 
 const configured = (state: ReturnType<typeof desiredState>) =>

@@ -2,11 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compileZone } from "../../../src/compile/zone.ts";
-import { createCore, step } from "../../../src/control/core.ts";
-import type { ControlEffect } from "../../../src/control/effect.ts";
-import { type ControlCore, served } from "../../../src/control/state.ts";
+import { served } from "../../../src/control/state.ts";
 import { nameFromText } from "../../../src/dns/names.ts";
 import type { Outcome } from "../../../src/health/types.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
+import type { ControlEffect } from "../../../src/reconcile/effect.ts";
+import type { ControlCore } from "../../../src/reconcile/state.ts";
 import { CONFIG, createFolder, desiredState, drive, publications } from "../../support/control.ts";
 import { countryMmdb, zoneText } from "../../support/daemon.ts";
 

@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { compileZone } from "../../../src/compile/zone.ts";
-import { createCore, step } from "../../../src/control/core.ts";
+import { nameFromText } from "../../../src/dns/names.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
 import {
   createZoneTable,
   dropZone,
   putZone,
   takeTouched,
-} from "../../../src/control/zone-table.ts";
-import { nameFromText } from "../../../src/dns/names.ts";
+} from "../../../src/reconcile/zone-table.ts";
 import { createFolder, desiredState, drive, publications } from "../../support/control.ts";
 
 const COUNT = 500;

@@ -2,8 +2,8 @@
 /** test/unit/reload/signing.test.ts and test/slow/dnssec-stage.test.ts have these rules in a loop. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore } from "../../../src/control/core.ts";
-import { coversServed } from "../../../src/control/signed-zones.ts";
+import { createCore } from "../../../src/reconcile/core.ts";
+import { coversServed } from "../../../src/reconcile/signed-zones.ts";
 
 test("Z2: beside saved steering that is not known, a zone is renewed if it loses no answers", () => {
   const core = createCore();

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compileZone } from "../../../src/compile/zone.ts";
-import { createCore, step } from "../../../src/control/core.ts";
+import { createCore, step } from "../../../src/reconcile/core.ts";
 import type { DesiredState } from "../../../src/resource/types.ts";
 import { CONFIG, createFolder, desiredState, drive, publications } from "../../support/control.ts";
 import { zoneText } from "../../support/daemon.ts";

@@ -1,31 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-/**
- * Decides when to publish, and what: N2, N4, N6, N8, N9 and N11 of core.ts.
- */
+/** Decides when to publish, and what: N2, N4, N6, N8 and N9 of core.ts. */
 import { isHidden } from "../base/alias-id.ts";
-import type { Fault } from "../base/faults.ts";
-import { planTargets } from "../health/targets.ts";
+import { type Fault, fault } from "../base/faults.ts";
+import { isAwaitingOutcomes } from "../control/plan.ts";
+import { plansOf } from "../control/plan-contents.ts";
+import { served } from "../control/state.ts";
+import { POLICY_REGIONS_MAX } from "../layout/limits.ts";
 import { resourceOf } from "../resource/changes.ts";
-import type { DesiredState, Policy, Pool } from "../resource/types.ts";
-import { indexEndpoints } from "../steer/endpoints.ts";
-import type { BuiltMap } from "../table/build-map.ts";
-import type { ControlEffect, SteeringChange, TransitionNote } from "./effect.ts";
-import type { PublicationDone } from "./event.ts";
-import { isAwaitingOutcomes, judgeAll, mapsComplete, planAll, refusePlans } from "./plan.ts";
-import { groupContents, policyPlans } from "./plan-contents.ts";
+import { isBranch, withBranches } from "../resource/shares.ts";
+import type { Policy, Pool } from "../resource/types.ts";
+import { regionsOfPolicy } from "../steer/site-region.ts";
+import { STAGE_POLICIES_MAX } from "../table/plans.ts";
+import type { ControlEffect, Steer, SteeringChange } from "./effect.ts";
 import { coversServed, fewerZones, hasPolicy, unsignedSteering } from "./signed-zones.ts";
-import {
-  type ControlCore,
-  type Publishing,
-  type SavedSteering,
-  served,
-  type ZoneRecord,
-} from "./state.ts";
+import type { ControlCore, Publishing, ZoneRecord } from "./state.ts";
 
-/** Beyond a round of probes: spread of first rounds and the way of the message. Milliseconds. */
-const SETTLE_SLACK_MS = 1500;
-/** A probe that may take minutes must not keep a changed policy waiting for minutes. */
-const SETTLE_MS_MAX = 5000;
 export const SOURCES_MS_MAX = 10_000;
 
 /** Is anything of the configuration still being compiled? */
@@ -65,11 +54,11 @@ export function mapsCompiling(core: ControlCore): boolean {
  * core.ts N2, N4, N6: asks for a publication if there is something to publish and nothing to wait
  * for.
  */
-export function publishIfReady(core: ControlCore, now: number): ControlEffect[] {
+export function publishIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
   const { steeringDirty } = core;
   if (core.zones.waiting.size === 0 && !steeringDirty && !areZonesOthers(core)) return [];
   // Asked for after each result of a start, which has thousands of zones that wait.
-  if (steeringDirty && !core.hasStarted && isCompiling(core)) return publishSaved(core, now);
+  if (steeringDirty && !core.hasStarted && isCompiling(core)) return [];
   if (steeringDirty && (isSteeringHeldBack(core) || mapsCompiling(core))) {
     const able = core.zones.independent.values().filter((zone) => isSteeringInForce(core, zone));
     return publishAhead(core, now, able.toArray());
@@ -83,12 +72,10 @@ export function publishIfReady(core: ControlCore, now: number): ControlEffect[] 
   const unsigned = unsignedSteering(core);
   const ready = waiting.filter((record) => hasAliases(core, record));
   const isEarly = unsigned === "signing" || (ready.length < waiting.length && dropsPolicy(core));
-  if (awaitsSources(core, now) || !settled(core, now) || !mapsComplete(core) || isEarly) {
-    const unsteered = publishUnsteered(core, now);
-    return unsteered.length > 0 ? unsteered : publishSaved(core, now);
-  }
+  if (awaitsSources(core, now) || !settled(core, now) || !mapsComplete(core) || isEarly)
+    return publishUnsteered(core, now);
   const refusal = refusePlans(core) ?? unsigned;
-  if (refusal === null) return [publishEffect(core, now, ready, planAll(core, now))];
+  if (refusal === null) return publishSteering(core, now, ready, steer);
   const isNew = core.steeringRefusal.length === 0;
   core.steeringRefusal = [refusal];
   core.refusal = [refusal];
@@ -123,60 +110,46 @@ function dropsPolicy({ desired, policiesInForce }: ControlCore): boolean {
   return policiesInForce.values().some((id) => !isHidden(id) && !hasPolicy(desired, id));
 }
 
-/** core.ts N11; `isOther`: something else is wanted by now, and what serves is judged beside it. */
-export function takeSaved(core: ControlCore, saved: SavedSteering, isOther: boolean): void {
-  core.saved = saved;
-  if (!isOther) return;
-  const { delays, drains } = core;
-  core.serving = {
-    desired: saved.state,
-    endpoints: indexEndpoints(saved.state),
-    targets: planTargets(saved.state),
-    byProbes: [],
-    judged: [],
-    verdicts: [],
-    returns: new Map(),
-    delays,
-    ends: new Map(),
-    drains,
-  };
+/** Every policy has a map that could be compiled; without it there are no regions to plan for. */
+export function mapsComplete(core: ControlCore): boolean {
+  return core.desired.policies.every(({ map }) => (core.maps.get(map)?.built ?? null) !== null);
 }
 
-/** core.ts N11, once. */
-export function publishSaved(core: ControlCore, now: number): ControlEffect[] {
-  const { saved } = core;
-  if (saved === null || !settled(core, now)) return [];
-  core.saved = null;
-  const by = served(core);
-  const steering = planAll(core, now, by, (map) => saved.regions.get(map)!);
-  core.revision += 1;
-  core.publishing = { put: [], hold: [], steering, isSaved: true, isAhead: false };
-  const { revision } = core;
-  const change = steeringChange(by.desired, null, steering);
-  return [
-    { kind: "publish", revision, put: [], hold: [], remove: [], keep: null, steering: change },
-  ];
+/**
+ * Why there is no room for the plans of all policies; null if there is. Known before they are made:
+ * to make a hundred times too many would keep the thread busy for minutes.
+ */
+function refusePlans({ desired, maps }: ControlCore): Fault | null {
+  const policies = withBranches(desired.policies);
+  const rows = policies.reduce(
+    (sum, one) => sum + regionsOfPolicy(one, maps.get(one.map)!.regions).length,
+    0,
+  );
+  // Rows name stages and branches by number. Those of ALIAS records come last, and few have a branch.
+  const isNamed = policies.some(({ id }) => isHidden(id) && isBranch(id));
+  const { length } = isNamed ? policies : policies.filter(({ id }) => !isHidden(id));
+  const isStaged =
+    length > STAGE_POLICIES_MAX && policies.some(({ id, staged }) => staged || isBranch(id));
+  if (rows <= POLICY_REGIONS_MAX && !isStaged) return null;
+  const detail = isStaged
+    ? `${length} policies are too many for shares or a staged revision, the maximum is ${STAGE_POLICIES_MAX}`
+    : `policies times regions make ${rows} plan rows, but the maximum is ${POLICY_REGIONS_MAX}`;
+  return fault("TABLE_TOO_MANY", { file: "", line: 0, column: 0 }, detail);
 }
 
-/** core.ts N11: what is wanted still waits. Without room for new plans the saved ones serve on. */
-export function savedPlanned(
+function publishSteering(
   core: ControlCore,
-  { faults, unchanged }: PublicationDone,
-  { policies, planned }: NonNullable<Publishing["steering"]>,
-): readonly ControlEffect[] {
-  if (unchanged === true) core.revision -= 1;
-  if (faults.length > 0) return [];
-  core.policies = new Map(policies);
-  core.planned = planned;
-  return [];
-}
-
-function steeringChange(
-  state: DesiredState,
-  maps: readonly BuiltMap[] | null,
-  { planned, policies }: NonNullable<Publishing["steering"]>,
-): SteeringChange {
-  return { state, maps, groups: groupContents(planned), policies: policyPlans(policies) };
+  now: number,
+  put: readonly ZoneRecord[],
+  steer: Steer,
+): ControlEffect[] {
+  const others = [...core.maps]
+    .filter(([id, { regions }]) => core.mapFacts.get(id)?.regions !== regions)
+    .map(([id, { regions, latencies }]) => [id, { regions, latencies }] as const);
+  const effects = steer({ kind: "prepare", now, maps: new Map(others) });
+  const maps = [...core.maps.values()].flatMap((map) => map.built ?? []);
+  const steering = { state: core.desired, maps, ...plansOf(core.prepared!) };
+  return [...effects, publishEffect(core, now, put, steering)];
 }
 
 /** core.ts N4: the zones that can be served without new steering. */
@@ -191,7 +164,7 @@ export function publishUnsteered(core: ControlCore, now: number): ControlEffect[
 function publishAhead(core: ControlCore, now: number, put: readonly ZoneRecord[]): ControlEffect[] {
   if (put.length === 0) return [];
   core.revision += 1;
-  core.publishing = { put, hold: [], steering: null, isSaved: false, isAhead: true };
+  core.publishing = { kind: "ahead", put, hold: [] };
   core.publishedAt = now;
   const nothingElse = { hold: [], remove: [], keep: null, steering: null };
   const zones = put.map((record) => record.waiting!);
@@ -202,10 +175,10 @@ function publishAhead(core: ControlCore, now: number, put: readonly ZoneRecord[]
 export function publishFewer(
   core: ControlCore,
   now: number,
-  { put, isAhead }: Publishing,
+  { kind, put }: Publishing,
 ): ControlEffect[] {
   const fewer = fewerZones(put);
-  if (isAhead) return publishAhead(core, now, fewer);
+  if (kind === "ahead") return publishAhead(core, now, fewer);
   return fewer.length === 0 ? [] : [publishEffect(core, now, fewer, null)];
 }
 
@@ -235,11 +208,11 @@ function publishEffect(
   core: ControlCore,
   now: number,
   put: readonly ZoneRecord[],
-  steering: Publishing["steering"],
+  steering: SteeringChange | null,
 ): ControlEffect {
   core.revision += 1;
   const hold = wantHeld(core, put);
-  core.publishing = { put, hold, steering, isSaved: false, isAhead: false };
+  core.publishing = { kind: steering === null ? "zones" : "steering", put, hold };
   core.publishedAt = now;
   const isSwept = core.mayHaveUnwanted && (core.zonesDirty || steering !== null);
   return {
@@ -249,12 +222,8 @@ function publishEffect(
     hold,
     remove: [...core.removed],
     keep: isSwept ? zonesToKeep(core) : null,
-    steering: steering === null ? null : steeringChange(core.desired, builtMaps(core), steering),
+    steering,
   };
-}
-
-function builtMaps({ maps }: ControlCore): BuiltMap[] {
-  return [...maps.values()].flatMap((map) => map.built ?? []);
 }
 
 /** All zones but those whose data must go: their placeholders come when nothing is there (core.ts N9). */
@@ -263,24 +232,11 @@ function zonesToKeep(core: ControlCore): string[] {
   return zones.map(({ zone }) => zone.apex).toArray();
 }
 
+/** core.ts N6 */
 function settled(core: ControlCore, now: number): boolean {
-  if (core.settleBy === null || now >= core.settleBy) {
-    core.settleBy = null;
-    return true;
-  }
-  if (isAwaitingOutcomes(core)) return false;
+  if (core.settleBy !== null && now < core.settleBy && isAwaitingOutcomes(core)) return false;
   core.settleBy = null;
-  judgeAll(core, now);
   return true;
-}
-
-/** core.ts N6: the latest time at which the first outcome of every target should be there. */
-export function settleTime(core: ControlCore, now: number): number | null {
-  let longest = 0;
-  for (const { probe } of core.targets.targets) {
-    longest = Math.max(longest, (probe.retries + 1) * (probe.timeoutMs + 150));
-  }
-  return longest === 0 ? null : now + Math.min(longest + SETTLE_SLACK_MS, SETTLE_MS_MAX);
 }
 
 /** Between two publications while results keep coming. Milliseconds. */
@@ -293,14 +249,14 @@ export function callAgain(core: ControlCore, afterMs = 0): ControlEffect[] {
   return [{ kind: "call-again", afterMs }];
 }
 
-export function onTurnEnded(core: ControlCore, now: number): readonly ControlEffect[] {
+export function onTurnEnded(
+  core: ControlCore,
+  now: number,
+  steer: Steer,
+): readonly ControlEffect[] {
   core.isPublishScheduled = false;
   const leftMs = core.publishedAt + PUBLISH_INTERVAL_MS - now;
   // What else is compiled right now may be one slow zone or five thousand quick ones.
   if (leftMs > 0 && isCompiling(core)) return callAgain(core, leftMs);
-  return publishIfReady(core, now);
-}
-
-export function noteEffect(notes: readonly TransitionNote[]): ControlEffect[] {
-  return notes.length === 0 ? [] : [{ kind: "note", notes }];
+  return publishIfReady(core, now, steer);
 }

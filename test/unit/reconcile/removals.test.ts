@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { noteRemovals, refuseRemoval, removedZones } from "../../../src/control/removals.ts";
+import { noteRemovals, refuseRemoval, removedZones } from "../../../src/reconcile/removals.ts";
 import type { Zone } from "../../../src/resource/types.ts";
 
 const state = (...apexes: readonly string[]): { zones: readonly Zone[] } => ({

@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type FaultKey, fault } from "../../../src/base/faults.ts";
-import { createCore } from "../../../src/control/core.ts";
+import { createCore } from "../../../src/reconcile/core.ts";
 import {
   createServingView,
   errorsOfAll,
   lackOf,
   type Serving,
-} from "../../../src/control/serving.ts";
-import { putZone } from "../../../src/control/zone-table.ts";
+} from "../../../src/reconcile/serving.ts";
+import { putZone } from "../../../src/reconcile/zone-table.ts";
 
 const faultOf = (key: FaultKey) => fault(key, { file: "", line: 0, column: 0 }, key);
 

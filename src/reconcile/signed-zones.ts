@@ -11,11 +11,12 @@
  */
 import { isHidden } from "../base/alias-id.ts";
 import type { Fault } from "../base/faults.ts";
+import { served } from "../control/state.ts";
 import type { DesiredState } from "../resource/types.ts";
 import { policyVersion } from "../sign/variants.ts";
 import type { ReadyZone } from "../table/packed-zone.ts";
 import type { SignedFacts } from "../table/signed-facts.ts";
-import { type ControlCore, served, type ZoneRecord } from "./state.ts";
+import type { ControlCore, ZoneRecord } from "./state.ts";
 
 type Versions = SignedFacts["versions"];
 

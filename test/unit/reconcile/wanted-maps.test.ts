@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { createCore } from "../../../src/control/core.ts";
-import { wantMaps } from "../../../src/control/wanted-maps.ts";
+import { createCore } from "../../../src/reconcile/core.ts";
+import { wantMaps } from "../../../src/reconcile/wanted-maps.ts";
 import { CONFIG, createFolder, desiredState } from "../../support/control.ts";
 
 test("a map is compiled if it is new, or if its rules or the places of POPs have changed", (t) => {

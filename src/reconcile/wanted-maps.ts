@@ -4,10 +4,12 @@
 import { isHidden } from "../base/alias-id.ts";
 import { mainFault } from "../base/faults.ts";
 import { sameValue } from "../base/same-value.ts";
+import type { TransitionNote } from "../control/effect.ts";
+import { noteEffect } from "../control/effect.ts";
 import type { GeoMap, Pop } from "../resource/types.ts";
-import type { ControlEffect, TransitionNote } from "./effect.ts";
+import type { ControlEffect } from "./effect.ts";
 import type { MapCompiled } from "./event.ts";
-import { callAgain, noteEffect } from "./publication.ts";
+import { callAgain } from "./publication.ts";
 import type { ControlCore, MapRecord } from "./state.ts";
 
 /** Maps that are new, or made of other things than before. */

@@ -6,11 +6,13 @@
 
 import { mainFault } from "../base/faults.ts";
 import type { ListChanges } from "../base/sorted-list.ts";
+import type { TransitionNote } from "../control/effect.ts";
+import { noteEffect } from "../control/effect.ts";
 import { isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
-import type { ControlEffect, TransitionNote } from "./effect.ts";
+import type { ControlEffect } from "./effect.ts";
 import type { Configured, ZoneCompiled, ZoneExpired, ZoneSigned, ZonesKnown } from "./event.ts";
-import { callAgain, noteEffect } from "./publication.ts";
+import { callAgain } from "./publication.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
 import { dropZone, isSameZone, putForwarded, putZone } from "./zone-table.ts";
 

@@ -12,9 +12,9 @@
  */
 import { type Fault, fault } from "../base/faults.ts";
 import { listText } from "../base/list-text.ts";
+import type { TransitionNote } from "../control/effect.ts";
 import { zoneChanges } from "../resource/changes.ts";
 import type { DesiredState } from "../resource/types.ts";
-import type { TransitionNote } from "./effect.ts";
 
 type Zones = Pick<DesiredState, "zones">;
 

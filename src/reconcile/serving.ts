@@ -9,8 +9,7 @@
  *   own-work-only     A zone is pending only for its own jobs, and for the steering that it needs.
  */
 import { errorsOf, type Fault, type FaultKey } from "../base/faults.ts";
-import { mapsComplete } from "./plan.ts";
-import { isBusy, isSteeringHeldBack, mapsCompiling } from "./publication.ts";
+import { isBusy, isSteeringHeldBack, mapsCompiling, mapsComplete } from "./publication.ts";
 import { uncoveredZones } from "./signed-zones.ts";
 import type { ControlCore, ZoneRecord } from "./state.ts";
 

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The work of the failover thread, from a handover to its release. */
+
+import { targetsToRemember } from "../control/earlier.ts";
+import type { SteeringEvent } from "../control/event.ts";
+import { learnedBy } from "../control/learned.ts";
+import { served } from "../control/state.ts";
+import type { PlanWriter } from "../dataplane/plan-writer.ts";
+import { createUnsaved } from "../dataplane/saved/unsaved.ts";
+import { nowMs } from "../system/clock.ts";
+import type {
+  ClusterHealth,
+  FailoverChannel,
+  HealthReport,
+  KnownHealth,
+} from "../threads/messages.ts";
+import { type Handover, type Request, sendNews } from "./channel.ts";
+import { eventOf } from "./cluster-health.ts";
+import { createRunner, eventOfReport, notBefore, TICK_MS } from "./runner.ts";
+
+export interface Session {
+  take(news: ClusterHealth): void;
+  /** Writes no plan from now on. Null if it had nothing, or was released before. */
+  end(): KnownHealth | null;
+}
+
+/** It goes on when the control thread has died, until the next one ends it. */
+export function openSession(
+  channel: FailoverChannel,
+  post: (report: HealthReport) => void,
+): Session {
+  let running: Running | null = null;
+  /** What came before the handover. */
+  const early: ClusterHealth[] = [];
+  const end = (): KnownHealth | null => {
+    const known = running?.stop() ?? null;
+    running = null;
+    channel.port.off("message", onRequest);
+    return known;
+  };
+  function onRequest(request: Request): void {
+    if (request.kind === "handover") {
+      running = run(channel, request, post);
+      for (const news of early.splice(0)) running.take(news);
+    } else if (request.kind === "release") {
+      end();
+      sendNews(channel, { kind: "done" });
+    } else running!.serve(request);
+  }
+  channel.port.on("message", onRequest);
+  let isOpen = true;
+  channel.port.once("close", () => {
+    isOpen = false;
+  });
+  return {
+    take(news) {
+      if (running !== null) running.take(news);
+      else if (isOpen) early.push(news);
+    },
+    end,
+  };
+}
+
+interface Running {
+  serve(request: Extract<Request, { readonly kind: "prober" | "step" }>): void;
+  take(news: ClusterHealth): void;
+  stop(): KnownHealth;
+}
+
+function run(
+  channel: FailoverChannel,
+  { node, core, layout, words: memory }: Handover,
+  post: (report: HealthReport) => void,
+): Running {
+  const unsaved = createUnsaved(false);
+  const writer: PlanWriter = { plans: { words: memory }, layout, written: new Map(), unsaved };
+  let latest = Number.NEGATIVE_INFINITY;
+  const sendWritten = (words: number): void => {
+    sendNews(channel, { kind: "written", words, unsaved: writer.unsaved });
+    writer.unsaved = createUnsaved(false);
+  };
+  const runner = createRunner({
+    node,
+    core,
+    writer,
+    post,
+    onWritten: sendWritten,
+    onProbes(report) {
+      latest = nowMs();
+      const event = eventOfReport(report, latest);
+      if (event !== null) runner.step(event);
+      sendNews(channel, { kind: "probed", report, now: latest });
+    },
+  });
+  // Sent afterwards, so that the API never shows what the answers do not have yet.
+  const stepOwn = (event: SteeringEvent | null): void => {
+    if (event === null) return;
+    latest = event.now;
+    runner.step(event);
+    sendNews(channel, { kind: "stepped", event });
+  };
+  const timer = setInterval(() => stepOwn({ kind: "tick", now: nowMs() }), TICK_MS);
+  return {
+    serve(request) {
+      if (request.kind === "prober") return runner.setProber(request.port);
+      sendNews(channel, { kind: "begun" });
+      const event = notBefore(request.event, latest);
+      latest = event.now;
+      runner.step(event, request.layout);
+      if (request.layout !== undefined) sendWritten(0);
+      sendNews(channel, { kind: "done" });
+    },
+    take: (news) => stepOwn(eventOf(node, news, nowMs())),
+    stop() {
+      clearInterval(timer);
+      runner.releaseProber()?.close();
+      const now = nowMs();
+      const recalled = { learned: learnedBy(core, now), ageMs: 0 };
+      return { earlier: targetsToRemember(core, now), recalled, delays: served(core).delays };
+    },
+  };
+}
