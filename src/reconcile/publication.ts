@@ -119,7 +119,7 @@ export function mapsComplete(core: ControlCore): boolean {
  * Why there is no room for the plans of all policies; null if there is. Known before they are made:
  * to make a hundred times too many would keep the thread busy for minutes.
  */
-function refusePlans({ desired, maps }: ControlCore): Fault | null {
+export function refusePlans({ desired, maps }: ControlCore): Fault | null {
   const policies = withBranches(desired.policies);
   const rows = policies.reduce(
     (sum, one) => sum + regionsOfPolicy(one, maps.get(one.map)!.regions).length,

@@ -56,11 +56,11 @@ function nicenessOf(pid: number): ReadonlyMap<string, number> {
 
 async function checkPriorities(pid: number): Promise<void> {
   await until("all its threads run", () =>
-    ["pacer", "prober", "raft"].every((one) => nicenessOf(pid).has(one)),
+    ["pacer", "prober", "failover", "raft"].every((one) => nicenessOf(pid).has(one)),
   );
   const niceness = nicenessOf(pid);
   const lowered = (more: number): number => Math.min(more, 19 - getPriority());
-  for (const name of ["udp-0", "stream-0", "pacer", "prober", "raft"]) {
+  for (const name of ["udp-0", "stream-0", "pacer", "prober", "failover", "raft"]) {
     assert.equal(niceness.get(name), 0, name);
   }
   assert.equal(getPriority(pid), getPriority());

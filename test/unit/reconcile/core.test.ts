@@ -132,7 +132,7 @@ test("outcomes become plans with the next tick, and notes give the reason", (t) 
   assert.ok(effects.some((one) => one.kind === "write-plans"));
 });
 
-test("N12: the first endpoint that is up at a start does not get all clients", (t) => {
+test("first-round: the first endpoint that is up at a start does not get all clients", (t) => {
   const core = createCore();
   drive(core, configured(desiredState(createFolder(t).folder)));
   const steeredBy = ({ planned }: ControlCore) => planned.verdicts.map(({ status }) => status);
@@ -156,7 +156,7 @@ test("N12: the first endpoint that is up at a start does not get all clients", (
   assert.deepEqual(steeredBy(other), ["unknown", "up"]);
 });
 
-test("N11: a saved table follows verdicts while everything else is still compiled", (t) => {
+test("saved-table-follows: a saved table follows verdicts while everything else is still compiled", (t) => {
   const { folder } = createFolder(t);
   const first = createCore();
   drive(first, configured(desiredState(folder)));
@@ -175,9 +175,10 @@ test("N11: a saved table follows verdicts while everything else is still compile
       return { key, at: 2, passed: i > 0, rttMs: 1, reason: "refused" };
     });
     step(core, { kind: "probe-reported", now: 2, outcomes: fails });
-    const [only] = publications(drive(core, { kind: "tick", now: 3 }));
-    assert.deepEqual([only!.put, only!.keep, only!.steering!.maps], [[], null, null]);
-    assert.equal(only!.steering!.state.pops[1]!.longitude, -77);
+    const effects = drive(core, { kind: "tick", now: 3 });
+    assert.deepEqual(publications(effects), []);
+    assert.ok(effects.some(({ kind }) => kind === "write-plans"));
+    assert.equal(served(core).desired.pops[1]!.longitude, -77);
     assert.ok(core.steeringDirty);
     const passes = fails.map((one) => ({ ...one, at: 4, passed: true }));
     for (let n = 0; n < 9; n += 1) {
@@ -187,7 +188,7 @@ test("N11: a saved table follows verdicts while everything else is still compile
   }
 });
 
-test("N5: plans in force keep their endpoint numbers until the next publication", (t) => {
+test("plans-keep-numbers: plans in force keep their endpoint numbers until the next publication", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   drive(core, configured(desiredState(folder)));
@@ -344,7 +345,7 @@ test("removed zones are noted", (t) => {
   assert.deepEqual([note.from, note.to], ["2 zones", "1 removed"]);
 });
 
-test("N10: what serves is probed and judged while other steering waits or is refused", (t) => {
+test("probe-what-serves: what serves is probed and judged while other steering waits or is refused", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const withPool = (text: string) => CONFIG.replace(/pools:\n {2}web:/, `pools:\n  ${text}:`);

@@ -71,7 +71,7 @@ test("N14: a pool that changes over to a source waits for its answer, but not fo
   );
 });
 
-test("N11: a saved table keeps its own rules if others are wanted before its first plans", (t) => {
+test("saved-table-follows: a saved table keeps its own rules if others are wanted before its first plans", (t) => {
   const state = desiredState(createFolder(t).folder);
   const first = createCore();
   drive(first, configured(state));
@@ -82,8 +82,10 @@ test("N11: a saved table keeps its own rules if others are wanted before its fir
   const maps = [...state.maps, { ...state.maps[0]!, id: "zz" }];
   const policies = [...state.policies, { ...state.policies[0]!, id: "zz", map: "zz" }];
   step(core, { ...configured({ ...state, maps, policies }), now: 1 });
-  const [only] = publications([...step(core, { kind: "tick", now: 10_000 })]);
-  assert.equal(only!.steering!.state, state);
+  const written = step(core, { kind: "tick", now: 10_000 }).flatMap((one) =>
+    one.kind === "write-plans" ? one.rows.map(({ policy }) => policy) : [],
+  );
+  assert.deepEqual([...new Set(written)], ["nearest"]);
 });
 
 /** A started core, and what it publishes after an event while the job of one zone is held. */

@@ -35,7 +35,7 @@ test("events go in, and the world changes: a table, targets of the prober, trans
   const sent: { kind: string; targets: readonly unknown[] }[] = [];
   port2.on("message", (message) => sent.push(message));
   loop.feed({ kind: "configured", now: 0, state: desiredState(folder), tableInForce: false });
-  loop.setProber(port1);
+  loop.failover.setProber(port1);
   await until("a table is in force", () => currentRoot(memory.control) !== 0);
   await until("the prober has its targets", () => sent.length > 0);
   assert.equal(sent[0]!.targets.length, 2);

@@ -63,7 +63,7 @@ test("both talk to each other whoever starts again, and control is told what it 
   });
   t.after(() => supervised.terminate());
   let serving = 0;
-  const entries = { control: CONTROL, prober: PROBER };
+  const entries = { control: CONTROL, prober: PROBER, failover: code("") };
   const news = new Set<string>();
   const control = createControlThread(entries, supervised, log, {
     onServing: () => {
@@ -99,7 +99,7 @@ test("a clock that is set does not end the control thread", async (t) => {
   const log = createLog({ thread: "test", destination: { write: (line) => void said.push(line) } });
   const supervised = createSupervisedThreads(log, () => {});
   t.after(() => supervised.terminate());
-  const entries = { control: CONTROL, prober: PROBER };
+  const entries = { control: CONTROL, prober: PROBER, failover: code("") };
   const control = createControlThread(entries, supervised, log, { onServing: () => {} });
   t.after(() => control.close());
   await control.start({
@@ -133,7 +133,7 @@ test("a silent control thread is restarted, but not after a pause of the machine
   const log = createLog({ thread: "test", destination: { write: (line) => void said.push(line) } });
   const supervised = createSupervisedThreads(log, () => {});
   t.after(() => supervised.terminate());
-  const entries = { control: CONTROL, prober: PROBER };
+  const entries = { control: CONTROL, prober: PROBER, failover: code("") };
   const control = createControlThread(entries, supervised, log, { onServing: () => {} });
   t.after(() => control.close());
   t.mock.timers.enable({ apis: ["setInterval"] });
@@ -154,7 +154,7 @@ test("a control thread that waits for a processor is restarted later", async (t)
   const log = createLog({ thread: "test", destination: { write: (line) => void said.push(line) } });
   const supervised = createSupervisedThreads(log, () => {});
   t.after(() => supervised.terminate());
-  const entries = { control: CONTROL, prober: PROBER };
+  const entries = { control: CONTROL, prober: PROBER, failover: code("") };
   let waitedMs = 500_000;
   const control = createControlThread(entries, supervised, log, { onServing() {} }, () => waitedMs);
   t.after(() => control.close());
@@ -192,7 +192,7 @@ test("a thread that was started before gets its data by a message", async (t) =>
   const log = createLog({ thread: "test", level: "silent" });
   const handlers = { onServing: () => {} };
   const control = createControlThread(
-    { control: CONTROL, prober: PROBER },
+    { control: CONTROL, prober: PROBER, failover: code("") },
     supervised,
     log,
     handlers,

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { FollowCluster } from "../../../../../src/config/node/follow.ts";
 import { createMemory } from "../../../../../src/dataplane/memory.ts";
+import { createHealthReporter, eventOf } from "../../../../../src/failover/cluster-health.ts";
 import { createClusterService } from "../../../../../src/features/cluster/control/cluster.ts";
 import { targetList } from "../../../../../src/health/agree.ts";
 import { createCore } from "../../../../../src/reconcile/core.ts";
@@ -18,8 +19,11 @@ function start(t: TestContext, verdicts: FollowCluster["verdicts"]) {
   const memory = createMemory(16);
   const posted: ClusterReport[] = [];
   const cluster: FollowCluster = { follow: [], relays: [], listen: null, files: FILES, verdicts };
+  const node = { name: "edge1", cluster, stateFolder: folder };
+  const report = createHealthReporter(node, core, (news) => posted.push(news));
+  if (verdicts === "majority") drive(core, { kind: "followed", now: 0, followed: null });
   const service = createClusterService({
-    node: { name: "edge1", cluster, stateFolder: folder },
+    node,
     loop: { core, publisher: { memory }, feed: (event) => void drive(core, event) } as never,
     ...{ readers: [], xdpReader: null, transitions: { record: () => assert.fail() } },
     forced: { order: () => assert.fail(), replace: () => assert.fail() } as never,
@@ -33,8 +37,10 @@ function start(t: TestContext, verdicts: FollowCluster["verdicts"]) {
   const { digest } = targetList(core.probed);
   const hear = (statuses: string): void => {
     const beliefs = { digest, statuses, loads: null };
-    service.take({ kind: "followed", revision: 3, beliefs, unixMs: Date.now(), own: null });
-    service.tick();
+    const news = { kind: "followed", revision: 3, beliefs, unixMs: Date.now(), own: null } as const;
+    const event = eventOf(node, news, 1000);
+    if (event !== null) drive(core, event);
+    report();
   };
   const doubted = (): number | undefined =>
     service.families().find(({ name }) => name === "azimuth_cluster_doubted_targets")?.samples[0]
