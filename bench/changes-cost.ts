@@ -60,7 +60,7 @@ export function startWithFile(folder: string, program: string, names: number, ap
   return startWritable({ folder, program, api, resources: `zones: { ${APEX}: { file: zone } }` });
 }
 
-/** The longest time in which the control thread, which does failover, has not replied. Milliseconds. */
+/** The longest time in which the control thread has not replied. Milliseconds. */
 export async function longestWait(send: Send, work: () => Promise<unknown>): Promise<number> {
   let isWorking = true;
   let longest = 0;

@@ -9,4 +9,5 @@ import { runTogether } from "./support/one-process.ts";
 
 const found = globSync("unit/**/*.test.ts", { cwd: import.meta.dirname });
 // These take as long as all others: the other files all-*.test.ts have them.
-await runTogether(found.filter((file) => !/^unit\/(features|reload|workers)\//.test(file)));
+const elsewhere = /^unit\/(desired|features|host|loop|offline|reload|workers)\//;
+await runTogether(found.filter((file) => !elsewhere.test(file)));

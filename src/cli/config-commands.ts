@@ -6,7 +6,7 @@
  */
 
 import { type Fault, hasError } from "../base/faults.ts";
-import type { CheckReport } from "../reload/offline.ts";
+import type { CheckReport } from "../offline/offline.ts";
 import {
   type Call,
   type Commands,
@@ -23,8 +23,8 @@ import { color, config, configArgument, exitCodes, json } from "../terminal/verb
 
 /** Imported on first use. */
 const own = {
-  check: lazy(async () => (await import("../reload/offline.ts")).checkConfig),
-  compile: lazy(async () => (await import("../reload/offline.ts")).compileConfig),
+  check: lazy(async () => (await import("../offline/offline.ts")).checkConfig),
+  compile: lazy(async () => (await import("../offline/offline.ts")).compileConfig),
 };
 
 export type ConfigActions = typeof own;

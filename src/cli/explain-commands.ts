@@ -23,8 +23,8 @@ import { explainText } from "./explain-text.ts";
 
 /** Imported on first use. */
 const own = {
-  explainOffline: lazy(async () => (await import("../reload/offline.ts")).explainConfig),
-  explainPast: lazy(async () => (await import("../reload/offline.ts")).explainPast),
+  explainOffline: lazy(async () => (await import("../offline/offline.ts")).explainConfig),
+  explainPast: lazy(async () => (await import("../offline/offline.ts")).explainPast),
 };
 
 export type ExplainActions = typeof own;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What `azimuth check` prints of the zones that are to be signed. */
-import type { SigningCost, SigningReport, ZoneBudget } from "../reload/signing-check.ts";
+import type { SigningCost, SigningReport, ZoneBudget } from "../offline/signing-check.ts";
 import { termText } from "../sign/budget.ts";
 
 /** A server may sign tens of thousands. */

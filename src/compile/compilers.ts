@@ -16,7 +16,7 @@
  *   J6  A large zone is compiled by two threads, a leader and a helper. Whatever ends one ends the other.
  *   J7  A received text is checked by compiling it like the zone, after the zone's own jobs. If it becomes
  *       the zone's file, the result is used for the zone (checked.ts).
- *   J8  A zone with rows in the store is not edited by its text: src/reload/served-rows.ts needs to know
+ *   J8  A zone with rows in the store is not edited by its text: src/loop/served-rows.ts needs to know
  *       what the file says for them. Its steered names are edited by steering-edit.ts.
  *   J9  While no thread is up, a little work is done here: it takes less time than a thread needs to
  *       begin. What turns out to take long is given to the pool.

@@ -10,7 +10,7 @@ import type {
   TransitionDocument,
 } from "../control/documents.ts";
 
-/** Identifies a service and carries its type; `defineService` of src/reload/service.ts makes one. */
+/** Identifies a service and carries its type; `defineService` of src/host/service.ts makes one. */
 export interface ServiceKey<S> {
   readonly name: string;
   readonly create: (host: never) => S;

@@ -104,6 +104,9 @@ export function step(
       return onFilesChanged(core, event);
     case "zone-expired":
       return onZoneExpired(core, event);
+    case "held-back":
+      core.heldBack = event.states;
+      return [];
     case "publication-done":
       return [...endPrepared(core, event, steer), ...onPublicationDone(core, event)];
     case "turn-ended":

@@ -100,6 +100,13 @@ export interface ZoneSigned {
   readonly fault: Fault | null;
 }
 
+/** States that would be wanted if signed zones covered them, the latest first. */
+export interface HeldBack {
+  readonly kind: "held-back";
+  readonly now: number;
+  readonly states: readonly DesiredState[];
+}
+
 /** The rest of a tick, where the failover thread has the ticks of steering. */
 export interface PublicationTick {
   readonly kind: "publication-tick";
@@ -116,5 +123,6 @@ export type ControlEvent =
   | ZoneExpired
   | PublicationDone
   | TurnEnded
+  | HeldBack
   | PublicationTick
   | SteeringEvent;

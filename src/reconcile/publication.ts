@@ -13,12 +13,12 @@ import { regionsOfPolicy } from "../steer/site-region.ts";
 import { STAGE_POLICIES_MAX } from "../table/plans.ts";
 import type { ControlEffect, Steer, SteeringChange } from "./effect.ts";
 import { coversServed, fewerZones, hasPolicy, unsignedSteering } from "./signed-zones.ts";
-import type { ControlCore, Publishing, ZoneRecord } from "./state.ts";
+import type { ControlCore, CoreView, Publishing, ZoneRecord } from "./state.ts";
 
 export const SOURCES_MS_MAX = 10_000;
 
 /** Is anything of the configuration still being compiled? */
-export function isCompiling(core: ControlCore): boolean {
+export function isCompiling(core: CoreView): boolean {
   return core.zones.compiling.size > 0 || mapsCompiling(core);
 }
 
@@ -45,7 +45,7 @@ export function isSteeringHeldBack({ hasStarted, zones }: ControlCore): boolean 
   return (hasStarted ? zones.awaited : zones.compiling).size > 0;
 }
 
-export function mapsCompiling(core: ControlCore): boolean {
+export function mapsCompiling(core: CoreView): boolean {
   for (const map of core.maps.values()) if (map.compiling) return true;
   return false;
 }

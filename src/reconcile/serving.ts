@@ -11,7 +11,7 @@
 import { errorsOf, type Fault, type FaultKey } from "../base/faults.ts";
 import { isBusy, isSteeringHeldBack, mapsCompiling, mapsComplete } from "./publication.ts";
 import { uncoveredZones } from "./signed-zones.ts";
-import type { ControlCore, ZoneRecord } from "./state.ts";
+import type { ControlCore, CoreView, ZoneRecord } from "./state.ts";
 
 export type Serving =
   | { readonly kind: "served" }
@@ -36,6 +36,16 @@ export interface ServingView extends Jobs {
   ofSteering(): Serving;
   /** What any zone or the steering still waits for. `errorsOfAll` has what has failed. */
   awaited(): "job" | "keys" | null;
+  /** Why the table has refused the version of the zone that is ready; empty if it has not. */
+  refusalOf(apex: string): readonly Fault[];
+  /** Other POPs, pools, maps or policies are wanted than the table has. */
+  hasNewSteering(): boolean;
+  /** New steering waits for a source or a host name to answer. */
+  awaitsSources(): boolean;
+  /** Zones that are not configured any more, and still in the table. */
+  readonly leaving: ReadonlySet<string>;
+  /** Zones that are compiled, and wait to be served for the first time. Not those that may wait for ever. */
+  countComing(): number;
 }
 
 const SERVED: Serving = { kind: "served" };
@@ -55,11 +65,22 @@ export function createServingView(core: ControlCore, jobs: Jobs): ServingView {
     ...jobs,
     ofZone: (apex) => ofZone(core, jobs, apex),
     ofSteering: () => ofSteering(core, jobs),
+    refusalOf: (apex) => refusalOf(core, apex),
+    hasNewSteering: () => core.steeringDirty,
+    awaitsSources: () => core.sourcesBy !== null,
+    leaving: core.removed,
+    countComing: () =>
+      isBusy(core) ? [...core.zones.waiting.values()].filter(({ inForce }) => !inForce).length : 0,
     awaited() {
       if (isBusy(core) || jobs.isRunning()) return "job";
       return jobs.awaitsKeys() ? "keys" : null;
     },
   };
+}
+
+/** A publication that is due may end the refusal. */
+export function refusalOf(core: ControlCore, apex: string): readonly Fault[] {
+  return core.zones.waiting.has(apex) && !core.isPublishScheduled ? core.refusal : [];
 }
 
 export function lackOf({ faults }: Pick<ZoneRecord, "faults">): Lack | undefined {
@@ -70,7 +91,7 @@ const failed = (faults: readonly Fault[]): Serving => ({
   kind: "failed",
   faults: errorsOf(faults),
 });
-const mapFaults = ({ maps }: ControlCore): Fault[] => [...maps.values()].flatMap((m) => m.faults);
+const mapFaults = ({ maps }: CoreView): Fault[] => [...maps.values()].flatMap((m) => m.faults);
 
 function ofZone(core: ControlCore, jobs: Jobs, apex: string): Serving {
   const record = core.zones.get(apex);
@@ -102,7 +123,7 @@ function ofSteering(core: ControlCore, jobs: Jobs): Serving {
 }
 
 /** The errors that are known so far, also while something is pending. */
-export function errorsOfAll(core: ControlCore, counts: (record: ZoneRecord) => boolean): Fault[] {
+export function errorsOfAll(core: CoreView, counts: (record: ZoneRecord) => boolean): Fault[] {
   const zones = core.zones.unsettled
     .values()
     .filter((one) => one.phase !== "loaded" && counts(one));

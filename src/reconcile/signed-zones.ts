@@ -16,7 +16,7 @@ import type { DesiredState } from "../resource/types.ts";
 import { policyVersion } from "../sign/variants.ts";
 import type { ReadyZone } from "../table/packed-zone.ts";
 import type { SignedFacts } from "../table/signed-facts.ts";
-import type { ControlCore, ZoneRecord } from "./state.ts";
+import type { ControlCore, CoreView, ZoneRecord } from "./state.ts";
 
 type Versions = SignedFacts["versions"];
 
@@ -44,7 +44,7 @@ export function hasPolicy({ policies }: Pick<DesiredState, "policies">, id: stri
 }
 
 /** Z2 */
-export function coversServed(core: ControlCore, { zone, waiting }: ZoneRecord): boolean {
+export function coversServed(core: CoreView, { zone, waiting }: ZoneRecord): boolean {
   const versions = versionsOf(waiting);
   if (versions === null) return true;
   if (core.policies.size > 0 || core.saved !== null) return covers(versions, served(core).desired);
@@ -57,7 +57,7 @@ export function coversServed(core: ControlCore, { zone, waiting }: ZoneRecord): 
 
 /** Whether a zone that another server has signed fits the steering that is wanted, or that in force. */
 export function canBeServed(
-  core: ControlCore,
+  core: CoreView,
   policies: readonly string[],
   versions: Versions,
 ): boolean {
@@ -70,7 +70,7 @@ export function canBeServed(
 }
 
 /** Z1, Z3: what keeps the wanted steering from the table; null if nothing does. */
-export function unsignedSteering(core: ControlCore): Fault | "signing" | null {
+export function unsignedSteering(core: CoreView): Fault | "signing" | null {
   let found: "signing" | null = null;
   for (const apex of uncoveredZones(core)) {
     const fault = core.signingFaults.get(apex);
@@ -93,7 +93,7 @@ export function fewerZones(refused: readonly ZoneRecord[]): ZoneRecord[] {
 
 /** The signed zones that the wanted steering waits for. */
 export function* uncoveredZones(
-  core: ControlCore,
+  core: CoreView,
   state = core.desired,
 ): Generator<string, undefined> {
   for (const apex of [...core.signedVersions.keys(), ...core.zones.waiting.keys()]) {
@@ -104,12 +104,12 @@ export function* uncoveredZones(
 }
 
 /** Of one of `uncoveredZones`: the policies that it is not signed for. */
-export function uncoveredPolicies(core: ControlCore, apex: string, state: DesiredState): string[] {
+export function uncoveredPolicies(core: CoreView, apex: string, state: DesiredState): string[] {
   const entries = Object.entries(latestVersions(core, core.zones.get(apex)!) ?? {});
   return entries.flatMap(([id, signed]) => (signed.includes(policyVersion(state, id)) ? [] : id));
 }
 
-const latestVersions = (core: ControlCore, { zone, waiting }: ZoneRecord) =>
+const latestVersions = (core: CoreView, { zone, waiting }: ZoneRecord) =>
   waiting ? versionsOf(waiting) : core.signedVersions.get(zone.apex);
 
 /** The zone has been published, or has left the table (null). */

@@ -126,9 +126,18 @@ export interface ControlCore extends SteeringCore {
   steeringRefusal: readonly Fault[];
 }
 
+/** What features see. It changes only by events; serving.ts says how far a change has come. */
+export interface CoreView
+  extends Readonly<SteeringCore>,
+    Readonly<Pick<ControlCore, "revision" | "heldBack" | "zones" | "isConfigured" | "refusal">> {
+  readonly maps: ReadonlyMap<string, MapRecord>;
+  readonly signedVersions: ReadonlyMap<string, SignedFacts["versions"]>;
+  readonly signingFaults: ReadonlyMap<string, Fault>;
+}
+
 /** A secondary whose first transfer has not come yet: nothing is wrong with it. */
 export function isAwaited(
-  core: ControlCore,
+  core: CoreView,
   { apex, faults }: { readonly apex: string; readonly faults: readonly Fault[] },
 ): boolean {
   const zone = core.zones.get(apex)?.zone;

@@ -5,6 +5,7 @@ import type { Fault } from "../base/faults.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
 import { type FileStamp, hasGrown, stampOf } from "../compile/zone.ts";
 import { credentialFiles } from "../config/load.ts";
+import type { Loop } from "../loop/loop.ts";
 import { zoneChanges } from "../resource/changes.ts";
 import { hasOwnFile, isSecondary } from "../resource/roles.ts";
 import type { GeoMap, Zone } from "../resource/types.ts";
@@ -12,7 +13,6 @@ import type { LastGood } from "../threads/messages.ts";
 import type { Configuration } from "./configuration.ts";
 import type { Members } from "./folder-events.ts";
 import { changedMembers, hasLargeFolders } from "./large-folders.ts";
-import type { Loop } from "./loop.ts";
 import { AWAITED, createWatcher } from "./watch.ts";
 
 /** Jobs report what they have read one by one; the watcher gets it in batches. Milliseconds. */

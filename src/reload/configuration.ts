@@ -13,6 +13,9 @@ import type { Loaded } from "../config/load.ts";
 import { signingOf } from "../config/node/section.ts";
 import type { NodeConfig } from "../config/node.ts";
 import { NOTHING_DESIRED } from "../control/state.ts";
+import type { Catalogs } from "../desired/catalogs.ts";
+import type { Joining } from "../desired/joining.ts";
+import { faultLine, faultText } from "../desired/unserved-text.ts";
 import { refuseRemoval } from "../reconcile/removals.ts";
 import { applyPeriods } from "../resource/periods.ts";
 import { type PlaceOf, placeNowhere } from "../resource/place.ts";
@@ -21,13 +24,10 @@ import { budgetFaults, budgetOf } from "../sign/budget.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { TransitionRing } from "../telemetry/transitions.ts";
 import type { ControlData, LastGood, Packed } from "../threads/messages.ts";
-import type { Catalogs } from "./catalogs.ts";
 import { fileFaults } from "./certificates.ts";
 import { AS_SERVED, createConfigReader } from "./config-reader.ts";
 import type { Members } from "./folder-events.ts";
-import type { Joining } from "./joining.ts";
 import { createLastGoodWriter, createPacker, openLastGood, readLastGood } from "./last-good.ts";
-import { faultLine, faultText } from "./unserved-text.ts";
 
 export interface ConfigurationState {
   /** In force; without any good one, what stands for it while the saved table serves. */

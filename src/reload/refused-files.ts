@@ -8,7 +8,7 @@
  */
 import { severityOf } from "../base/faults.ts";
 import { credentialFiles } from "../config/load.ts";
-import type { ControlCore } from "../reconcile/state.ts";
+import type { CoreView } from "../reconcile/state.ts";
 import type { Family } from "../telemetry/metrics.ts";
 import type { ConfigurationState } from "./configuration.ts";
 
@@ -17,7 +17,7 @@ export type RefusedFiles = ReadonlyMap<string, readonly string[]>;
 
 export function refusedFiles(
   { loaded, credentialFaults }: Pick<ConfigurationState, "loaded" | "credentialFaults">,
-  { maps }: Pick<ControlCore, "maps">,
+  { maps }: Pick<CoreView, "maps">,
 ): RefusedFiles {
   const databases = loaded.state.maps.flatMap((map) => [
     map.cityFile,

@@ -12,7 +12,7 @@ import { createPublisher } from "../../src/dataplane/publisher.ts";
 import { readTableFile } from "../../src/dataplane/saved/read-table.ts";
 import { publishTable } from "../../src/dataplane/saved/saved.ts";
 import type { SourceStatus } from "../../src/features/discovery/schemas.ts";
-import { findSteering, statesOf } from "../../src/reload/saved-steering.ts";
+import { findSteering, statesOf } from "../../src/host/saved-steering.ts";
 import { SHARED_CONFIG_NAME } from "../../src/revision/revision.ts";
 import { type Cluster, changeFiles, createCluster, isWhole } from "../support/cluster.ts";
 import {

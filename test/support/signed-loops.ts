@@ -10,9 +10,9 @@ import { createIntake, type Intake } from "../../src/features/cluster/signed/int
 import type { OwnQuestion, ZonesQuestion } from "../../src/features/cluster/signed/messages.ts";
 import { createOffers } from "../../src/features/cluster/signed/offers.ts";
 import { generateKey, type KeyPair } from "../../src/keys/key-pair.ts";
-import { createLoop } from "../../src/reload/loop.ts";
-import type { SigningOrder } from "../../src/reload/signing.ts";
-import { signedTable } from "../../src/reload/table-zones.ts";
+import { createLoop } from "../../src/loop/loop.ts";
+import type { SigningOrder } from "../../src/loop/signing.ts";
+import { signedTable } from "../../src/loop/table-zones.ts";
 import type { SigningSpec } from "../../src/sign/types.ts";
 import { sha256 } from "../../src/system/digest.ts";
 import { openTable } from "../../src/table/open.ts";

@@ -187,3 +187,10 @@ test("native code includes generated headers from native/gen only", () => {
   );
   assert.equal(wrong.length, 0, list(wrong));
 });
+
+test("features see the core through its read-only view", () => {
+  const wrong = sources()
+    .filter((path) => path.startsWith("src/features/"))
+    .filter((path) => /\bControlCore\b/.test(codeOf(read(path))));
+  assert.deepEqual(wrong, []);
+});

@@ -10,50 +10,50 @@ import type { ReloadResult } from "../../src/control/documents.ts";
 import type { Restored } from "../../src/control/event.ts";
 import { mapMemory } from "../../src/dataplane/memory.ts";
 import { createPublisher } from "../../src/dataplane/publisher.ts";
+import { createCatalogs } from "../../src/desired/catalogs.ts";
+import { removeFormerCopies } from "../../src/desired/former-copies.ts";
+import { createJoining } from "../../src/desired/joining.ts";
+import {
+  type ControlStore,
+  createControlStore,
+  withoutPassingLags,
+} from "../../src/desired/store.ts";
+import { createStoredZones, type StoredZones } from "../../src/desired/stored-zones.ts";
+import { createControlTransfer, type TransferHandlers } from "../../src/desired/transfer.ts";
+import { createWants } from "../../src/desired/wanted-transfers.ts";
 import { nameFromText, nameToText } from "../../src/dns/names.ts";
 import { eventOfReport } from "../../src/failover/runner.ts";
 import { readHistory } from "../../src/features/overview/saved-history.ts";
 import type { ProberReport } from "../../src/health/types.ts";
-import { ZONE_SERIAL } from "../../src/layout/gen/table.ts";
-import { createCatalogs } from "../../src/reload/catalogs.ts";
-import { type ChangedFiles, createChangedFiles } from "../../src/reload/changed-files.ts";
-import {
-  type Configuration,
-  type ConfigurationOptions,
-  openConfiguration,
-} from "../../src/reload/configuration.ts";
-import { createExplainer, type Explainer } from "../../src/reload/explainer.ts";
-import { removeFormerCopies } from "../../src/reload/former-copies.ts";
-import { createJoining } from "../../src/reload/joining.ts";
-import { createKeyring } from "../../src/reload/keyring.ts";
-import { createKnownZones } from "../../src/reload/known-zones.ts";
-import { createLoop, type Loop } from "../../src/reload/loop.ts";
-import { createNodeSettings, createZoneKinds } from "../../src/reload/node-settings.ts";
-import { createReloads } from "../../src/reload/reloads.ts";
+import { createExplainer, type Explainer } from "../../src/host/explainer.ts";
+import { createNodeSettings, createZoneKinds } from "../../src/host/node-settings.ts";
 import {
   adoptSteering,
   createRulesKeeper,
   type RulesKeeper,
   savedRules,
   statesOf,
-} from "../../src/reload/saved-steering.ts";
-import { createSaver } from "../../src/reload/saver.ts";
+} from "../../src/host/saved-steering.ts";
 import {
   createServices,
   type Host,
   type ServiceDefinition,
   type Services,
-} from "../../src/reload/service.ts";
-import { reloadAll } from "../../src/reload/settled.ts";
+} from "../../src/host/service.ts";
+import { reloadAll } from "../../src/host/settled.ts";
+import { createTransferHandlers } from "../../src/host/transfer-reports.ts";
+import { ZONE_SERIAL } from "../../src/layout/gen/table.ts";
+import { createKnownZones } from "../../src/loop/known-zones.ts";
+import { createLoop, type Loop } from "../../src/loop/loop.ts";
+import { createSaver } from "../../src/loop/saver.ts";
+import { type ChangedFiles, createChangedFiles } from "../../src/reload/changed-files.ts";
 import {
-  type ControlStore,
-  createControlStore,
-  withoutPassingLags,
-} from "../../src/reload/store.ts";
-import { createStoredZones, type StoredZones } from "../../src/reload/stored-zones.ts";
-import { createControlTransfer, type TransferHandlers } from "../../src/reload/transfer.ts";
-import { createTransferHandlers } from "../../src/reload/transfer-reports.ts";
-import { createWants } from "../../src/reload/wanted-transfers.ts";
+  type Configuration,
+  type ConfigurationOptions,
+  openConfiguration,
+} from "../../src/reload/configuration.ts";
+import { createKeyring } from "../../src/reload/keyring.ts";
+import { createReloads } from "../../src/reload/reloads.ts";
 import { plannedEnds } from "../../src/resource/periods.ts";
 import type { DesiredState } from "../../src/resource/types.ts";
 import { nowMs as now } from "../../src/system/clock.ts";

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The life of the control thread: start, ticks, commands, stop. host.ts connects its parts, and the
- * features add theirs as services (src/reload/service.ts).
+ * features add theirs as services (src/host/service.ts).
  *
  * A restart of this thread costs no query: it finds the table in memory and continues from it. It
  * compiles the configuration again, and equal segments keep their places.
@@ -12,8 +12,8 @@ import type { MessagePort } from "node:worker_threads";
 import { service as apiService, viewOf } from "../../src/api/service.ts";
 import { TICK_MS } from "../../src/failover/runner.ts";
 import { services as featureServices } from "../../src/features/gen/service.ts";
-import { defineService, type Host, type ThreadEntries } from "../../src/reload/service.ts";
-import { reloadAll } from "../../src/reload/settled.ts";
+import { defineService, type Host, type ThreadEntries } from "../../src/host/service.ts";
+import { reloadAll } from "../../src/host/settled.ts";
 import { giveWay, NICE_CONTROL, ownTask } from "../../src/system/priority.ts";
 import type { ControlCommand, ControlData, KnownHealth } from "../../src/threads/messages.ts";
 import { type ControlHost, openHost } from "./host.ts";

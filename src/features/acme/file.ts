@@ -7,7 +7,7 @@
  * record, which would then stay for ever.
  */
 import { reasonOf } from "../../base/reason.ts";
-import type { Host } from "../../reload/service.ts";
+import type { Host } from "../../host/service.ts";
 import { logProblem, parseRows, stateFile } from "../../state/state-file.ts";
 import { updatesFinder } from "../../state/updates-file.ts";
 import {

@@ -3,9 +3,9 @@
 import type { Resolved } from "../../alias/resolve.ts";
 import { aliasOf } from "../../base/alias-id.ts";
 import type { ZoneStatus } from "../../control/documents.ts";
+import type { Host, Service } from "../../host/service.ts";
 import type { Ranked } from "../../http/ranked.ts";
-import type { Aliases } from "../../reload/aliases.ts";
-import type { Host, Service } from "../../reload/service.ts";
+import type { Aliases } from "../../loop/aliases.ts";
 
 type AliasStatus = NonNullable<ZoneStatus["aliases"]>[number];
 type State = Resolved["state"];

@@ -8,9 +8,9 @@
  */
 import { createFilter } from "../../base/sorted-list.ts";
 import { served } from "../../control/state.ts";
-import type { Aliases } from "../../reload/aliases.ts";
-import type { Host, OtherRows } from "../../reload/service.ts";
-import { transferredAliases } from "../../reload/wanted-transfers.ts";
+import { transferredAliases } from "../../desired/wanted-transfers.ts";
+import type { Host, OtherRows } from "../../host/service.ts";
+import type { Aliases } from "../../loop/aliases.ts";
 import { reachOf } from "../../resource/chain.ts";
 import { apexOf } from "../../resource/changes.ts";
 import { namesIn } from "../../resource/steered-names.ts";

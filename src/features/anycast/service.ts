@@ -12,8 +12,8 @@ import type {
   ForcedStatus,
 } from "../../control/documents.ts";
 import { warned } from "../../control/symptom.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
-import { defineService } from "../../reload/service.ts";
+import { defineService } from "../../host/service.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { type Family, gauge } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 import { service as statusService } from "../status/service.ts";
@@ -30,7 +30,7 @@ export interface AnycastService {
 export interface AnycastServiceOptions {
   /** The node has a section `anycast`. */
   readonly hasAnycast?: boolean;
-  readonly loop: { readonly core: Pick<ControlCore, "forced" | "zones"> };
+  readonly loop: { readonly core: Pick<CoreView, "forced" | "zones"> };
   readonly transitions: Pick<TransitionRing, "record">;
   /** Milliseconds of the monotonic clock. */
   readonly now: () => number;
@@ -106,12 +106,12 @@ export function createAnycastService(options: AnycastServiceOptions): AnycastSer
 
 const SILENT = "`azimuth announce` does not report";
 
-function forcedState({ forced }: Pick<ControlCore, "forced">): ForcedStatus["state"] | null {
+function forcedState({ forced }: Pick<CoreView, "forced">): ForcedStatus["state"] | null {
   return forced.find(({ scope }) => scope === "server")?.state ?? null;
 }
 
 /** Any zone that clients get answers from. */
-function servedZone({ zones }: Pick<ControlCore, "zones">): string | null {
+function servedZone({ zones }: Pick<CoreView, "zones">): string | null {
   for (const { zone, inForce, expired, held } of zones.values()) {
     if (inForce && !expired && !held) return zone.apex;
   }

@@ -10,7 +10,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { reasonOf } from "../../base/reason.ts";
 import { withChanges } from "../../base/sorted-list.ts";
 import { warned } from "../../control/symptom.ts";
-import { defineService, type Host, type Service } from "../../reload/service.ts";
+import { defineService, type Host, type Service } from "../../host/service.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import type { DesiredState, ProducedCatalog, Zone } from "../../resource/types.ts";
 import { createProducer, type Producer } from "./producer.ts";

@@ -9,7 +9,7 @@ import { askClusterRemote } from "./remote.ts";
 
 /** Imported on first use. */
 export const ownActions = {
-  check: lazy(async () => (await import("../../reload/offline.ts")).checkConfig),
+  check: lazy(async () => (await import("../../offline/offline.ts")).checkConfig),
   sharedFiles: lazy(async () => (await import("./client.ts")).sharedFiles),
   askCluster: lazy(async () => (await import("./client.ts")).askCluster),
   lostAddresses: lazy(async () => (await import("./revision-losses.ts")).revisionLosses),

@@ -3,8 +3,8 @@
 
 import { createPool } from "../../compile/pool.ts";
 import { type Symptom, warned } from "../../control/symptom.ts";
+import { defineService, type Host, type Service } from "../../host/service.ts";
 import { watchCertificates } from "../../reload/expiries.ts";
-import { defineService, type Host, type Service } from "../../reload/service.ts";
 import type { ClusterQuestion, ClusterReply } from "../../revision/documents.ts";
 import type { Tree, TreeChanges } from "../../revision/revision.ts";
 import { service as drainService } from "../drain/service.ts";

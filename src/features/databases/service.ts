@@ -24,7 +24,7 @@ import type {
   DatabaseStatus,
 } from "../../control/databases.ts";
 import { type Symptom, warned } from "../../control/symptom.ts";
-import { defineService } from "../../reload/service.ts";
+import { defineService } from "../../host/service.ts";
 import type { GeoMap } from "../../resource/types.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import { receiveFile } from "../../system/receive-file.ts";

@@ -9,9 +9,9 @@
  */
 import { reasonOf } from "../../base/reason.ts";
 import { signingOf } from "../../config/node/section.ts";
+import type { StoreChanges } from "../../desired/store.ts";
 import { type Known, sourceOfKey } from "../../discovery/lookups.ts";
-import type { Host } from "../../reload/service.ts";
-import type { StoreChanges } from "../../reload/store.ts";
+import type { Host } from "../../host/service.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import {
   createLookupBook,
@@ -121,8 +121,8 @@ export function createAnswers(
 }
 
 /** Steering that waits for another answer does not count: the writer must go on to store it. */
-function isSteeringComing({ loop: { core, serving } }: Host): boolean {
-  return core.sourcesBy === null && serving.ofSteering().kind === "pending";
+function isSteeringComing({ loop: { serving } }: Host): boolean {
+  return !serving.awaitsSources() && serving.ofSteering().kind === "pending";
 }
 
 /** An edited source is served from the rows of its earlier form. */
@@ -148,6 +148,6 @@ function bringIntoForce(host: Host, expander: Expander, keys: readonly string[])
   if (present().every((part, i) => part === before[i])) return false;
   configuration.apply();
   // A drain changes plans alone, which would wait for the next tick.
-  if (!loop.core.steeringDirty) loop.feed({ kind: "tick", now: now() });
+  if (!loop.serving.hasNewSteering()) loop.feed({ kind: "tick", now: now() });
   return true;
 }

@@ -2,7 +2,7 @@
 /** Finds the forced states of endpoints from outside that are gone. Their ids rarely come back. */
 
 import type { ForcedState } from "../../health/verdict.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { resourceOf } from "../../resource/changes.ts";
 
 /** A machine that is restarted under the same name keeps its drain for so long. Milliseconds. */
@@ -11,7 +11,7 @@ export const GONE_MS = 3_600_000;
 /** No written id has these marks. */
 const OUTSIDE = /^([^/]*)\/.*[:@]/;
 
-type Core = Pick<ControlCore, "forced" | "endpoints" | "desired">;
+type Core = Pick<CoreView, "forced" | "endpoints" | "desired">;
 
 /** The function gives the states that are to end now. */
 export function createGoneFinder(): (core: Core, now: number) => readonly ForcedState[] {

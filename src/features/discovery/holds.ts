@@ -7,8 +7,8 @@ import { lookupKey } from "../../discovery/lookups.ts";
 import { hasMember, memberId } from "../../discovery/members.ts";
 import type { Target } from "../../discovery/types.ts";
 import { type Guard, type Probed, reviewHold, type Watch } from "../../discovery/watch.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
-import type { Host } from "../../reload/service.ts";
+import type { Host } from "../../host/service.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import type { DiscoverySource } from "../../resource/types-sources.ts";
 
 export interface Holds {
@@ -68,7 +68,7 @@ export function createHolds({ loop: { core }, now }: Pick<Host, "loop" | "now">)
 }
 
 /** Up in one pool is up. A pool without probes knows nothing against a target, so there it is up too. */
-function probedIn({ desired, endpoints, byProbes }: ControlCore, source: string): Probed {
+function probedIn({ desired, endpoints, byProbes }: CoreView, source: string): Probed {
   const pools = desired.pools.filter(({ discover }) => discover?.includes(source));
   return (id) => {
     const statuses = pools.flatMap((pool) => {

@@ -2,7 +2,7 @@
 /** The parts of discovery that only a server with lookups loads: the looker, and all that reports. */
 import { type Symptom, warned } from "../../control/symptom.ts";
 import { lookupKey } from "../../discovery/lookups.ts";
-import type { Host } from "../../reload/service.ts";
+import type { Host } from "../../host/service.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 import { service as drainService } from "../drain/service.ts";
@@ -55,6 +55,8 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
   const looker = createLooker({ host, book: answers.book, duty, onOwn });
   const signed = createSignedKeeper({
     core: loop.core,
+    hasNewSteering: loop.serving.hasNewSteering,
+    holdBack: (states) => loop.feed({ kind: "held-back", now: now(), states }),
     isReceived: loop.received.has,
     isCutOff: (apex) => loop.received.lagOf(apex, 0) !== null,
     now,

@@ -12,7 +12,7 @@ import { sameValue } from "../../base/same-value.ts";
 import { served } from "../../control/state.ts";
 import { markPending } from "../../discovery/pools.ts";
 import { uncoveredPolicies, uncoveredZones } from "../../reconcile/signed-zones.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { reachOf } from "../../resource/chain.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { byCode } from "../../resource/decode-rows.ts";
@@ -30,7 +30,10 @@ export interface SignedKeeper {
 }
 
 export interface SignedKeeperOptions {
-  readonly core: ControlCore;
+  readonly core: CoreView;
+  readonly hasNewSteering: () => boolean;
+  /** S2 */
+  readonly holdBack: (states: readonly DesiredState[]) => void;
   /** Another server signs the zone. */
   readonly isReceived: (apex: string) => boolean;
   /** Its signatures are known not to come. */
@@ -44,7 +47,7 @@ export const SIGNATURES_WAIT_MS = 10_000;
 const HELD_BACK_MAX = 4;
 
 export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
-  const { core, isReceived, now } = options;
+  const { core, isReceived, hasNewSteering, holdBack, now } = options;
   const isHopeless = (apex: string) => core.signingFaults.has(apex) || options.isCutOff(apex);
   let waitsSince: number | null = null;
   let isKeeping = false;
@@ -62,7 +65,7 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
       const waiting = isKeeping ? lacking(state) : [];
       const earlier = core.heldBack.filter((one) => one !== state);
       isKeeping = waiting.length > 0;
-      core.heldBack = isKeeping ? [state, ...earlier].slice(0, HELD_BACK_MAX) : [];
+      holdBack(isKeeping ? [state, ...earlier].slice(0, HELD_BACK_MAX) : []);
       [zones, seen] = [[], coverage()];
       const ids = waiting.flatMap((apex) => uncoveredPolicies(core, apex, state));
       for (const old of isKeeping
@@ -77,7 +80,7 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
     },
     tick() {
       if (isKeeping) return coverage() !== seen;
-      const apex = core.steeringDirty ? uncoveredZones(core).find(isOutOfReach) : undefined;
+      const apex = hasNewSteering() ? uncoveredZones(core).find(isOutOfReach) : undefined;
       waitsSince = apex === undefined ? null : (waitsSince ?? now());
       if (apex === undefined) return false;
       isKeeping = isHopeless(apex) || now() >= waitsSince! + SIGNATURES_WAIT_MS;

@@ -7,6 +7,8 @@
  */
 import type { Fault } from "../../base/faults.ts";
 import { reasonOf, TRANSIENT_RETRY_MS } from "../../base/reason.ts";
+import type { StoreChanges } from "../../desired/store.ts";
+import type { Host } from "../../host/service.ts";
 import { createTurns } from "../../http/turns.ts";
 import {
   type FoundKeys,
@@ -21,8 +23,6 @@ import {
   zoneFolder,
 } from "../../keys/key-folder.ts";
 import type { KeyPair } from "../../keys/key-pair.ts";
-import type { Host } from "../../reload/service.ts";
-import type { StoreChanges } from "../../reload/store.ts";
 import type { PrivateKeys } from "../../sign/types.ts";
 import { apexOfKeyRow, KEY_SCOPES, readKeyRow } from "../../store/key-rows.ts";
 import { remoteVault } from "../cluster/keys/vault.ts";

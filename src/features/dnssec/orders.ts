@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tells the signing stage what to do with each zone (src/reload/signing.ts).
+ * Tells the signing stage what to do with each zone (src/loop/signing.ts).
  *
  * Invariants
  *   O1  A zone with a row is signed by that row, whatever the configuration says.
@@ -15,7 +15,7 @@
  *       does not report such a zone as served, or as failed.
  */
 import { type Fault, fault } from "../../base/faults.ts";
-import type { SigningOrder } from "../../reload/signing.ts";
+import type { SigningOrder } from "../../loop/signing.ts";
 import { DAY_SECS } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
 import { isKeyState, type KeyState, signingKeyIds, specOf } from "../../sign/key-state.ts";

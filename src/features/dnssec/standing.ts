@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** How one zone stands on this server: its phase, and what is wrong with it. */
 import type { Fault } from "../../base/faults.ts";
-import type { ZoneTrouble } from "../../reload/service.ts";
+import type { ZoneTrouble } from "../../host/service.ts";
 import { DEFAULT_SIGNING } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
 import { isKeyState, type KeyState } from "../../sign/key-state.ts";

@@ -6,9 +6,9 @@ import type { SortedList } from "../../base/sorted-list.ts";
 import { signingOf } from "../../config/node/section.ts";
 import { warned } from "../../control/symptom.ts";
 import { nameToText } from "../../dns/names.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
-import type { Host, Service } from "../../reload/service.ts";
-import type { SigningOrder } from "../../reload/signing.ts";
+import type { Host, Service } from "../../host/service.ts";
+import type { SigningOrder } from "../../loop/signing.ts";
+import type { ServingView } from "../../reconcile/serving.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import type { Zone } from "../../resource/types.ts";
 import { isKeyState, signingKeyIds } from "../../sign/key-state.ts";
@@ -169,7 +169,7 @@ function openParts(host: Host): Parts {
     const late = isNew && orders.isLate(apex) ? KEYS_LATE : null;
     const ofSigner = isNew && isUnsignedThere(apex) ? NO_KEYS_THERE : null;
     const obstacle = (isNew ? stepper.obstacleOf(apex)?.detail : null) ?? ofSigner ?? late;
-    const fault = signing.faultOf(apex) ?? lackOfRoom(loop.core, apex);
+    const fault = signing.faultOf(apex) ?? lackOfRoom(loop.serving, apex);
     return { zone, state, facts: signing.factsOf(apex), fault, obstacle };
   };
   const watch = createWatch({ factsOf, nowSecs: clock.nowSecs, transitions });
@@ -196,12 +196,9 @@ function openParts(host: Host): Parts {
 const NO_KEYS_THERE = "its signer has made no keys for it: see `azimuth fleet`";
 
 /** Its next version is signed, but does not fit. */
-function lackOfRoom(
-  { refusal, zones, isPublishScheduled }: ControlCore,
-  apex: string,
-): Fault | null {
-  const full = refusal.find(({ key }) => key === "TABLE_FULL");
-  if (full === undefined || isPublishScheduled || !zones.waiting.has(apex)) return null;
+function lackOfRoom(serving: ServingView, apex: string): Fault | null {
+  const full = serving.refusalOf(apex).find(({ key }) => key === "TABLE_FULL");
+  if (full === undefined) return null;
   return {
     ...full,
     detail: `the table has no room for the signed version of ${apex}: raise node.limits.tableMiB`,

@@ -5,8 +5,8 @@ import type { ForcedReply, ForcedRequest, ForcedStatus } from "../../control/doc
 import { type ForcedSubject, forcedFor, forcedTable, subjectText } from "../../control/forced.ts";
 import { decideForced } from "../../control/forced-order.ts";
 import { served } from "../../control/state.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
-import type { Host } from "../../reload/service.ts";
+import type { Host } from "../../host/service.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { service as impact } from "../impact/service.ts";
 
 const PRESENT_MAX = 5;
@@ -35,7 +35,7 @@ export async function completeDryRun(
 }
 
 /** The subjects whose states its endpoints go by. */
-function decidingFor(core: ControlCore, subject: ForcedSubject | null): ReadonlySet<string> {
+function decidingFor(core: CoreView, subject: ForcedSubject | null): ReadonlySet<string> {
   const { desired, endpoints, drains } = served(core);
   const table = forcedTable(desired, core.forced, drains);
   const own = endpoints.endpoints.filter(({ id, pool, pop }) => {

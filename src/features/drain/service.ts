@@ -40,9 +40,9 @@ import {
 import { type Preview, previewForced } from "../../control/preview.ts";
 import { served } from "../../control/state.ts";
 import type { ForcedState } from "../../health/verdict.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
-import type { Loop } from "../../reload/loop.ts";
-import { defineService, type Service } from "../../reload/service.ts";
+import { defineService, type Service } from "../../host/service.ts";
+import type { Loop } from "../../loop/loop.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { periodsAt } from "../../resource/periods.ts";
 import type { DesiredState, Pool } from "../../resource/types.ts";
 import { logProblem } from "../../state/state-file.ts";
@@ -344,7 +344,7 @@ function endpointsText(count: number): string {
 
 /** An operator who ends a drain may think that this was the reason. */
 function waitingText(
-  core: ControlCore,
+  core: CoreView,
   subject: ForcedSubject,
   { action }: ForcedRequest,
 ): readonly string[] {
@@ -408,7 +408,7 @@ function reportDamage(
 
 /** The limits of an order that puts `states` in force; `others` decide beside it. */
 function warningsOn(
-  core: ControlCore,
+  core: CoreView,
   states: readonly ForcedState[],
   subject: ForcedSubject | null,
   others: readonly string[],
@@ -431,7 +431,7 @@ function warningsOn(
 
 /** The end and the reason of a state go with it when another one takes its place. */
 function replacedText(
-  core: ControlCore,
+  core: CoreView,
   states: readonly ForcedState[],
   subject: ForcedSubject,
 ): readonly string[] {
@@ -452,7 +452,7 @@ const OTHERS_MAX = 5;
  * what no command can end.
  */
 function othersFor(
-  core: ControlCore,
+  core: CoreView,
   states: readonly ForcedState[],
   subject: ForcedSubject | null,
   dryRun: boolean,
@@ -481,7 +481,7 @@ function othersFor(
 }
 
 /** What no command can end, in one line. */
-function stillDrained(core: ControlCore): string[] {
+function stillDrained(core: CoreView): string[] {
   const names = configuredDrains(served(core).desired)
     .filter(({ source }) => source === "configuration")
     .map(subjectText);
@@ -514,7 +514,7 @@ function scheduledDrains(
 
 /** All forced states, those of the configuration as well; with `states` in the place of those by verb. */
 export function forcedStatuses(
-  core: ControlCore,
+  core: CoreView,
   states: readonly ForcedState[] = core.forced,
 ): readonly ForcedStatus[] {
   const { desired, endpoints, drains } = served(core);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Explains an answer from the table in force; src/reload/explainer.ts does the work. */
+/** Explains an answer from the table in force; src/host/explainer.ts does the work. */
 import type {
   ExplainDocument,
   ExplainQuery,
@@ -7,8 +7,8 @@ import type {
   FoundName,
 } from "../../control/documents.ts";
 import { served } from "../../control/state.ts";
+import { defineService, type Service } from "../../host/service.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
-import { defineService, type Service } from "../../reload/service.ts";
 import { currentRoot } from "../../table/publish.ts";
 import { findNames, type NamesQuery } from "./names.ts";
 

@@ -25,7 +25,7 @@ import { type Loaded, loadConfig } from "../../config/load.ts";
 import { readConfig } from "../../config/read-text.ts";
 import { nodeText } from "../../config/shared.ts";
 import { parseYaml } from "../../config/yaml.ts";
-import { readStored } from "../../reload/stored-steering.ts";
+import { readStored } from "../../desired/stored-steering.ts";
 import { conflictLines } from "../../resource/overlay/merge.ts";
 import { valueAt } from "../../resource/place.ts";
 import { isPrimary } from "../../resource/roles.ts";

@@ -14,7 +14,7 @@ import { served } from "../../control/state.ts";
 import type { Traffic } from "../../control/traffic.ts";
 import { judgeUnreached } from "../../control/unreached.ts";
 import type { EndpointVerdict, ForcedState } from "../../health/verdict.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { innerPolicies } from "../../resource/chain.ts";
 import { applyPeriods } from "../../resource/periods.ts";
 import { sampleNames } from "../../resource/steered-names.ts";
@@ -47,8 +47,8 @@ export interface ImpactJob {
   readonly handovers: readonly Handover[];
   /** The maps in force. */
   readonly maps: ReadonlyMap<string, MapFacts>;
-  readonly facts: Pick<ControlCore, "loads" | "scores" | "measured" | "vantages" | "following">;
-  readonly lastLoads: ControlCore["loadTable"]["lastFacts"];
+  readonly facts: Pick<CoreView, "loads" | "scores" | "measured" | "vantages" | "following">;
+  readonly lastLoads: CoreView["loadTable"]["lastFacts"];
   readonly drains: readonly string[];
   /** By policy and region: queries per second. */
   readonly rates: ReadonlyMap<string, Float64Array>;
@@ -66,7 +66,7 @@ interface Present {
 }
 
 /** Null before the first plans. */
-export function jobOf(core: ControlCore, change: Change, present: Present): ImpactJob | null {
+export function jobOf(core: CoreView, change: Change, present: Present): ImpactJob | null {
   if (core.policies.size === 0 && core.desired.policies.length > 0) return null;
   const { server, traffic, now } = present;
   const { loads, scores, measured, vantages, following } = core;
@@ -100,7 +100,7 @@ const UNDER_WAY = "Slow starts and gradual drains that are under way count as fi
 type Changed = Pick<ImpactJob, "versions" | "handovers" | "notes">;
 
 function ofForced(
-  core: ControlCore,
+  core: CoreView,
   { forced, delays }: Extract<Change, { readonly forced: unknown }>,
   now: number,
 ): Changed {
@@ -120,7 +120,7 @@ function ofForced(
 }
 
 function ofStates(
-  core: ControlCore,
+  core: CoreView,
   { states }: Extract<Change, { readonly states: unknown }>,
   now: number,
 ): Changed {
@@ -167,7 +167,7 @@ function steeringOf({ pops, pools, maps, policies }: DesiredState): DesiredState
 }
 
 function judgedWith(
-  core: ControlCore,
+  core: CoreView,
   forced: readonly ForcedState[],
   delays: Delays,
   now: number,
@@ -196,7 +196,7 @@ function handoversOf([before, after]: readonly [DesiredState, DesiredState]): re
 }
 
 /** From the plans, since `core.maps` may have those of a configuration that does not serve yet. */
-function mapsInForce({ policies, maps }: ControlCore): ImpactJob["maps"] {
+function mapsInForce({ policies, maps }: CoreView): ImpactJob["maps"] {
   const found = new Map<string, MapFacts>();
   for (const { structure } of policies.values()) {
     const { map, client } = structure.policy;
@@ -208,7 +208,7 @@ function mapsInForce({ policies, maps }: ControlCore): ImpactJob["maps"] {
 }
 
 /** The copies that ALIAS records use count for their policy, as they do in the traffic. */
-function askedOf({ planned: { balance } }: ControlCore): ImpactJob["asked"] {
+function askedOf({ planned: { balance } }: CoreView): ImpactJob["asked"] {
   const found = new Map<string, Float64Array>();
   balance?.structures.forEach(({ policy: { id, copyOf = id } }, i) => {
     const own = balance.demand.asked.slice(balance.rows.first[i], balance.rows.first[i + 1]);

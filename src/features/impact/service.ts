@@ -3,8 +3,8 @@
 import { type Traffic, trafficOf } from "../../control/traffic.ts";
 import { createRates } from "../../dataplane/rates.ts";
 import { readersEnd } from "../../dataplane/reader-counts.ts";
+import { defineService, type Service } from "../../host/service.ts";
 import { createTurns } from "../../http/turns.ts";
-import { defineService, type Service } from "../../reload/service.ts";
 import type { Change, Predicted } from "./job.ts";
 
 export interface ImpactService extends Service {

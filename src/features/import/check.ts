@@ -4,7 +4,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { errorsOf, type Fault, fault } from "../../base/faults.ts";
 import { reasonOf } from "../../base/reason.ts";
-import { checkConfig } from "../../reload/offline.ts";
+import { checkConfig } from "../../offline/offline.ts";
 import { createScratchFolder } from "../../system/scratch.ts";
 import type { ImportReport } from "./offline.ts";
 

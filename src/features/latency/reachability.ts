@@ -24,10 +24,10 @@ import {
   type Tallies,
 } from "../../control/reachability.ts";
 import { indexDestinations, inseparable, type Unreached } from "../../control/unreached.ts";
-import { createLeases, type LeaseHost, type Leases } from "../../reload/leases.ts";
-import type { Loop } from "../../reload/loop.ts";
-import type { Service } from "../../reload/service.ts";
-import type { Prepared } from "../../reload/store.ts";
+import type { Prepared } from "../../desired/store.ts";
+import { createLeases, type LeaseHost, type Leases } from "../../host/leases.ts";
+import type { Service } from "../../host/service.ts";
+import type { Loop } from "../../loop/loop.ts";
 import type { Reachability } from "../../resource/types.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 import type { User } from "./users.ts";

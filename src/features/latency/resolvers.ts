@@ -17,7 +17,7 @@ import {
 import { parseLocation } from "../../geo/location.ts";
 import { printPrefix } from "../../geo/prefix.ts";
 import { networkAround } from "../../geo/resolvers.ts";
-import type { Loop } from "../../reload/loop.ts";
+import type { Loop } from "../../loop/loop.ts";
 import { writePieces } from "../../state/write-file.ts";
 import { readRegular } from "../../system/file.ts";
 import type { Log } from "../../telemetry/log.ts";

@@ -22,9 +22,9 @@ import { probeDocuments, probeLatencies } from "../../control/probe-latencies.ts
 import { warned } from "../../control/symptom.ts";
 import { parsePrefix } from "../../geo/prefix.ts";
 import type { LoadReading, PlacedLatencies } from "../../health/types.ts";
-import { leaseHost } from "../../reload/leases.ts";
-import type { Loop } from "../../reload/loop.ts";
-import { defineService, type Service } from "../../reload/service.ts";
+import { leaseHost } from "../../host/leases.ts";
+import { defineService, type Service } from "../../host/service.ts";
+import type { Loop } from "../../loop/loop.ts";
 import type { DesiredState } from "../../resource/types.ts";
 import { logProblem } from "../../state/state-file.ts";
 import { scheduleWrites } from "../../state/write-schedule.ts";

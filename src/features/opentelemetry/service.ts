@@ -4,8 +4,8 @@
  * work.
  */
 
-import { otlpOf } from "../../reload/node-settings.ts";
-import { defineService, type Service } from "../../reload/service.ts";
+import { otlpOf } from "../../host/node-settings.ts";
+import { defineService, type Service } from "../../host/service.ts";
 import type { Log } from "../../telemetry/log.ts";
 import { counter, type Family } from "../../telemetry/metrics.ts";
 import type { OtlpSettings } from "../../telemetry/otlp.ts";

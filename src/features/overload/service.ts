@@ -12,7 +12,7 @@ import { type OverloadConfig, overloadOf } from "../../config/node.ts";
 import type { BusiestDocument, OverloadStatus } from "../../control/documents.ts";
 import type { Symptom } from "../../control/symptom.ts";
 import { writePriority, writeRegulars } from "../../dataplane/overload.ts";
-import { defineService, type Host, type Service } from "../../reload/service.ts";
+import { defineService, type Host, type Service } from "../../host/service.ts";
 import { logProblem } from "../../state/state-file.ts";
 import { scheduleWrites } from "../../state/write-schedule.ts";
 import { type Family, gauge } from "../../telemetry/metrics.ts";

@@ -15,14 +15,14 @@ import type {
 import { summaryOf } from "../../control/endpoint-summary.ts";
 import { served } from "../../control/state.ts";
 import { roundRate, type Traffic, trafficOf } from "../../control/traffic.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { isBranch } from "../../resource/shares.ts";
 import { keyOf } from "../../telemetry/breakdown.ts";
 import { createHistory, type History, type SavedBreakdowns } from "../../telemetry/history.ts";
 import { columnsOf, type TrafficQuery } from "./columns.ts";
 
 export interface OverviewInput {
-  readonly core: ControlCore;
+  readonly core: CoreView;
   /** Since the start. */
   readonly queries: () => number;
   /** Answers since the start, by the time they took (src/layout/counters.ts). */
@@ -52,7 +52,7 @@ export interface Overview extends Pick<History, "breakdowns" | "busyAtMs"> {
 const SAMPLE_MS = 5000;
 
 /** Keeps the last answer while its reasons are the same: a page asks again and again. */
-function createDestinations(core: ControlCore, traffic: () => Traffic): Overview["destinations"] {
+function createDestinations(core: CoreView, traffic: () => Traffic): Overview["destinations"] {
   let last: readonly unknown[] = [];
   let known: RegionGroups | null = null;
   return (policy) => {
@@ -98,7 +98,7 @@ export function createOverview(input: OverviewInput): Overview {
   };
 }
 
-function policyStatuses(core: ControlCore, traffic: Traffic): readonly PolicyStatus[] {
+function policyStatuses(core: CoreView, traffic: Traffic): readonly PolicyStatus[] {
   return [...core.policies]
     .filter(([id]) => !isBranch(id) && !isHidden(id))
     .map(([policy, { structure }]) => {
@@ -112,7 +112,7 @@ function policyStatuses(core: ControlCore, traffic: Traffic): readonly PolicySta
     });
 }
 
-function popStatuses(core: ControlCore): readonly Omit<PopStatus, "answersPerSecond">[] {
+function popStatuses(core: CoreView): readonly Omit<PopStatus, "answersPerSecond">[] {
   const { endpoints: index } = served(core);
   const byPop = Map.groupBy(index.endpoints.keys(), (i) => index.endpoints[i]!.pop.id);
   return index.pops

@@ -9,8 +9,8 @@ import {
   readersEnd,
 } from "../../dataplane/reader-counts.ts";
 import { answersByPop, watchTallies } from "../../dataplane/tallies.ts";
+import { defineService, type Service } from "../../host/service.ts";
 import { counters } from "../../layout/counters.ts";
-import { defineService, type Service } from "../../reload/service.ts";
 import { keyOf } from "../../telemetry/breakdown.ts";
 import { service as impact } from "../impact/service.ts";
 import { createOverview, type Overview } from "./overview.ts";

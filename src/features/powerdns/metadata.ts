@@ -3,8 +3,9 @@
  * The metadata of a zone: the kinds that are settings here, and those that are only kept. A kind that
  * should have an effect and would have none is refused.
  */
+
+import type { Host } from "../../host/service.ts";
 import type { Reply } from "../../http/problem.ts";
-import type { Host } from "../../reload/service.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";
 import type { ZoneProperties } from "../zones/resource.ts";
 import { type Call, zoneOf } from "./call.ts";

@@ -4,7 +4,7 @@
  * nothing here are kept as attributes of the zone, because tools such as Terraform read them back.
  */
 
-import type { Host } from "../../reload/service.ts";
+import type { Host } from "../../host/service.ts";
 import { parseServer, printServer } from "../../resource/server-address.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";
 import { serialAdd } from "../../zone/serial.ts";

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Signing, as PowerDNS shows it: `dnssec` and `nsec3param` of a zone, and its `cryptokeys`. */
-import type { Host } from "../../reload/service.ts";
+import type { Host } from "../../host/service.ts";
 import { zoneAt } from "../../resource/changes.ts";
 import { readDnssec } from "../../resource/signing.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";

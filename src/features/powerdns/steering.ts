@@ -10,7 +10,7 @@
 import { groupKeys } from "../../base/packed-map.ts";
 import { typeNumber } from "../../dns/iana.ts";
 import { nameFromText, nameToText } from "../../dns/names.ts";
-import type { Host, OtherRows } from "../../reload/service.ts";
+import type { Host, OtherRows } from "../../host/service.ts";
 import { valueAt } from "../../resource/place.ts";
 import { namesAt, packedNames, withNames } from "../../resource/steered-names.ts";
 import type { SteeredNames, Steering } from "../../resource/types.ts";

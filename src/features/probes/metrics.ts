@@ -13,12 +13,12 @@ import { loadOf, resourcesOf } from "../../control/loads.ts";
 import { served } from "../../control/state.ts";
 import type { Track } from "../../health/track.ts";
 import { healthStatuses } from "../../health/types.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import type { Family, Labels, Sample } from "../../telemetry/metrics.ts";
 import type { Transition } from "../../telemetry/transitions.ts";
 
-export function endpointFamilies(core: ControlCore): readonly Family[] {
+export function endpointFamilies(core: CoreView): readonly Family[] {
   const { endpoints, verdicts } = served(core);
   const rows = shownEndpoints(endpoints).map(({ id: endpoint, pool, pop }, i) => ({
     labels: { endpoint, pool, pop: pop.id },
@@ -81,7 +81,7 @@ export function endpointFamilies(core: ControlCore): readonly Family[] {
 }
 
 /** Counts the changes of status. A rate of them finds an endpoint that flaps between two scrapes. */
-export function countChanges(core: ControlCore) {
+export function countChanges(core: CoreView) {
   let counts = new Map<string, number>();
   const shown = () => shownEndpoints(served(core).endpoints);
   return {
@@ -106,7 +106,7 @@ export function countChanges(core: ControlCore) {
 
 /** An unknown load has no series: a sum must not count it as zero. */
 function loadFamilies(
-  core: ControlCore,
+  core: CoreView,
   all: readonly (Labels & { readonly endpoint: string })[],
 ): readonly Family[] {
   const asked = all.flatMap((labels) => {
@@ -165,7 +165,7 @@ function gauges(name: string, help: string, samples: readonly Sample[]): Family 
 
 /** One for each address with a value; `choose` decides between several probes of it. */
 function perAddress(
-  core: ControlCore,
+  core: CoreView,
   labels: Labels & { readonly endpoint: string },
   measure: (track: Track) => number | null,
   choose: (a: number, b: number) => number,

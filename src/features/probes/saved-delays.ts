@@ -11,7 +11,7 @@
 import { sameValue } from "../../base/same-value.ts";
 import type { Delays } from "../../control/delays.ts";
 import { served } from "../../control/state.ts";
-import type { Loop } from "../../reload/loop.ts";
+import type { Loop } from "../../loop/loop.ts";
 import { logProblem } from "../../state/state-file.ts";
 import { scheduleWrites } from "../../state/write-schedule.ts";
 import type { Log } from "../../telemetry/log.ts";

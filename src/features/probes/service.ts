@@ -13,9 +13,9 @@ import { addressWithPort, probeIdOf } from "../../health/targets.ts";
 import type { Track } from "../../health/track.ts";
 import type { LoadFigures, ProbeTarget } from "../../health/types.ts";
 import { unresolvedText, unresolvedWarnings } from "../../health/unresolved.ts";
+import { defineService, type Host, type Service } from "../../host/service.ts";
 import type { Ranked } from "../../http/ranked.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
-import { defineService, type Host, type Service } from "../../reload/service.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import type { Endpoint } from "../../resource/types.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import { forcedStatuses } from "../drain/service.ts";
@@ -201,7 +201,7 @@ function delayStatus(host: Host, id: string, pool: string): EndpointStatus["dela
 }
 
 function loadStatus(
-  { loadTable }: ControlCore,
+  { loadTable }: CoreView,
   id: string,
   doubt?: DoubtedSite,
 ): EndpointStatus["load"] {

@@ -5,7 +5,7 @@ import { loadOf } from "../../control/loads.ts";
 import { served } from "../../control/state.ts";
 import type { Symptom } from "../../control/symptom.ts";
 import { probeIdOf } from "../../health/targets.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { warnAtMs } from "../../reload/expiries.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import type { Observed } from "./observed.ts";
@@ -14,7 +14,7 @@ import type { Observed } from "./observed.ts";
 const WARN_MS_MAX = 7 * 86_400_000;
 
 export function* endpointSymptoms(
-  core: ControlCore,
+  core: CoreView,
   observed: Observed,
   nowMs: number,
 ): Generator<Symptom> {
@@ -50,7 +50,7 @@ export function* endpointSymptoms(
   }
 }
 
-function expiringTargets({ tracks }: ControlCore, nowMs: number) {
+function expiringTargets({ tracks }: CoreView, nowMs: number) {
   const found = new Map<string, { readonly toMs: number; readonly sinceMs: number }>();
   for (const [key, { certificate }] of tracks) {
     if (certificate === null) continue;

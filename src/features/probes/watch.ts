@@ -11,7 +11,7 @@
 
 import { addressWithPort } from "../../health/targets.ts";
 import type { CertificateDates, ProberStats, ProbeTarget } from "../../health/types.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { type Family, gauge } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 
@@ -24,7 +24,7 @@ export interface ProbeWatch {
 }
 
 export interface ProbeWatchOptions {
-  readonly core: Pick<ControlCore, "targets" | "tracks">;
+  readonly core: Pick<CoreView, "targets" | "tracks">;
   readonly transitions: Pick<TransitionRing, "record">;
   /** UNIX time, milliseconds. */
   readonly wallTime: () => number;

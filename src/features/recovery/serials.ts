@@ -7,8 +7,8 @@
 import { existsSync } from "node:fs";
 import { readZone } from "../../compile/zone.ts";
 import type { Loaded } from "../../config/load.ts";
+import { createStoredZones } from "../../desired/stored-zones.ts";
 import { Type } from "../../dns/iana.ts";
-import { createStoredZones } from "../../reload/stored-zones.ts";
 import { plainState } from "../../resource/changes.ts";
 import { hasOwnFile } from "../../resource/roles.ts";
 import { printServer, type ServerAddress } from "../../resource/server-address.ts";

@@ -3,7 +3,7 @@
 
 import { warned } from "../../control/symptom.ts";
 import { type UpstreamStatus, upstreamStatuses } from "../../control/upstreams.ts";
-import { defineService, type Service } from "../../reload/service.ts";
+import { defineService, type Service } from "../../host/service.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 
 export const service = defineService("resolve", ({ loop }): Service => {

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Makes or tries changes of steering resources. It is imported at the first one. */
 
+import { reflattenedZones } from "../../desired/wanted-transfers.ts";
+import type { Host } from "../../host/service.ts";
 import { createTurns } from "../../http/turns.ts";
-import type { Host } from "../../reload/service.ts";
-import { reflattenedZones } from "../../reload/wanted-transfers.ts";
 import { namesAt } from "../../resource/steered-names.ts";
 import { service as impact } from "../impact/service.ts";
 import { runTrial, trialJob } from "./dry-run.ts";

@@ -7,7 +7,7 @@
 import { sameValue } from "../../base/same-value.ts";
 import type { NodeConfig } from "../../config/node.ts";
 import type { WhatIfReport } from "../../control/databases.ts";
-import type { SigningZone } from "../../reload/to-be-signed.ts";
+import type { SigningZone } from "../../offline/to-be-signed.ts";
 import { reachOf } from "../../resource/chain.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { dnssecOf } from "../../resource/signing.ts";

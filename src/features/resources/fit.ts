@@ -11,7 +11,7 @@ import type { Memory } from "../../dataplane/memory.ts";
 import { Type, typeNumber } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
 import type { FieldError } from "../../http/problem.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { resourceOf, zoneAt } from "../../resource/changes.ts";
 import { checkPlanRows } from "../../resource/check.ts";
 import { pathOfKey, type ResourceKey } from "../../resource/overlay/keys.ts";
@@ -85,7 +85,7 @@ const COUNTRIES_MAX = 300;
 
 /** New maps are built from their rules alone: their databases are in use already. */
 export function steeringErrors(
-  core: Pick<ControlCore, "maps">,
+  core: Pick<CoreView, "maps">,
   before: DesiredState,
   { maps, pops, policies }: DesiredState,
 ): FieldError[] {
@@ -121,7 +121,7 @@ export function budgetErrors(
 }
 
 /** An estimate, by the maps that have the same database. */
-function regionsOfDatabase({ maps }: Pick<ControlCore, "maps">, map: GeoMap): number {
+function regionsOfDatabase({ maps }: Pick<CoreView, "maps">, map: GeoMap): number {
   if (map.cityFile === "") return map.countryFile === "" ? 0 : COUNTRIES_MAX;
   const alike = [...maps.values()].filter(({ source }) => source[0].cityFile === map.cityFile);
   return Math.max(COUNTRIES_MAX, ...alike.map(({ regions }) => regions.length));

@@ -2,7 +2,7 @@
 /** Follows changes of steering resources from the store into the table, for `Service.storeLags`. */
 import { errorsOf, type Fault } from "../../base/faults.ts";
 import type { ServingView } from "../../reconcile/serving.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { keyOf } from "../../resource/overlay/keys.ts";
 import type { Merged } from "../../resource/overlay/merge.ts";
 import type { Lag } from "../../store/progress.ts";
@@ -13,7 +13,7 @@ export interface Lags {
   /** These rows have come. */
   note(rows: Iterable<Pick<Row, "key" | "version">>): void;
   /** `merged` gives null if the overrides cannot be combined with the files at all. */
-  list(core: ControlCore, merged: () => Pick<Merged, "suspended" | "early"> | null): readonly Lag[];
+  list(core: CoreView, merged: () => Pick<Merged, "suspended" | "early"> | null): readonly Lag[];
 }
 
 export const NOT_COMBINED = "the server has no usable configuration or store, see `azimuth status`";
@@ -48,7 +48,7 @@ export function createLags(view: ServingView): Lags {
 
 /** True if they are served, false if they are not yet, or the reason why they will not be. */
 function servingOf(
-  core: ControlCore,
+  core: CoreView,
   merged: Pick<Merged, "suspended" | "early"> | null,
   keys: ReadonlySet<string>,
   view: ServingView,

@@ -4,7 +4,7 @@ import { forcedTable } from "../../control/forced.ts";
 import { lostAddresses, type PresentHealth } from "../../control/lost-addresses.ts";
 import { believedTracks } from "../../control/plan.ts";
 import type { Memory } from "../../dataplane/memory.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { withZones, zoneAt } from "../../resource/changes.ts";
 import { type CombineContext, combine, withCombined } from "../../resource/overlay/combine.ts";
 import { keyOf, type Overrides, pathOfKey } from "../../resource/overlay/keys.ts";
@@ -32,7 +32,7 @@ export interface Present extends Pick<EditInput, "revision" | "staged"> {
   readonly merged: Merged;
   readonly overrides: Overrides;
   readonly context: CombineContext;
-  readonly core: ControlCore;
+  readonly core: CoreView;
   readonly memory: Pick<Memory, "table" | "control">;
   /** `node.signing.variantsMax`. */
   readonly variantsMax: number;
@@ -141,7 +141,7 @@ export function steeredPart(merged: Merged): DesiredState {
 }
 
 /** As for `apply`. A name or type that the request itself removes is no accident. */
-export function lossesOf(core: ControlCore, states: Checked["states"]): readonly string[] {
+export function lossesOf(core: CoreView, states: Checked["states"]): readonly string[] {
   const tracks = believedTracks(core);
   const forced = [...forcedTable(core.desired, core.forced, core.drains).values()];
   const health: PresentHealth = {

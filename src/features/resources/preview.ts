@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** What a revision would do to the steering resources that were changed by API. */
-import type { NextRevision, RevisionEffects } from "../../reload/service.ts";
+import type { NextRevision, RevisionEffects } from "../../host/service.ts";
 import { withZones, zoneAt } from "../../resource/changes.ts";
 import { conflictLines, merge } from "../../resource/overlay/merge.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";

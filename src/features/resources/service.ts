@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Steering resources in the control thread: adds those of the store to the desired state, reads and changes them. */
 import { warned } from "../../control/symptom.ts";
-import { defineService, type Service } from "../../reload/service.ts";
-import type { StoreChanges } from "../../reload/store.ts";
+import type { StoreChanges } from "../../desired/store.ts";
+import { defineService, type Service } from "../../host/service.ts";
 import type { ResourceKey, ResourceKind } from "../../resource/overlay/keys.ts";
 import type { Staged } from "../../resource/staged.ts";
 import type { Changes } from "./changes.ts";
@@ -51,7 +51,7 @@ export const service = defineService("resources", (host): Resources => {
     if (!configuration.state.isConfigured) return;
     configuration.apply();
     // A drain changes plans alone, which would wait for the next tick.
-    if (!loop.core.steeringDirty) loop.feed({ kind: "tick", now: host.now() });
+    if (!loop.serving.hasNewSteering()) loop.feed({ kind: "tick", now: host.now() });
   };
   return {
     extend: stored.extend,

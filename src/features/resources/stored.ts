@@ -9,9 +9,9 @@
 
 import { reasonOf } from "../../base/reason.ts";
 import { signingOf } from "../../config/node/section.ts";
-import type { Host } from "../../reload/service.ts";
-import type { StoreChanges } from "../../reload/store.ts";
-import { combineContext } from "../../reload/stored-steering.ts";
+import type { StoreChanges } from "../../desired/store.ts";
+import { combineContext } from "../../desired/stored-steering.ts";
+import type { Host } from "../../host/service.ts";
 import { NO_OVERRIDES, type Overrides } from "../../resource/overlay/keys.ts";
 import type { Merged } from "../../resource/overlay/merge.ts";
 import { RowMap } from "../../resource/overlay/row-map.ts";

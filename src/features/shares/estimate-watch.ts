@@ -2,14 +2,14 @@
 /** Tells operators whose estimate of demand is in use, and which load reports are doubted. */
 import type { Status } from "../../control/documents.ts";
 import { type DoubtedSite, doubtedSites, doubtText } from "../../control/estimate.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";
 
 /** Doubts that are warnings of their own. */
 const WARNINGS_MAX = 5;
 
-export function watchEstimate(core: ControlCore, transitions: Pick<TransitionRing, "record">) {
+export function watchEstimate(core: CoreView, transitions: Pick<TransitionRing, "record">) {
   let seen = core.planned.balance;
   let doubted: ReadonlyMap<string, DoubtedSite> = new Map();
   const note = ({ pool, pop }: DoubtedSite, from: string, to: string, reason: string): void => {

@@ -16,9 +16,9 @@ import {
 import { type Symptom, warned } from "../../control/symptom.ts";
 import { counterBlock } from "../../dataplane/memory.ts";
 import { answersByCell, answersByPart, watchTallies } from "../../dataplane/tallies.ts";
+import { defineService, type Service } from "../../host/service.ts";
 import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
-import type { Loop } from "../../reload/loop.ts";
-import { defineService, type Service } from "../../reload/service.ts";
+import type { Loop } from "../../loop/loop.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 import type { ControlData } from "../../threads/messages.ts";
 import { watchEstimate } from "./estimate-watch.ts";

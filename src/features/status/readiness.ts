@@ -5,13 +5,13 @@ import type { Condition } from "../../control/documents.ts";
 import { placeWarnings } from "../../control/places.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import type { ThreadReport } from "../../dataplane/threads.ts";
+import { JOINING, ONLY_SAVED, refusedText } from "../../desired/unserved-text.ts";
+import type { Host } from "../../host/service.ts";
+import { zoneCounts } from "../../host/zone-counts.ts";
 import { CONTROL_BLOCK_SIZE, READER_SIZE, READER_STATE } from "../../layout/gen/control.ts";
 import { READER_STATE_SERVING } from "../../layout/gen/enums.ts";
 import { EPOCH_MAX } from "../../layout/limits.ts";
 import { refusedFiles, refusedFileWarnings } from "../../reload/refused-files.ts";
-import type { Host } from "../../reload/service.ts";
-import { JOINING, ONLY_SAVED, refusedText } from "../../reload/unserved-text.ts";
-import { zoneCounts } from "../../reload/zone-counts.ts";
 import { currentEpoch, observedBy } from "../../table/publish.ts";
 
 function condition(reasons: readonly string[]): Condition {

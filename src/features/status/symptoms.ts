@@ -4,11 +4,11 @@ import { type Fault, severityOf } from "../../base/faults.ts";
 import { placeWarnings } from "../../control/places.ts";
 import { type Symptom, warned } from "../../control/symptom.ts";
 import { tableUse } from "../../dataplane/publisher.ts";
+import { faultText, JOINING, ONLY_SAVED, refusedText } from "../../desired/unserved-text.ts";
+import type { Host } from "../../host/service.ts";
 import type { ConfigurationState } from "../../reload/configuration.ts";
 import { expiriesOf } from "../../reload/expiries.ts";
 import { refusedFiles } from "../../reload/refused-files.ts";
-import type { Host } from "../../reload/service.ts";
-import { faultText, JOINING, ONLY_SAVED, refusedText } from "../../reload/unserved-text.ts";
 import { type Reported, staleSince } from "./metrics.ts";
 import { xdpWarnings } from "./xdp.ts";
 

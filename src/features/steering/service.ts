@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Gives the summaries of policies and pools. It does nothing until they are asked for. */
 import { roundRate } from "../../control/traffic.ts";
-import { defineService, type Service } from "../../reload/service.ts";
+import { defineService, type Service } from "../../host/service.ts";
 import { service as impactService } from "../impact/service.ts";
 import type { PolicySummary, PoolSummary } from "./schemas.ts";
 import type { Summary } from "./summaries.ts";

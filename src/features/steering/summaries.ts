@@ -6,7 +6,7 @@ import type { EndpointCounts } from "../../control/documents.ts";
 import { type EndpointSummary, summaryOf } from "../../control/endpoint-summary.ts";
 import { served } from "../../control/state.ts";
 import type { Ranked } from "../../http/ranked.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { namedBy, reachOf } from "../../resource/chain.ts";
 import { stepsOf } from "../../resource/shares.ts";
 import { isPacked } from "../../resource/steered-names.ts";
@@ -54,12 +54,12 @@ const nameCountsOf = remembered((zones: DesiredState["zones"]) => {
 
 const groupsOf = remembered((names: PackedMap<Steering>) => groupKeys(names, 0));
 
-const membersOf = remembered(({ endpoints }: ControlCore["endpoints"]) =>
+const membersOf = remembered(({ endpoints }: CoreView["endpoints"]) =>
   Map.groupBy(endpoints.keys(), (i) => endpoints[i]!.pool),
 );
 
 /** Counts each pool once. */
-function createPoolHealth(core: ControlCore): (pool: string) => EndpointSummary {
+function createPoolHealth(core: CoreView): (pool: string) => EndpointSummary {
   const members = membersOf(served(core).endpoints);
   const known = new Map<string, EndpointSummary>();
   return (pool) =>
@@ -79,7 +79,7 @@ function sumOf(all: readonly EndpointCounts[]): EndpointCounts {
   return sum;
 }
 
-export function poolSummaries(core: ControlCore): readonly Summary<PoolSummary>[] {
+export function poolSummaries(core: CoreView): readonly Summary<PoolSummary>[] {
   const { desired, endpoints: index } = served(core);
   const healthOf = createPoolHealth(core);
   const shown = desired.pools.filter(({ id }) => !isHidden(id));
@@ -109,7 +109,7 @@ export function poolSummaries(core: ControlCore): readonly Summary<PoolSummary>[
 }
 
 export function policySummaries(
-  core: ControlCore,
+  core: CoreView,
   rateOf: (policy: string) => number | null,
 ): readonly Summary<PolicySummary>[] {
   const { desired, endpoints: index } = served(core);

@@ -13,8 +13,8 @@ import {
   wantedStrategies,
 } from "../../control/strategies.ts";
 import { type Symptom, warned } from "../../control/symptom.ts";
-import type { Loop } from "../../reload/loop.ts";
-import { defineService } from "../../reload/service.ts";
+import { defineService } from "../../host/service.ts";
+import type { Loop } from "../../loop/loop.ts";
 import type { Log } from "../../telemetry/log.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 import type { TransitionRing } from "../../telemetry/transitions.ts";

@@ -15,8 +15,8 @@
 import { renameSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
-import type { Host } from "../../reload/service.ts";
-import type { Prepared } from "../../reload/store.ts";
+import type { Prepared } from "../../desired/store.ts";
+import type { Host } from "../../host/service.ts";
 import { updatesPath } from "../../state/updates-file.ts";
 import { syncFolder } from "../../state/write-file.ts";
 import type { Merged } from "../../store/journal-merge.ts";

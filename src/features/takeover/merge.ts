@@ -10,7 +10,7 @@ export interface Merge extends Takeover {
   /** The file of the replaced store, and its reader. */
   readonly name: string;
   readonly old: StoreReader;
-  /** The configuration of the cluster, which is not in force here yet (src/reload/joining.ts). */
+  /** The configuration of the cluster, which is not in force here yet (src/desired/joining.ts). */
   readonly loaded: LastGood;
   /** Lines for the operator. */
   readonly lost: string[];

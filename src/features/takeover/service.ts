@@ -7,7 +7,7 @@
 import { existsSync } from "node:fs";
 import { reasonOf } from "../../base/reason.ts";
 import { warned } from "../../control/symptom.ts";
-import { defineService, type Host, type Service } from "../../reload/service.ts";
+import { defineService, type Host, type Service } from "../../host/service.ts";
 import { hasOwnFile } from "../../resource/roles.ts";
 import type { ZoneSerial } from "../../revision/served.ts";
 import { findJournals, updatesPath } from "../../state/updates-file.ts";

@@ -7,7 +7,7 @@ import { type PolicyRecord, served } from "../../control/state.ts";
 import type { Symptom } from "../../control/symptom.ts";
 import { roundRate, type Traffic } from "../../control/traffic.ts";
 import { planStates } from "../../layout/plan.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { policyOfBranch } from "../../resource/shares.ts";
 import { namesIn } from "../../resource/steered-names.ts";
 import type { DesiredState } from "../../resource/types.ts";
@@ -75,7 +75,7 @@ const FINDERS: Partial<Record<Symptom["kind"], Finder>> = {
 
 /** `noted` are of one kind. With `mayRead` it has only names, and only those in such zones. */
 export function* clientsOf(
-  core: ControlCore,
+  core: CoreView,
   traffic: () => Traffic,
   noted: readonly Noted[],
   mayRead: ((zone: string) => boolean) | null,
@@ -132,7 +132,7 @@ function earlierRates(
 }
 
 function* countriesOf(
-  core: ControlCore,
+  core: CoreView,
   traffic: Traffic,
   subjects: ReadonlySet<string>,
   find: Finder,

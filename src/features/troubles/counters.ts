@@ -3,9 +3,9 @@
 import { type Symptom, warned } from "../../control/symptom.ts";
 import { counterBlock } from "../../dataplane/memory.ts";
 import { allAnswerTimes } from "../../dataplane/reader-counts.ts";
+import type { Host } from "../../host/service.ts";
 import { DURATION_BOUNDS_MICROS } from "../../layout/counters.ts";
 import { COUNTER_VARIANTS_MISSING } from "../../layout/gen/counters.ts";
-import type { Host } from "../../reload/service.ts";
 
 /** Counts are compared over at least this time. Milliseconds. */
 const STEP_MS = 60_000;

@@ -3,12 +3,12 @@
 import { isHidden } from "../../base/alias-id.ts";
 import { rowsInForce } from "../../control/destinations.ts";
 import type { Traffic } from "../../control/traffic.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { isBranch } from "../../resource/shares.ts";
 import type { Rates } from "./onsets.ts";
 import { createParts } from "./plans.ts";
 
-type Plans = Pick<ControlCore, "policies" | "planned">;
+type Plans = Pick<CoreView, "policies" | "planned">;
 type ByPop = Map<string, Map<string, number>>;
 
 export interface EarlierTraffic {
@@ -26,7 +26,7 @@ const COUNTRIES_MAX = 50;
 /** `EU/DE` of `EU/DE/BE`. */
 export const countryOf = (region: string): string => region.split("/", 2).join("/");
 
-export function createEarlierTraffic(core: ControlCore, traffic: () => Traffic): EarlierTraffic {
+export function createEarlierTraffic(core: CoreView, traffic: () => Traffic): EarlierTraffic {
   /** The oldest first. */
   let kept: readonly Plans[] = [];
   let keptAt = Number.NEGATIVE_INFINITY;
@@ -53,7 +53,7 @@ export function createEarlierTraffic(core: ControlCore, traffic: () => Traffic):
   };
 }
 
-function* sumsOf(core: ControlCore, plans: Plans, traffic: Traffic): Generator<void, ByPop> {
+function* sumsOf(core: CoreView, plans: Plans, traffic: Traffic): Generator<void, ByPop> {
   const byPop: ByPop = new Map();
   const partsOf = createParts(plans);
   for (const [id, record] of plans.policies) {

@@ -4,7 +4,7 @@ import { createPopWeights, sharedBy } from "../../control/destinations.ts";
 import type { PolicyRecord } from "../../control/state.ts";
 import { planStates } from "../../layout/plan.ts";
 import { endpointFlags } from "../../layout/table.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import type { Line } from "../../steer/lines.ts";
 import type { RegionPlan } from "../../steer/region-plan.ts";
 
@@ -62,7 +62,7 @@ function isLastResort({ entries, state }: RegionPlan, { own, steps }: Line): boo
 }
 
 /** Gives the parts of 1 that the POPs have in a plan. */
-export function createParts(core: Pick<ControlCore, "planned">) {
+export function createParts(core: Pick<CoreView, "planned">) {
   const weightsOf = createPopWeights(core);
   const known = new Map<RegionPlan, ReadonlyMap<string, number>>();
   const { V4, V6, OTHER } = endpointFlags;

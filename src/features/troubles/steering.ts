@@ -5,12 +5,12 @@ import { ALL_DOWN, PENDING } from "../../control/destinations.ts";
 import { popsNearTarget } from "../../control/endpoint-summary.ts";
 import { type PolicyRecord, served } from "../../control/state.ts";
 import type { Symptom } from "../../control/symptom.ts";
-import type { ControlCore } from "../../reconcile/state.ts";
+import type { CoreView } from "../../reconcile/state.ts";
 import { isBranch } from "../../resource/shares.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import { createParts, movedFrom, surveyOf } from "./plans.ts";
 
-export function* steeringSymptoms(core: ControlCore): Generator<Symptom> {
+export function* steeringSymptoms(core: CoreView): Generator<Symptom> {
   yield* healthSymptoms(core);
   yield* policySymptoms(core);
   yield* loadSymptoms(core);
@@ -23,7 +23,7 @@ interface PopHealth {
   readonly down: { readonly id: string; readonly reason: string }[];
 }
 
-function* healthSymptoms(core: ControlCore): Generator<Symptom> {
+function* healthSymptoms(core: CoreView): Generator<Symptom> {
   const { endpoints, verdicts } = served(core);
   const pops = new Map<string, PopHealth>();
   let [all, unknown] = [0, 0];
@@ -60,7 +60,7 @@ function popSymptom(subject: string, { total, living, down }: PopHealth, all: nu
   return { kind: "pop-degraded", subject, details, figures, isCritical: down.length > 2 * living };
 }
 
-function* policySymptoms({ policies }: ControlCore): Generator<Symptom> {
+function* policySymptoms({ policies }: CoreView): Generator<Symptom> {
   for (const [subject, record] of policies) {
     if (isBranch(subject) || isHidden(subject)) continue;
     const { allDown, lastResort } = surveyOf(record);
@@ -79,7 +79,7 @@ function* policySymptoms({ policies }: ControlCore): Generator<Symptom> {
   }
 }
 
-function loadSymptoms(core: ControlCore): readonly Symptom[] {
+function loadSymptoms(core: CoreView): readonly Symptom[] {
   const partsOf = createParts(core);
   return [...popsNearTarget(core)].flatMap(([subject, { pool, ratio, targetRatio }]): Symptom[] => {
     const figures = { count: Math.round(100 * ratio) };

@@ -6,8 +6,8 @@
 import { reasonOf } from "../../base/reason.ts";
 import type { Symptoms } from "../../control/symptom.ts";
 import type { Traffic } from "../../control/traffic.ts";
+import type { Host } from "../../host/service.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
-import type { Host } from "../../reload/service.ts";
 import { logProblem } from "../../state/state-file.ts";
 import { scheduleWrites } from "../../state/write-schedule.ts";
 import { version } from "../../system/version.ts";

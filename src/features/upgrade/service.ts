@@ -3,7 +3,7 @@
 
 import { randomUUID } from "node:crypto";
 import { noUpgrade, type UpgradeRequest, type UpgradeStatus } from "../../control/documents.ts";
-import { defineService, type Service } from "../../reload/service.ts";
+import { defineService, type Service } from "../../host/service.ts";
 import { version } from "../../system/version.ts";
 import type { Ability } from "../../threads/abilities.ts";
 // Not imported later: by then the new program may have replaced the files of this one.

@@ -10,8 +10,8 @@ import { served } from "../../control/state.ts";
 import { isPushed, type Verdict, verdictOn } from "../../health/outside.ts";
 import { probeIdOf, type TargetPlan } from "../../health/targets.ts";
 import type { Outcome, ProbeTarget } from "../../health/types.ts";
-import { createLeases, type Leases, leaseHost } from "../../reload/leases.ts";
-import { defineService, type Host, type Service } from "../../reload/service.ts";
+import { createLeases, type Leases, leaseHost } from "../../host/leases.ts";
+import { defineService, type Host, type Service } from "../../host/service.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 import type { StoredVerdict, Writer, Written } from "./writer.ts";
 

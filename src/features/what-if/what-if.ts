@@ -15,9 +15,9 @@
 
 import type { NodeConfig } from "../../config/node.ts";
 import type { WhatIfCase, WhatIfMove, WhatIfReport } from "../../control/databases.ts";
+import { lookupWarnings } from "../../desired/stored-lookups.ts";
 import { SITE_REGION } from "../../geo/location.ts";
-import { lookupWarnings } from "../../reload/stored-lookups.ts";
-import type { SigningZone } from "../../reload/to-be-signed.ts";
+import type { SigningZone } from "../../offline/to-be-signed.ts";
 import type { DesiredState, SteeredName } from "../../resource/types.ts";
 import type { MapNetworks } from "../../table/map-networks.ts";
 import type { Refusal } from "../../terminal/actions.ts";

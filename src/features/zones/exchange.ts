@@ -2,7 +2,7 @@
 /** With which servers a zone is exchanged, and how that has gone. The transfer thread knows the results. */
 import { needsTransfer, type ZoneExchange } from "../../dataplane/transfer-link.ts";
 import { rcodeText } from "../../dns/iana.ts";
-import type { Host } from "../../reload/service.ts";
+import type { Host } from "../../host/service.ts";
 import { remoteAt } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { printServer } from "../../resource/server-address.ts";

@@ -6,8 +6,9 @@
  * Until then, and while the files make a secondary or a forwarded zone of a zone with records, the
  * settings stay: a mistake in the files can be taken back, and the zone returns whole.
  */
-import type { Host } from "../../reload/service.ts";
-import { encodeStoredZone, ZONES_SCOPE } from "../../reload/stored-zones.ts";
+
+import { encodeStoredZone, ZONES_SCOPE } from "../../desired/stored-zones.ts";
+import type { Host } from "../../host/service.ts";
 import { hasOwnFile } from "../../resource/roles.ts";
 import { hasPrimaries } from "../../resource/zone-settings.ts";
 import type { Write } from "../../store/transaction.ts";

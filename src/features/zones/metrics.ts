@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The metrics of single zones and of catalogs. */
 import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
+import type { CatalogStatus } from "../../desired/catalogs.ts";
 import { nameToText } from "../../dns/names.ts";
-import type { CatalogStatus } from "../../reload/catalogs.ts";
-import type { Host } from "../../reload/service.ts";
+import type { Host } from "../../host/service.ts";
 import type { Family } from "../../telemetry/metrics.ts";
 
 /** Of the zones whose answers are counted one by one, which bounds the number of series. */

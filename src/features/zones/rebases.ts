@@ -4,7 +4,7 @@
  * committed, and the rows that it overrides are deleted. Every member of a cluster tries that, and the
  * first one succeeds. The next change of the zone would do it too (P3 of prepare.ts), but may never come.
  */
-import type { Host } from "../../reload/service.ts";
+import type { Host } from "../../host/service.ts";
 import { putFile, readZoneHead, zoneScope } from "../../store/zone-rows.ts";
 
 /** Zones at a time: a revision may change all files. */

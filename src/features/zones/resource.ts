@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A zone as a resource: where it comes from, its settings, and what a change of it can lead to. */
 import { hash } from "node:crypto";
-import type { Host } from "../../reload/service.ts";
-import type { StoredZone } from "../../reload/stored-zones.ts";
+import type { StoredZone } from "../../desired/stored-zones.ts";
+import type { Host } from "../../host/service.ts";
 import { remoteAt } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { isSecondary } from "../../resource/roles.ts";

@@ -11,8 +11,8 @@ import type {
   ZoneStatus,
 } from "../../control/documents.ts";
 import type { SecondaryStatus, ZoneChange } from "../../dataplane/transfer-link.ts";
+import { defineService, type Host, type Service } from "../../host/service.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
-import { defineService, type Host, type Service } from "../../reload/service.ts";
 import { apexOf } from "../../resource/changes.ts";
 import { isSecondary } from "../../resource/roles.ts";
 import { namesIn } from "../../resource/steered-names.ts";
@@ -185,10 +185,10 @@ function recordReaders({ memory, loop, configuration, data }: Host) {
 const UNPUBLISHED_MAX = 1000;
 
 /** Zones that came or went and that the table does not show yet. A secondary has no rows to wait for. */
-function unpublished({ loop: { core } }: Host): readonly Lag[] {
+function unpublished({ loop: { core, serving } }: Host): readonly Lag[] {
   const { absent } = core.zones;
-  if (absent.size + core.removed.size > UNPUBLISHED_MAX) return [];
+  if (absent.size + serving.leaving.size > UNPUBLISHED_MAX) return [];
   const added = [...absent.values()].filter(({ zone }) => zone.isFromApi && isSecondary(zone));
-  const apexes = [...added.map(({ zone }) => zone.apex), ...core.removed];
+  const apexes = [...added.map(({ zone }) => zone.apex), ...serving.leaving];
   return apexes.map((apex) => ({ scope: zoneScope(apex), since: 1 }));
 }

@@ -3,10 +3,10 @@
 import { mainFault } from "../../base/faults.ts";
 import { type Symptoms, warned } from "../../control/symptom.ts";
 import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
+import { faultText } from "../../desired/unserved-text.ts";
+import type { Host } from "../../host/service.ts";
+import { phaseOf } from "../../host/zone-counts.ts";
 import { isAwaited } from "../../reconcile/state.ts";
-import type { Host } from "../../reload/service.ts";
-import { faultText } from "../../reload/unserved-text.ts";
-import { phaseOf } from "../../reload/zone-counts.ts";
 
 /** Zones between two pauses. The number of pauses also decides how soon the next look begins. */
 const STEP = 10;

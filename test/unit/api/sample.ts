@@ -27,8 +27,8 @@ import type { StatusService } from "../../../src/features/status/service.ts";
 import type { UpgradeService } from "../../../src/features/upgrade/service.ts";
 import type { ZoneResource } from "../../../src/features/zones/resource.ts";
 import type { ZoneService } from "../../../src/features/zones/service.ts";
+import type { Service } from "../../../src/host/service.ts";
 import type { ControlView, ServiceKey } from "../../../src/http/view.ts";
-import type { Service } from "../../../src/reload/service.ts";
 import type { ClusterQuestion, RolloutDocument } from "../../../src/revision/documents.ts";
 
 export const zone: ZoneStatus = {

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadConfig } from "../../../src/config/load.ts";
+import { checkConfig } from "../../../src/offline/offline.ts";
 import {
   authorityFaults,
   certificateFaults,
   fileFaults,
 } from "../../../src/reload/certificates.ts";
-import { checkConfig } from "../../../src/reload/offline.ts";
 import {
   newCertificate,
   newExpiredCertificate,

@@ -6,9 +6,9 @@ import { type TestContext, test } from "node:test";
 import { severityOf } from "../../../src/base/faults.ts";
 import { loadConfig } from "../../../src/config/load.ts";
 import type { NodeConfig } from "../../../src/config/node.ts";
+import { checkConfig } from "../../../src/offline/offline.ts";
 import { fileFaults } from "../../../src/reload/certificates.ts";
 import { watchCertificates } from "../../../src/reload/expiries.ts";
-import { checkConfig } from "../../../src/reload/offline.ts";
 import {
   newAuthority,
   newCertificate,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkConfig } from "../../../src/reload/offline.ts";
+import { checkConfig } from "../../../src/offline/offline.ts";
 import { CONFIG, createFolder, desiredState } from "../../support/control.ts";
 
 const withFirst = (fields: string): string => CONFIG.replace("v4: 192.0.2.1", fields);

@@ -9,7 +9,7 @@ import {
   pathsOf,
   readNextConfig,
 } from "../../../compile/revision-files.ts";
-import type { Host } from "../../../reload/service.ts";
+import type { Host } from "../../../host/service.ts";
 import {
   FILES_FOLDER,
   SHARED_CONFIG_NAME,

@@ -21,8 +21,8 @@ import {
   COUNTER_SERVFAIL,
   COUNTER_YXDOMAIN,
 } from "../../../layout/gen/counters.ts";
-import type { ControlCore } from "../../../reconcile/state.ts";
-import type { Loop } from "../../../reload/loop.ts";
+import type { Loop } from "../../../loop/loop.ts";
+import type { CoreView } from "../../../reconcile/state.ts";
 import type { ClusterQuestion, ClusterReply } from "../../../revision/documents.ts";
 import type { Family } from "../../../telemetry/metrics.ts";
 import type { TransitionInput, TransitionRing } from "../../../telemetry/transitions.ts";
@@ -152,7 +152,7 @@ function createStageMeter(options: ClusterServiceOptions) {
   return stage;
 }
 
-function doubtedFamily({ following }: Pick<ControlCore, "following">): Family {
+function doubtedFamily({ following }: Pick<CoreView, "following">): Family {
   return {
     name: "azimuth_cluster_doubted_targets",
     help: "Failures reported by the cluster that this server does not believe yet, and probes itself.",
@@ -161,7 +161,7 @@ function doubtedFamily({ following }: Pick<ControlCore, "following">): Family {
   };
 }
 
-function ownProbesFamily({ following }: Pick<ControlCore, "following">): Family {
+function ownProbesFamily({ following }: Pick<CoreView, "following">): Family {
   return {
     name: "azimuth_cluster_own_probes",
     help: "1 while this server probes all endpoints itself, because the health from the cluster is old.",

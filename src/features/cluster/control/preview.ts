@@ -7,7 +7,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { reasonOf } from "../../../base/reason.ts";
 import type { Overrides, OverridesJob } from "../../../compile/overrides.ts";
 import { createPool } from "../../../compile/pool.ts";
-import type { Host } from "../../../reload/service.ts";
+import type { Host } from "../../../host/service.ts";
 import type { ClusterReply, PreviewDocument } from "../../../revision/documents.ts";
 import { SHARED_CONFIG_NAME, type Tree, type TreeChanges } from "../../../revision/revision.ts";
 import { RRSET_KEYS, zoneScope } from "../../../store/zone-rows.ts";

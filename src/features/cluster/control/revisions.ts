@@ -15,12 +15,12 @@ import { sameValue } from "../../../base/same-value.ts";
 import { isStagedId } from "../../../base/staged-id.ts";
 import { sharedCredentialFiles } from "../../../config/load.ts";
 import { localForcedOf } from "../../../control/forced.ts";
+import { faultLine } from "../../../desired/unserved-text.ts";
+import type { Loop } from "../../../loop/loop.ts";
 import { lackOf } from "../../../reconcile/serving.ts";
-import type { ControlCore, ZoneRecord } from "../../../reconcile/state.ts";
+import type { CoreView, ZoneRecord } from "../../../reconcile/state.ts";
 import type { ConfigurationState } from "../../../reload/configuration.ts";
 import type { CertificateWatch } from "../../../reload/expiries.ts";
-import type { Loop } from "../../../reload/loop.ts";
-import { faultLine } from "../../../reload/unserved-text.ts";
 import { isSecondary } from "../../../resource/roles.ts";
 import type { ServerReport } from "../../../revision/served.ts";
 import { version } from "../../../system/version.ts";
@@ -129,7 +129,7 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
 
 const storePart = (storeVersion: number | null) => (storeVersion ? { storeVersion } : {});
 
-function forcedPart({ forced }: ControlCore): Pick<ServerReport, "localForced"> {
+function forcedPart({ forced }: CoreView): Pick<ServerReport, "localForced"> {
   const localForced = localForcedOf(forced);
   return localForced.length === 0 ? {} : { localForced };
 }
@@ -144,7 +144,7 @@ function inputsOf(
 }
 
 /** That is no fault of the revision: the next one comes, or the zone is compiled again. */
-function awaitsRevision({ zones }: ControlCore): boolean {
+function awaitsRevision({ zones }: CoreView): boolean {
   return zones.unsettled.values().some((record) => lackOf(record) === "revision");
 }
 
@@ -161,7 +161,7 @@ function clockLines(offsetMs: number): readonly string[] {
 function loadedOf(
   revision: number,
   state: ConfigurationState,
-  core: ControlCore,
+  core: CoreView,
   late: readonly string[],
 ): RevisionLoaded {
   if (state.loaded.revision !== revision || !state.isConfigured) {

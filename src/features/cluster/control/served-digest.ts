@@ -14,7 +14,7 @@ import { subjectText } from "../../../control/forced.ts";
 import { served } from "../../../control/state.ts";
 import { nameToText } from "../../../dns/names.ts";
 import { SEGMENT_DIGEST, SEGMENT_SIZE } from "../../../layout/gen/table.ts";
-import type { ControlCore, MapRecord } from "../../../reconcile/state.ts";
+import type { CoreView, MapRecord } from "../../../reconcile/state.ts";
 import { zoneAt, zoneChanges } from "../../../resource/changes.ts";
 import { isSecondary } from "../../../resource/roles.ts";
 import { unpackedZones } from "../../../resource/steered-names.ts";
@@ -51,7 +51,7 @@ export type ServedDigester = (
 ) => Record<ServedPart, string> | null;
 
 /** `loaded`: the configuration as it was read, without the members of catalogs. */
-export function createServedDigester(core: ControlCore, image: () => TableImage): ServedDigester {
+export function createServedDigester(core: CoreView, image: () => TableImage): ServedDigester {
   let known = { zones: [] as DesiredState["zones"], rows: "" };
   /** By place in the index. A change makes a new shard. */
   let shards: (ShardDigest | undefined)[] = [];
@@ -107,7 +107,7 @@ interface ShardDigest {
 
 /** A new shard of the index has the zones of the one `before`, but for those that have changed. */
 function shardDigest(
-  core: ControlCore,
+  core: CoreView,
   image: TableImage,
   of: PlacedSegment,
   before?: ShardDigest,
@@ -156,7 +156,7 @@ function steeringDigest({ pops, pools, probes, loads = [], maps, policies }: Des
   return digestOf([pops, pools, probes, loads, maps, anywhere]);
 }
 
-function mapsDigest(core: ControlCore, { maps }: DesiredState, image: TableImage): string {
+function mapsDigest(core: CoreView, { maps }: DesiredState, image: TableImage): string {
   const learned = new Set(maps.filter((map) => map.learnsResolvers).map(({ id }) => id));
   const compiled = image.maps.filter(({ id }) => !learned.has(id));
   const lines = compiled.map(({ id, digest }) => `${id} ${digestText(digest)}`);
@@ -178,7 +178,7 @@ function latenciesDigest(latencies: MapRecord["latencies"]): string {
   return listDigests.get(latencies)!;
 }
 
-function drainsDigest({ forced }: ControlCore): string {
+function drainsDigest({ forced }: CoreView): string {
   const shared = forced.filter((one) => one.shared === true);
   return digestOf(shared.map((one) => `${subjectText(one)} ${one.state}`).sort());
 }

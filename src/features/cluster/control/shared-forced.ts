@@ -22,7 +22,7 @@ import type { ForcedReply, ForcedRequest } from "../../../control/documents.ts";
 import { expireForced, SERVER, shiftForced, subjectText } from "../../../control/forced.ts";
 import { parseSubject } from "../../../control/forced-order.ts";
 import type { ForcedState } from "../../../health/verdict.ts";
-import type { ControlCore } from "../../../reconcile/state.ts";
+import type { CoreView } from "../../../reconcile/state.ts";
 import type { LocalForced } from "../../../revision/changes.ts";
 import type {
   AgreedForced,
@@ -44,7 +44,7 @@ export interface SharedForcedService {
 }
 
 export interface SharedForcedOptions {
-  readonly core: Pick<ControlCore, "forced">;
+  readonly core: Pick<CoreView, "forced">;
   readonly forced: Omit<ForcedService, "tick">;
   /** Null without a cluster. */
   readonly ask: Ask | null;

@@ -9,7 +9,7 @@
 import { forcedTable } from "../../../control/forced.ts";
 import { lostAddresses, type PresentHealth } from "../../../control/lost-addresses.ts";
 import { believedTracks } from "../../../control/plan.ts";
-import type { ControlCore } from "../../../reconcile/state.ts";
+import type { CoreView } from "../../../reconcile/state.ts";
 import { applyPeriods } from "../../../resource/periods.ts";
 import type { DesiredState } from "../../../resource/types.ts";
 
@@ -17,7 +17,7 @@ import type { DesiredState } from "../../../resource/types.ts";
 const REPORTED_MAX = 5;
 
 export function stagedLosses(
-  core: ControlCore,
+  core: CoreView,
   inForce: DesiredState,
   staged: DesiredState,
 ): readonly string[] {

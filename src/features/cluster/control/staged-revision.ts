@@ -17,10 +17,10 @@ import { errorsOf, type Fault } from "../../../base/faults.ts";
 import { reasonOf } from "../../../base/reason.ts";
 import { isStagedId } from "../../../base/staged-id.ts";
 import { loadConfig } from "../../../config/load.ts";
+import { faultLine } from "../../../desired/unserved-text.ts";
+import { waitUntil } from "../../../host/settled.ts";
 import type { Serving, ServingView } from "../../../reconcile/serving.ts";
-import type { ControlCore } from "../../../reconcile/state.ts";
-import { waitUntil } from "../../../reload/settled.ts";
-import { faultLine } from "../../../reload/unserved-text.ts";
+import type { CoreView } from "../../../reconcile/state.ts";
 import { type Staged, type WithStaged, withStaged } from "../../../resource/staged.ts";
 import type { DesiredState } from "../../../resource/types.ts";
 import { STAGE_FILE } from "../../../revision/revision.ts";
@@ -41,7 +41,7 @@ interface StagedRevisionOptions {
   readonly configFile: string;
   readonly stateFolder: string;
   readonly log: Log;
-  readonly core: () => ControlCore;
+  readonly core: () => CoreView;
   readonly serving: Pick<ServingView, "ofSteering">;
   /** Applies the configuration once more. */
   readonly apply: () => void;
@@ -150,7 +150,7 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
 }
 
 /** Why the table does not have it. */
-function refusalOf({ refusal, maps }: ControlCore): readonly string[] {
+function refusalOf({ refusal, maps }: CoreView): readonly string[] {
   const ofMaps = [...maps].flatMap(([id, { faults }]) => (isStagedId(id) ? faults : []));
   return errorsOf([...refusal, ...ofMaps]).map(faultLine);
 }

@@ -2,8 +2,8 @@
 /** What is wrong with the cluster, its other servers and a rollout, for the list of troubles. */
 import { setTimeout as pause } from "node:timers/promises";
 import { type Symptom, warned } from "../../../control/symptom.ts";
-import type { Host } from "../../../reload/service.ts";
-import { zoneCounts } from "../../../reload/zone-counts.ts";
+import type { Host } from "../../../host/service.ts";
+import { zoneCounts } from "../../../host/zone-counts.ts";
 import type {
   ClusterDocument,
   ClusterQuestion,

@@ -10,7 +10,7 @@ import { estimateOf, ownAnswers } from "../../../control/estimate.ts";
 import { sharedEstimateSchema } from "../../../control/estimate-check.ts";
 import type { SharedEstimate } from "../../../control/state.ts";
 import type { LoadReading } from "../../../health/types.ts";
-import type { Host } from "../../../reload/service.ts";
+import type { Host } from "../../../host/service.ts";
 import type { LoadNews, LoadUpdate, PushedLoad } from "../../../threads/messages.ts";
 import { NOTE_LEASE_MS } from "./notes.ts";
 

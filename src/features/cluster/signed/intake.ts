@@ -16,8 +16,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { type Fault, fault } from "../../../base/faults.ts";
 import { reasonOf } from "../../../base/reason.ts";
 import { sameValue } from "../../../base/same-value.ts";
+import type { Supplier } from "../../../loop/received-zones.ts";
 import { uncoveredZones } from "../../../reconcile/signed-zones.ts";
-import type { Supplier } from "../../../reload/received-zones.ts";
 import { PIECES_FORMAT } from "../../../table/zone-pieces.ts";
 import type { Log } from "../../../telemetry/log.ts";
 import { createFetches, type Fetches, type FetchesOptions } from "./fetches.ts";
@@ -279,7 +279,7 @@ function refuseSteering(s: State): void {
     if (stands) received.put(apex, null, {});
     s.refusal = null;
   }
-  if (trouble === "" || !core.steeringDirty || core.refusal.length > 0) return;
+  if (trouble === "" || !s.loop.serving.hasNewSteering() || core.refusal.length > 0) return;
   const apex = uncoveredZones(core).find(received.has);
   if (apex === undefined) return;
   const detail = `${apex} is not signed for the new pools and policies: ${trouble}`;

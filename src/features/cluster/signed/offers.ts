@@ -6,9 +6,9 @@
 import { randomUUID } from "node:crypto";
 import { errorsFirst } from "../../../base/faults.ts";
 import { sameValue } from "../../../base/same-value.ts";
+import type { Loop } from "../../../loop/loop.ts";
+import { signedTable } from "../../../loop/table-zones.ts";
 import type { ZoneRecord } from "../../../reconcile/state.ts";
-import type { Loop } from "../../../reload/loop.ts";
-import { signedTable } from "../../../reload/table-zones.ts";
 import { apexOfScope } from "../../../store/zone-rows.ts";
 import { DIGEST_SIZE } from "../../../table/digest.ts";
 import { outlineOf, PIECES_FORMAT, pieceKey } from "../../../table/zone-pieces.ts";

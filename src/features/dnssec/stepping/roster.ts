@@ -5,7 +5,7 @@
  * A cluster forgets an absent follower after a day or a restart, but the follower serves its signatures until
  * they expire. So each follower has a row, and so has each server that an operator has dismissed.
  */
-import type { Host } from "../../../reload/service.ts";
+import type { Host } from "../../../host/service.ts";
 import type { ClusterDocument } from "../../../revision/documents.ts";
 import type { Write } from "../../../store/transaction.ts";
 import { service as clusterService } from "../../cluster/service.ts";

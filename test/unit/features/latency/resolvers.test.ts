@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { createResolverService, listText } from "../../../../src/features/latency/resolvers.ts";
-import { compileAll } from "../../../../src/reload/compiled.ts";
+import { compileAll } from "../../../../src/offline/compiled.ts";
 import { createLog } from "../../../../src/telemetry/log.ts";
 import { trialFolder } from "../../../support/trial.ts";
 

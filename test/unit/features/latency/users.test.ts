@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { createUserLocator } from "../../../../src/features/latency/users.ts";
-import { compileAll } from "../../../../src/reload/compiled.ts";
+import { compileAll } from "../../../../src/offline/compiled.ts";
 import { trialFolder } from "../../../support/trial.ts";
 
 test("a user has a region in each map, and shares a number with neighbours alone", (t) => {

@@ -7,7 +7,7 @@ import { counterBlock } from "../../../../src/dataplane/memory.ts";
 import { tallyOf } from "../../../../src/dataplane/tallies.ts";
 import { createAnswerCounter } from "../../../../src/features/shares/service.ts";
 import { COUNTER_DROPPED_LATE, COUNTER_STEERED } from "../../../../src/layout/gen/counters.ts";
-import { compileAll } from "../../../../src/reload/compiled.ts";
+import { compileAll } from "../../../../src/offline/compiled.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/trial.ts";
 
 test("queries that are dropped are an overload for the core; nobody has asked for steered names", (t) => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { WhatIfRequest } from "../../../../src/features/what-if/what-if.ts";
 import { whatIf } from "../../../../src/features/what-if/what-if.ts";
-import { explainConfig } from "../../../../src/reload/offline.ts";
+import { explainConfig } from "../../../../src/offline/offline.ts";
 import { zoneText } from "../../../support/daemon.ts";
 import { TRIAL_CONFIG, trialFolder } from "../../../support/trial.ts";
 

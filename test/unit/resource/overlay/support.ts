@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { loadConfigText } from "../../../../src/config/load.ts";
 import type { Memory } from "../../../../src/dataplane/memory.ts";
+import { combineContext } from "../../../../src/desired/stored-steering.ts";
 import { type Present, prepareChange } from "../../../../src/features/resources/prepare.ts";
 import type { ChangeOptions, ResourceChange } from "../../../../src/features/resources/types.ts";
 import { createCore } from "../../../../src/reconcile/core.ts";
-import { combineContext } from "../../../../src/reload/stored-steering.ts";
 import { keyOf, NO_OVERRIDES } from "../../../../src/resource/overlay/keys.ts";
 import { merge, wantedCopies } from "../../../../src/resource/overlay/merge.ts";
 import { valueIn, viewOfFiles } from "../../../../src/resource/overlay/view.ts";

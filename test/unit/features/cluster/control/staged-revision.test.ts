@@ -8,7 +8,7 @@ import { createSelector } from "../../../../../src/answer/select.ts";
 import { addressFromText } from "../../../../../src/base/address.ts";
 import { loadConfig } from "../../../../../src/config/load.ts";
 import { createMemory } from "../../../../../src/dataplane/memory.ts";
-import { kernelOver } from "../../../../../src/reload/explainer.ts";
+import { kernelOver } from "../../../../../src/host/explainer.ts";
 import { STAGE_FILE } from "../../../../../src/revision/revision.ts";
 import { currentRoot } from "../../../../../src/table/publish.ts";
 import type {

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Waits until a requested change is compiled and published, and reports the result of a reload. */
+import { setTimeout as pause } from "node:timers/promises";
+import { errorsOf, type Fault } from "../base/faults.ts";
+import type { ReloadResult } from "../control/documents.ts";
+import { faultLine, JOINING, ONLY_SAVED, STILL_COMPILING } from "../desired/unserved-text.ts";
+import type { Loop } from "../loop/loop.ts";
+import { isCompiling } from "../reconcile/publication.ts";
+import { errorsOfAll } from "../reconcile/serving.ts";
+import type { ZoneRecord } from "../reconcile/state.ts";
+import type { ChangedFiles } from "../reload/changed-files.ts";
+import { type Configuration, NEEDS_RESTART } from "../reload/configuration.ts";
+import { changedMembers, hasLargeFolders } from "../reload/large-folders.ts";
+
+/** How long an order may take before the reply says that it is still running. Milliseconds. */
+export const ORDER_WAIT_MS = 30_000;
+const POLL_MS = { min: 10, max: 500 };
+
+/** False if it does not hold in time. Without `ref` the wait keeps no stopped thread alive. */
+export async function waitUntil(
+  holds: () => boolean,
+  { ms = ORDER_WAIT_MS, ref = true } = {},
+): Promise<boolean> {
+  const begunAt = performance.now();
+  while (!holds()) {
+    const waitedMs = performance.now() - begunAt;
+    if (waitedMs >= ms) return false;
+    await pause(Math.min(POLL_MS.max, Math.max(POLL_MS.min, waitedMs / 50)), null, { ref });
+  }
+  return true;
+}
+
+interface Reloading {
+  readonly configuration: Pick<Configuration, "state" | "reload">;
+  readonly files: Pick<ChangedFiles, "check" | "isChecking">;
+  readonly loop: Pick<Loop, "core" | "serving">;
+}
+
+/** Reads all files again. The result is `ok` only if all of them are served. */
+export async function reloadAll({ configuration, files, loop }: Reloading): Promise<ReloadResult> {
+  const { state } = configuration;
+  const { core } = loop;
+  const members = hasLargeFolders(state.loaded) ? await changedMembers(state.loaded) : null;
+  const isGood = configuration.reload(true, members);
+  // The watcher cannot tell whether a job that runs now has read a file before or after its edit.
+  const wasCompiling = isCompiling(core);
+  files.check();
+  if (!isGood) return { ok: false, inForce: false, reasons: state.faults.map(faultLine) };
+  if (state.isHeld) return { ok: false, inForce: false, reasons: [JOINING] };
+  if (!state.isConfigured) return { ok: false, inForce: false, reasons: [ONLY_SAVED] };
+  // Another reload may replace these meanwhile.
+  const { loaded, faults, credentialFaults, unapplied } = state;
+  const isSettled = (): boolean => {
+    if (files.isChecking()) return false;
+    const awaited = loop.serving.awaited();
+    // In a cluster the report of the revision waits for keys: no signer makes any before this has ended.
+    return awaited === null || (awaited === "keys" && Boolean(loaded.node.cluster));
+  };
+  let isDone = await waitUntil(isSettled);
+  if (isDone && wasCompiling) {
+    files.check();
+    isDone = await waitUntil(isSettled);
+  }
+  const errors = errorsOf([...faults, ...credentialFaults, ...errorsOfAll(core, isOfFiles)]);
+  const reasons = [...(isDone ? [] : [STILL_COMPILING]), ...errors.map(faultLine)];
+  const warnings = [
+    ...(unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`]),
+    ...revisionNotes(loaded.revision, faults),
+  ];
+  return { ok: reasons.length === 0, inForce: core.refusal.length === 0, reasons, warnings };
+}
+
+const isOfFiles = ({ zone }: ZoneRecord): boolean => !zone.isFromApi;
+
+/** In a cluster an operator may expect more of a reload than it does. */
+function revisionNotes(revision: number | undefined, faults: readonly Fault[]): string[] {
+  if (revision === undefined) return [];
+  const differing = faults.find(({ key }) => key === "CONFIG_SHARED")?.place.file;
+  return [
+    `Zones and steering are those of revision ${revision}. Edits of them come into force by \`azimuth apply\`.`,
+    ...(differing === undefined ? [] : [`${differing} differs from that revision.`]),
+  ];
+}

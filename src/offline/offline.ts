@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The commands that need only files and no server: check, compile and explain. Their results are
+ * those of a server that has just started and has not probed anything yet.
+ */
+
+import { existsSync, lchownSync, statSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { isHidden } from "../base/alias-id.ts";
+import { type Fault, hasError } from "../base/faults.ts";
+import { byPlace, type Loaded, loadConfig } from "../config/load.ts";
+import { salvageNode } from "../config/salvage.ts";
+import type { ExplainDocument, ExplainQuery } from "../control/documents.ts";
+import { createMemory } from "../dataplane/memory.ts";
+import { earlierTables, tableAt } from "../dataplane/saved/history.ts";
+import { readTableFile } from "../dataplane/saved/read-table.ts";
+import { saveTable } from "../dataplane/saved/save-table.ts";
+import { publishTable } from "../dataplane/saved/saved.ts";
+import { SAVED_TABLE_NAME } from "../dataplane/saved/saved-name.ts";
+import { lookupWarnings } from "../desired/stored-lookups.ts";
+import { createExplainer } from "../host/explainer.ts";
+import { KEYS_FOLDER } from "../keys/key-folder.ts";
+import { adviceOn } from "../loop/advice.ts";
+import { isToBeSigned } from "../resource/signing.ts";
+import { makeFolder } from "../system/folder.ts";
+import { digestText } from "../table/digest.ts";
+import type { Refusal } from "../terminal/actions.ts";
+import { serverIn } from "../threads/claim.ts";
+import { compileAll } from "./compiled.ts";
+import { createScorer, strategyFaults } from "./offline-strategies.ts";
+import type { SigningReport } from "./signing-check.ts";
+import { namesToBeSigned } from "./to-be-signed.ts";
+
+/** What was found in a configuration and everything that it names. */
+export interface CheckReport {
+  readonly faults: readonly Fault[];
+  /** How many there are of what, in order: `{ zones: 3, policies: 2 }`. Plural nouns as keys. */
+  readonly summary: Readonly<Record<string, number>>;
+  /** Not given: no zone is to be signed. */
+  readonly signing?: SigningReport;
+}
+
+/** What came of compiling: the file that was written, or null if faults kept it from being. */
+export interface CompileReport {
+  readonly faults: readonly Fault[];
+  readonly written: null | {
+    readonly file: string;
+    readonly octets: number;
+    /** Hex digest of the table. */
+    readonly digest: string;
+  };
+}
+
+/** `azimuth check`: everything that a server would read, all faults at once. */
+export async function checkConfig(config: string, anywhere = false): Promise<CheckReport> {
+  const { compiled, faults } = compileAll(config, { anywhere, isCheck: true });
+  if (compiled === null) return { faults: faults.map(refuse), summary: {} };
+  const { state, placeOf } = compiled.loaded;
+  const { maps } = compiled.core;
+  const toSign = state.zones.filter(isToBeSigned);
+  const signing =
+    toSign.length === 0
+      ? null
+      : (await import("./signing-check.ts")).checkSigning(compiled, toSign);
+  const ownFaults = [...faults, ...(signing?.faults ?? []), ...(await strategyFaults(compiled))];
+  return {
+    ...(signing && { signing: signing.report }),
+    faults: [...ownFaults.map(refuse), ...adviceOn(state, maps, placeOf).toSorted(byPlace)],
+    summary: {
+      zones: state.zones.length,
+      pools: state.pools.length,
+      endpoints: compiled.core.endpoints.endpoints.filter(({ id }) => !isHidden(id)).length,
+      maps: state.maps.length,
+      policies: state.policies.length,
+    },
+  };
+}
+
+/**
+ * A server must start with what a released version has served, so to servers these are warnings.
+ * A check is the time to mend them, so here they are errors.
+ */
+const ERRORS_OF_CHECK: Partial<Record<Fault["key"], Fault["key"]>> = {
+  CONFIG_COUNTRY_UNKNOWN: "CONFIG_COUNTRY",
+  CONFIG_PROBE_HOST_FORM: "CONFIG_VALUE",
+  SECRET_FILE_INCOMPLETE: "SECRET_FILE",
+};
+
+function refuse(found: Fault): Fault {
+  return { ...found, key: ERRORS_OF_CHECK[found.key] ?? found.key };
+}
+
+/**
+ * `azimuth compile`: the saved table that a server would start from, in its state folder unless
+ * `wanted` names a file or another folder.
+ */
+export async function compileConfig(config: string, wanted: string | null): Promise<CompileReport> {
+  const { compiled, faults } = compileAll(config, { served: true });
+  if (compiled === null || hasError(faults)) return { faults, written: null };
+  const { publisher, loaded } = compiled;
+  refuseSigned(loaded);
+  const out = wanted === null ? ownTable(loaded.node.stateFolder) : fileAt(resolve(wanted));
+  const octets = (await saveTable(out, publisher, Math.floor(Date.now() / 1000)))?.octets ?? 0;
+  if (octets > 0 && dirname(out) === loaded.node.stateFolder) giveToOwner(out);
+  const digest = publisher.image.directory?.digest;
+  return {
+    faults,
+    written: { file: out, octets, digest: digest === undefined ? "" : digestText(digest) },
+  };
+}
+
+/** The table would have such zones without signatures, and validators would reject them. */
+function refuseSigned({ node, state }: Loaded): void {
+  const hasKeys = existsSync(join(node.stateFolder, KEYS_FOLDER));
+  if (!hasKeys && !state.zones.some(isToBeSigned)) return;
+  const text = "this server signs zones, so it must build its table itself: start it without one";
+  throw Object.assign(new Error(text), { code: "ZONES_SIGNED" });
+}
+
+/** A file that root writes into the state folder must be readable for the user of the server. */
+function giveToOwner(file: string): void {
+  const { uid, gid } = statSync(dirname(file));
+  if (process.geteuid?.() === 0 && uid !== 0) lchownSync(file, uid, gid);
+}
+
+/** The saved table of a server that does not run. */
+function ownTable(folder: string): string {
+  const pid = serverIn(folder);
+  if (pid !== null) {
+    const text = `process ${pid} is a server that uses ${folder} and saves its own table there; stop it, or give another file with --output`;
+    // A code makes it a refusal and no defect of the program; the system's own have other words.
+    throw Object.assign(new Error(text), { code: "STATE_IN_USE" });
+  }
+  makeFolder(folder, 0o700);
+  return join(folder, SAVED_TABLE_NAME);
+}
+
+/** The name that a server looks for, if a folder is meant. */
+function fileAt(path: string): string {
+  const isFolder = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
+  return isFolder ? join(path, SAVED_TABLE_NAME) : path;
+}
+
+/** By then a server goes by the scores of its strategies. Milliseconds. */
+const SCORED_AFTER_MS = 10_000;
+
+/** `azimuth explain --offline`. */
+export async function explainConfig(
+  config: string,
+  query: ExplainQuery,
+  atMs?: number,
+): Promise<ExplainDocument | Refusal> {
+  const { compiled, faults } = compileAll(config, {
+    atMs,
+    served: true,
+    allUp: atMs !== undefined,
+  });
+  if (compiled === null) return { error: `${config} has errors`, faults };
+  const scorer = createScorer(compiled, () => 0);
+  const refused = await scorer.score();
+  await scorer.close();
+  if (refused !== null) return { error: refused.refusal };
+  compiled.feed({ kind: "tick", now: SCORED_AFTER_MS });
+  const { memory, core, loaded } = compiled;
+  const signed = namesToBeSigned(loaded.state.zones);
+  const story = createExplainer(memory, core, loaded.node.udpPayloadSizeMax, signed).explain(query);
+  return "error" in story ? story : { ...story, ...lookupWarnings(faults) };
+}
+
+/**
+ * `azimuth explain --at`: the answer of a server at a time whose table is still kept; or in the future, if
+ * everything works then.
+ */
+export async function explainPast(
+  config: string,
+  query: ExplainQuery,
+  atMs: number,
+): Promise<ExplainDocument | Refusal> {
+  if (atMs > Date.now()) return explainConfig(config, query, atMs);
+  const { value, faults } = loadConfig(resolve(config), { defaultCountryFile: "" });
+  const node = value?.node ?? salvageNode(config);
+  if (node === null) return { error: `${config} has errors`, faults };
+  const atSecs = Math.floor(atMs / 1000);
+  const earlier = tableAt(node.stateFolder, atSecs);
+  if (earlier === null) {
+    const oldest = earlierTables(node.stateFolder).at(-1);
+    const since = oldest && new Date(oldest.savedAtSecs * 1000).toISOString();
+    const what = since === undefined ? "there are none" : `the oldest is from ${since}`;
+    return { error: `no table of that time is kept in ${node.stateFolder}: ${what}` };
+  }
+  const memory = createMemory(Math.max(node.limits.tableMiB, Math.ceil(earlier.octets / 2 ** 20)));
+  const { header, ...read } = readTableFile(memory, earlier.file, atSecs);
+  if (header === null) return { error: `${earlier.file} cannot be read`, ...read };
+  publishTable(memory, header);
+  return createExplainer(memory, null, node.udpPayloadSizeMax).explain(query);
+}

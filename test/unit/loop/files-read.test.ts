@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+import assert from "node:assert/strict";
+import test from "node:test";
+import { createFilesRead } from "../../../src/loop/files-read.ts";
+
+const stamps = (...files: string[]) => files.map((file) => ({ file, stamp: "1" }));
+
+test("a file leads to everything that it was read for last", () => {
+  const read = createFilesRead();
+  read.set("a.", stamps("a", "common"));
+  read.set("b.", stamps("b", "common", "common"));
+  read.set("c.", stamps("c", "common"));
+  assert.deepEqual(read.readersOf(["a"]), ["a."]);
+  assert.deepEqual(read.readersOf(["common", "a"]), ["a.", "b.", "c."]);
+  read.set("b.", stamps("b"));
+  assert.deepEqual(read.readersOf(["common"]), ["a.", "c."]);
+  read.set("a.", []);
+  assert.deepEqual(read.readersOf(["a", "nobody's"]), []);
+  assert.deepEqual(read.get("b."), stamps("b"));
+  assert.equal([...read.all()].length, 3);
+});
+
+test("what was read for a removed zone is forgotten, and given back", () => {
+  const read = createFilesRead();
+  read.set("a", stamps("a.zone", "common"));
+  read.set("b", stamps("b.zone", "common"));
+  assert.deepEqual(read.forget(["a", "unknown"]), stamps("a.zone", "common"));
+  assert.deepEqual([read.get("a"), read.readersOf(["a.zone", "common"])], [undefined, ["b"]]);
+});
