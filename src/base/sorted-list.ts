@@ -100,6 +100,9 @@ export function withChanges<T>(
   changes: ListChanges<T>,
   keyOf: KeyOf<T>,
 ): SortedList<T> {
+  const { put } = changes;
+  if (list.length === 0 && put.length > PAGE_ROWS_MAX && isAscending(put, keyOf))
+    return new PagedList(cut(put));
   const pages = pagesOf(list);
   const next = [...pages];
   let isSame = true;
@@ -113,6 +116,10 @@ export function withChanges<T>(
   }
   if (isSame) return list;
   return next.length > 1 ? new PagedList(next) : (next[0] ?? []);
+}
+
+function isAscending<T>(rows: readonly T[], keyOf: KeyOf<T>): boolean {
+  return rows.every((row, i) => i === 0 || keyOf(rows[i - 1]!) < keyOf(row));
 }
 
 /** The same for a list that has to stay an array. It is copied as a whole. */

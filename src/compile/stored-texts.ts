@@ -32,16 +32,24 @@ export function readStoredTexts(
   const reader = readerOf(stateFolder);
   const scopes = apexes.map((apex) => zoneScope(apex));
   return reader.consistently(() => {
-    const holding = reader.holding(scopes, FILE_KEY);
-    const found = new Map<number, StoredText | null>(holding.map((i) => [i, null]));
-    const bare = floor === undefined ? holding.filter((i) => files[i] === "") : [];
+    const bare = floor === undefined ? [...files.keys()].filter((i) => files[i] === "") : [];
     const limits = { rows: ROWS_MAX, size: QUICK_SIZE_MAX };
     const dumps = reader.dumps(
       bare.map((i) => scopes[i]!),
       limits,
     );
     const { resets } = reader.head();
-    for (const [k, dump] of dumps.entries()) found.set(bare[k]!, textOf(dump ?? "", resets));
+    const found = new Map<number, StoredText | null>();
+    for (const [k, dump] of dumps.entries()) {
+      const text = textOf(dump ?? "", resets);
+      if (text !== null) found.set(bare[k]!, text);
+    }
+    const others = [...scopes.keys()].filter((i) => !found.has(i));
+    const fileRows = reader.across(
+      others.map((i) => scopes[i]!),
+      FILE_KEY,
+    );
+    for (const [k, row] of fileRows.entries()) if (row !== null) found.set(others[k]!, null);
     return found;
   });
 }
@@ -55,7 +63,7 @@ const SOA_NUMBERS_SIZE = 40;
 
 function textOf(dump: string, resets: number): StoredText | null {
   const rows = ROWS.exec(dump);
-  if (rows === null || decodeFile(Buffer.from(rows[2]!, "hex")).digest !== NO_FILE) return null;
+  if (rows === null || !isWithoutFile(rows[2]!)) return null;
   const rrsets = rows[3]!;
   const serialDigits = rows[5]!;
   let text = "";
@@ -77,6 +85,16 @@ function textOf(dump: string, resets: number): StoredText | null {
   const version = Math.max(Number(rows[1]), Number(rows[4]));
   const serial = Number.parseInt(serialDigits, 16);
   return { text, basis: { file: NO_FILE, version, resets, counter: serial, serial } };
+}
+
+/** The last row `file` that was found to name none. Nearly all are equal. */
+let withoutFile = "";
+
+function isWithoutFile(digits: string): boolean {
+  if (digits !== withoutFile && decodeFile(Buffer.from(digits, "hex")).digest !== NO_FILE)
+    return false;
+  withoutFile = digits;
+  return true;
 }
 
 function withSerial(soa: string, serial: string): string {

@@ -11,9 +11,11 @@
  *       closed to transfers and updates.
  *   A4  A secondary that is deleted and made again has another file, so no server takes the old copy.
  */
+
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "../base/reason.ts";
+import { remembered } from "../base/remembered.ts";
 import { sameValue } from "../base/same-value.ts";
 import { withChanges } from "../base/sorted-list.ts";
 import { apexOf, zoneAt, zoneChanges } from "../resource/changes.ts";
@@ -34,6 +36,9 @@ export const ZONES_SCOPE = "zones";
 
 /** Below the state folder: what the secondaries among these zones have received. */
 const COPIES_FOLDER = "zones/api";
+
+/** Read at once. The garbage of a page dies young. */
+const PAGE_ROWS = 2000;
 
 export interface StoredZone {
   /** Null for a zone of the files or of a catalog, which has only attributes here. */
@@ -134,7 +139,7 @@ function brokenBy(s: State, next: DesiredState): readonly string[] {
   const errors = new Map<string, string | undefined>();
   return [...s.rows].flatMap(([apex, { settings }]) => {
     if (settings === null || s.broken.has(apex) || zoneAt(next, apex)) return [];
-    const text = JSON.stringify(settings);
+    const text = textOf(settings);
     if (!errors.has(text)) errors.set(text, decodeSettings(settings, next).errors[0]?.detail);
     const error = errors.get(text);
     return error === undefined ? [] : `the zone ${apex} of the API would not work: ${error}`;
@@ -144,11 +149,11 @@ function brokenBy(s: State, next: DesiredState): readonly string[] {
 function readAll(s: State): boolean {
   const isFirst = s.reading === "none";
   try {
-    const list = s.reader().list(ZONES_SCOPE);
-    const found = new Set(s.rows.size === 0 ? [] : list.map(({ key }) => key));
+    const reader = s.reader();
+    const list = reader.consistently(() => listRows(reader));
+    const found = new Set(s.rows.size === 0 ? [] : list.apexes);
     const gone = [...s.rows.keys()].filter((apex) => !found.has(apex) && put(s, apex, null));
-    const decode = createDecoder();
-    const others = list.filter(({ key, value }) => put(s, key, decode(value)));
+    const others = list.apexes.filter((apex, i) => put(s, apex, list.rows[i]!));
     if (isFirst) forgetStrays(s);
     s.reading = "done";
     return gone.length + others.length > 0;
@@ -164,19 +169,24 @@ function readAll(s: State): boolean {
 }
 
 /** Most rows are equal, and share one object. */
-function createDecoder(): typeof decodeStoredZone {
+function listRows(reader: StoreReader): { apexes: string[]; rows: StoredZone[] } {
   const known = new Map<string, StoredZone>();
-  return (value) => {
-    const text = decoder.decode(value);
-    if (!known.has(text)) known.set(text, JSON.parse(text));
-    return known.get(text)!;
-  };
+  const [apexes, rows]: [string[], StoredZone[]] = [[], []];
+  for (;;) {
+    const page = reader.texts(ZONES_SCOPE, { after: apexes.at(-1) ?? "", limit: PAGE_ROWS });
+    for (const [apex, text] of page) {
+      if (!known.has(text)) known.set(text, JSON.parse(text));
+      apexes.push(apex);
+      rows.push(known.get(text)!);
+    }
+    if (page.length < PAGE_ROWS) return { apexes, rows };
+  }
 }
 
 /** False if the row is as it was. */
 function put(s: State, apex: string, row: StoredZone | null): boolean {
   const before = s.rows.get(apex) ?? null;
-  if (sameValue(before, row)) return false;
+  if (before === row || (before !== null && sameValue(before, row))) return false;
   if (before?.copy !== undefined && before.copy !== row?.copy) {
     s.forgotten.push(fileOf(s, apex, before));
   }
@@ -246,15 +256,20 @@ function zoneOf(s: State, given: DesiredState, apex: string): Zone | undefined {
     if (row !== CLOSED) s.shadowed.add(apex);
     return ofFiles;
   }
-  const text = JSON.stringify(row.settings);
-  const decoded = s.decoded.get(text) ?? decodeSettings(row.settings, given);
-  s.decoded.set(text, decoded);
-  const { transfer, strict, dnssec, errors } = decoded;
+  const { transfer, strict, dnssec, errors } = decodeOnce(s, row.settings, given);
   if (errors.length > 0) s.broken.set(apex, errors[0]!.detail);
   const zone: Zone = hasPrimaries(row.settings)
     ? { apex, file: fileOf(s, apex, row), steered: NONE, transfer, strict, isFromApi: true }
     : { apex, file: "", steered: NONE, transfer, strict, isFromApi: true, isFromStore: true };
   return dnssec === undefined ? zone : { ...zone, dnssec };
+}
+
+const textOf = remembered((settings: ZoneSettings) => JSON.stringify(settings));
+
+function decodeOnce(s: State, settings: ZoneSettings, given: DesiredState): DecodedSettings {
+  const text = textOf(settings);
+  if (!s.decoded.has(text)) s.decoded.set(text, decodeSettings(settings, given));
+  return s.decoded.get(text)!;
 }
 
 const NONE: Zone["steered"] = [];

@@ -30,9 +30,8 @@ import {
   writeKnownZones,
 } from "../state/known-zones.ts";
 import { updatesFinder } from "../state/updates-file.ts";
-import type { LocalHead } from "../store/database.ts";
 import { openStoreReader, type StoreReader } from "../store/reader.ts";
-import { readZoneHead, zoneScope } from "../store/zone-rows.ts";
+import { readZoneHeads, type ZoneHead, zoneScope } from "../store/zone-rows.ts";
 import { findZone, headerOf, readZoneHeader, type TableImage } from "../table/table-image.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Loop, UnchangedZone, UnchangedZones } from "./loop.ts";
@@ -44,7 +43,7 @@ export interface KnownZones extends UnchangedZones {
 
 /** After so many rows the file is written anew; with many zones, after half their number. */
 const APPENDED_MAX = 1000;
-/** Probes and plans need this thread too. Milliseconds. */
+/** The API needs this thread too. Milliseconds. */
 const SLICE_MS = 50;
 /** To read so many names from the store takes some tens of milliseconds. */
 const MANY_STORED_NAMES = 5000;
@@ -122,21 +121,23 @@ interface Search {
 function findUnchanged(search: Search, rows: readonly KnownZone[]): readonly UnchangedZone[] {
   const { zones, store, image } = search;
   const updatesOf = updatesFinder(search.stateFolder);
-  const candidateOf = (row: KnownZone, head: LocalHead) => {
+  const candidateOf = (row: KnownZone, resets: number, head?: ZoneHead) => {
     const at =
       zones[search.next]?.apex === row.apex ? search.next : placeOf(zones, row.apex, apexOf);
     const zone = zones[at];
     search.next = at + 1;
     if (zone?.apex !== row.apex || row.digest !== digestOf(image(), zone.apex)) return [];
-    const basis = storedBasis(store, head, zone);
+    const basis = head && isPrimary(zone) ? storedBasis(head, resets) : undefined;
     if (row.settings !== settingsOf(zone, basis, row) || updatesOf(zone) !== null) return [];
     const files = row.files.map((one) => renamed(one, "", zone.file));
     return [{ at, zone, files, basis, owners: row.owners, faults: row.faults }];
   };
   try {
     const candidates = store.consistently(() => {
-      const head = store.head();
-      return rows.flatMap((row) => candidateOf(row, head));
+      const { version, resets } = store.head();
+      const scopes = version === 0 ? [] : rows.map(({ apex }) => zoneScope(apex));
+      const heads = readZoneHeads(store, scopes);
+      return rows.flatMap((row, i) => candidateOf(row, resets, heads[i]));
     });
     const stamps = stampsOf(candidates.flatMap(({ files }) => files.map(({ file }) => file)));
     let next = 0;
@@ -206,11 +207,9 @@ function settingsOf(
 }
 
 /** Of a version that has all rows of the zone, and the file that they belong to. */
-function storedBasis(store: StoreReader, head: LocalHead, zone: Zone): ZoneBasis | undefined {
-  if (head.version === 0 || !isPrimary(zone)) return undefined;
-  const { file, serial, version } = readZoneHead(store, zoneScope(zone.apex));
+function storedBasis({ file, serial, version }: ZoneHead, resets: number): ZoneBasis | undefined {
   if (file === null) return undefined;
-  return { file: file.digest, version, resets: head.resets, counter: serial, serial };
+  return { file: file.digest, version, resets, counter: serial, serial };
 }
 
 /** Null if the zone is not in the table. */

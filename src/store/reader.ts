@@ -21,6 +21,8 @@ export interface LiveRow extends Row {
 /** The last row of a page of changes; or a version, for all rows after it. */
 export type Cursor = Pick<Row, "version" | "scope" | "key"> | number;
 
+export type TextPage = readonly (readonly [key: string, value: string])[];
+
 /** All methods block the thread, and throw errors of SQLite. */
 export interface StoreReader {
   head(): LocalHead;
@@ -38,8 +40,10 @@ export interface StoreReader {
   scopes(prefix: string): string[];
   /** For each of these scopes, the last version that has written one of two keys; 0 for none. */
   versions(prefix: string, keys: readonly [string, string]): Map<string, number>;
-  /** The indices of the scopes that have this key, as a deleted row too. */
-  holding(scopes: readonly string[], key: string): number[];
+  /** A page of `list` for a scope whose values are text. Many times quicker, since no row becomes an object. */
+  texts(scope: string, page: { after: string; limit: number }): TextPage;
+  /** For each scope the row with this key, a deleted one too: "<version> <value in hexadecimal>", or null. */
+  across(scopes: readonly string[], key: string): (string | null)[];
   /**
    * The rows of each scope as one text, by key: "<key> <version> <value in hexadecimal>\n". Null for a
    * scope without rows, and for one that reaches a limit.
@@ -175,10 +179,12 @@ function createReader(
 /** By position, or by name. */
 type Bindings = SQLInputValue[] | [Readonly<Record<string, SQLInputValue>>];
 
-/** The methods that read many scopes. */
+/** The methods that read many scopes or rows at once. */
 function scopeQueries(
   select: <T>(text: string, ...values: Bindings) => T[],
-): Pick<StoreReader, "scopes" | "versions" | "holding" | "dumps"> {
+): Pick<StoreReader, "scopes" | "versions" | "texts" | "across" | "dumps"> {
+  const listOf = <T>(text: string, ...values: Bindings): T[] =>
+    JSON.parse(select<{ list: string }>(text, ...values)[0]?.list ?? "[]");
   return {
     scopes: (prefix) =>
       select<{ scope: string }>(NEXT_SCOPES, { prefix, end: endOf(prefix) }).map(
@@ -189,8 +195,11 @@ function scopeQueries(
       const found = select<Omit<Row, "key" | "value">>(VERSIONS, values);
       return new Map(found.map(({ scope, version }) => [scope, version]));
     },
-    holding: (scopes, key) =>
-      JSON.parse(select<{ list: string }>(HOLDING, JSON.stringify(scopes), key)[0]?.list ?? "[]"),
+    texts: (scope, { after, limit }) => listOf(TEXTS, scope, after, limit),
+    across(scopes, key) {
+      const found = listOf<string | null>(ACROSS, { scopes: JSON.stringify(scopes), key });
+      return scopes.map((_, i) => found[i] ?? null);
+    },
     dumps(scopes, { rows, size }) {
       const values = { scopes: JSON.stringify(scopes), rows, size };
       const found = select<{ text: string | null }>(DUMPS, values);
@@ -207,8 +216,11 @@ const NEXT_SCOPES = `WITH RECURSIVE found (scope) AS (
   SELECT scope FROM found WHERE scope < :end`;
 const VERSIONS = `SELECT scope, ifnull((SELECT max(version) FROM rows
   WHERE rows.scope = listed.scope AND key IN (:first, :second)), 0) AS version FROM (${NEXT_SCOPES}) AS listed`;
-const HOLDING = `SELECT json_group_array(listed.key) AS list FROM json_each(?) AS listed
-  WHERE EXISTS (SELECT 1 FROM rows WHERE scope = listed.value AND rows.key = ?)`;
+const TEXTS = `SELECT json_group_array(json_array(key, CAST(value AS TEXT))) AS list FROM (
+  SELECT key, value FROM rows WHERE scope = ? AND key > ? AND value IS NOT NULL ORDER BY key LIMIT ?)`;
+const ACROSS = `SELECT json_group_array((
+    SELECT version || ' ' || hex(rows.value) FROM rows WHERE scope = listed.value AND rows.key = :key
+  )) AS list FROM json_each(:scopes) AS listed`;
 /** A value that is cut makes the text reach its limit. */
 const DUMPS = `SELECT (
     SELECT iif(count(*) < :rows AND sum(length(line)) < :size, group_concat(line, ''), NULL) FROM (

@@ -163,6 +163,29 @@ export function readZoneHead(reader: StoreReader, scope: string): ZoneHead {
   });
 }
 
+/** The same for many zones, with two queries. */
+export function readZoneHeads(reader: StoreReader, scopes: readonly string[]): ZoneHead[] {
+  const [files, serials] = reader.consistently(() => [
+    reader.across(scopes, FILE_KEY),
+    reader.across(scopes, SERIAL_KEY),
+  ]);
+  const digitsOf = (row: string | null): string => row?.slice(row.indexOf(" ") + 1) ?? "";
+  const versionOf = (row: string | null): number => (row === null ? 0 : Number.parseInt(row, 10));
+  // Zones without a file have equal rows.
+  const decoded = new Map<string, FileRow | null>([["", null]]);
+  return files.map((row, i) => {
+    const digits = digitsOf(row);
+    if (!decoded.has(digits)) decoded.set(digits, decodeFile(Buffer.from(digits, "hex")));
+    const counter = row === null ? null : serials[i]!;
+    return {
+      file: decoded.get(digits)!,
+      serial: Number.parseInt(digitsOf(counter) || "0", 16),
+      fileVersion: versionOf(row),
+      version: Math.max(versionOf(row), versionOf(counter)),
+    };
+  });
+}
+
 const PAGE_ROWS = 1000;
 
 /** All RRset rows, those of one owner next to each other. `onMany` is called after the first page. */

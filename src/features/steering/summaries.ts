@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Summaries of policies and pools. What depends on the configuration alone is kept until it changes. */
+
 import { isHidden } from "../../base/alias-id.ts";
 import { groupKeys, type PackedMap } from "../../base/packed-map.ts";
+import { remembered } from "../../base/remembered.ts";
 import type { EndpointCounts } from "../../control/documents.ts";
 import { type EndpointSummary, summaryOf } from "../../control/endpoint-summary.ts";
 import { served } from "../../control/state.ts";
@@ -20,11 +22,6 @@ const NAMED_MAX = 100;
 /** `isWhole`: for one document by itself. */
 export interface Summary<T> extends Ranked<T> {
   document(isWhole?: boolean): T;
-}
-
-function remembered<K extends object, V>(make: (key: K) => V): (key: K) => V {
-  const known = new WeakMap<K, V>();
-  return (key) => known.get(key) ?? known.set(key, make(key)).get(key)!;
 }
 
 const linksOf = remembered((policies: readonly Policy[]) => {

@@ -7,6 +7,7 @@ import {
   decodeRRset,
   readRRsetRows,
   readZoneHead,
+  readZoneHeads,
   writesOfNewZone,
   writesOfRemovedZone,
   zoneScope,
@@ -31,7 +32,11 @@ test("the rows of a new zone read back, over several pages and whatever the name
   const lines = [...readRRsetRows(reader, scope)].map(linesOf).filter((one) => !/SOA/.test(one));
   assert.deepEqual(lines.sort(), odd.map(linesOf).sort());
   assert.equal(readZoneHead(reader, scope).serial, 77);
+  const scopes = [zoneScope("absent.example."), scope];
+  const oneByOne = () => scopes.map((one) => readZoneHead(reader, one));
+  assert.deepEqual(readZoneHeads(reader, scopes), oneByOne());
   commit(writesOfRemovedZone("example.org."));
+  assert.deepEqual(readZoneHeads(reader, scopes), oneByOne());
   assert.deepEqual(readZoneHead(reader, scope), {
     file: null,
     serial: 0,
