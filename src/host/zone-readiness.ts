@@ -8,6 +8,7 @@ import { served } from "../control/state.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import { NO_REVISION } from "../desired/unserved-text.ts";
 import type { ReceivedZones } from "../loop/received-zones.ts";
+import type { Signing } from "../loop/signing.ts";
 import { isUnknownPool, SOURCES_MS_MAX } from "../reconcile/publication.ts";
 import { lackOf, type ServingView } from "../reconcile/serving.ts";
 import type { CoreView, ZoneRecord } from "../reconcile/state.ts";
@@ -23,6 +24,7 @@ interface ZoneReadinessInput {
     readonly serving: Pick<ServingView, "countComing">;
     readonly publisher: { readonly image: TableImage };
     readonly received?: Pick<ReceivedZones, "any" | "has" | "isSigned">;
+    readonly signing?: Pick<Signing, "factsOf">;
   };
   readonly isConfigured: () => boolean;
   readonly awaitsRevision: () => boolean;
@@ -56,6 +58,7 @@ export function createZoneReadiness(input: ZoneReadinessInput): () => string | n
     if (unpublished > 0) return `zones that wait for their first publication: ${unpublished}`;
     const wanted = isConfigured ? core.zones.size : publisher.image.zoneCount;
     if (!isServing && wanted > 0) return `none of the ${wanted} zones could be loaded`;
+    if (isServing && hasOnlyExpired(input.loop)) return "the signatures of all zones have expired";
     const unknown = isStarting && isServing ? countUnknownPools(core) : 0;
     // A source that is down would keep all servers out of service.
     if (unknown > 0 && input.now() < (lookupsBy ??= input.now() + SOURCES_MS_MAX))
@@ -90,6 +93,18 @@ function countUnreceived({ core: { zones }, received }: ZoneReadinessInput["loop
 function countKeyless({ zones }: CoreView): number {
   const isAwaited = (record: ZoneRecord): boolean => !record.inForce && lackOf(record) === "keys";
   return [...zones.unsettled.values()].filter(isAwaited).length;
+}
+
+/** A server that is cut off from its signers. Resolvers reject all that it serves, and others may be well. */
+function hasOnlyExpired({ core, received, signing }: ZoneReadinessInput["loop"]): boolean {
+  if (!received?.any()) return false;
+  const hasExpired = (apex: string): boolean =>
+    (signing?.factsOf(apex)?.windows ?? []).some(
+      ({ expiration }) => 1000 * expiration < Date.now(),
+    );
+  return core.zones
+    .values()
+    .every(({ zone: { apex }, inForce }) => !inForce || (received.has(apex) && hasExpired(apex)));
 }
 
 function countUnknownPools(core: CoreView): number {

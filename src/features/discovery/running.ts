@@ -77,7 +77,7 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
     return last.report;
   };
   const whyOwn = () => (expander.wanted().size > 0 ? looker.whyOwn() : null);
-  const ownWarnings = () => warningsOf(whyOwn(), signed.zones());
+  const ownWarnings = () => warningsOf(whyOwn(), signed);
   const excess = () => (expander.excess() > 0 ? [EXCESS] : []);
   const transitions = createTransitions();
   const endGone = createEnder(host, duty);
@@ -112,11 +112,16 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
   };
 }
 
-function warningsOf(whyOwn: string | null, [apex, ...more]: readonly string[]): readonly string[] {
+function warningsOf(whyOwn: string | null, signed: SignedKeeper): readonly string[] {
   const own = `this server serves the results of its own lookups, because ${whyOwn}`;
-  const zones = more.length > 0 ? `${apex} and ${more.length} more` : apex;
-  const kept = `new endpoints from outside are not served in ${zones}: their signatures have not come`;
-  return [...(whyOwn === null ? [] : [own]), ...(apex === undefined ? [] : [kept])];
+  const some = ([apex, ...more]: readonly string[]): string =>
+    more.length > 0 ? `${apex} and ${more.length} more` : `${apex}`;
+  const [zones, sharing] = [signed.zones(), signed.sharing()];
+  const others = sharing.length > 0 ? `${some(sharing)} by the same pools, and for ` : "";
+  const kept =
+    `new endpoints from outside are not served in ${some(zones)}: their signatures have not come. ` +
+    `This also holds for ${others}zones with the same ALIAS records`;
+  return [...(whyOwn === null ? [] : [own]), ...(zones.length === 0 ? [] : [kept])];
 }
 
 /** One server ends the states that all have. */

@@ -7,6 +7,7 @@
  *   S1  Only what was looked up is kept. A change of the configuration waits or is refused, as always.
  *   S2  The states that are held back stay known to the core, so that zones signed for them are taken.
  */
+
 import { isHidden } from "../../base/alias-id.ts";
 import { sameValue } from "../../base/same-value.ts";
 import { served } from "../../control/state.ts";
@@ -16,6 +17,7 @@ import type { CoreView } from "../../reconcile/state.ts";
 import { reachOf } from "../../resource/chain.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { byCode } from "../../resource/decode-rows.ts";
+import { policiesIn } from "../../resource/steered-names.ts";
 import type { DesiredState, Endpoint, Pool } from "../../resource/types.ts";
 
 export interface SignedKeeper {
@@ -25,6 +27,8 @@ export interface SignedKeeper {
   tick(): boolean;
   /** The zones whose endpoints are kept. */
   zones(): readonly string[];
+  /** Other zones with steered names that get the kept endpoints too. */
+  sharing(): readonly string[];
   /** Some are kept, and their signatures may only be late. */
   isLate(): boolean;
 }
@@ -52,6 +56,7 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
   let waitsSince: number | null = null;
   let isKeeping = false;
   let zones: readonly string[] = [];
+  let sharing: readonly string[] = [];
   let seen = "";
   // A signer signs only for the wanted state, so it must not keep what it could sign.
   const isOutOfReach = (apex: string): boolean =>
@@ -66,7 +71,7 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
       const earlier = core.heldBack.filter((one) => one !== state);
       isKeeping = waiting.length > 0;
       holdBack(isKeeping ? [state, ...earlier].slice(0, HELD_BACK_MAX) : []);
-      [zones, seen] = [[], coverage()];
+      [zones, sharing, seen] = [[], [], coverage()];
       const ids = waiting.flatMap((apex) => uncoveredPolicies(core, apex, state));
       for (const old of isKeeping
         ? new Set([...earlier, core.desired, served(core).desired])
@@ -74,6 +79,7 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
         const kept = withEndpointsOf(old, state, ids);
         if (lacking(kept).length > 0) continue;
         zones = waiting;
+        sharing = zonesWithOtherPools(state, kept).filter((apex) => !waiting.includes(apex));
         return kept;
       }
       return state;
@@ -88,8 +94,23 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
       return isKeeping;
     },
     zones: () => zones,
+    sharing: () => sharing,
     isLate: () => zones.length > 0 && !zones.some(isHopeless),
   };
+}
+
+export function zonesWithOtherPools(state: DesiredState, kept: DesiredState): string[] {
+  const others = kept.pools.filter((pool) => !sameValue(pool, resourceOf(state.pools, pool.id)));
+  const byId = new Map(state.policies.map((one) => [one.id, one]));
+  const users = state.policies.filter((policy) => {
+    const { pools } = reachOf(policy, byId);
+    return others.some(({ id }) => pools.has(id));
+  });
+  const ids = new Set(users.map(({ id }) => id));
+  return Iterator.from(state.zones)
+    .filter(({ steered }) => policiesIn(steered).some((policy) => ids.has(policy)))
+    .map(({ apex }) => apex)
+    .toArray();
 }
 
 /** `state`, in which these policies have the endpoints from outside that they have in `old`. */

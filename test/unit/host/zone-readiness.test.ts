@@ -67,7 +67,7 @@ test("a saved table of placeholders does not make a server ready", async (t) => 
   assert.deepEqual([status, body.reasons], [503, ["none of the 1 zones could be loaded"]]);
 });
 
-function createStart() {
+function createStart(parts = {}) {
   const core = createCore();
   const clock = { ms: 0 };
   const record = (apex: string, inForce: boolean, faults: readonly object[]) =>
@@ -88,7 +88,7 @@ function createStart() {
   const publisher = createPublisher(memory);
   const whyNot = createZoneReadiness({
     memory,
-    loop: { core, publisher, serving: createServingView(core, {} as never) },
+    loop: { core, publisher, serving: createServingView(core, {} as never), ...parts },
     isConfigured: () => true,
     awaitsRevision: () => false,
     awaitsStore: () => false,
@@ -115,5 +115,18 @@ test("a signer that starts is not ready while it fetches the key of a zone", () 
   record("signed.example.", false, [{ key: "DNSSEC_KEY_AWAITED" }]);
   assert.equal(whyNot(), "zones that wait for their keys: 1");
   record("signed.example.", true, []);
+  assert.equal(whyNot(), null);
+});
+
+test("a server without keys is not ready once the signatures of all its zones have expired", () => {
+  const window = { expiration: Date.now() / 1000 + 60 };
+  const { record, whyNot } = createStart({
+    received: { any: () => true, has: (apex) => apex === "plain.example.", isSigned: () => true },
+    signing: { factsOf: () => ({ windows: [window] }) },
+  });
+  assert.equal(whyNot(), null);
+  window.expiration -= 120;
+  assert.equal(whyNot(), "the signatures of all zones have expired");
+  record("unsigned.example.", true, []);
   assert.equal(whyNot(), null);
 });

@@ -45,7 +45,7 @@ export interface Fetches {
 }
 
 export interface FetchesOptions {
-  readonly loop: Pick<Loop, "core" | "publisher"> & {
+  readonly loop: Pick<Loop, "core" | "publisher" | "serving"> & {
     readonly received: Pick<
       Loop["received"],
       "has" | "put" | "settle" | "isSigned" | "markUnsigned"
