@@ -62,10 +62,10 @@ async function tableOf(
   return { title, head: ["", ...heads, "ratio"], rows };
 }
 
-const zoneName = (i: number): string => (i === 0 ? APEX : `z${i}.example.`);
+export const zoneName = (i: number): string => (i === 0 ? APEX : `z${i}.example.`);
 
 /** Writes the rows that the API would, in a fraction of the time. */
-function fillStore(folder: string, names: number, zones = 1): void {
+export function fillStore(folder: string, names: number, zones = 1): void {
   const stateFolder = join(folder, "state");
   mkdirSync(stateFolder, { recursive: true });
   const writer = openStoreWriter(stateFolder, false);
