@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * The unit tests of the parts of the control thread in one process. The runner keeps the servers of finished tests, whose tables
+ * The unit tests of the loop in one process. The runner keeps the servers of finished tests, whose tables
  * reserve more memory than the machine has. Linux then starts no program from this process, so tests
  * that start one belong elsewhere.
  */
 import { globSync } from "node:fs";
 import { runTogether } from "./support/one-process.ts";
 
-await runTogether(
-  globSync("unit/{desired,host,loop,offline,reload}/**/*.test.ts", { cwd: import.meta.dirname }),
-);
+await runTogether(globSync("unit/loop/**/*.test.ts", { cwd: import.meta.dirname }));
