@@ -102,7 +102,7 @@ function change(server: Server, folder: string, kill: () => void): Promise<numbe
   const [found, updated] = [nextAddress(), nextAddress()];
   const zone = dynamicZone({ host: "127.0.0.1", port: server.port }, "updated");
   const owner = `n${updated.replaceAll(".", "-")}`;
-  const update = async () => (await zone.update(`${owner} 60 IN A ${updated}`)) === 0;
+  const update = async () => (await zone.update(`${owner} 60 A ${updated}`)) === 0;
   return Promise.all([
     time("probed.steered", SECOND, kill),
     time("drained.steered", SECOND, () => order(folder, "drain")),
