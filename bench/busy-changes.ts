@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * How long small changes take until they are answered, while the server has much else to do. All four
- * begin at the same moment: an endpoint dies, another is drained, a source lists a new one, and an UPDATE comes.
+ * How long small changes take until they are answered, while the server has much else to do. Side by
+ * side, and again and again until that work has ended: an endpoint dies, another is drained, a source lists a new
+ * one, and an UPDATE comes. The longest time of each kind counts.
  *
  *     node bench/busy-changes.ts [rounds] [records] [zones] [other tree]
  *
@@ -24,8 +25,8 @@ const [ROUNDS = 3, RECORDS = 1_000_000, ZONES = 100_000] = process.argv.slice(2,
 const TREE = process.argv[5];
 const WAIT_MS = 600_000;
 const POLL_MS = 5;
-/** From the start of the heavy work to the changes. Milliseconds. */
-const LEAD_MS = 300;
+/** Between two changes of one kind, and for how long an idle server gets them. Milliseconds. */
+const [GAP_MS, IDLE_MS] = [100, 3000];
 const [FIRST, SECOND] = ["192.0.2.1", "192.0.2.2"];
 const KINDS = ["failover", "drain", "discovered change", "UPDATE"] as const;
 
@@ -91,33 +92,65 @@ const order = (folder: string, action: string): Promise<void> =>
       (await sendTo(folder)("POST", `/api/v1/forced/${action}?subject=drained/a`)) === 200,
   );
 
-/** Milliseconds, in the order of KINDS. */
-function change(server: Server, folder: string, kill: () => void): Promise<number[]> {
+async function timeUntil(server: Server, name: string, address: string, act: () => unknown) {
   const begun = performance.now();
-  const time = async (name: string, address: string, act: () => unknown): Promise<number> => {
-    const answered = untilAnswered(server, `${name}.example.`, address);
-    const [ms] = await Promise.all([answered.then(() => performance.now() - begun), act()]);
-    return ms;
-  };
-  const [found, updated] = [nextAddress(), nextAddress()];
+  const answered = untilAnswered(server, `${name}.example.`, address);
+  const [ms] = await Promise.all([answered.then(() => performance.now() - begun), act()]);
+  return ms;
+}
+
+/** The endpoint that dies. */
+interface Mortal {
+  kill(): void;
+  revive(): Promise<void>;
+}
+
+/** In the order of KINDS. Each leaves all as it was, and gives its milliseconds. */
+function changesOf(server: Server, folder: string, mortal: Mortal): (() => Promise<number>)[] {
+  const time = timeUntil.bind(null, server);
   const zone = dynamicZone({ host: "127.0.0.1", port: server.port }, "updated");
-  const owner = `n${updated.replaceAll(".", "-")}`;
-  const update = async () => (await zone.update(`${owner} 60 A ${updated}`)) === 0;
-  return Promise.all([
-    time("probed.steered", SECOND, kill),
-    time("drained.steered", SECOND, () => order(folder, "drain")),
-    time("found.steered", found, () => list(folder, found)),
-    time(`${owner}.updated`, updated, () => untilAccepted(update)),
-  ]);
+  return [
+    async () => {
+      const ms = await time("probed.steered", SECOND, mortal.kill);
+      await time("probed.steered", FIRST, mortal.revive);
+      return ms;
+    },
+    async () =>
+      Math.max(
+        await time("drained.steered", SECOND, () => order(folder, "drain")),
+        await time("drained.steered", FIRST, () => order(folder, "undrain")),
+      ),
+    () => {
+      const address = nextAddress();
+      return time("found.steered", address, () => list(folder, address));
+    },
+    () => {
+      const address = nextAddress();
+      const owner = `n${address.replaceAll(".", "-")}`;
+      const update = async () => (await zone.update(`${owner} 60 A ${address}`)) === 0;
+      return time(`${owner}.updated`, address, () => untilAccepted(update));
+    },
+  ];
+}
+
+async function longestDuring(work: Promise<unknown>, change: () => Promise<number>) {
+  let [longest, isOver] = [0, false];
+  const end = (): boolean => (isOver = true);
+  work.then(end, end);
+  do {
+    longest = Math.max(longest, await change());
+    await pause(GAP_MS);
+  } while (!isOver);
+  await work;
+  return longest;
 }
 
 interface Case {
   /** More lines of the configuration, which ends in section `zones`. */
   readonly more: string;
   prepare?(folder: string): void;
-  /** Sets the heavy work going. */
-  begin?(folder: string, round: number): void;
-  readonly isRestart?: boolean;
+  /** The heavy work. Without it the server is restarted, and gets one change of each kind. */
+  work?(server: Server, folder: string, round: number): Promise<unknown>;
 }
 
 async function measure(folder: string, program: string, one: Case): Promise<number[]> {
@@ -131,19 +164,23 @@ async function measure(folder: string, program: string, one: Case): Promise<numb
   const start = () =>
     startAzimuth({ folder, program, resources, probe: "ns1.updated.example.", waitMs: WAIT_MS });
   let server = await start();
+  let close = await listen(ports[0]!);
+  const mortal = {
+    kill: () => close(),
+    revive: async () => void (close = await listen(ports[0]!)),
+  };
   const rounds: number[][] = [];
   try {
     for (let i = 0; i < ROUNDS; i += 1) {
-      const kill = await listen(ports[0]!);
-      for (const name of ["probed", "drained"])
-        await untilAnswered(server, `${name}.steered.example.`, FIRST);
+      await untilAnswered(server, "probed.steered.example.", FIRST);
       await untilIdle(server.pid);
-      if (one.isRestart) server = await server.stop().then(start);
-      else await pause(LEAD_MS, one.begin?.(folder, i));
-      rounds.push(await change(server, folder, kill));
-      await order(folder, "undrain");
+      if (one.work === undefined) server = await server.stop().then(start);
+      const work = one.work?.(server, folder, i) ?? Promise.resolve();
+      const changes = changesOf(server, folder, mortal);
+      rounds.push(await Promise.all(changes.map((change) => longestDuring(work, change))));
     }
   } finally {
+    close();
     closeLiving();
     await server.stop();
   }
@@ -157,23 +194,26 @@ const writeLarge = (folder: string, round = -1): void =>
 function casesOf(): Readonly<Record<string, Case>> {
   const many = `zoneFolders: [${keptZones(smallApexes(ZONES), (i) => smallZone(i)).path}]`;
   return {
-    idle: { more: "" },
+    idle: { more: "", work: () => pause(IDLE_MS) },
     [`signing of ${RECORDS.toLocaleString("en")} records`]: {
       more: "  large.example: { file: large.zone, dnssec: on }",
       prepare: writeLarge,
-      begin: writeLarge,
+      work(server, folder, i) {
+        writeLarge(folder, i);
+        return untilAnswered(server, "h1.large.example.", `${12 + i}.0.0.1`);
+      },
     },
     [`reload of ${ZONES.toLocaleString("en")} zones`]: {
       more: `${many}\nzoneDefaults: { strict: false }`,
       // Another default has each of them compiled again.
-      begin(folder, i) {
+      work(_, folder, i) {
         const file = join(folder, "azimuth.yaml");
         const text = readFileSync(file, "utf8").replace(/strict: \w+/, `strict: ${i % 2 === 0}`);
         replaceFile(file, text);
-        void sendTo(folder)("POST", "/api/v1/reload");
+        return sendTo(folder)("POST", "/api/v1/reload");
       },
     },
-    "restart with those zones": { more: many, isRestart: true },
+    "restart with those zones": { more: many },
   };
 }
 
@@ -184,7 +224,7 @@ await inFolder(async (folder) => {
     rows.push([label, ...(await measure(join(folder, `${rows.length}`), program, one))]);
     logLine(rows.at(-1)!.join(" "));
   }
-  const table = { title: "Until it is answered, ms", head: ["during", ...KINDS], rows };
+  const table = { title: "Longest time until the answer, ms", head: ["during", ...KINDS], rows };
   console.log(tableText(table));
   storeResults("busy-changes", `node bench/busy-changes.ts ${ROUNDS} ${RECORDS} ${ZONES}`, {
     table,

@@ -96,7 +96,9 @@ export function* uncoveredZones(
   core: CoreView,
   state = core.desired,
 ): Generator<string, undefined> {
-  for (const apex of [...core.signedVersions.keys(), ...core.zones.waiting.keys()]) {
+  // At a start all zones wait, and few of them are signed.
+  const signed = core.zones.waiting.values().filter(({ waiting }) => waiting!.signing);
+  for (const apex of [...core.signedVersions.keys(), ...signed.map(({ zone }) => zone.apex)]) {
     const record = core.zones.get(apex);
     if (record === undefined || record.expired) continue;
     if (!covers(latestVersions(core, record), state)) yield apex;

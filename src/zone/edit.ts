@@ -82,8 +82,8 @@ const SOA_NUMBERS_SIZE = 20;
 
 /** Spans of one edit: beyond it the whole scan is not much slower. */
 const SPANS_MAX = 16;
-/** Octets of one span at most. */
-const SPAN_SIZE_MAX = 1 << 20;
+/** Octets of all spans together. The control thread does the edit, and other changes wait meanwhile. */
+const EDIT_SIZE_MAX = 192 * 1024;
 /** Octets behind a span that must be equal: fewer could be so by accident. */
 const RESUME_SIZE = 512;
 /** Octets by which the place of a checkpoint in the new text is looked for. */
@@ -116,6 +116,7 @@ export function readEdit(before: ZoneText, after: Uint8Array, equal: EqualOctets
   let recordDelta = 0;
   let at = 0;
   let newAt = 0;
+  let sizeLeft = EDIT_SIZE_MAX;
   for (let spans = 0; ; spans += 1) {
     const same = commonSize(texts, at, newAt);
     const end = at + same === before.octets.length && newAt + same === after.length;
@@ -127,8 +128,9 @@ export function readEdit(before: ZoneText, after: Uint8Array, equal: EqualOctets
       checkpoints.push({ at: place + newAt - at, context });
     }
     if (end) return { removed, added, recordDelta, checkpoints };
-    const read = readSpan(texts, last - 1, newAt - at, at + same);
+    const read = readSpan(texts, last - 1, newAt - at, at + same, sizeLeft);
     if (read === null) return null;
+    sizeLeft -= read.span.newTo - read.span.newFrom;
     removed.push(...read.removed);
     added.push(...read.added);
     recordDelta += read.recordDelta;
@@ -145,19 +147,25 @@ interface SpanRead extends Omit<ZoneEdit, "checkpoints"> {
  * Reads the span from checkpoint `start` to the first one behind the difference at `at` from which
  * the texts agree again. `delta`: how far the new text is ahead in front of the span.
  */
-function readSpan(texts: Texts, start: number, delta: number, at: number): SpanRead | null {
+function readSpan(
+  texts: Texts,
+  start: number,
+  delta: number,
+  at: number,
+  sizeMax: number,
+): SpanRead | null {
   const { before, after } = texts;
   const { checkpoints } = before;
   const from = checkpoints[start]!;
   for (let i = start + 1; ; i += 1) {
     const to = checkpoints[i];
     const end = to?.at ?? before.octets.length;
-    if (end - from.at > SPAN_SIZE_MAX) return null;
+    if (end - from.at > sizeMax) return null;
     if (to !== undefined && to.at <= at) continue;
     const newTo = to === undefined ? after.length : placeOf(texts, from.at, to.at, delta);
     if (newTo < 0) continue;
     const span: Span = { from: from.at, to: end, newFrom: from.at + delta, newTo };
-    if (span.newTo - span.newFrom > SPAN_SIZE_MAX) return null;
+    if (span.newTo - span.newFrom > sizeMax) return null;
     const read = compareSpan(texts, span, from.context, to?.context ?? null);
     if (read === "inherits otherwise") continue;
     return read;

@@ -16,7 +16,7 @@ test("policies have plans for every region, which name groups that there are", (
   drive(core, { kind: "files-changed", now: 0, zones: [], maps: ["world"] });
   assert.equal(mapsComplete(core), true);
   const regions = core.maps.get("world")!.regions.length;
-  const { policies, planned } = planAll(core, 0);
+  const { policies, planned } = planAll(core, 0, core, (id) => core.maps.get(id)!.regions);
   const [plans] = policyPlans(policies);
   const groups = groupContents(planned);
   assert.equal(plans!.rows.length, regions);

@@ -138,6 +138,15 @@ test("a directive whose effect goes beyond its span reaches to the end, or null"
   assert.equal(rest.length, edit === null ? 0 : 11);
 });
 
+test("an edit of very many lines is left to the whole scan, which runs in another thread", () => {
+  const text = (lines: number, net: number) => {
+    const rows = Array.from({ length: lines }, (_, i) => `h${i} A 192.0.${net}.1\n`);
+    return Buffer.from(`$TTL 60\n@ SOA ns host 1 2 3 4 5\n; ${"-".repeat(400)}\n${rows.join("")}`);
+  };
+  assert.equal(edited(text(2000, 2), text(2000, 3))?.added.length, 2000);
+  assert.equal(edited(text(20_000, 2), text(20_000, 3)), null);
+});
+
 test("equal texts are no edit", () => {
   const edit = edited(before, before.slice());
   assert.deepEqual([edit?.removed, edit?.added, edit?.recordDelta], [[], [], 0]);
