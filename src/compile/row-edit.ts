@@ -43,7 +43,7 @@ export interface RowsJob {
   readonly children: Children;
 }
 
-/** More would keep the control thread from failover for too long. Each row may touch another shard. */
+/** More would keep the control thread from other changes for too long. Each row may touch another shard. */
 const QUICK_ROWS_MAX = 256;
 /** The names of so many shards are counted within some milliseconds. */
 const QUICK_SHARDS_MAX = 256;

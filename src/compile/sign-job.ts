@@ -22,7 +22,7 @@ export interface SignJob extends SignInput {
 /** Two words of shared memory: the parts that are done, and all parts. */
 export type Progress = Int32Array;
 
-/** More would keep the control thread from failover for too long. */
+/** More would keep the control thread from other changes for too long. */
 const QUICK_MICROS_MAX = 10_000;
 
 const TOO_SLOW = new Error("the job is not quick");

@@ -190,7 +190,7 @@ export function editSource(
   };
 }
 
-/** More would keep the control thread from failover for too long. Each name may touch another shard. */
+/** More would keep the control thread from other changes for too long. Each name may touch another shard. */
 const STEERING_EDITS_MAX = 256;
 
 /** Null if the zone has to be compiled as a whole. */

@@ -157,7 +157,7 @@ interface State extends SigningOptions {
 
 type SignJobs = typeof import("../compile/sign-job.ts");
 
-/** Probes and plans need this thread too. Milliseconds. */
+/** The API needs this thread too. Milliseconds. */
 const TURN_MS = 20;
 /** Each keeps the table from reusing its memory. */
 const RUNNING_MAX = 4;

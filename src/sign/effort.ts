@@ -13,6 +13,8 @@ export const COST = {
   walk: 10,
   /** To compare a shard with its version in force. */
   compare: 50,
+  /** To find that a name of it has changed. */
+  differ: 8,
   /** To read a node as a value. */
   read: 2,
   /** To write, hash and verify an octet of a signed shard. */

@@ -133,7 +133,10 @@ function findChanged({ basis: { source }, spend }: PlanInput): Map<string, Uint8
   for (let shard = 0; shard < shardCount(source); shard += 1) {
     if (isKept(source, shard)) continue;
     spend(COST.compare);
-    for (const name of changedNames(source, shard)) changed.set(apexKey(name), name);
+    for (const name of changedNames(source, shard)) {
+      spend(COST.differ);
+      changed.set(apexKey(name), name);
+    }
     if (changed.size > most) return null;
   }
   return changed;
