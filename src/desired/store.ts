@@ -7,12 +7,13 @@
  *   S1  Services get the rows from the file, not from the writer. So a change of this server, one of
  *       another server and one that was missed during a restart all take the same way.
  */
-import { setTimeout as pause } from "node:timers/promises";
+
 import { reasonOf } from "../base/reason.ts";
 import { EMPTY_HEAD, type LocalHead } from "../store/database.ts";
 import type { Lag, Progress, Unserved } from "../store/progress.ts";
 import { openServedStore, type StoreReader } from "../store/reader.ts";
 import { horizonOf, type Row, type Transaction } from "../store/transaction.ts";
+import { attempts } from "../system/attempts.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Joining } from "./joining.ts";
 import type { ControlTransfer } from "./transfer.ts";
@@ -172,8 +173,7 @@ async function commit<T>(
   prepare: () => Prepared<T> | Promise<Prepared<T>>,
   catchUp: () => number,
 ): Promise<Committed<T>> {
-  const until = performance.now() + CONFLICTS_MS_MAX;
-  for (let tries = 0; performance.now() < until; tries += 1) {
+  for await (const _ of attempts({ ms: CONFLICTS_MS_MAX })) {
     await store({ method: "confirm" });
     const base = catchUp();
     const prepared = await prepare();
@@ -185,8 +185,6 @@ async function commit<T>(
       const change = { version: result.version, scopes };
       return { ...result, unserved: await store({ method: "served", change }) };
     }
-    // Writers that keep meeting each other spread out.
-    await pause(Math.random() * Math.min(2 ** tries, 100));
   }
   return { kind: "unavailable", reason: "other changes were faster every time: try again" };
 }

@@ -12,6 +12,7 @@
  *       others at the same name. Copies of wildcard records are removed with the last challenge
  *       that needs them. For that, each change reads all challenges of its zone.
  */
+
 import { setTimeout as pause } from "node:timers/promises";
 import { reasonOf } from "../../base/reason.ts";
 import { CHALLENGE_LABEL, challengeName } from "../../control/challenge-name.ts";
@@ -24,6 +25,7 @@ import { createTurns } from "../../http/turns.ts";
 import { servingOf } from "../../store/progress.ts";
 import type { Write } from "../../store/transaction.ts";
 import { zoneScope } from "../../store/zone-rows.ts";
+import { attempts } from "../../system/attempts.ts";
 import { currentRoot } from "../../table/publish.ts";
 import {
   CHALLENGE_SCOPE,
@@ -240,7 +242,7 @@ function untilDecided(c: Challenges, zone: string, attempt: Attempt): Promise<Ch
   const { services } = c.host;
   return c.inTurn(zone, async () => {
     const until = performance.now() + CONFLICTS_MS_MAX;
-    for (let tries = 1; performance.now() < until; tries += 1) {
+    for await (const _ of attempts({ ms: CONFLICTS_MS_MAX })) {
       const version = await catchUp(c);
       // The place of a challenge is read from the table, which must have what those rows have added.
       const made = { version, scopes: [zoneScope(zone)] };
@@ -248,7 +250,6 @@ function untilDecided(c: Challenges, zone: string, attempt: Attempt): Promise<Ch
       while (lags() && performance.now() < until) await pause(POLL_MS);
       const reply = await attempt(version);
       if (reply !== null) return reply;
-      await pause(Math.random() * Math.min(2 ** tries, 100));
     }
     throw new Error("other changes were faster every time: try again");
   });

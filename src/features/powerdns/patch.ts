@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 /** PATCH of a zone: replaces and deletes RRsets, all of them or none. */
-import { setTimeout as pause } from "node:timers/promises";
+
 import { nameFromText } from "../../dns/names.ts";
 import type { Reply } from "../../http/problem.ts";
 import { finishInSlices } from "../../http/work-queue.ts";
+import { attempts } from "../../system/attempts.ts";
 import { type Call, zoneOf } from "./call.ts";
 import { listAt, Refusal } from "./fields.ts";
 import { auditedEdits, planEdits } from "./plan.ts";
@@ -21,7 +22,8 @@ export async function changeRecords(call: Call): Promise<Reply> {
   const edits = await finishInSlices(readEdits(rrsets, nameFromText(zone)!, false));
   call.audited["rrsets"] = auditedEdits(edits);
   if (edits.length === 0) return NO_CONTENT;
-  for (let tries = 0; tries < TRIES_MAX; tries += 1) {
+  for await (const _ of attempts({ count: TRIES_MAX })) {
+    host.store.poll();
     const { sets, also, steered } = await planEdits(call, zone, edits, false);
     const done = await zones.changeRecords(zone, {
       serial: null,
@@ -38,8 +40,6 @@ export async function changeRecords(call: Call): Promise<Reply> {
       return { ...NO_CONTENT, headers };
     }
     if (!done.isOutdated) throw new Refusal(done.reason, done.outcome === "refused" ? 422 : 503);
-    await pause(Math.random() * Math.min(2 ** tries, 100));
-    host.store.poll();
   }
   throw new Refusal("Other changes were faster every time. Try again.", 503);
 }

@@ -5,6 +5,7 @@ import { reflattenedZones } from "../../desired/wanted-transfers.ts";
 import type { Host } from "../../host/service.ts";
 import { createTurns } from "../../http/turns.ts";
 import { namesAt } from "../../resource/steered-names.ts";
+import { attempts } from "../../system/attempts.ts";
 import { service as impact } from "../impact/service.ts";
 import { runTrial, trialJob } from "./dry-run.ts";
 import { setsInTheWay } from "./fit.ts";
@@ -159,7 +160,7 @@ async function commitReplacing(
   prepare: Prepare,
 ): Promise<Changed | Refused> {
   const owners = new Set(changes.flatMap(({ kind, id }) => (kind === "names" ? id : [])));
-  for (let tries = 0; tries < TRIES_MAX; tries += 1) {
+  for await (const _ of attempts({ count: TRIES_MAX })) {
     host.store.poll();
     const prepared = prepare();
     if ("refusal" in prepared) return prepared;

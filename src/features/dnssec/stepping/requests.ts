@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The changes of a zone's key state that an operator asks for. Any signer makes them. */
+
 import type { Fault } from "../../../base/faults.ts";
 import type { KeyPair } from "../../../keys/key-pair.ts";
 import { type Rollover, rolloverRefusal } from "../../../sign/key-rollovers.ts";
@@ -11,6 +12,7 @@ import {
   withConfirmation,
 } from "../../../sign/key-steps.ts";
 import { decodeKeyState, keyRowWrite } from "../../../store/key-rows.ts";
+import { attempts } from "../../../system/attempts.ts";
 import { baseOf, type Outcome, submit } from "./context.ts";
 import {
   addKeys,
@@ -35,7 +37,7 @@ const unsigned = (apex: string): string => `${apex} has no keys`;
 
 export async function changeState(t: Tools, apex: string, change: Change): Promise<Outcome> {
   const { host, book } = t.s;
-  for (let tries = 0; tries < TRIES; tries += 1) {
+  for await (const _ of attempts({ count: TRIES })) {
     await host.transfer.store({ method: "confirm" });
     host.store.poll();
     const [base, state] = [baseOf(host), book.states.get(apex) ?? book.trouble()];
