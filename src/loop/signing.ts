@@ -58,6 +58,9 @@ export interface FirstKeys {
   readonly areAwaited: Jobs["awaitsKeys"];
   /** Why this machine cannot keep those of a zone of the configuration. */
   readonly whyUnsaved: () => Fault | null;
+  /** Zones that were awaited in vain since `forgetMissed`, and still have no keys. */
+  readonly missed: () => readonly string[];
+  readonly forgetMissed: () => void;
 }
 
 export interface Signing {
@@ -172,7 +175,7 @@ export function createSigning(options: SigningOptions): SigningStage {
   const s: State = {
     ...options,
     orderOf: () => ({ kind: "plain" }),
-    keys: { areAwaited: () => false, whyUnsaved: () => null },
+    keys: { areAwaited: () => false, whyUnsaved: () => null, missed: () => [], forgetMissed() {} },
     works: new Map(),
     queue: new Set(),
     later: new Set(),
@@ -195,7 +198,12 @@ export function createSigning(options: SigningOptions): SigningStage {
     signaturesMade: () => s.signaturesMade,
     onFault: (listener) => void s.faultListeners.push(listener),
     use: (orderOf, keys = s.keys) => void Object.assign(s, { orderOf, keys }),
-    keys: { areAwaited: (apex) => s.keys.areAwaited(apex), whyUnsaved: () => s.keys.whyUnsaved() },
+    keys: {
+      areAwaited: (apex) => s.keys.areAwaited(apex),
+      whyUnsaved: () => s.keys.whyUnsaved(),
+      missed: () => s.keys.missed(),
+      forgetMissed: () => s.keys.forgetMissed(),
+    },
     changed: (apexes) => retry(s, apexes),
     factsOf: table.factsOf,
     sourceSerial: (apex) => sourceSerial(s, apex),

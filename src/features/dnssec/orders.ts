@@ -52,6 +52,8 @@ export interface Orders {
   isLate(apex: string): boolean;
   /** O6 */
   awaitsKeys(apex?: string): boolean;
+  /** O6: the zones whose keys have not come in that time. Whoever has reported them clears it. */
+  readonly missed: Set<string>;
   /** The zone is gone, or is not to be signed any more. */
   forget(apex: string): void;
 }
@@ -69,6 +71,7 @@ export function createOrders(sources: OrderSources): Orders {
   const late = new Set<string>();
   /** O6: until when, the earliest first. */
   const expected = new Map<string, number>();
+  const missed = new Set<string>();
   const waitOr = ({ apex, isFromApi }: Zone, otherwise: SigningOrder): SigningOrder => {
     if (late.has(apex)) return otherwise;
     if (waiting.has(apex)) return WAIT;
@@ -79,6 +82,7 @@ export function createOrders(sources: OrderSources): Orders {
   };
   const forget = (apex: string): void => {
     expected.delete(apex);
+    missed.delete(apex);
     waiting.delete(apex);
     late.delete(apex);
   };
@@ -116,6 +120,7 @@ export function createOrders(sources: OrderSources): Orders {
       for (const [apex, until] of expected) {
         if (now() < until) break;
         expected.delete(apex);
+        missed.add(apex);
       }
       const ended: string[] = [];
       for (const [apex, since] of waiting) {
@@ -126,6 +131,7 @@ export function createOrders(sources: OrderSources): Orders {
       }
       return ended;
     },
+    missed,
     isLate: (apex) => late.has(apex),
     awaitsKeys: (apex) => (apex === undefined ? expected.size > 0 : expected.has(apex)),
     forget,

@@ -71,6 +71,8 @@ export const service = defineService("dnssec", (host): DnssecService => {
   signing.use(orderOf, {
     areAwaited: (apex) => dnssec?.orders.awaitsKeys(apex) === true,
     whyUnsaved: () => dnssec?.stepper.unsavedKey() ?? null,
+    missed: () => [...(dnssec?.orders.missed ?? [])],
+    forgetMissed: () => dnssec?.orders.missed.clear(),
   });
   openIf(
     signing.signedAtStart.size > 0 || hasRows(host) || existsSync(join(host.stateFolder, NAME)),

@@ -10,6 +10,7 @@
  *       or for publication.
  *   E2  Faults of secondary zones and of the machine's own files are not faults of a revision.
  */
+
 import { errorsOf, type Fault } from "../../../base/faults.ts";
 import { sameValue } from "../../../base/same-value.ts";
 import { isStagedId } from "../../../base/staged-id.ts";
@@ -17,6 +18,7 @@ import { sharedCredentialFiles } from "../../../config/load.ts";
 import { localForcedOf } from "../../../control/forced.ts";
 import { faultLine } from "../../../desired/unserved-text.ts";
 import type { Loop } from "../../../loop/loop.ts";
+import type { FirstKeys } from "../../../loop/signing.ts";
 import { lackOf } from "../../../reconcile/serving.ts";
 import type { CoreView, ZoneRecord } from "../../../reconcile/state.ts";
 import type { ConfigurationState } from "../../../reload/configuration.ts";
@@ -82,8 +84,8 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     const isReceived = parts.signedZones?.isCurrent() ?? true;
     const unreceived = parts.signedZones?.warnings() ?? [];
     const awaitsKeys = loop.serving.awaitsKeys();
-    const unsaved = loop.signing.keys.whyUnsaved();
-    const texts = JSON.stringify([added, unreceived, awaitsKeys, unsaved]);
+    const keyless = keylessLines(loop.signing.keys);
+    const texts = JSON.stringify([added, unreceived, awaitsKeys, keyless]);
     const ofServices = [storeVersion, offsetMs, expiring, strategies, texts, isReceived];
     const present = [wanted, ...ofServices, ...inputsOf(state, loop)];
     if (present.every((one, i) => one === seen[i])) return;
@@ -95,7 +97,7 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
     // The other report goes out meanwhile: by it the signer is chosen that makes the keys.
     const isOnItsWay = awaitsKeys || (!isReceived && unreceived.length === 0);
     const isOpen = state.isHeld || isOnItsWay || (revision === wanted && awaitsRevision(core));
-    const late = [...(isReceived ? [] : unreceived), ...(unsaved ? [faultLine(unsaved)] : [])];
+    const late = [...(isReceived ? [] : unreceived), ...keyless];
     if (wanted > 0 && !isOpen) post({ kind: "loaded", ...loadedOf(wanted, state, core, late) });
     if (!isOpen && isReceived && state.isConfigured) settled = revision;
     const isCompared = revision > 0 && state.isConfigured;
@@ -110,6 +112,8 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
   };
   return {
     async load(revision) {
+      // A zone that got no keys with an earlier revision is no fault of this one.
+      if (revision !== wanted) loop.signing.keys.forgetMissed();
       wanted = revision;
       loading += 1;
       await reload().finally(() => {
@@ -125,6 +129,14 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
       if (performance.now() >= nextCheckAt) check();
     },
   };
+}
+
+function keylessLines({ whyUnsaved, missed }: FirstKeys): readonly string[] {
+  const unsaved = whyUnsaved();
+  if (unsaved !== null) return [faultLine(unsaved)];
+  const [first, ...more] = missed();
+  const zones = more.length === 0 ? `${first} has` : `${first} and ${more.length} more zones have`;
+  return first === undefined ? [] : [`${zones} no keys yet: see azimuth dnssec status`];
 }
 
 const storePart = (storeVersion: number | null) => (storeVersion ? { storeVersion } : {});

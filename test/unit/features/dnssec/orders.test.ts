@@ -135,6 +135,7 @@ test("a zone that got no keys prolongs no later wait, and one of the API holds u
   orders.of(ZONE);
   world.ms = KEYS_PATIENCE_MS;
   orders.overdue();
+  assert.deepEqual([...orders.missed], [ZONE.apex]);
   const later = { ...ZONE, apex: "later.example." };
   orders.of(later);
   orders.of({ ...ZONE, apex: "api.example.", isFromApi: true });

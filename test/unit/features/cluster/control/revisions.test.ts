@@ -37,7 +37,7 @@ function openServer(t: TestContext) {
     credentialFaults: none,
     unapplied: [],
   };
-  const jobs = { count: 0, awaitsKeys: false };
+  const jobs = { count: 0, awaitsKeys: false, missed: [] as string[] };
   const news: ClusterReport[] = [];
   const parts = {
     storeVersion: (): number | null => 0,
@@ -46,7 +46,13 @@ function openServer(t: TestContext) {
     loop: {
       core,
       last,
-      signing: { keys: { whyUnsaved: () => null } },
+      signing: {
+        keys: {
+          whyUnsaved: () => null,
+          missed: () => jobs.missed,
+          forgetMissed: () => jobs.missed.splice(0),
+        },
+      },
       serving: createServingView(core, {
         isRunning: () => jobs.count > 0,
         awaitsKeys: () => jobs.awaitsKeys,
@@ -116,6 +122,18 @@ test("E1: a revision waits for late keys, and the server reports itself meanwhil
   jobs.awaitsKeys = false;
   pass(250);
   assert.deepEqual([reports(), revisions.settled()], [["7 true 0"], 7]);
+});
+
+test("E1: keys that do not come fail their revision, and no later one", async (t) => {
+  const { revisions, jobs, state, pass, reports } = openServer(t);
+  jobs.awaitsKeys = true;
+  await revisions.load(7);
+  Object.assign(jobs, { awaitsKeys: false, missed: ["example.org."] });
+  pass(250);
+  assert.equal(reports().at(-1), "7 true 1");
+  state.loaded.revision = 8;
+  await revisions.load(8);
+  assert.equal(reports().at(-1), "8 true 0");
 });
 
 test("E1: a revision whose zone still lacks its keys is not reported as served", async (t) => {
