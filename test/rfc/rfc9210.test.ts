@@ -75,7 +75,7 @@ test("§4.2  idle connections are given less time when few are left", async (t) 
   const thread = await startStreamThread(t, { connectionsMax: 1, idleMs: 20_000 });
   const stream = await asked(thread.tcp[0]!);
   await stream.closed;
-  assert.equal(thread.counted(COUNTER_TCP_TIMED_OUT), 1);
+  await until("it is counted", () => thread.counted(COUNTER_TCP_TIMED_OUT) === 1);
   assert.equal(other.socket.destroyed, false);
 });
 
