@@ -25,7 +25,7 @@ import type { DesiredState } from "../resource/types.ts";
 import { indexEndpoints } from "../steer/endpoints.ts";
 import { countAnswers } from "./answers.ts";
 import { inheritStates } from "./delays.ts";
-import { recallTargets } from "./earlier.ts";
+import { recallTargets, replacingDown } from "./earlier.ts";
 import { noteEffect, type SteeringEffect, type TransitionNote } from "./effect.ts";
 import type {
   Forced,
@@ -208,7 +208,7 @@ function takeWanted(
   core.delays = inheritStates(core.delays, core.endpoints);
   core.returns = new Map(inheritStates(core.returns, core.endpoints));
   core.targets = next.plan;
-  return new Map(beliefs);
+  return new Map([...replacingDown(core, core.tracks, now), ...beliefs]);
 }
 
 /** probe-what-serves: has everything asked that is wanted or serves, and forgets what was known of others. */

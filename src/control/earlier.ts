@@ -61,23 +61,32 @@ export function recallTargets(
   core.earlierPlaces = new Map(
     earlier.flatMap(({ target, places }) => (places === undefined ? [] : [[target, places]])),
   );
-  const stillDown: Track = {
-    ...newTrack(now),
-    status: "down",
-    reason: "down before the server started",
-    seenAt: now,
-    fallen: true,
-    provisional: true,
-  };
+  const reason = "down before the server started";
   const tracks = new Map<string, Track>();
-  const wanted = new Set(core.targets.targets.map(({ key }) => key));
-  const replaced = new Set<string>();
   for (const { target, down, recoveredAt } of earlier) {
-    tracks.set(target, { ...(down ? stillDown : newTrack(now)), recoveredAt });
-    if (down && !wanted.has(target)) replaced.add(askedPart(target));
+    tracks.set(target, { ...(down ? stillDown(reason, now) : newTrack(now)), recoveredAt });
   }
-  for (const key of replaced.size === 0 ? [] : wanted) {
-    if (!tracks.has(key) && replaced.has(askedPart(key))) tracks.set(key, stillDown);
+  return new Map([...tracks, ...replacingDown(core, tracks, now)]);
+}
+
+function stillDown(reason: string, now: number): Track {
+  return { ...newTrack(now), status: "down", reason, seenAt: now, fallen: true, provisional: true };
+}
+
+/** E1: the tracks of wanted targets that take the place of one that is down among `known`. */
+export function replacingDown(
+  { targets: { targets } }: SteeringCore,
+  known: ReadonlyMap<string, Track>,
+  now: number,
+): ReadonlyMap<string, Track> {
+  const down = new Map(known.entries().filter(([, track]) => wasDown(track)));
+  if (down.size === 0) return down;
+  for (const { key } of targets) down.delete(key);
+  const reasons = new Map(down.entries().map(([key, { reason }]) => [askedPart(key), reason]));
+  const tracks = new Map<string, Track>();
+  for (const { key } of reasons.size === 0 ? [] : targets) {
+    const reason = known.has(key) ? undefined : reasons.get(askedPart(key));
+    if (reason !== undefined) tracks.set(key, stillDown(reason, now));
   }
   return tracks;
 }

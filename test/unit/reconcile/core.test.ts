@@ -188,6 +188,22 @@ test("saved-table-follows: a saved table follows verdicts while everything else 
   }
 });
 
+test("an endpoint that is down stays so under another name and with another probe", (t) => {
+  const { folder } = createFolder(t);
+  const text = CONFIG.replace("kind: tcp,", "kind: http, path: /a,");
+  const core = createCore();
+  drive(core, configured(desiredState(folder, text)));
+  const [first, second] = outcomes(core, false, 1);
+  step(core, { kind: "probe-reported", now: 1, outcomes: [first!, { ...second!, passed: true }] });
+  drive(core, { kind: "tick", now: 2 });
+  const edited = text.replace("/a,", "/b,").replace("fra1", "fra01");
+  drive(core, configured(desiredState(folder, edited), 3));
+  assert.equal(core.verdicts[0]!.status, "down");
+  step(core, { kind: "probe-reported", now: 4, outcomes: outcomes(core, true, 4) });
+  drive(core, { kind: "tick", now: 5 });
+  assert.equal(core.verdicts[0]!.status, "up");
+});
+
 test("plans-keep-numbers: plans in force keep their endpoint numbers until the next publication", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
