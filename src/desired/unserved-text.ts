@@ -13,7 +13,7 @@ export const STILL_COMPILING =
 export function refusedText(hasLastGood: boolean): string {
   return hasLastGood
     ? "the configuration was refused, and the last good one is used"
-    : "the configuration was refused and there is no last good one: only the saved table is served, without probes and transfers";
+    : "the configuration was refused and there is no last good one: only the saved table is served, without transfers";
 }
 
 /** `file:line:column severity CODE detail`, on one line. */

@@ -13,6 +13,7 @@ import type { MessagePort } from "node:worker_threads";
 import { createSteeringCore, stepSteering } from "../control/core.ts";
 import type { NoteEffect } from "../control/effect.ts";
 import type { SteeringEvent } from "../control/event.ts";
+import { probedHere } from "../control/following.ts";
 import { plansOf } from "../control/plan-contents.ts";
 import { type SteeringCore, steeringRules } from "../control/state.ts";
 import type { PlanLayout } from "../dataplane/plan-layout.ts";
@@ -225,7 +226,7 @@ function passProber({ port: to }: FailoverChannel, port: MessagePort): void {
 
 /** The thread may have died between two words, or before it could report what it had written. */
 function takeBack(link: Link): void {
-  const { core, writer, node, now, onWritten } = link.options;
+  const { core, writer, node, now, onWritten, post } = link.options;
   link.channel = null;
   link.runner = openRunner(link.options, () => link);
   writer.written.clear();
@@ -233,6 +234,7 @@ function takeBack(link: Link): void {
   const news = [...link.clusterNews.values()].flatMap((one) => eventOf(node, one, now()) ?? []);
   link.clusterNews.clear();
   for (const event of [...news, { kind: "tick", now: now() } as const]) replay(link, event);
+  if (probedHere(core).length > 0) post({ kind: "probes" });
   if (core.policies.size === 0) return;
   putPlans(writer, writer.layout, plansOf(core));
   onWritten(0);

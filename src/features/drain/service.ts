@@ -318,6 +318,8 @@ function resume(
 ): ForcedReply {
   const { core } = loop;
   const name = subjectText(subject);
+  // All delays are replaced, so this thread must have what the failover thread has seen.
+  loop.feed({ kind: "tick", now: now() });
   const waiting = waitingOf(served(core), subject);
   const delays = resumeEndpoints(served(core).delays, waiting, now());
   const preview = previewForced(core, core.forced, now(), delays);
