@@ -120,7 +120,7 @@ function openWorld(t: TestContext, cluster: Cluster, pushTo: readonly string[]) 
     until(
       "all give the same answers",
       async () => {
-        // Rarely, so that these queries count for little.
+        // Rarely, since these queries count as demand.
         await pause(2000);
         const all = names.map(
           async (name) => (await answers(name, "DE")) + (await answers(name, "BE")),
@@ -154,8 +154,8 @@ test("over Raft, with a relay: one estimate, also after the loss and the return 
   await cluster.until("ns1", ({ trouble }) => trouble === "");
   await configure(cluster);
   const first = await estimator(all);
+  // No `alike` yet: its queries double those of a step, and would be taken for a crowd during the takeover.
   await settled();
-  await alike(all);
 
   const rest = all.filter((name) => name !== first);
   world.germany = rest[0]!;
