@@ -38,6 +38,10 @@ export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Wa
   const dirty = new Set<string>();
   let worseAt = Infinity;
   let failures = 0;
+  const startedAt = Math.floor(nowSecs());
+  /** Keys are made before the first look, and may need the operator by then. */
+  const isNews = ({ state }: ZoneFacts, { condition, hasAction }: Standing): boolean =>
+    condition !== "ok" || (hasAction && isKeyState(state) && state.since >= startedAt);
 
   const look = (apex: string, now: number): void => {
     const [known, before] = [factsOf(apex), zones.get(apex)];
@@ -49,7 +53,7 @@ export function createWatch({ factsOf, nowSecs, transitions }: WatchOptions): Wa
     if (!["", KEYS_LATE, before?.cause].includes(standing.cause)) failures += 1;
     worseAt = Math.min(worseAt, standing.worseAt);
     const [from, to] = [before === undefined ? "unknown" : wordOf(before), wordOf(standing)];
-    if (from === to || (before === undefined && standing.condition === "ok")) return;
+    if (from === to || (before === undefined && !isNews(known, standing))) return;
     const reason = standing.problem || stepText(known, now);
     transitions.record({ atMs: Date.now(), kind: "dnssec", subject: apex, from, to, reason });
   };

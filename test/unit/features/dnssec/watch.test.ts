@@ -85,3 +85,14 @@ test("many zones cost nothing at a tick, and add no series", () => {
   );
   assert.equal(text.match(/zone="/g)?.length, 1);
 });
+
+test("a zone that needs its DS before the first look is announced, unless that was so before the start", () => {
+  const turnsWith = (since: number) => {
+    const { watch, world, transitions } = createWorld();
+    world.known = { ...world.known!, state: { ...STATE, phase: "steady", since } };
+    watch.changed(["other.example."]);
+    watch.update();
+    return transitions.list().map(({ to }) => to);
+  };
+  assert.deepEqual([turnsWith(NOW), turnsWith(NOW - 1)], [["awaiting-ds"], []]);
+});
