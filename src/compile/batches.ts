@@ -9,9 +9,10 @@
 import type { ReceivedText } from "../dataplane/transfer-link.ts";
 import type { Zone } from "../resource/types.ts";
 import { sizeOf } from "../system/file.ts";
+import type { PackedZone } from "../table/packed-zone.ts";
 import type { ReceivedValue } from "../zone/received.ts";
 import { HELPER_SIZE_MIN } from "./pool.ts";
-import type { ZoneResult } from "./zone.ts";
+import type { ZoneJob, ZoneResult } from "./zone.ts";
 
 /** A batch of small zones ends at this many files or octets: enough to hide the cost of a job. */
 const BATCH_FILES_MAX = 64;
@@ -21,7 +22,7 @@ const BATCH_OCTETS_MAX = 512 * 1024;
 export const MANY_ZONES = BATCH_FILES_MAX;
 
 /**
- * So many octets, in zones of such a size on average, are worth another thread (T1 of pool.ts). A
+ * So many octets, in zones of such a size on average, are worth another thread (pool.ts). A
  * zone of the second size takes compilers twice as long as an empty one.
  */
 const GROW_OCTETS_MIN = 8 * 1024 * 1024;
@@ -40,34 +41,45 @@ export interface TextCheck {
   readonly done: (result: ZoneResult) => void;
 }
 
+/** The result of a zone, compiled by itself or in a pack. */
+export interface CompiledZone extends Omit<ZoneResult, "built" | "recordCount" | "source"> {
+  readonly built: ZoneResult["built"] | PackedZone;
+}
+
+export interface Build {
+  readonly zone: Wanted;
+  /** `result` is null if it was interrupted. `job` is given if the zone had one of its own. */
+  readonly done: (result: CompiledZone | null, job?: ZoneJob) => void;
+}
+
 /** Zones that are compiled one after the other by one thread. */
-export interface Batch {
-  readonly zones: readonly Wanted[];
+export interface Batch<T = Build> {
+  readonly builds: readonly T[];
   /** Octets of their files. */
   readonly size: number;
-  /** One of them is worth a helper (J6 of compilers.ts). */
+  /** One of them is worth a second thread. */
   readonly isLarge: boolean;
 }
 
-export function* batches(all: readonly Wanted[]): Generator<Batch> {
-  let batch = { zones: [] as Wanted[], size: 0, isLarge: false };
-  for (const zone of all) {
-    const text = textOf(zone);
-    const size = typeof text === "string" && !zone.isFromStore ? sizeOf(text) : text.length;
-    batch.zones.push(zone);
+export function* batches<T extends Pick<Build, "zone">>(all: Iterable<T>): Generator<Batch<T>> {
+  let batch = { builds: [] as T[], size: 0, isLarge: false };
+  for (const build of all) {
+    const text = textOf(build.zone);
+    const size = typeof text === "string" && !build.zone.isFromStore ? sizeOf(text) : text.length;
+    batch.builds.push(build);
     batch.size += size;
     batch.isLarge ||= size >= HELPER_SIZE_MIN;
-    if (batch.zones.length < BATCH_FILES_MAX && batch.size < BATCH_OCTETS_MAX) continue;
+    if (batch.builds.length < BATCH_FILES_MAX && batch.size < BATCH_OCTETS_MAX) continue;
     yield batch;
-    batch = { zones: [], size: 0, isLarge: false };
+    batch = { builds: [], size: 0, isLarge: false };
   }
-  if (batch.zones.length > 0) yield batch;
+  if (batch.builds.length > 0) yield batch;
 }
 
 /** Whether zones are one batch of so many octets at most. */
 export function isOneBatch(zones: readonly Zone[], sizeMax: number): boolean {
   // No more than two are looked at.
-  const [first, second] = batches(zones);
+  const [first, second] = batches(zones.values().map((zone) => ({ zone })));
   return second === undefined && (first?.size ?? 0) <= sizeMax;
 }
 

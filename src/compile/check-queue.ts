@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Passes received texts on to be checked (J7 of compilers.ts). A job for each small zone would cost far
+ * Passes received texts on to be checked. A job for each small zone would cost far
  * more than its check, so those that come while the compilers work are gathered.
  */
 import type { ReceivedText } from "../dataplane/transfer-link.ts";

@@ -5,7 +5,7 @@
  *
  * Invariants
  *   P1  A result is used only if the text, the settings and the version in force are still those of the
- *       check (J2 of compilers.ts). Otherwise the zone is compiled like any other.
+ *       check. Otherwise the zone is compiled like any other.
  *   P2  A result that is not used within KEEP_MS is dropped: its file has not replaced that of the zone.
  *   P3  The records of a transfer are taken out of their job after the check. The listener of a closed
  *       port may hold that job beyond the next collection, and an idle thread has no other.
@@ -26,6 +26,7 @@ export interface CheckedZones {
   keep(job: ZoneJob, result: ZoneResult): void;
   /** The result for a zone whose file is the text that was checked; null if there is none. */
   take(zone: Zone, inForce: () => ZoneInForce | null): ZoneResult | null;
+  has(apex: string): boolean;
   close(): void;
 }
 
@@ -65,6 +66,7 @@ export function createCheckedZones(): CheckedZones {
       const files = [{ file: zone.file, stamp }, ...others];
       return isMeant ? { ...one.result, files } : null;
     },
+    has: (apex) => cache.has(apex),
     close() {
       for (const apex of [...cache.keys()]) drop(apex);
     },

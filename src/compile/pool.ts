@@ -5,12 +5,13 @@
  * compilers.ts then takes that pool.
  *
  * Invariants
- *   T1  One thread does all that is small. Each other one takes 20 MiB and a second of processor time
- *       until it is quick, and small zones take the control thread, which publishes them, as long.
- *   T2  A thread without work ends, the last one, too: edits are rare, and the next one starts another.
+ *   one-thread     One thread does all that is small. Each other one takes 20 MiB and a second of processor time
+ *                  until it is quick, and small zones take the control thread, which publishes them, as long.
+ *   idle-ends      A thread without work ends, the last one, too: edits are rare, and the next one starts another.
+ *   spare-thread   An urgent job does not wait for long ones. It gets a thread of a second pool.
  *
- * piscina has no interface to resize a pool. For T1 and T2 this file changes `options` of a running
- * pool, and sends an empty job to apply them. So its version is pinned: the tests of T1 and T2 fail
+ * piscina has no interface to resize a pool. So this file changes `options` of a running
+ * pool, and sends an empty job to apply them. Its version is pinned: the tests of this file fail
  * when a new one ignores these changes.
  */
 import { createRequire } from "node:module";
@@ -57,23 +58,61 @@ export function begunPool(entry: URL): Piscina | null {
   return pool;
 }
 
-/** A pool that is made when it is needed: its library has twenty files, and most servers need none. */
-export interface LazyPool {
-  /** Null before. */
-  readonly made: Piscina | null;
-  get(): Piscina;
+export interface Task {
+  /** It takes long, and has use for all threads. */
+  readonly isLarge?: boolean;
+  readonly isUrgent?: boolean;
 }
 
-/** The pool that was begun for `entry`, else one that is made later. */
-export function lazyPool(entry: URL): LazyPool {
-  let made = begunPool(entry);
+export interface Pools {
+  run<T>(task: Task, work: (pool: Piscina) => Promise<T>): Promise<T>;
+  /** Starts the threads for a large zone ahead of its job. */
+  warmUp(): void;
+  isBusy(): boolean;
+  hasThreads(): boolean;
+  /** A new job might have to wait for long. */
+  isOccupied(): boolean;
+  close(): Promise<void>;
+}
+
+interface Slot {
+  pool: Piscina | null;
+  readonly tasks: Set<{ readonly longFrom: number }>;
+}
+
+/** Each pool is made when it is needed: its library has twenty files, and most servers need none. */
+export function createPools(entry: URL): Pools {
+  const main: Slot = { pool: begunPool(entry), tasks: new Set() };
+  const spare: Slot = { pool: null, tasks: new Set() };
+  const isOccupied = () => main.tasks.values().some((one) => one.longFrom <= performance.now());
+  const run: Pools["run"] = async ({ isLarge = false, isUrgent = false }, work) => {
+    const slot = isUrgent && !isLarge && isOccupied() ? spare : main;
+    const pool = (slot.pool ??= createPool(entry));
+    const task = { longFrom: isLarge ? 0 : performance.now() + GROW_AFTER_MS };
+    slot.tasks.add(task);
+    try {
+      wakePool(pool, isLarge);
+      const result = work(pool);
+      if (isUrgent) growLater(pool);
+      return await result;
+    } finally {
+      slot.tasks.delete(task);
+      if (slot.tasks.size === 0) restPool(slot.pool);
+    }
+  };
   return {
-    get made() {
-      return made;
+    run,
+    isOccupied,
+    warmUp() {
+      for (const _ of ["leader", "helper"])
+        run({ isLarge: true }, (pool) => pool.run(null, { name: "nothing" })).catch(() => {});
     },
-    get() {
-      made ??= createPool(entry);
-      return made;
+    isBusy: () => main.tasks.size + spare.tasks.size > 0,
+    hasThreads: () => (main.pool?.threads.length ?? 0) > 0,
+    async close() {
+      const pools = [main.pool, spare.pool];
+      main.pool = spare.pool = null;
+      await Promise.all(pools.map((pool) => pool?.destroy()));
     },
   };
 }
@@ -97,7 +136,7 @@ export function createPool(
   // A job rejects when its thread dies. An idle thread has no job; without a listener its death
   // would end the control thread.
   pool.on("error", () => {});
-  // T2: the first thread is running, and ends if no job comes.
+  // idle-ends: the first thread is running, and ends if no job comes.
   pool.options.minThreads = 0;
   return pool;
 }
@@ -116,12 +155,6 @@ export function growPool(pool: Piscina): void {
   if (pool.options.maxThreads === THREADS) return;
   pool.options.maxThreads = THREADS;
   if (pool.queueSize > 0) nudge(pool);
-}
-
-/** Starts the threads for a large zone ahead of its job. Resolves when they are up, or have failed. */
-export function startThreads(pool: Piscina): Promise<unknown> {
-  wakePool(pool, true);
-  return Promise.allSettled([0, 1].map(() => pool.run(null, { name: "nothing" })));
 }
 
 /** Neither leader nor helper may wait for the other for ever (shared-work.ts W4). */
@@ -145,7 +178,7 @@ export function growLater(pool: Piscina): void {
   growTimers.set(pool, setTimeout(() => growPool(pool), GROW_AFTER_MS).unref());
 }
 
-/** All jobs are done: each thread may end (T2), and one alone begins next time (T1). */
+/** All jobs are done: each thread may end, and one alone begins next time. */
 export function restPool(pool: Piscina | null): void {
   if (pool === null) return;
   pool.options.minThreads = 0;

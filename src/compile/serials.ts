@@ -9,7 +9,7 @@
 import { type Fault, fault } from "../base/faults.ts";
 import { shardDigestsOf } from "../table/packed-zone.ts";
 import { serialNewer } from "../zone/serial.ts";
-import type { CompiledZone } from "./bulk.ts";
+import type { CompiledZone } from "./batches.ts";
 import type { FileStamp } from "./zone.ts";
 
 /** The version before: in force, or about to be. */

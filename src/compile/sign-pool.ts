@@ -4,13 +4,12 @@ import type { Piscina } from "piscina";
 import type { Fault } from "../base/faults.ts";
 import type { Result } from "../base/result.ts";
 import { trimMemory } from "../dataplane/spare-memory.ts";
-import { nameToText } from "../dns/names.ts";
 import { collectIfLarge } from "../system/garbage.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
 import { keptZone } from "../table/kept-zone.ts";
 import type { SignedFacts } from "../table/signed-facts.ts";
 import { sourceOf } from "../table/table-image.ts";
-import { callHelper, growLater, THREADS, wakePool } from "./pool.ts";
+import { callHelper, growLater, THREADS } from "./pool.ts";
 import { createWorkLinks, type WorkLink } from "./shared-work.ts";
 import type { Progress, SignJob } from "./sign-job.ts";
 
@@ -29,33 +28,29 @@ export interface SignAnswer {
 }
 
 /** Called at intervals while a job takes long. */
-export type OnProgress = (apex: string, percent: number) => void;
+export type OnProgress = (percent: number) => void;
 
 const PROGRESS_MS = 10_000;
 /** Fewer names, or signatures of steered answers, are signed before a second thread is up. */
 const HELPER_OWNERS_MIN = 4096;
 const HELPER_VARIANTS_MIN = 8192;
 
-/** `running` has the job meanwhile. */
 export async function signInPool(
   pool: Piscina,
-  running: Set<object>,
   job: SignJob,
-  onProgress?: OnProgress,
+  onProgress: OnProgress,
 ): Promise<Result<BuiltZone>> {
   const { inForce } = job;
   const source = job.source ?? keptZone({ ...inForce!, header: sourceOf(inForce!.header) });
-  const links = THREADS > 1 && isLarge(job, source) ? createWorkLinks() : null;
+  const links = THREADS > 1 && isLargeSigning(job) ? createWorkLinks() : null;
   const link = links?.leader ?? null;
   const progress = new Int32Array(new SharedArrayBuffer(8));
   const timer = setInterval(() => {
     const share = Atomics.load(progress, 0) / Math.max(1, Atomics.load(progress, 1));
-    onProgress?.(nameToText(source.apex), Math.floor(100 * share));
+    onProgress(Math.floor(100 * share));
   }, PROGRESS_MS).unref();
   const abort = new AbortController();
-  running.add(job);
   try {
-    wakePool(pool, links !== null);
     const task: SignTask = { job, link, progress };
     const transferList = link === null ? [] : [link.port];
     const signed = pool.run(task, { name: "sign", transferList, signal: abort.signal });
@@ -70,11 +65,12 @@ export async function signInPool(
     throw error;
   } finally {
     clearInterval(timer);
-    running.delete(job);
   }
 }
 
-function isLarge({ inForce }: SignJob, { ownerCount, policies }: BuiltZone): boolean {
+export function isLargeSigning({ inForce, source }: SignJob): boolean {
+  const { ownerCount } = source ?? sourceOf(inForce!.header);
+  const { policies } = source ?? inForce!;
   if (ownerCount >= HELPER_OWNERS_MIN) return true;
   const variants = inForce?.header.signing?.facts.variants;
   // Before its first signing the variants of a zone are not counted; one shard is one thread's.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * Puts a few changed steered names into a large zone that has rows in the store. Such a zone has no source
- * (J8 of compilers.ts), so what it was compiled with is kept here.
+ * (src/loop/edits.ts), so what it was compiled with is kept here.
  *
  * Invariant
  *   N1  The result is that of a whole compilation: it is made only while the files are as they were read,
@@ -20,8 +20,9 @@ import { steeringEdits, type ZoneInForce } from "./zone-source.ts";
 export type SettledBasis = (apex: string, owners: readonly Uint8Array[]) => ZoneBasis | null;
 
 export interface SteeringEditor {
-  /** Takes each result of a zone. `zone`: what it was compiled from, if that is known. */
-  keep(result: ZoneResult, zone?: Zone): void;
+  /** Takes each result of a zone; null forgets. */
+  keep(zone: Zone, result: ZoneResult | null): void;
+  has(apex: string): boolean;
   retain(isWanted: (apex: string) => boolean): void;
   /** Null if the zone has to be compiled as a whole. */
   edit(zone: Zone, inForce: () => ZoneInForce | null, settled: SettledBasis): ZoneResult | null;
@@ -43,10 +44,12 @@ export function createSteeringEditor(): SteeringEditor {
   /** From an edit until its result is kept. */
   const counted = new WeakMap<ZoneResult, Children>();
   return {
-    keep(result, zone) {
+    has: (apex) => kept.has(apex),
+    keep(zone, result) {
+      kept.delete(zone.apex);
+      if (result === null) return;
       const { apex, built, basis, faults, files, recordCount } = result;
-      kept.delete(apex);
-      if (!zone || !basis || !built || built.ownerCount < OWNERS_MIN || faults.length > 0) return;
+      if (!basis || !built || built.ownerCount < OWNERS_MIN || faults.length > 0) return;
       const children = counted.get(result) ?? { counts: null };
       kept.set(apex, { zone, files, recordCount, children, digests: built.shards.digests.slice() });
     },

@@ -114,6 +114,7 @@ export interface SourceEdit {
 export interface Sources {
   /** Keeps what came with a compiled zone; null forgets. */
   keep(apex: string, source: ZoneSource | null): void;
+  has(apex: string): boolean;
   /** Forgets all zones but these. */
   retain(isWanted: (apex: string) => boolean): void;
   /**
@@ -137,6 +138,7 @@ export function createSources(): Sources {
       if (source === null) sources.delete(apex);
       else sources.set(apex, source);
     },
+    has: (apex) => sources.has(apex),
     retain(isWanted) {
       for (const apex of [...sources.keys()]) if (!isWanted(apex)) sources.delete(apex);
     },

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Writes the findings of a compilation into the log, as far as the log is the place for them. */
 import { faults as catalogue, errorsFirst, type Fault } from "../base/faults.ts";
-import type { CompiledZone } from "../compile/bulk.ts";
+import type { CompiledZone } from "../compile/batches.ts";
 import type { Log } from "../telemetry/log.ts";
 
 /** A file of the wrong kind has a fault in every line; the log is not the place for all of them. */

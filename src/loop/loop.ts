@@ -3,70 +3,57 @@
  * Passes events to the core, and carries out its effects in a running server.
  *
  * Invariants
- *   I1  Events are handled one after the other. An effect that takes time returns its result as
- *       another event.
- *   I2  No effect can throw into the loop: a failure becomes a fault, a note or a log line.
- *   I3  After close() no event is handled, and a job that is interrupted by the end is not a fault.
+ *   one-by-one     Events are handled one after the other. An effect that takes time returns its result as an event.
+ *   no-throw       No effect can throw into the loop: a failure becomes a fault, a note or a log line.
+ *   closed-quiet   After close() no event is handled, and a job that is interrupted by the end is not a fault.
  */
 
+import { setTimeout as pause } from "node:timers/promises";
 import { isHidden } from "../base/alias-id.ts";
 import type { Fault } from "../base/faults.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
-import type { CompiledZone } from "../compile/bulk.ts";
+import { createCheckQueue } from "../compile/check-queue.ts";
 import { type Compilers, createCompilers } from "../compile/compilers.ts";
-import type { MapResult } from "../compile/map.ts";
-import { HELPER_SIZE_MIN } from "../compile/pool.ts";
-import { serialFaults } from "../compile/serials.ts";
-import { type FileStamp, QUICK_SIZE_MAX, stampOf } from "../compile/zone.ts";
+import type { MapJob } from "../compile/map.ts";
 import type { ZoneInForce } from "../compile/zone-source.ts";
 import type { NoteEffect } from "../control/effect.ts";
-import {
-  type Publisher,
-  publish,
-  reclaimAll,
-  releaseHold,
-  takeHold,
-} from "../dataplane/publisher.ts";
+import { reclaimAll } from "../dataplane/publisher.ts";
 import type { ReceivedText, ZoneBasis } from "../dataplane/transfer-link.ts";
-import { nameFromText } from "../dns/names.ts";
 import { createFailover, type Failover, type FailoverOptions } from "../failover/link.ts";
 import { createCore, step } from "../reconcile/core.ts";
-import type { ControlEffect, PublishEffect, SteeringChange } from "../reconcile/effect.ts";
-import type { ControlEvent, PublicationDone } from "../reconcile/event.ts";
+import type { ControlEffect, PublishEffect } from "../reconcile/effect.ts";
+import type { ControlEvent } from "../reconcile/event.ts";
+import { nextJob, type ZoneFacts } from "../reconcile/next-job.ts";
 import { createServingView, type ServingView } from "../reconcile/serving.ts";
-import { type ControlCore, type CoreView, isAwaited } from "../reconcile/state.ts";
-import { isSameZone } from "../reconcile/zone-table.ts";
+import { type CoreView } from "../reconcile/state.ts";
+import { apexOf } from "../resource/changes.ts";
 import { type PlaceOf, placeNowhere } from "../resource/place.ts";
 import { isSecondary } from "../resource/roles.ts";
 import type { Zone } from "../resource/types.ts";
 import type { KnownZone } from "../state/known-zones.ts";
 import { peekSavedZone } from "../state/saved-zone.ts";
-import { updatesFinder } from "../state/updates-file.ts";
 import { EMPTY_HEAD } from "../store/database.ts";
 import { openStoreReader } from "../store/reader.ts";
-import { sha256 } from "../system/digest.ts";
-import { buildSteering } from "../table/build-steering.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
-import { digestText } from "../table/digest.ts";
-import type { ReadyZone } from "../table/packed-zone.ts";
-import { currentEpoch, currentRoot } from "../table/publish.ts";
-import type { Log } from "../telemetry/log.ts";
-import type { Tracer } from "../telemetry/tracer.ts";
 import type { TransitionRing } from "../telemetry/transitions.ts";
 import type { ReceivedValue } from "../zone/received.ts";
 import { type Adviser, createAdviser } from "./advice.ts";
-import { createFilesRead, type FilesRead } from "./files-read.ts";
-import { logFaults, logOverridden } from "./log-faults.ts";
+import { createBases } from "./bases.ts";
+import { type Builds, createBuilds } from "./builds.ts";
+import { createEdits, type Edits } from "./edits.ts";
+import { createFilesRead } from "./files-read.ts";
+import { logFaults } from "./log-faults.ts";
+import { type LoopParts, reloadZone, type Surroundings, sourceInForce } from "./parts.ts";
+import { publishTable } from "./publish.ts";
+import { createQueue, type Runner } from "./queue.ts";
 import { createReceivedZones, type ReceivedStage, type ReceivedZones } from "./received-zones.ts";
-import { createServedRows, type ServedRows, type ServedRowsOptions } from "./served-rows.ts";
-import { createSigning, type Signing, type SigningStage, type Version } from "./signing.ts";
-import { signedTable, sourceInTable, versionBefore, zonesBeyond } from "./table-zones.ts";
+import { answerQuestions, createServedRows, retryEarly, type ServedRows } from "./served-rows.ts";
+import { createSigning, type Signing, type SigningStage } from "./signing.ts";
+import { signedTable } from "./table-zones.ts";
+import { awaitZones, type RowParts, rowFacts } from "./wanted-rows.ts";
 
-export interface Loop {
+export interface Loop extends Pick<LoopParts, "publisher" | "feed" | "filesRead" | "last"> {
   readonly core: CoreView;
-  readonly publisher: Publisher;
-  /** Hands one event to the core and carries out what it asks for. */
-  feed(event: ControlEvent): void;
   /** The rows of the store that zones are served with. */
   readonly rows: ServedRows;
   readonly signing: Signing;
@@ -81,24 +68,11 @@ export interface Loop {
   /** The text of a secondary that could not be saved; null if its file is up to date. */
   setUnsaved(apex: string, text: Uint8Array | null): void;
   readonly failover: Omit<Failover, "steer">;
-  /** Files that were read for each zone and map, for the watcher. */
-  readonly filesRead: { readonly zones: FilesRead; readonly maps: FilesRead };
   readonly serving: ServingView;
   /** For one listener: a version with these policies waits, or the table has changed for the zone. */
-  watchZones(listener: Required<LoopState>["onZone"], admit: LoopState["admit"]): void;
-  /** Figures of the last publication. */
-  readonly last: LastPublication;
+  watchZones(listener: Required<LoopState>["onZone"], admit: Builds["admit"]): void;
   /** Ends the compilers; results that are still on their way are dropped at once. */
   close(): Promise<void>;
-}
-
-export interface LastPublication {
-  publications: number;
-  placedOctets: number;
-  refused: number;
-  wordsWritten: number;
-  /** Results of zones and maps, good or bad. */
-  compilations: number;
 }
 
 export type UnchangedZone = Pick<KnownZone, "files" | "owners" | "faults"> & {
@@ -118,121 +92,70 @@ export interface UnchangedZones {
   ): void;
 }
 
-export interface LoopOptions {
-  readonly publisher: Publisher;
+export interface LoopOptions extends Surroundings {
   readonly compilerEntry: URL;
   /** For a simulation that decides when jobs end. */
-  readonly createCompilers?: typeof createCompilers;
-  /** Where the store and the journals of earlier versions are; without it there are none. */
-  readonly stateFolder?: string;
-  readonly store?: ServedRowsOptions["store"];
-  /** In a cluster: the revision in force. */
-  readonly revision?: () => number | undefined;
+  readonly compilers?: Compilers;
+  readonly store?: RowParts["store"];
   /** Where things stand in the configuration in force; without it faults of steering have no place. */
   readonly places?: () => PlaceOf;
-  readonly log: Log;
   readonly transitions: TransitionRing;
-  /** Null if tracing is off. */
-  readonly tracer?: Tracer | null;
-  readonly now: () => number;
   /** What the first configuration need not compile; without it everything is compiled. */
   readonly known?: UnchangedZones;
-  /** Something of what a restart would serve is different. */
-  readonly onTableChanged: () => void;
-  /** A job has read these files; `before`: what the last job of the same zone or map has read. */
-  readonly onFiles: (files: readonly FileStamp[], before: readonly FileStamp[]) => void;
   /** Without it the server is in no cluster, and nobody listens to the prober or to its needs. */
   readonly health?: Pick<FailoverOptions, "node" | "post" | "onProbes">;
 }
 
-/** What lies between two events, beside the state of the core. */
-interface LoopState {
-  readonly options: LoopOptions;
-  readonly core: ControlCore;
-  readonly compilers: Compilers;
-  readonly rows: ServedRows;
-  readonly signing: SigningStage;
+interface LoopState extends RowParts, Pick<LoopOptions, "known" | "transitions"> {
   readonly received: ReceivedStage;
+  readonly signing: SigningStage;
+  readonly edits: Edits;
+  readonly builds: Builds;
   readonly adviser: Adviser;
-  readonly filesRead: { readonly zones: FilesRead; readonly maps: FilesRead };
-  readonly last: LastPublication;
-  onZone?: (apex: string, policies: readonly string[]) => void;
-  /** Why a compiled version must not be served; null if it may. */
-  admit?: (apex: string, policies: readonly string[]) => Fault | null;
   readonly failover: Failover;
-  closed: boolean;
-  /** Apexes and ids that are to be read again soon. */
-  retries: { readonly zones: Set<string>; readonly maps: Set<string> };
-  /** By apex: texts of secondaries that are compiled in the place of their files. */
-  readonly unsaved: Map<string, Uint8Array>;
+  onZone?: (apex: string, policies: readonly string[]) => void;
+  hasReadZones: boolean;
+  isClosed: boolean;
 }
 
 export function createLoop(options: LoopOptions): Loop {
-  const { publisher, log } = options;
-  const core = createCore();
-  const filesRead = { zones: createFilesRead(), maps: createFilesRead() };
-  const last = { publications: 0, placedOctets: 0, refused: 0, wordsWritten: 0, compilations: 0 };
-  const adviser = createAdviser(
-    (faults) => logFaults(log, "steering", faults),
-    options.places ?? (() => placeNowhere("")),
-  );
-  const rows = openRows(options, core, () => state);
-  const signing = openSigning(options, core, () => state);
-  const received = createReceivedZones(options, { core, rows, signing, filesRead, last }, (event) =>
-    feed(state, event),
-  );
-  const compilers = (options.createCompilers ?? createCompilers)(options.compilerEntry, {
-    rows,
-    zoneInForce: (apex) => zoneInForce(state, apex),
-    tableOctets: publisher.memory.shared.table.byteLength,
-    updates: () => updatesFinder(options.stateFolder),
-    // Without a table this thread has nothing else to do.
-    ownSizeMax: () => (hasTable(options) ? QUICK_SIZE_MAX : HELPER_SIZE_MIN - 1),
-    onZone: (result) => signCompiled(state, result),
-    onMap: (result) => mapCompiled(state, result),
-    onSigning: (zone, percent) => log.info({ zone, percent }, "signing a zone"),
-  });
-  const state: LoopState = {
-    options,
-    core,
-    compilers,
-    rows,
-    signing,
-    received,
-    adviser,
-    filesRead,
-    last,
-    failover: openFailover(options, core, last),
-    closed: false,
-    retries: { zones: new Set(), maps: new Set() },
-    unsaved: new Map(),
-  };
+  const s = createState(options);
+  const { core, queue, signing, received, builds, compilers } = s;
+  queue.use(createRunner(s));
+  const checks = createCheckQueue((zones) => {
+    const byApex = Map.groupBy(zones, apexOf);
+    queue.want([...byApex.keys()], (work) => {
+      work.checks = [...work.checks, ...byApex.get(work.apex)!];
+    });
+  }, compilers.isBusy);
   return {
     core,
-    publisher,
-    filesRead,
-    last,
-    feed: (event) => feed(state, event),
-    serving: createServingView(core, {
-      isRunning: (apex) => compilers.isRunning(apex) || signing.isBusy(apex),
-      awaitsKeys: signing.keys.areAwaited,
-    }),
     signing,
     received,
+    publisher: s.publisher,
+    filesRead: s.filesRead,
+    last: s.last,
+    feed: s.feed,
+    failover: s.failover,
+    rows: createServedRows(s),
+    serving: createServingView(core, {
+      isRunning: queue.isWorking,
+      awaitsKeys: (apex) => signing.keys.areAwaited(apex),
+    }),
     expectLarge: compilers.expectLarge,
-    rows,
-    check: async (zone, text, value) => (await compilers.check(zone, text, value)).faults,
-    watchZones: (onZone, admit) => void Object.assign(state, { onZone, admit }),
-    inForce: (apex) => zoneInForce(state, apex),
-    put: (apex, built) => putEdited(state, apex, built),
+    check: async (zone, text, value) => (await checks.add(zone, text, value)).faults,
+    watchZones(onZone, admit) {
+      s.onZone = onZone;
+      builds.admit = admit;
+    },
+    inForce: (apex) => (received.has(apex) ? null : sourceInForce(s, apex)),
+    put: s.edits.put,
     setUnsaved: (apex, text) =>
-      void (text ? state.unsaved.set(apex, text) : state.unsaved.delete(apex)),
-    failover: state.failover,
+      void (text ? builds.unsaved.set(apex, text) : builds.unsaved.delete(apex)),
     close() {
-      state.failover.close();
-      state.closed = true;
-      adviser.close();
-      signing.close();
+      for (const part of [s.failover, s.adviser, checks, builds]) part.close();
+      s.isClosed = true;
+      queue.use(null);
       return compilers.close();
     },
   };
@@ -240,102 +163,103 @@ export function createLoop(options: LoopOptions): Loop {
 
 const ALONE: Required<LoopOptions>["health"] = { node: { name: "" }, post() {}, onProbes() {} };
 
-function openFailover(options: LoopOptions, core: ControlCore, last: LastPublication): Failover {
-  return createFailover({
-    ...(options.health ?? ALONE),
-    core,
-    writer: options.publisher,
-    now: options.now,
-    onNotes: (notes) => notes.forEach((one) => void record(options, one)),
-    onWritten(words) {
-      last.wordsWritten += words;
-      // The saved plans are what a restart answers from until its own probes have spoken.
-      options.onTableChanged();
-    },
-  });
-}
-
-const NO_STORE: ServedRowsOptions["store"] = {
+const NO_STORE: RowParts["store"] = {
   reader: openStoreReader("/dev/null"),
   head: () => EMPTY_HEAD,
   report() {},
 };
 
-function openRows(options: LoopOptions, core: ControlCore, state: () => LoopState): ServedRows {
-  const { publisher, stateFolder = "", store = NO_STORE, revision = () => undefined } = options;
-  return createServedRows({
+function createState(options: LoopOptions): LoopState {
+  const { publisher, log, now, store = NO_STORE, places = () => placeNowhere("") } = options;
+  const core = createCore();
+  const parts = {
+    ...options,
     core,
-    stateFolder,
-    store,
-    revision,
-    inForce: (apex) => zoneInForce(state(), apex),
-    isRunning: (apex) => state().compilers.isRunning(apex) || state().signing.holds(apex),
-    isSigning: (apex) => state().signing.holds(apex),
-    received: () => state().received,
-    isAsRead: (apex) => isAsRead(state(), apex),
-    compile: (apex) => compileAgain(state(), apex),
-    editInPool: (job) => withHold(publisher, () => state().compilers.editRows(job)),
-    put: (apex, built) => putEdited(state(), apex, built),
-  });
-}
-
-function openSigning(
-  options: LoopOptions,
-  core: ControlCore,
-  state: () => LoopState,
-): SigningStage {
-  const { publisher, now, log } = options;
-  return createSigning({
-    core,
+    feed: (event: ControlEvent): void => feed(s, event),
+    queue: createQueue(),
+    bases: createBases(core, options.stateFolder ?? ""),
+    compilers: options.compilers ?? createCompilers(options.compilerEntry),
     table: signedTable(() => publisher.image),
-    signInPool: (job) => withHold(publisher, () => state().compilers.sign(job)),
-    report: (apex, built, fault) =>
-      feed(state(), { kind: "zone-signed", now: now(), apex, built, fault }),
-    compile: (apex) => compileAgain(state(), apex),
-    isReceived: (apex) => state().received.has(apex),
-    onFault: (apex, fault) => logFaults(log, `zone ${apex}`, [fault]),
-  });
-}
-
-function compileAgain(s: LoopState, apex: string): void {
-  feed(s, { kind: "files-changed", now: s.options.now(), zones: [apex], maps: [] });
-}
-
-/** For a job in the pool that reads the table: its memory is not reused meanwhile. */
-function withHold<T>(publisher: Publisher, job: () => Promise<T>): Promise<T> {
-  const hold = takeHold(publisher);
-  return job().finally(() => releaseHold(publisher, hold));
-}
-
-function putEdited(s: LoopState, apex: string, edited: BuiltZone): void {
-  s.compilers.forgetText(apex);
-  s.last.compilations += 1;
-  const deliver: Version["deliver"] = (built, faults) => {
-    const updated = built !== null;
-    if (!updated) s.rows.unsigned(apex, faults);
-    feed(s, { kind: "zone-compiled", now: s.options.now(), apex, built, faults, updated });
+    filesRead: { zones: createFilesRead(), maps: createFilesRead() },
+    last: { publications: 0, placedOctets: 0, refused: 0, wordsWritten: 0, compilations: 0 },
   };
-  s.signing.take(apex, { built: edited, deliver });
-}
-
-function signCompiled(s: LoopState, result: CompiledZone): void {
-  const refusal = result.built && s.admit?.(result.apex, result.built.policies);
-  const deliver: Version["deliver"] = (built, more) => {
-    const faults = [...(refusal ? [refusal] : more), ...result.faults];
-    if (built === null && result.built !== null) s.compilers.forgetText(result.apex);
-    zoneCompiled(s, { ...result, built: built && result.built, faults }, built);
+  const withRows = { ...parts, store, received: createReceivedZones(parts), questions: new Map() };
+  const edits = createEdits(withRows);
+  const s: LoopState = {
+    ...withRows,
+    edits,
+    builds: createBuilds(withRows, edits),
+    signing: createSigning(parts, withRows.received.has),
+    adviser: createAdviser((faults) => logFaults(log, "steering", faults), places),
+    failover: createFailover({
+      ...(options.health ?? ALONE),
+      core,
+      writer: publisher,
+      now,
+      onNotes: (notes) => notes.forEach((one) => void record(s, one)),
+      onWritten(words) {
+        s.last.wordsWritten += words;
+        // The saved plans are what a restart answers from until its own probes have spoken.
+        s.onTableChanged();
+      },
+    }),
+    hasReadZones: false,
+    isClosed: false,
   };
-  s.signing.take(result.apex, { built: refusal ? null : result.built, deliver });
+  return s;
 }
 
-/** Whether the files of a zone are those that its last job has read. */
-function isAsRead({ filesRead }: LoopState, apex: string): boolean {
-  const files = filesRead.zones.get(apex) ?? [];
-  return files.every(({ file, stamp }) => stampOf(file) === stamp);
+/** Every version of a zone that this server makes begins here. */
+function createRunner(s: LoopState): Runner {
+  const { builds, edits, signing } = s;
+  const facts: ZoneFacts = {
+    ...rowFacts(s),
+    now: s.now,
+    orderOf: (zone) => signing.orderOf(zone),
+    zoneOf: s.table.zoneOf,
+    isReceived: s.received.has,
+    canEditFiles: builds.canEdit,
+  };
+  let hasSeenRows = false;
+  return {
+    step(work) {
+      hasSeenRows ||= work.rows !== null;
+      if (work.isOutdated && work.running?.kind === "build") builds.interrupt(work);
+      const job = nextJob(s.core, work, facts);
+      if (job === null) return false;
+      switch (job.kind) {
+        case "reload":
+          reloadZone(s, work.apex);
+          return false;
+        case "build":
+          return builds.build(work);
+        case "check":
+          builds.check(work);
+          return true;
+        case "edit-files":
+          builds.edit(work);
+          return true;
+        case "edit-rows":
+          edits.ofRows(work);
+          return true;
+        default:
+          return signing.run(work, job);
+      }
+    },
+    flush(isUrgent, backlog) {
+      builds.flush(isUrgent, backlog);
+      answerQuestions(s);
+      // A report lists all zones that lag. If they are many, those of ticks and publications are enough.
+      if (hasSeenRows && (isUrgent || s.queue.works.size < REPORTED_ZONES_MAX)) s.store.report();
+      hasSeenRows = false;
+    },
+  };
 }
+
+const REPORTED_ZONES_MAX = 1000;
 
 function feed(s: LoopState, event: ControlEvent): void {
-  if (s.closed) return;
+  if (s.isClosed) return;
   if ("built" in event && "apex" in event) s.onZone?.(event.apex, event.built?.policies ?? []);
   for (const effect of step(s.core, event, s.failover.steer)) {
     carryOut(s, effect);
@@ -343,9 +267,13 @@ function feed(s: LoopState, event: ControlEvent): void {
       holdExpired(s, effect.zones);
   }
   if (event.kind === "configured") s.signing.configured();
+  if (event.kind === "turn-ended" && !s.core.isPublishScheduled) s.queue.afterPublication();
   if (event.kind !== "tick" && event.kind !== "publication-tick") return;
-  reclaimAll(s.options.publisher);
+  reclaimAll(s.publisher);
+  s.bases.floors.save();
+  retryEarly(s);
   s.signing.tick();
+  s.queue.tick(s.now());
 }
 
 /** Expired data on disk does not come back for the moment until the transfer thread reports it. */
@@ -353,76 +281,18 @@ function holdExpired(s: LoopState, zones: readonly Zone[]): void {
   for (const { apex, file } of zones.filter(isSecondary)) {
     const kept = s.core.zones.get(apex)?.inForce === false ? peekSavedZone(file) : null;
     if (kept === null || kept.expiresAt > Date.now()) continue;
-    feed(s, { kind: "zone-expired", now: s.options.now(), apex, expired: true });
+    feed(s, { kind: "zone-expired", now: s.now(), apex, expired: true });
   }
-}
-
-/** `built`: that of the result, signed if it is to be. */
-function zoneCompiled(s: LoopState, result: CompiledZone, built: ReadyZone | null): void {
-  if (s.closed) return;
-  const { core, options } = s;
-  const { apex, files } = result;
-  s.last.compilations += 1;
-  const readBefore = s.filesRead.zones.get(apex);
-  const before =
-    readBefore === undefined ? null : versionBefore(options.publisher.image, core, apex);
-  const faults = [...result.faults, ...serialFaults(before, readBefore, result)];
-  s.filesRead.zones.set(apex, files);
-  options.onFiles(files, readBefore ?? []);
-  if (faults.length > 0 && !isAwaited(core, result)) logFaults(options.log, `zone ${apex}`, faults);
-  options.tracer?.compiled(`zone ${apex}`, built === null ? (faults[0]?.detail ?? "refused") : "");
-  // The same file is compiled again until the store has followed it.
-  if (result.basis?.file !== s.rows.served(apex)?.file) logOverridden(options.log, result);
-  s.rows.compiled(result);
-  feed(s, { kind: "zone-compiled", now: options.now(), apex, built, faults });
-  if (built === null) retryTransient(s, faults, "zones", apex);
-}
-
-/** The watcher does not report a file again that met, say, a lack of descriptors. */
-function retryTransient(
-  s: LoopState,
-  faults: readonly Fault[],
-  kind: "zones" | "maps",
-  id: string,
-): void {
-  if (!faults.some(({ detail }) => isTransient(detail))) return;
-  if (s.retries.zones.size + s.retries.maps.size === 0) {
-    setTimeout(() => {
-      const [zones, maps] = [[...s.retries.zones], [...s.retries.maps]];
-      s.retries = { zones: new Set(), maps: new Set() };
-      feed(s, { kind: "files-changed", now: s.options.now(), zones, maps });
-    }, TRANSIENT_RETRY_MS).unref();
-  }
-  s.retries[kind].add(id);
-}
-
-function mapCompiled(
-  s: LoopState,
-  { id, built, regions, latencies, faults, files }: MapResult,
-): void {
-  if (s.closed) return;
-  const { options, filesRead } = s;
-  s.last.compilations += 1;
-  const readBefore = filesRead.maps.get(id) ?? [];
-  filesRead.maps.set(id, files);
-  options.onFiles(files, readBefore);
-  logFaults(options.log, `map ${id}`, faults);
-  options.tracer?.compiled(`map ${id}`, built === null ? (faults[0]?.detail ?? "refused") : "");
-  feed(s, { kind: "map-compiled", now: options.now(), id, built, regions, latencies, faults });
-  retryTransient(s, faults, "maps", id);
 }
 
 function carryOut(s: LoopState, effect: ControlEffect): void {
-  const { options, compilers } = s;
-  const { now } = options;
-  const endTurn = (): void => feed(s, { kind: "turn-ended", now: now() });
+  const endTurn = (): void => feed(s, { kind: "turn-ended", now: s.now() });
   switch (effect.kind) {
     case "compile-zones":
-      compileZones(s, effect.zones);
+      readZones(s, effect.zones);
       break;
     case "compile-map":
-      options.tracer?.compiling(`map ${effect.map.id}`);
-      compilers.map({ map: effect.map, pops: effect.pops });
+      void compileMap(s, { map: effect.map, pops: effect.pops });
       break;
     case "publish":
       publishAndReport(s, effect);
@@ -433,33 +303,72 @@ function carryOut(s: LoopState, effect: ControlEffect): void {
       else setImmediate(endTurn);
       break;
     case "note":
-      record(options, effect);
+      record(s, effect);
       break;
   }
 }
 
-function publishAndReport(s: LoopState, effect: PublishEffect): void {
-  const put = s.core.publishing?.put.map(({ zone }) => zone.apex) ?? [];
-  const apexes = [...effect.remove, ...put];
-  s.rows.published(apexes);
-  s.received.forget(effect.remove);
-  const report = publishTraced(s, effect);
-  feed(s, { kind: "publication-done", now: s.options.now(), ...report });
-  if (report.faults.length > 0) return;
-  for (const apex of [...apexes, ...effect.hold]) s.onZone?.(apex, []);
-  s.signing.published(
-    effect.steering === null ? apexes : [...apexes, ...s.core.signedVersions.keys()],
-  );
+async function compileMap(s: LoopState, job: MapJob): Promise<void> {
+  s.tracer?.()?.compiling(`map ${job.map.id}`);
+  const result = await s.compilers.map(job);
+  if (result === null || s.isClosed) return;
+  const { id, built, regions, latencies, faults, files } = result;
+  s.last.compilations += 1;
+  const readBefore = s.filesRead.maps.get(id) ?? [];
+  s.filesRead.maps.set(id, files);
+  s.onFiles(files, readBefore);
+  logFaults(s.log, `map ${id}`, faults);
+  s.tracer?.()?.compiled(`map ${id}`, built === null ? (faults[0]?.detail ?? "refused") : "");
+  feed(s, { kind: "map-compiled", now: s.now(), id, built, regions, latencies, faults });
+  // The watcher does not report a file again that met, say, a lack of descriptors.
+  if (!faults.some(({ detail }) => isTransient(detail))) return;
+  await pause(TRANSIENT_RETRY_MS, null, { ref: false });
+  const isLatest = s.filesRead.maps.get(id) === files || s.core.maps.get(id)?.bare;
+  if (isLatest) feed(s, { kind: "files-changed", now: s.now(), zones: [], maps: [id] });
 }
 
-function compileZones(s: LoopState, wanted: readonly Zone[]): void {
-  const { known, log } = s.options;
-  s.rows.compiling(wanted);
-  const zones = s.received.take(wanted);
+function publishAndReport(s: LoopState, effect: PublishEffect): void {
+  const { core } = s;
+  const { remove, hold, steering } = effect;
+  const apexes = [...remove, ...(core.publishing?.put.map(({ zone }) => zone.apex) ?? [])];
+  if (remove.length > 0 || effect.keep !== null) forgetZones(s, remove);
+  s.bases.floors.save();
+  const turned: NoteEffect[] = [];
+  const work = () =>
+    publishTable(s, effect, (layout) => {
+      turned.push(...s.failover.steer({ kind: "commit", now: s.now() }, layout));
+    });
+  const report = s.tracer?.()?.publish(work, ({ faults }) => faults[0]?.detail ?? "") ?? work();
+  for (const notes of turned) record(s, notes);
+  feed(s, { kind: "publication-done", now: s.now(), ...report });
+  s.queue.wake(apexes);
+  if (report.faults.length > 0) return;
+  if (steering !== null && !report.unchanged) s.adviser.published(core);
+  const changed = [...apexes, ...hold];
+  s.bases.published(changed);
+  for (const apex of changed) s.onZone?.(apex, []);
+  s.signing.published(steering === null ? apexes : [...apexes, ...core.signedVersions.keys()]);
+}
+
+function forgetZones(s: LoopState, removed: readonly string[]): void {
+  s.queue.cancel(removed);
+  s.received.forget(removed);
+  s.edits.retain((apex) => s.core.zones.get(apex)?.expired === false);
+  const unread = s.filesRead.zones.forget(removed);
+  if (unread.length > 0) s.onFiles([], unread);
+}
+
+/** Each zone comes from its signer, stays as the saved table has it, or goes into the queue. */
+function readZones(s: LoopState, wanted: readonly Zone[]): void {
+  awaitZones(s, wanted, !s.hasReadZones);
+  const zones = s.received.take(wanted, (zone) => s.signing.orderOf(zone).kind === "receive");
+  const isFirst = !s.hasReadZones;
+  s.hasReadZones = true;
+  if (!isFirst || s.known === undefined) return void outdate(s, zones);
   let count = 0;
-  /** The configuration may change between the turns of a search. */
-  let isLater = false;
-  const isDue = (zone: Zone): boolean => !isLater || (!s.closed && isStillWanted(s, zone));
+  // A change between the turns of the search has been passed on by itself.
+  const isDue = ({ apex }: Zone): boolean =>
+    s.core.zones.compiling.has(apex) && !s.queue.isReplaced(apex) && !s.received.has(apex);
   const onKnown = (found: readonly UnchangedZone[]): void => {
     count += found.length;
     takeKnown(
@@ -467,132 +376,32 @@ function compileZones(s: LoopState, wanted: readonly Zone[]): void {
       found.filter(({ zone }) => isDue(zone)),
     );
   };
-  const onOthers = (others: readonly Zone[]): void => {
+  s.known.take(zones, onKnown, (others) => {
     const text = "zone files are as they were when the saved table was built";
-    if (count > 0) log.info({ zones: count }, text);
-    startJobs(s, others.filter(isDue));
-  };
-  if (known === undefined) startJobs(s, zones);
-  else known.take(zones, onKnown, onOthers);
-  isLater = true;
-}
-
-/** Also while a job runs for it: that may be the check of a received text, which gives no result. */
-function isStillWanted({ core }: LoopState, zone: Zone): boolean {
-  const record = core.zones.compiling.get(zone.apex);
-  return record !== undefined && isSameZone(record.zone, zone);
+    if (count > 0) s.log.info({ zones: count }, text);
+    outdate(s, others.filter(isDue));
+  });
 }
 
 function takeKnown(s: LoopState, known: readonly UnchangedZone[]): void {
-  if (known.length === 0) return;
+  if (known.length === 0 || s.isClosed) return;
   const zones = known.map(({ zone: { apex }, files, basis, owners, faults }) => {
-    if (basis !== undefined) s.rows.known(apex, basis);
+    if (basis !== undefined) s.bases.serve(apex, basis);
     s.filesRead.zones.set(apex, files);
-    s.options.onFiles(files, []);
+    s.onFiles(files, []);
     return { apex, owners, faults };
   });
-  feed(s, { kind: "zones-known", now: s.options.now(), zones });
+  feed(s, { kind: "zones-known", now: s.now(), zones });
+  s.queue.wake(zones.map(({ apex }) => apex));
 }
 
-function startJobs(s: LoopState, zones: readonly Zone[]): void {
-  if (zones.length === 0) return;
-  const { tracer } = s.options;
+function outdate(s: LoopState, zones: readonly Zone[]): void {
+  const tracer = s.tracer?.();
   if (tracer) for (const { apex } of zones) tracer.compiling(`zone ${apex}`);
-  const wanted = zones.map((zone) => {
-    const unsaved = isSecondary(zone) ? s.unsaved.get(zone.apex) : undefined;
-    return unsaved === undefined ? zone : { ...zone, unsaved };
-  });
-  s.compilers.zones(wanted);
+  s.queue.outdate(zones.map(apexOf));
 }
 
-/** What is said of a publication that was carried out or refused. */
-type PublicationReport = Pick<PublicationDone, "faults" | "unchanged">;
-
-function publishTraced(s: LoopState, effect: PublishEffect): PublicationReport {
-  const { tracer = null } = s.options;
-  const work = (): PublicationReport => publishTable(s, effect);
-  return tracer === null ? work() : tracer.publish(work, ({ faults }) => faults[0]?.detail ?? "");
-}
-
-function publishTable(s: LoopState, effect: PublishEffect): PublicationReport {
-  const { publisher, log, onTableChanged } = s.options;
-  const { steering, revision, put } = effect;
-  const refused = (faults: readonly Fault[]): PublicationReport => {
-    s.last.refused += 1;
-    logFaults(log, "publication refused", faults);
-    return { faults };
-  };
-  const remove = forgetZones(s, effect);
-  const built = steering === null ? null : builtSteering(steering);
-  if (built !== null && !("steering" in built)) return refused(built);
-  const turned: NoteEffect[] = [];
-  const epochBefore = currentEpoch(publisher.memory.control);
-  const done = publish(publisher, {
-    revision,
-    put,
-    hold: effect.hold.flatMap((apex) => nameFromText(apex) ?? []),
-    remove,
-    ...built,
-    fill(layout) {
-      turned.push(...s.failover.steer({ kind: "commit", now: s.options.now() }, layout));
-    },
-  });
-  for (const notes of turned) record(s.options, notes);
-  if (!("epoch" in done)) return refused(done);
-  if (done.epoch === epochBefore) {
-    // Rows that were kept may have other plans.
-    if (steering !== null) onTableChanged();
-    return { faults: [], unchanged: true };
-  }
-  const { epoch, placedOctets: octets } = done;
-  s.last.publications += 1;
-  s.last.placedOctets = octets;
-  const digest = digestText(done.digest);
-  const { zoneCount: zones } = publisher.image;
-  log.info({ epoch, revision, digest, zones, changed: put.length, octets }, "table published");
-  onTableChanged();
-  if (steering !== null) s.adviser.published(s.core);
-  return { faults: [] };
-}
-
-/** The segment of all policies, with its maps and plans; or why there is none. */
-function builtSteering({ state, maps, groups, policies }: SteeringChange) {
-  const { value: steering, faults } = buildSteering(state, maps, sha256);
-  return steering === null ? faults : { maps, steering, plans: { groups, policies } };
-}
-
-const hasTable = ({ publisher }: LoopOptions) => currentRoot(publisher.memory.control) !== 0;
-
-/** J2 of compilers.ts. Of a signed zone it is the source. */
-function zoneInForce(s: LoopState, apex: string): ZoneInForce | null {
-  if (s.received.has(apex)) return null;
-  return s.signing.holds(apex) ? null : sourceInTable(s.options.publisher.image, s.core, apex);
-}
-
-/** Drops what was kept about zones that leave the table; gives their apexes. */
-function forgetZones(
-  { compilers, core, filesRead, options }: LoopState,
-  { keep, remove }: PublishEffect,
-): readonly Uint8Array[] {
-  const unread = filesRead.zones.forget(remove);
-  if (unread.length > 0) options.onFiles([], unread);
-  if (keep === null) {
-    const removed = new Set(remove);
-    if (removed.size > 0) compilers.retain((apex) => !removed.has(apex));
-    return remove.flatMap((apex) => nameFromText(apex) ?? []);
-  }
-  // All zones but the absent ones are in the table. If it has no more, a million need not be compared.
-  const { zones } = core;
-  if (options.publisher.image.zoneCount === zones.size - zones.absent.size) {
-    compilers.retain((apex) => zones.has(apex));
-    return [];
-  }
-  const kept = new Set(keep);
-  compilers.retain((apex) => kept.has(apex));
-  return zonesBeyond(options.publisher.image, kept);
-}
-
-function record({ transitions, now }: LoopOptions, { notes, at }: NoteEffect): void {
+function record({ transitions, now }: LoopState, { notes, at }: NoteEffect): void {
   const atMs = Date.now() - (at === undefined ? 0 : Math.round(now() - at));
   for (const { subject: about, name: subject, from, to, reason } of notes) {
     const kind = about === "configuration" || about === "table" ? "server" : about;

@@ -5,19 +5,14 @@
  */
 import { type Fault, severityOf } from "../base/faults.ts";
 import { sameValue } from "../base/same-value.ts";
-import type { FileStamp } from "../compile/zone.ts";
-import type { Publisher } from "../dataplane/publisher.ts";
 import type { ZoneBasis } from "../dataplane/transfer-link.ts";
-import type { ControlEvent } from "../reconcile/event.ts";
-import { type ControlCore, isAwaited as isFirstTransfer } from "../reconcile/state.ts";
+import { isAwaited as isFirstTransfer } from "../reconcile/state.ts";
 import type { Zone } from "../resource/types.ts";
 import type { Lag } from "../store/progress.ts";
 import type { BuiltZone } from "../table/build-zone.ts";
 import { keptZone } from "../table/kept-zone.ts";
-import type { Log } from "../telemetry/log.ts";
-import type { FilesRead } from "./files-read.ts";
 import { logFaults } from "./log-faults.ts";
-import { type SignedTable, signedTable } from "./table-zones.ts";
+import type { LoopParts } from "./parts.ts";
 
 export interface Supplier {
   /** With `isAwaited` the zone counts as being compiled until it is settled. */
@@ -55,41 +50,12 @@ interface Origin {
 /** What the loop calls. */
 export interface ReceivedStage extends ReceivedZones {
   /** Gives those that are to be compiled. */
-  take(zones: readonly Zone[]): readonly Zone[];
+  take(zones: readonly Zone[], isToReceive: (zone: Zone) => boolean): readonly Zone[];
   forget(apexes: readonly string[]): void;
 }
 
-interface ReceivedOptions {
-  readonly publisher: Publisher;
-  readonly log: Log;
-  readonly now: () => number;
-  readonly onFiles: (files: readonly FileStamp[], before: readonly FileStamp[]) => void;
-}
-
-/** Other parts of the loop. */
-interface Parts {
-  readonly core: ControlCore;
-  readonly rows: {
-    take(apex: string, basis: ZoneBasis | undefined): void;
-    unsigned(apex: string, faults: readonly Fault[]): void;
-  };
-  readonly signing: { isToReceive(zone: Zone): boolean };
-  readonly filesRead: { readonly zones: FilesRead };
-  readonly last: { compilations: number };
-}
-
-interface Context extends Parts, Pick<ReceivedOptions, "log" | "now"> {
-  readonly table: SignedTable;
-  readonly feed: (event: ControlEvent) => void;
-}
-
-export function createReceivedZones(
-  { publisher, log, now, onFiles }: ReceivedOptions,
-  parts: Parts,
-  feed: Context["feed"],
-): ReceivedStage {
-  const { core, rows, signing, filesRead } = parts;
-  const context = { ...parts, log, now, feed, table: signedTable(() => publisher.image) };
+export function createReceivedZones(context: LoopParts): ReceivedStage {
+  const { core, bases, queue, filesRead, feed, now, onFiles } = context;
   const apexes = new Set<string>();
   const unsigned = new Set<string>();
   let onUnsigned: ((apexes: readonly string[]) => void) | null = null;
@@ -120,12 +86,13 @@ export function createReceivedZones(
     obstacleOf: (apex, hasBasis) => supplier?.obstacleOf(apex, hasBasis) ?? null,
     put(apex, built, { basis, signingFault = null }) {
       feed({ kind: "zone-signed", now: now(), apex, built, fault: signingFault });
-      if (built !== null) rows.take(apex, basis);
+      // A copy of the store does not change what a version of the cluster stands for.
+      if (built) bases.expect(apex, basis && { ...basis, resets: Number.POSITIVE_INFINITY });
     },
     settle: (apex, faults) => settle(context, apex, faults),
-    take(zones) {
+    take(zones, isToReceive) {
       if (open === null) return zones;
-      const taken = new Set(zones.filter(signing.isToReceive).map(({ apex }) => apex));
+      const taken = new Set(zones.filter(isToReceive).map(({ apex }) => apex));
       if (taken.size + apexes.size === 0) return zones;
       const own = zones.filter(({ apex }) => !taken.has(apex));
       for (const { apex } of own) if (apexes.delete(apex)) core.signingFaults.delete(apex);
@@ -134,9 +101,8 @@ export function createReceivedZones(
       for (const apex of begun) {
         apexes.add(apex);
         unsigned.delete(apex);
-        // An edit that was under way is dropped.
-        rows.unsigned(apex, []);
       }
+      queue.cancel(begun);
       onFiles([], filesRead.zones.forget(begun));
       const known = savedAmong(context, begun);
       void want([...taken], known);
@@ -151,7 +117,7 @@ export function createReceivedZones(
 }
 
 /** A start does not wait for the cluster with the zones that the saved table has signed. */
-function savedAmong({ core, table }: Context, apexes: readonly string[]) {
+function savedAmong({ core, table }: LoopParts, apexes: readonly string[]) {
   const saved = apexes.flatMap((apex) => {
     const header = core.zones.get(apex)?.loadedAt === null ? table.zoneOf(apex)?.header : undefined;
     return header?.signing ? [{ apex, owners: header.ownerCount, faults: [] }] : [];
@@ -160,7 +126,7 @@ function savedAmong({ core, table }: Context, apexes: readonly string[]) {
 }
 
 /** The signed version that waits, else the one in force. */
-function latestOf({ core, table }: Context, apex: string): BuiltZone | null {
+function latestOf({ core, table }: LoopParts, apex: string): BuiltZone | null {
   const waiting = core.zones.get(apex)?.waiting ?? null;
   if (waiting !== null) return waiting.signing ? waiting : null;
   const zone = table.zoneOf(apex);
@@ -170,7 +136,7 @@ function latestOf({ core, table }: Context, apex: string): BuiltZone | null {
   return { ...keptZone(zone), signing: { source, facts: signing.facts } };
 }
 
-function settle(context: Context, apex: string, faults: readonly Fault[]): boolean {
+function settle(context: LoopParts, apex: string, faults: readonly Fault[]): boolean {
   const { core, last, log, feed, now } = context;
   const hasFailed = faults.some((one) => severityOf(one) === "error");
   const built = hasFailed ? null : latestOf(context, apex);

@@ -93,7 +93,8 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
           phase: updated && old.phase === "stale" ? "stale" : "loaded",
           faults,
           waiting: built,
-          compiling: false,
+          // An edit is not the answer to a later change of the files.
+          compiling: updated && old.compiling,
           loadedAt: now,
         };
   putZone(core.zones, event.apex, next);

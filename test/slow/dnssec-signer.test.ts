@@ -103,19 +103,19 @@ test("so does that of a zone with slices", () => {
 
 for (const denial of ["nsec", "nsec3"] as const) {
   test(`${denial}: the pool signs a large zone as one thread does, and a renewal signs one slice`, async (t) => {
-    const compilers = createCompilers(workerEntry("compiler"), {
-      zoneInForce: () => null,
-      onZone() {},
-      onMap() {},
-    });
+    const compilers = createCompilers(workerEntry("compiler"));
     t.after(() => compilers.close());
     const { keys, privateKeys } = realKeys([denial === "nsec" ? 13 : 15]);
     const spec = specWith({ keys, denial });
     const inPool = async (table: SignedTable, fields: object) => {
-      const { value } = await compilers.sign({
-        ...table.inputOf({ spec, ...fields }),
-        privateKeys,
-      });
+      const { value } = await compilers.sign(
+        {
+          ...table.inputOf({ spec, ...fields }),
+          privateKeys,
+        },
+        false,
+        () => {},
+      );
       table.put(value!);
       return value!;
     };
@@ -135,8 +135,11 @@ for (const denial of ["nsec", "nsec3"] as const) {
       assert.equal(table.digest(), alone.digest());
     }
     const job = { ...table.inputOf({ spec, nowSecs: 2e9 }), privateKeys: new Map() };
-    await assert.rejects(compilers.sign(job), /private key/);
-    assert.equal(compilers.isRunning(), false);
+    await assert.rejects(
+      compilers.sign(job, false, () => {}),
+      /private key/,
+    );
+    assert.equal(compilers.isBusy(), false);
     assert.equal((await inPool(table, { nowSecs })).signing!.made, 0, "the pool goes on");
   });
 }

@@ -186,7 +186,6 @@ test("the death of a thread that signs leaves the zone in force, and the edit is
   assert.deepEqual([serial(), server.loop.signing.faultOf(APEX)?.key], [1, "DNSSEC_FAILED"]);
   const now = performance.now.bind(performance);
   t.mock.method(performance, "now", () => now() + 60_000);
-  server.loop.signing.tick();
   await loops.until(() => serial() === 9);
   assert.equal(server.loop.signing.faultOf(APEX), null);
   server.verify();

@@ -1,64 +1,69 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The real loop, signer and table, with compilers whose jobs end when a test says so. */
+import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { fault } from "../../src/base/faults.ts";
-import type { CompilerReports } from "../../src/compile/compilers.ts";
+import { type Fault, fault } from "../../src/base/faults.ts";
 import { compileMap } from "../../src/compile/map.ts";
 import { runSignJob } from "../../src/compile/sign-job.ts";
 import { compileZone } from "../../src/compile/zone.ts";
 import { createMemory } from "../../src/dataplane/memory.ts";
 import { createPublisher } from "../../src/dataplane/publisher.ts";
+import { nameToText } from "../../src/dns/names.ts";
 import { createLoop } from "../../src/loop/loop.ts";
 import { signedTable } from "../../src/loop/table-zones.ts";
-import type { Zone } from "../../src/resource/types.ts";
 import { createLog } from "../../src/telemetry/log.ts";
 import { createTransitionRing } from "../../src/telemetry/transitions.ts";
 import { desiredState } from "./control.ts";
 import { COMPILER, newKey, signOrder } from "./signed-loops.ts";
 
-/** By apex, or by `map ID` or `sign N`. With `fails` its thread is lost. */
-type Jobs = Map<string, (fails: boolean) => void>;
+type Failure = boolean | "interrupted" | Fault;
+/** By apex, or by `map ID`. With `fails` its thread is lost. */
+type Jobs = Map<string, (fails: Failure) => void>;
 
 const SIGNED = signOrder(newKey());
 const LOST = fault("COMPILER_FAILED", { file: "", line: 0, column: 0 }, "its thread was lost");
 
-function createHeldCompilers(jobs: Jobs, reports: CompilerReports) {
-  const again = new Map<string, Zone>();
-  let signings = 0;
-  const start = (zone: Zone): void => {
-    const { apex } = zone;
-    if (jobs.has(apex)) return void again.set(apex, zone);
-    // A job reads its file when it begins.
-    const result = compileZone({ ...zone, known: null });
-    jobs.set(apex, (fails) => {
-      reports.onZone(fails ? { ...result, built: null, faults: [LOST] } : result);
-      const next = again.get(apex);
-      if (again.delete(apex)) start(next!);
-    });
+function createHeldCompilers(jobs: Jobs, patience: Map<string, number>) {
+  const hold = (name: string, end: (fails: Failure) => void): void => {
+    assert.ok(name.startsWith("map") || !jobs.has(name), `one-job-per-zone: ${name}`);
+    jobs.set(name, end);
   };
   return {
-    zones: (zones: readonly Zone[]) => zones.forEach(start),
-    map: (job) => jobs.set(`map ${job.map.id}`, () => reports.onMap(compileMap(job))),
+    build(builds, { jobOf }) {
+      for (const { zone, done } of builds) {
+        // A job reads its file when it begins.
+        const job = jobOf(zone);
+        const result = compileZone(job);
+        const failed = (why) => ({ ...result, built: null, faults: [why === true ? LOST : why] });
+        hold(zone.apex, (fails) =>
+          done(fails === "interrupted" ? null : fails ? failed(fails) : result, job),
+        );
+      }
+    },
+    map: (job) => new Promise((done) => hold(`map ${job.map.id}`, () => done(compileMap(job)))),
     sign: (job) =>
-      new Promise((done) => jobs.set(`sign ${signings++}`, () => done(runSignJob(job)))),
-    isRunning: (apex?: string) => (apex === undefined ? jobs.size > 0 : jobs.has(apex)),
-    forgetText() {},
-    retain() {},
+      new Promise((done, fail) => {
+        const apex = nameToText((job.source ?? job.inForce.header).apex);
+        hold(apex, (fails) => (fails ? fail(new Error(LOST.detail)) : done(runSignJob(job))));
+      }),
+    interrupt: (apex, afterMs) => patience.set(apex, afterMs),
+    isBusy: () => false,
     close: async () => {},
   };
 }
 
 export function createChangeWorld(t: TestContext, folder: string) {
   const jobs: Jobs = new Map();
-  const publisher = createPublisher(createMemory(4));
+  const patience = new Map<string, number>();
+  const publisher = createPublisher(createMemory(16));
   let ms = 0;
   // So no publication waits for a timer.
   const now = (): number => (ms += 100);
   const loop = createLoop({
     publisher,
     compilerEntry: COMPILER,
-    createCompilers: (_, reports) => createHeldCompilers(jobs, reports),
+    compilers: createHeldCompilers(jobs, patience),
     log: createLog({ thread: "test", level: "silent" }),
     transitions: createTransitionRing({}),
     now,
@@ -68,9 +73,13 @@ export function createChangeWorld(t: TestContext, folder: string) {
   t.after(loop.close);
   loop.signing.use(({ dnssec }) => (dnssec === undefined ? { kind: "plain" } : SIGNED));
   const table = signedTable(() => publisher.image);
+  const isQueued = (apex: string): boolean => loop.serving.isRunning(apex) && !jobs.has(apex);
+  const isQuiet = (): boolean =>
+    !loop.core.isPublishScheduled && (jobs.size > 1 || !loop.core.zones.keys().some(isQueued));
   const world = {
     loop,
     jobs,
+    patience,
     zoneOf: table.zoneOf,
     digestOf: (part: "directory" | "steering") =>
       Buffer.from(publisher.image[part]?.digest ?? []).toString("hex"),
@@ -80,8 +89,9 @@ export function createChangeWorld(t: TestContext, folder: string) {
     },
     touch: (apex: string) =>
       loop.feed({ kind: "files-changed", now: now(), zones: [apex], maps: [] }),
+    pass: (waitedMs: number) => void (ms += waitedMs),
     tick: () => loop.feed({ kind: "tick", now: now() }),
-    end(name: string, fails = false): void {
+    end(name: string, fails: Failure = false): void {
       const end = jobs.get(name)!;
       jobs.delete(name);
       end(fails);
@@ -91,8 +101,7 @@ export function createChangeWorld(t: TestContext, folder: string) {
       for (let quiet = 0; quiet < 3; quiet += 1) {
         world.tick();
         // The signer and the publication take turns.
-        for (let idle = 0; idle < 3; idle = loop.core.isPublishScheduled ? 0 : idle + 1)
-          await turn();
+        for (let idle = 0; idle < 3; idle = isQuiet() ? idle + 1 : 0) await turn();
         for (const name of [...jobs.keys()].filter((one) => one !== held)) {
           world.end(name);
           quiet = 0;

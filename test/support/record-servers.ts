@@ -205,7 +205,6 @@ function createParts(
   shared.listeners.push(poll);
   const ticks = setInterval(() => {
     poll();
-    loop.rows.tick();
     loop.feed({ kind: "tick", now: performance.now() });
   }, 20);
   t.after(() => {

@@ -11,8 +11,8 @@ import type { OwnQuestion, ZonesQuestion } from "../../src/features/cluster/sign
 import { createOffers } from "../../src/features/cluster/signed/offers.ts";
 import { generateKey, type KeyPair } from "../../src/keys/key-pair.ts";
 import { createLoop } from "../../src/loop/loop.ts";
-import type { SigningOrder } from "../../src/loop/signing.ts";
 import { signedTable } from "../../src/loop/table-zones.ts";
+import type { SigningOrder } from "../../src/reconcile/next-signing.ts";
 import type { SigningSpec } from "../../src/sign/types.ts";
 import { sha256 } from "../../src/system/digest.ts";
 import { openTable } from "../../src/table/open.ts";

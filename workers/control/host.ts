@@ -311,10 +311,7 @@ function openLoop(
     revision: () => (data.node.cluster ? (configuration.state.loaded.revision ?? 0) : undefined),
     places: () => configuration.placeOf,
     known,
-    // A getter, since the services are created after the loop.
-    get tracer() {
-      return services.tracer();
-    },
+    tracer: services.tracer,
     onTableChanged: () => {
       onFirstTable();
       saver.soon();

@@ -72,7 +72,7 @@ async function dataToCome(): Promise<ControlData> {
   return promise;
 }
 
-/** Whether the start has more to compile than this thread does by itself (J9 of compilers.ts). */
+/** Whether the start has more to compile than this thread does by itself (small-at-once in compilers.ts). */
 function needsCompilerPool({ lastGood }: ControlData): boolean {
   // A packed configuration means that this thread was restarted, so a table exists.
   if (lastGood === null || Array.isArray(lastGood)) return false;

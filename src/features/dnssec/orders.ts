@@ -15,7 +15,7 @@
  *       does not report such a zone as served, or as failed.
  */
 import { type Fault, fault } from "../../base/faults.ts";
-import type { SigningOrder } from "../../loop/signing.ts";
+import type { SigningOrder } from "../../reconcile/next-signing.ts";
 import { DAY_SECS } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
 import { isKeyState, type KeyState, signingKeyIds, specOf } from "../../sign/key-state.ts";

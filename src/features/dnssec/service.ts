@@ -9,7 +9,7 @@ import { reasonOf } from "../../base/reason.ts";
 import { createFilter } from "../../base/sorted-list.ts";
 import { signingOf } from "../../config/node/section.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
-import type { SigningOrder } from "../../loop/signing.ts";
+import type { SigningOrder } from "../../reconcile/next-signing.ts";
 import { apexOf } from "../../resource/changes.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
 import { budgetExcess, budgetOf } from "../../sign/budget.ts";

@@ -7,7 +7,7 @@ import { signingOf } from "../../config/node/section.ts";
 import { warned } from "../../control/symptom.ts";
 import { nameToText } from "../../dns/names.ts";
 import type { Host, Service } from "../../host/service.ts";
-import type { SigningOrder } from "../../loop/signing.ts";
+import type { SigningOrder } from "../../reconcile/next-signing.ts";
 import type { ServingView } from "../../reconcile/serving.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import type { Zone } from "../../resource/types.ts";

@@ -40,7 +40,7 @@ export function createRebases(host: Host): () => void {
   };
   return () => {
     const { unsettled, early } = loop.rows;
-    if (early.size > 0 && now() >= renumberAt) {
+    if (now() >= renumberAt && early().length > 0) {
       renumberAt = Number.POSITIVE_INFINITY;
       const again = (): void => void (renumberAt = now() + RETRY_MS);
       renumber(host).then(again, again);
@@ -61,7 +61,7 @@ export function createRebases(host: Host): () => void {
 async function renumber({ store, loop, transfer, configuration }: Host): Promise<void> {
   const { revision = 0 } = configuration.state.loaded;
   const base = store.reader.head().version;
-  const writes = [...loop.rows.early].flatMap((apex) => {
+  const writes = loop.rows.early().flatMap((apex) => {
     const { revision: theirs = 0, ...file } = readZoneHead(store.reader, zoneScope(apex)).file!;
     return theirs > revision ? putFile(zoneScope(apex), file) : [];
   });

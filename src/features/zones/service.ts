@@ -113,7 +113,6 @@ export const service = defineService("zones", (host): ZoneService => {
     onStore: loop.rows.changed,
     storeLags: () => [...loop.rows.lags(), ...unpublished(host)],
     tick() {
-      loop.rows.tick();
       rebase();
       // A failed reading is repeated.
       if (host.storedZones.take([]) && configuration.state.isConfigured) configuration.apply();

@@ -12,7 +12,10 @@ test("small zones share batches, which end at 64 files or half a MiB", (t) => {
   const large = write("large", "x".repeat(600 * 1024));
   const zones: Zone[] = Array.from({ length: 70 }, (_, i) => ({ ...zone!, apex: `z${i}.`, file }));
   zones[2] = { ...zones[2]!, file: large };
-  const sizes = [...batches(zones)].map((batch) => [batch.zones.length, batch.size]);
+  const sizes = [...batches(zones.map((zone) => ({ zone })))].map((batch) => [
+    batch.builds.length,
+    batch.size,
+  ]);
   assert.deepEqual(sizes, [
     [3, 200 + 600 * 1024],
     [64, 6400],

@@ -1,20 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BULK_ZONES_MIN, type CompiledZone } from "../../../src/compile/bulk.ts";
-import { createCompilers } from "../../../src/compile/compilers.ts";
+import { BULK_ZONES_MIN } from "../../../src/compile/bulk.ts";
 import { PackedZone } from "../../../src/table/packed-zone.ts";
+import { openCompilers } from "../../support/compilers.ts";
 import { createFolder } from "../../support/control.ts";
-import { until, zoneText } from "../../support/daemon.ts";
+import { zoneText } from "../../support/daemon.ts";
 import { NO_TRANSFER } from "../../support/no-transfer.ts";
 import { workerEntry } from "../../support/program.ts";
 
-test("B1, B2: of many zones the plain ones are packed, and each gets one result", async (t) => {
+test("errors-go-alone: of many zones the plain ones are packed, and each gets one result", async (t) => {
   const { write } = createFolder(t);
-  const results: CompiledZone[] = [];
-  const reports = { zoneInForce: () => null, onZone: (one) => results.push(one), onMap() {} };
-  const compilers = createCompilers(workerEntry("compiler"), reports);
-  t.after(() => compilers.close());
+  const { buildAll } = openCompilers(t, workerEntry("compiler"));
   const plain = { file: write("plain", zoneText(1)), steered: [], transfer: NO_TRANSFER };
   const warned = { file: write("warned", zoneText(1, "ns1 A 127.0.0.1")) };
   const special = {
@@ -25,15 +22,12 @@ test("B1, B2: of many zones the plain ones are packed, and each gets one result"
     "including.": { file: write("including", "$INCLUDE plain\n") },
     "steered.": { steered: [{ owner: "www.steered.", types: ["A"], policy: "p" }] },
     "alias.": { file: write("alias", zoneText(1, "@ ALIAS x.")) },
-    "edited.": {},
   };
   const zones = [
     ...Array.from({ length: BULK_ZONES_MIN }, (_, i) => ({ ...plain, apex: `z${i}.` })),
     ...Object.entries(special).map(([apex, more]) => ({ ...plain, apex, ...more })),
   ];
-  compilers.zones(zones);
-  compilers.zones([{ ...plain, apex: "edited.", file: write("edited", zoneText(2)) }]);
-  await until("all is compiled", () => !compilers.isRunning());
+  const results = await buildAll(zones);
   assert.deepEqual(results.map(({ apex }) => apex).sort(), zones.map(({ apex }) => apex).sort());
   const of = (name: string) => {
     const { built, faults, files } = results.find(({ apex }) => apex === name)!;
@@ -47,5 +41,4 @@ test("B1, B2: of many zones the plain ones are packed, and each gets one result"
   assert.deepEqual(of("including."), [false, 1, undefined, 2]);
   assert.deepEqual(of("steered."), [false, 1, undefined, 1]);
   assert.deepEqual(of("alias."), [false, 1, undefined, 1]);
-  assert.deepEqual(of("edited."), [false, 2, undefined, 1]);
 });

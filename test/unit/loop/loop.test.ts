@@ -89,7 +89,7 @@ test("a touch publishes nothing; a change does, in one line of the log", async (
   const { revision, zones: inForce, changed } = published().at(-1)!;
   assert.deepEqual([revision, inForce, changed], [before + 1, 2, 1]);
 
-  // I3: what the end cuts off is no fault of the zone.
+  // closed-quiet: what the end cuts off is no fault of the zone.
   await loop.close();
   const cut = { apex: zones[0]!, built: null, faults: [] };
   loop.feed({ kind: "zone-compiled", now: 3, ...cut });

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { fault } from "../../../src/base/faults.ts";
 import { compileZone } from "../../../src/compile/zone.ts";
 import type { Head, Row } from "../../../src/store/transaction.ts";
 import { writesOfNewZone, writesOfSerialAbove, zoneScope } from "../../../src/store/zone-rows.ts";
@@ -82,17 +81,7 @@ test("an edit that was not noticed yet is earlier than the change that follows i
   assert.deepEqual([server.served(), server.serial()], [[www(4)], 4]);
 });
 
-test("a zone whose compilation fails just before the store is back is compiled again", async (t) => {
-  const server = await startServer(t, createSharedStore(t), { lines: [www(1)] });
-  const faults = [fault("ZONE_STORE_UNREADABLE", { file: "", line: 0, column: 0 }, "")];
-  server.writeFile(2, www(22));
-  const { rows } = server.loop;
-  rows.compiled({ apex: APEX, built: null, faults, files: [], recordCount: 0, source: null });
-  rows.tick();
-  await until("it is served", () => server.served()[0] === www(22));
-});
-
-test("V5: rows of a later revision wait for its file, and nothing is prepared against the old one", async (t) => {
+test("rows of a later revision wait for its file, and nothing is prepared against the old one", async (t) => {
   const shared = createSharedStore(t);
   const start = () => startServer(t, shared, { lines: [www(1)], revision: 1 });
   const [a, b] = [await start(), await start()];
@@ -119,7 +108,7 @@ test("V5: rows of a later revision wait for its file, and nothing is prepared ag
   await until("a names the difference", () => /differs/.test(a.loop.rows.lags()[0]?.reason ?? ""));
 });
 
-test("V4: rows rest while the zone is a secondary or not configured", async (t) => {
+test("rows rest while the zone is a secondary or not configured", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { lines: [www(1)] });
   await server.put(www(2));
@@ -164,7 +153,7 @@ test("after a copy of another store, zones have its rows, also at the same versi
   assert.equal((await server.put(www(4))).outcome, "done");
 });
 
-test("V3: a damaged row is reported, and the file is not served without the others", async (t) => {
+test("a damaged row is reported, and the file is not served without the others", async (t) => {
   const shared = createSharedStore(t);
   const server = await startServer(t, shared, { lines: [www(1)] });
   await server.put(www(2));
@@ -253,7 +242,7 @@ test("a serial that was served and is not in the store yet is not used again aft
   assert.deepEqual(serials, [4, 4, 5, 6]);
 });
 
-test("V5: a start with an earlier revision than the store has gives the old file no serial", async (t) => {
+test("a start with an earlier revision than the store has gives the old file no serial", async (t) => {
   const shared = createSharedStore(t);
   shared.revision = 2;
   await (await startServer(t, shared, { lines: [www(2)], revision: 2 })).put("app TXT a");

@@ -67,7 +67,9 @@ async function simulate(t: TestContext, seed: number): Promise<void> {
   let serial = 0;
   const writeZone = (apex: string, isBroken = false): void => {
     zones.set(apex, { policy: null, ...zones.get(apex), serial: ++serial, isBroken });
-    write(`${apex}zone`, isBroken ? "broken" : zoneText(serial));
+    // More names than the control thread signs by itself.
+    const more = apex === APEXES[0] ? `$GENERATE 1-140 h$ TXT ${serial % 2}` : "";
+    write(`${apex}zone`, isBroken ? "broken" : zoneText(serial, more));
   };
   const change = (edit: () => unknown): void => {
     edit();
@@ -138,6 +140,8 @@ async function simulate(t: TestContext, seed: number): Promise<void> {
     [[], false],
     told("it waits"),
   );
+  // Signing is tried again half a minute after the loss of its thread.
+  world.pass(30_000);
   for (const apex of APEXES.filter((one) => zones.has(one))) editZone(apex, false);
   await world.drain(HELD);
   history.push("repair");

@@ -1,0 +1,203 @@
+// SPDX-License-Identifier: Apache-2.0
+/**
+ * The jobs that read the files of a zone, and what their results do.
+ *
+ * Invariants
+ *   known-shards    A job leaves out the shards of the served version only if no other version waits. They are then
+ *                   sure to be in the table when its result is placed.
+ *   repair-passes   A change ends a build that has taken long, so a file that cannot be compiled does not hold back
+ *                   its own repair. Each restart doubles the patience, so a large zone is built in the end.
+ */
+import type { Fault } from "../base/faults.ts";
+import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
+import type { CompiledZone } from "../compile/batches.ts";
+import { type Build, textOf, type Wanted } from "../compile/batches.ts";
+import { createCheckedZones } from "../compile/checked.ts";
+import type { BuildOptions } from "../compile/compilers.ts";
+import { HELPER_SIZE_MIN } from "../compile/pool.ts";
+import { serialFaults } from "../compile/serials.ts";
+import { QUICK_SIZE_MAX, type ZoneJob, type ZoneResult } from "../compile/zone.ts";
+import { uncompiledText } from "../desired/unserved-text.ts";
+import { TICK_MS } from "../failover/runner.ts";
+import { lackOf } from "../reconcile/serving.ts";
+import { isAwaited } from "../reconcile/state.ts";
+import { type Blocked, NEVER } from "../reconcile/zone-work.ts";
+import { isPrimary, isSecondary } from "../resource/roles.ts";
+import { updatesFinder } from "../state/updates-file.ts";
+import type { ReadyZone } from "../table/packed-zone.ts";
+import { currentRoot } from "../table/publish.ts";
+import type { Edits } from "./edits.ts";
+import { logFaults, logOverridden } from "./log-faults.ts";
+import { sourceInForce } from "./parts.ts";
+import { putDraft, type Work } from "./queue.ts";
+import { versionBefore } from "./table-zones.ts";
+import {
+  adoptSavedBasis,
+  commonStoreJob,
+  hasCommonJob,
+  type RowParts,
+  storeJobOf,
+} from "./wanted-rows.ts";
+
+export interface Builds {
+  canEdit(apex: string): boolean;
+  edit(work: Work): void;
+  /** False if the job has to wait. */
+  build(work: Work): boolean;
+  check(work: Work): void;
+  /** Hands the builds and checks since the last call to the compilers. */
+  flush(isUrgent: boolean, backlog: number): void;
+  /** repair-passes */
+  interrupt(work: Work): void;
+  /** By apex: texts of secondaries that could not be saved, and are read in the place of their files. */
+  readonly unsaved: Map<string, Uint8Array>;
+  /** Why a version with these policies must not be served; null if it may. */
+  admit: (apex: string, policies: readonly string[]) => Fault | null;
+  close(): void;
+}
+
+/** How long a first build has taken when a change ends it. Milliseconds. */
+const PATIENCE_MS = 3000;
+
+export function createBuilds(s: RowParts, edits: Edits): Builds {
+  const checked = createCheckedZones();
+  const gathered: Build[] = [];
+  const zoneOf = ({ apex }: Work): Wanted => {
+    const { zone } = s.core.zones.get(apex)!;
+    const unsaved = isSecondary(zone) ? builds.unsaved.get(apex) : undefined;
+    return unsaved === undefined ? zone : { ...zone, unsaved };
+  };
+  const take = (work: Work, zone: Wanted, result: CompiledZone): void => {
+    edits.keep(result, zone);
+    takeResult(s, work, result, result.built && builds.admit(work.apex, result.built.policies));
+  };
+  const builds: Builds = {
+    unsaved: new Map(),
+    admit: () => null,
+    canEdit: (apex) => checked.has(apex) || edits.has(apex),
+    edit(work) {
+      const zone = zoneOf(work);
+      const known = zone.unsaved ? null : checked.take(zone, () => sourceInForce(s, work.apex));
+      const result = known ?? edits.ofFiles(zone);
+      work.isEditRefused = work.isOutdated = result === null;
+      if (result !== null) take(work, zone, result);
+    },
+    build(work) {
+      if (!s.queue.begin(work, "build")) return false;
+      work.isEditRefused = work.isOutdated = false;
+      if (work.blocked !== null) work.blocked.retryAt = NEVER;
+      const zone = zoneOf(work);
+      const done: Build["done"] = (result) => {
+        work.restarts = result === null ? work.restarts + 1 : 0;
+        if (s.queue.end(work) && result !== null) take(work, zone, result);
+      };
+      gathered.push({ zone, done });
+      return true;
+    },
+    check(work) {
+      const zone = work.checks[0]!;
+      work.checks = work.checks.slice(1);
+      s.queue.begin(work, "check");
+      const done: Build["done"] = (result, job = jobOf(s, zone, null)) => {
+        // A check is neither packed nor interrupted.
+        if (s.queue.end(work)) checked.keep(job, result as ZoneResult);
+        zone.check!.done(result as ZoneResult);
+      };
+      const edited = edits.has(work.apex) ? edits.ofFiles(zone) : null;
+      if (edited === null) gathered.push({ zone, done });
+      else done(edited);
+    },
+    flush(isUrgent, backlog) {
+      if (gathered.length > 0)
+        s.compilers.build(gathered.splice(0), optionsOf(s, isUrgent, backlog));
+    },
+    interrupt: ({ apex, restarts }) => s.compilers.interrupt(apex, PATIENCE_MS * 2 ** restarts),
+    close: checked.close,
+  };
+  return builds;
+}
+
+function optionsOf(s: RowParts, isUrgent: boolean, backlog: number): BuildOptions {
+  const updatesOf = updatesFinder(s.stateFolder);
+  const { shared, control } = s.publisher.memory;
+  return {
+    isUrgent,
+    backlog,
+    // Without a table this thread has nothing else to do.
+    ownSizeMax: currentRoot(control) === 0 ? HELPER_SIZE_MIN - 1 : QUICK_SIZE_MAX,
+    jobOf: (zone) => jobOf(s, zone, updatesOf(zone)),
+    common: { ...commonStoreJob(s), tableOctets: shared.table.byteLength },
+    isCommon: (zone) => hasCommonJob(s, zone) && updatesOf(zone) === null,
+  };
+}
+
+function jobOf(s: RowParts, zone: Wanted, updates: string | null): ZoneJob {
+  const { apex, file, steered, aliases, strict = false } = zone;
+  const text = textOf(zone);
+  return {
+    apex,
+    file,
+    steered,
+    aliases,
+    isSecondary: !isPrimary(zone),
+    strict,
+    updates,
+    ...storeJobOf(s, zone),
+    ...(zone.isFromStore ? { isFromStore: true } : {}),
+    ...(typeof text === "string" ? { text } : { octets: text }),
+    received: zone.check?.value,
+    tableOctets: s.publisher.memory.shared.table.byteLength,
+    // known-shards
+    known: sourceInForce(s, apex)?.header.shardDigests ?? null,
+  };
+}
+
+function takeResult(s: RowParts, work: Work, result: CompiledZone, refusal: Fault | null): void {
+  const { built } = result;
+  work.blocked = built === null ? blockedBy(s, work, result) : null;
+  const pass = (signed: ReadyZone | null, faults: readonly Fault[]): void =>
+    deliver(s, work, result, signed, faults);
+  if (built !== null && refusal === null) putDraft(work, { built, deliver: pass });
+  else pass(null, refusal === null ? [] : [refusal]);
+}
+
+function blockedBy({ now }: RowParts, { blocked }: Work, result: CompiledZone): Blocked | null {
+  const lack = lackOf(result);
+  // The watcher does not report a file again that met, say, a lack of descriptors.
+  const mayPass = result.faults.some(({ detail }) => isTransient(detail));
+  const retryAt = mayPass ? now() + TRANSIENT_RETRY_MS : NEVER;
+  if (lack === "revision") return { by: lack, retryAt };
+  if (lack !== "store") return mayPass ? { by: "system", retryAt } : null;
+  // The store may have come back during the job, which only a zone that was blocked before is told.
+  const again = blocked?.by === lack ? blocked.retryAt : now() + TICK_MS;
+  return { by: lack, retryAt: Math.min(again, retryAt) };
+}
+
+/** `built`: that of the result, signed if it is to be. `more`: the findings since it was compiled. */
+function deliver(
+  s: RowParts,
+  work: Work,
+  result: CompiledZone,
+  built: ReadyZone | null,
+  more: readonly Fault[],
+): void {
+  const { core, log, bases } = s;
+  const { apex, files, basis } = result;
+  s.last.compilations += 1;
+  const readBefore = s.filesRead.zones.get(apex);
+  const before = readBefore && built ? versionBefore(s.publisher.image, core, apex) : null;
+  const faults = [...more, ...result.faults, ...serialFaults(before, readBefore, result)];
+  s.filesRead.zones.set(apex, files);
+  s.onFiles(files, readBefore ?? []);
+  if (faults.length > 0 && !isAwaited(core, { apex, faults }))
+    logFaults(log, `zone ${apex}`, faults);
+  s.tracer?.()?.compiled(`zone ${apex}`, built === null ? (faults[0]?.detail ?? "refused") : "");
+  // The same file is compiled again until the store has followed it.
+  if (basis?.file !== bases.served.get(apex)?.file) logOverridden(log, result);
+  if (built === null) adoptSavedBasis(s, apex);
+  else bases.expect(apex, basis);
+  if (built && basis?.rebase && s.revision?.() === undefined) bases.floors.note(apex, basis);
+  const hasFailed = built === null && work.blocked?.by !== "revision";
+  if (work.rows !== null) work.rows.failure = hasFailed ? uncompiledText(faults) : null;
+  s.feed({ kind: "zone-compiled", now: s.now(), apex, built, faults });
+}

@@ -1,0 +1,73 @@
+import type { Fault } from "../base/faults.ts";
+import type { PlanLayout } from "../dataplane/plan-layout.ts";
+import { publish } from "../dataplane/publisher.ts";
+import { nameFromText } from "../dns/names.ts";
+import type { PublishEffect, SteeringChange } from "../reconcile/effect.ts";
+import type { PublicationDone } from "../reconcile/event.ts";
+import { sha256 } from "../system/digest.ts";
+import { buildSteering } from "../table/build-steering.ts";
+import { digestText } from "../table/digest.ts";
+import { currentEpoch } from "../table/publish.ts";
+import { logFaults } from "./log-faults.ts";
+import type { LoopParts } from "./parts.ts";
+import { zonesBeyond } from "./table-zones.ts";
+
+export type PublicationReport = Pick<PublicationDone, "faults" | "unchanged">;
+
+/** `fill` writes the plans of new steering, before the new root is in force. */
+export function publishTable(
+  s: LoopParts,
+  effect: PublishEffect,
+  fill: (layout: PlanLayout) => void,
+): PublicationReport {
+  const { publisher, log, onTableChanged } = s;
+  const { steering, revision, put } = effect;
+  const refused = (faults: readonly Fault[]): PublicationReport => {
+    s.last.refused += 1;
+    logFaults(log, "publication refused", faults);
+    return { faults };
+  };
+  const remove = zonesToRemove(s, effect);
+  const built = steering === null ? null : builtSteering(steering);
+  if (built !== null && !("steering" in built)) return refused(built);
+  const epochBefore = currentEpoch(publisher.memory.control);
+  const done = publish(publisher, {
+    revision,
+    put,
+    hold: effect.hold.flatMap((apex) => nameFromText(apex) ?? []),
+    remove,
+    ...built,
+    fill,
+  });
+  if (!("epoch" in done)) return refused(done);
+  if (done.epoch === epochBefore) {
+    // Rows that were kept may have other plans.
+    if (steering !== null) onTableChanged();
+    return { faults: [], unchanged: true };
+  }
+  const { epoch, placedOctets: octets } = done;
+  s.last.publications += 1;
+  s.last.placedOctets = octets;
+  const digest = digestText(done.digest);
+  const { zoneCount: zones } = publisher.image;
+  log.info({ epoch, revision, digest, zones, changed: put.length, octets }, "table published");
+  onTableChanged();
+  return { faults: [] };
+}
+
+/** The segment of all policies, with its maps and plans; or why there is none. */
+function builtSteering({ state, maps, groups, policies }: SteeringChange) {
+  const { value: steering, faults } = buildSteering(state, maps, sha256);
+  return steering === null ? faults : { maps, steering, plans: { groups, policies } };
+}
+
+/** Their apexes in wire form. */
+function zonesToRemove(
+  { core, publisher: { image } }: LoopParts,
+  { keep, remove }: PublishEffect,
+): readonly Uint8Array[] {
+  if (keep === null) return remove.flatMap((apex) => nameFromText(apex) ?? []);
+  // All zones but the absent ones are in the table. If it has no more, a million need not be compared.
+  const hasOthers = image.zoneCount !== core.zones.size - core.zones.absent.size;
+  return hasOthers ? zonesBeyond(image, new Set(keep)) : [];
+}
