@@ -10,21 +10,20 @@ import type { HistoryPoints, ReloadResult, Status, ZoneStatus } from "../control
 import { type Symptoms, warned } from "../control/symptom.ts";
 import type { Memory } from "../dataplane/memory.ts";
 import type { Catalogs } from "../desired/catalogs.ts";
+import type { Composer } from "../desired/compose.ts";
 import type { Joining } from "../desired/joining.ts";
-import type { ControlStore, StoreChanges, StoreUser } from "../desired/store.ts";
+import type { ControlStore, StoreUser } from "../desired/store.ts";
 import type { StoredZones } from "../desired/stored-zones.ts";
 import type { ControlTransfer, TransferNotice } from "../desired/transfer.ts";
 import type { ProberReport } from "../health/types.ts";
 import type { ServiceKey } from "../http/view.ts";
 import type { Loop } from "../loop/loop.ts";
-import type { Configured } from "../reconcile/event.ts";
 import type { Configuration } from "../reload/configuration.ts";
 import type { DesiredState } from "../resource/types.ts";
 import type { ServerReport } from "../revision/served.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { Log } from "../telemetry/log.ts";
 import type { Family } from "../telemetry/metrics.ts";
-import type { Tracer } from "../telemetry/tracer.ts";
 import type { Transition, TransitionRing } from "../telemetry/transitions.ts";
 import type { ControlCommand, ControlData, ControlReport, LastGood } from "../threads/messages.ts";
 import type { Explainer } from "./explainer.ts";
@@ -48,13 +47,9 @@ export type OtherRows = Pick<Transaction, "reads" | "writes">;
 
 /** Follows the life of the control thread. */
 export interface Lifecycle {
-  /** Saved health for the core, which takes it with the first configuration. */
-  restored?(): Pick<Configured, "earlier" | "recalled">;
   /** A configuration has come into force. `state` has the zones of the store and of catalogs too. */
   configured?(loaded: LastGood, state: DesiredState): void;
-  /** The API listens, and ticks begin. */
-  started?(): void;
-  /** Called four times a second, after the plans are made. */
+  /** Called four times a second, from when the API listens. */
   tick?(): void;
   /** The thread begins to stop. The core still takes events, and the API requests. */
   stopping?(): void;
@@ -71,8 +66,6 @@ export interface Listener {
   /** A report of the transfer thread; the core gets it afterwards. */
   onTransfer?(report: TransferNotice): void;
   onTransition?(transition: Transition): void;
-  /** Gets the spans of reloads, compilations and publications. Only the first one is used. */
-  readonly tracer?: Tracer;
 }
 
 /** Adds to what the server says about itself. None of these changes anything. */
@@ -92,14 +85,8 @@ export interface Reporter {
   reportPart?(): Partial<ServerReport>;
 }
 
-/** Adds to what is wanted. */
-export interface Source extends StoreUser {
-  /** Before `onStore` of any service: takes the rows that `extend` needs, so no half of a transaction is served. */
-  readStore?(changes: StoreChanges): void;
-  /** Adds to the desired state. Returns the same object as long as nothing changes. */
-  extend?(state: DesiredState): DesiredState;
-  /** Adds the endpoints from outside to a state that is only looked at, as in a dry run. */
-  expand?(state: DesiredState): DesiredState;
+/** Keeps rows in the store. */
+export interface RowOwner extends StoreUser {
   /** For the preview of `apply` and `rollback`, if they change the configuration. Changes nothing. */
   previewRevision?(next: NextRevision): RevisionEffects | Promise<RevisionEffects>;
   /** What goes with a zone that is deleted, in the same transaction. */
@@ -107,7 +94,7 @@ export interface Source extends StoreUser {
 }
 
 /** A service has the roles that it needs; all hooks are optional. Its routes call its other methods. */
-export interface Service extends Lifecycle, Listener, Reporter, Source {}
+export interface Service extends Lifecycle, Listener, Reporter, RowOwner {}
 
 /** Threads that the control thread starts. */
 export interface ThreadEntries {
@@ -138,6 +125,7 @@ export interface Thread {
 /** What is wanted, and where it comes from. */
 export interface Sources {
   readonly configuration: Configuration;
+  readonly composer: Composer;
   readonly catalogs: Catalogs;
   readonly storedZones: StoredZones;
   readonly store: ControlStore;
@@ -186,14 +174,13 @@ export function defineService<S extends Service>(
 }
 
 /** All services as one: each hook calls that of every service. */
-export interface Services extends Required<Omit<Service, "tracer" | "symptoms">> {
+export interface Services extends Required<Omit<Service, "symptoms">> {
   /** One list for each service. Of a service without that hook, its warnings. */
   symptoms(): Promise<readonly Symptoms[]>;
   /** Creates the services. Hooks reach none of them until all exist. */
   open(definitions: readonly ServiceDefinition[], host: Host): void;
   /** During its creation a service can get only those before it in the list. */
   get<S>(service: ServiceKey<S>): S;
-  tracer(): Tracer | null;
   close(): Promise<void>;
 }
 
@@ -213,14 +200,11 @@ export function createServices(): Services {
       if (found === undefined) throw new Error(`the service ${key.name} does not exist yet`);
       return found as S;
     },
-    tracer: () => all.find(({ tracer }) => tracer !== undefined)?.tracer ?? null,
     configured: (loaded, state) => each((one) => one.configured?.(loaded, state)),
-    started: () => each((one) => one.started?.()),
     tick: () => each((one) => one.tick?.()),
     onCommand: (command) => each((one) => one.onCommand?.(command)),
     onProbes: (report) => each((one) => one.onProbes?.(report)),
     onTransfer: (report) => each((one) => one.onTransfer?.(report)),
-    readStore: (changes) => each((one) => one.readStore?.(changes)),
     onStore: (changes) => each((one) => one.onStore?.(changes)),
     storeLags: () => all.flatMap((one) => one.storeLags?.() ?? []),
     onTransition: (transition) => each((one) => one.onTransition?.(transition)),
@@ -241,8 +225,6 @@ export function createServices(): Services {
       const parts = all.map((one) => one.reportPart?.());
       return Object.assign({}, ...parts, { warnings: parts.flatMap((one) => one?.warnings ?? []) });
     },
-    extend: (state) => all.reduce((wanted, one) => one.extend?.(wanted) ?? wanted, state),
-    expand: (state) => all.reduce((wanted, one) => one.expand?.(wanted) ?? wanted, state),
     async previewRevision(next) {
       const effects = await Promise.all(all.map((one) => one.previewRevision?.(next)));
       return {
@@ -257,7 +239,6 @@ export function createServices(): Services {
         writes: parts.flatMap((one) => one?.writes ?? []),
       };
     },
-    restored: () => Object.assign({}, ...all.map((one) => one.restored?.())),
     stopping: () => each((one) => one.stopping?.()),
     async close() {
       await Promise.all(all.map((one) => one.close?.()));

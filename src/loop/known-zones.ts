@@ -56,6 +56,7 @@ export function createKnownZones(
   store: StoreReader = openStoreReader(stateFolder),
 ): KnownZones {
   let isTaken = false;
+  let isSearching = false;
   let savedWith = 0;
   /** How many more rows may be appended to the file. */
   let room = -1;
@@ -81,12 +82,16 @@ export function createKnownZones(
           onKnown(findUnchanged(search, rows.value));
           if (performance.now() > until) return void setImmediate(step);
         }
+        isSearching = false;
         onOthers(zones.filter((_, i) => search.found[i] === 0));
       };
+      isSearching = true;
       step();
     },
     async save(loop) {
       const { core, last } = loop;
+      // The file would lose the rows that are not read yet.
+      if (isSearching) return;
       if (last.publications === savedWith || !isWorthwhile(core.desired.zones, image())) return;
       savedWith = last.publications;
       const rows = (records: Iterable<ZoneRecord>) => rowsOf(records, loop, image, stateFolder);

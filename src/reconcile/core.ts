@@ -7,7 +7,8 @@
  *   N1  The result depends on the core and the event alone: no clock, no I/O, no randomness.
  *   N2  A change comes into force whole or not at all, and waits for no other. New steering waits for
  *       the maps, for the zones that were changed with it, and for those whose steered names have
- *       changed. All other zones neither delay it nor wait for it. A start is one change of everything.
+ *       changed. All other zones neither delay it nor wait for it. A start is one change of everything,
+ *       unless it finds a table with the steering that is wanted.
  *   N3  The reason why a publication was refused stays visible until one succeeds. The previous
  *       version stays in service.
  *   N4  Steering that was refused, or lacks a map that was never valid, delays only steered names.
@@ -145,12 +146,15 @@ function onConfigured(
     core.settleBy = settleTime(core, now);
     core.policiesInForce = new Set(event.policiesInForce);
     core.revision = event.revisionInForce ?? 0;
+    core.hasStarted =
+      core.policiesInForce.size + state.policies.length === 0 || isSameSteering(before, state);
   }
   core.steeringDirty ||= isOther;
   core.steeringRefusal = [];
   effects.push(...wantMaps(core));
   if (isConfigured) effects.push(...noteEffect(noteRemovals(before, state)));
-  effects.push(...wantZones(core, zoneChanges(before, state), event.zonesInForce, isOther));
+  const isWithSteering = isOther && (isConfigured || !core.hasStarted);
+  effects.push(...wantZones(core, zoneChanges(before, state), event.zonesInForce, isWithSteering));
   return [...effects, ...publishIfReady(core, now, steer)];
 }
 

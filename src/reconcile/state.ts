@@ -97,7 +97,7 @@ export interface ControlCore extends SteeringCore {
   steeringDirty: boolean;
   /** A configuration has been taken. Before that `desired` may have the rules of a saved table. */
   isConfigured: boolean;
-  /** The first configuration has been published, with its steering. */
+  /** The first configuration has been published with its steering, or the saved table has that. */
   hasStarted: boolean;
   /** Since the last publication zones lost their data, or came without. */
   zonesDirty: boolean;

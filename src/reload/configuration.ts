@@ -13,7 +13,7 @@ import type { Loaded } from "../config/load.ts";
 import { signingOf } from "../config/node/section.ts";
 import type { NodeConfig } from "../config/node.ts";
 import { NOTHING_DESIRED } from "../control/state.ts";
-import type { Catalogs } from "../desired/catalogs.ts";
+import type { Composer } from "../desired/compose.ts";
 import type { Joining } from "../desired/joining.ts";
 import { faultLine, faultText } from "../desired/unserved-text.ts";
 import { refuseRemoval } from "../reconcile/removals.ts";
@@ -61,13 +61,13 @@ export interface Configuration {
   refresh(): void;
   /** Applies it once more if something of it began or ended to be active. To be called now and then. */
   checkPeriods(): void;
-  /** Applies what is in force once more: its catalogs list other zones. */
+  /** Applies what is in force once more, since a step of the composer gives something else. */
   apply(): void;
 }
 
 export interface ConfigurationOptions {
   readonly data: Pick<ControlData, "configFile" | "lastGood" | "node">;
-  readonly catalogs: Pick<Catalogs, "extend">;
+  readonly composer: Pick<Composer, "extend">;
   readonly log: Log;
   readonly transitions: Pick<TransitionRing, "record">;
   /** A saved table is served: a start without any good configuration is possible. */
@@ -87,7 +87,7 @@ export const NEEDS_RESTART = "changes of section node take effect at the next st
 
 /** Reads the file; throws if there is nothing at all that could be served. */
 export function openConfiguration(options: ConfigurationOptions): Configuration {
-  const { data, catalogs, log } = options;
+  const { data, composer, log } = options;
   const before = lastGoodOf(data);
   const read = createConfigReader(data.configFile, AS_SERVED, before);
   const readAt = Date.now();
@@ -97,11 +97,10 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
   const { isRefused: firstRefused, faults: firstFaults } = state;
   const keep = createKeeper(options, firstRefused ? good : null);
   const notes = createNotes(options);
-  const wanted = (): DesiredState => catalogs.extend(state.loaded.state);
+  const wanted = (): DesiredState => composer.extend(state.loaded.state);
   const { desired, check } = createPeriods(wanted, () => apply());
   const apply = (): void => {
-    state.isConfigured = true;
-    options.onApply(state.loaded, keep.bind(null, state.loaded));
+    if (state.isConfigured) options.onApply(state.loaded, keep.bind(null, state.loaded));
   };
   return {
     state,
@@ -110,7 +109,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
     checkPeriods: check,
     refresh() {
       state.credentialFaults = readCredentials(state, log);
-      if (state.isConfigured) apply();
+      apply();
     },
     placeOf: (path, part) => placesOf(state.loaded, data.configFile)(path, part),
     begin() {
@@ -119,7 +118,7 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       const isUnreported = firstRefused || before === null;
       if (isUnreported) for (const fault of firstFaults) log.warn(faultLine(fault));
       if (firstRefused) notes.refused(state, unasked);
-      if (state.isConfigured) apply();
+      apply();
     },
     reload(asked, members) {
       state.readAt = Date.now();
@@ -142,7 +141,8 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       notes.loaded(state, next.value);
       state.loaded = next.value;
       state.credentialFaults = readCredentials(state, log);
-      if (state.isConfigured || !state.loaded.awaitsRevision) apply();
+      state.isConfigured ||= !state.loaded.awaitsRevision;
+      apply();
       return true;
     },
   };
@@ -150,12 +150,12 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
 
 /** Why good files are refused together with what catalogs and the API add to them; null if they are not. */
 function refuseExtended(
-  { catalogs, data }: ConfigurationOptions,
+  { composer, data }: ConfigurationOptions,
   desired: () => DesiredState,
   next: LastGood,
   asked: boolean,
 ): Fault | null {
-  const [before, after] = [desired(), catalogs.extend(next.state)];
+  const [before, after] = [desired(), composer.extend(next.state)];
   // A catalog's row that goes takes its members along, and what was kept of them.
   const removal = asked ? null : refuseRemoval(before, after, data.configFile);
   if (removal !== null || after === next.state) return removal;

@@ -458,3 +458,25 @@ test("a follower serves a secondary zone as its signer has it, and never its own
   }
   await endWatch();
 });
+
+test("a follower serves a member of a catalog that gets no keys as its signer does", async (t) => {
+  const primary = await startSimplePrimary(t);
+  primary.lines = () => ["a.@ 60 A 10.0.0.1"];
+  const world = await createWorld(t, ["signer"], ["edge"]);
+  const { cluster, site } = world;
+  site.write("secret", "too short");
+  makeSubscriber(cluster, "edge", { follow: ["signer"] });
+  for (const name of ["signer", "edge"]) cluster.start(name);
+  await untilFollowing(cluster, "edge", ({ server }) => server === "signer");
+  site.write("catalog", zoneText(1, 'version TXT "2"', `one.zones PTR ${APEX}.`));
+  site.configure({
+    remotes: { hidden: { addresses: [`127.0.0.1:${primary.port}`] } },
+    zoneDefaults: { dnssec: "on" },
+    zones: { "in.test": { file: "catalog", catalog: { members: { primaries: ["hidden"] } } } },
+  });
+  await world.verb("signer", "apply", "azimuth.yaml", "--yes");
+  await world.serve(["signer", "edge"], { a: "10.0.0.1" });
+  await until("the follower is ready", () => world.isReady("edge"));
+  site.write("secret", randomBytes(32).toString("base64"));
+  await until("it is signed", async () => (await keysOf(world.at("edge"), APEX)).length > 0);
+});

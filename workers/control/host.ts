@@ -11,19 +11,18 @@ import type { Restored } from "../../src/control/event.ts";
 import { mapMemory } from "../../src/dataplane/memory.ts";
 import { createPublisher } from "../../src/dataplane/publisher.ts";
 import { createCatalogs } from "../../src/desired/catalogs.ts";
+import { createComposer } from "../../src/desired/compose.ts";
 import { removeFormerCopies } from "../../src/desired/former-copies.ts";
 import { createJoining } from "../../src/desired/joining.ts";
-import {
-  type ControlStore,
-  createControlStore,
-  withoutPassingLags,
-} from "../../src/desired/store.ts";
+import { createControlStore, withoutPassingLags } from "../../src/desired/store.ts";
 import { createStoredZones, type StoredZones } from "../../src/desired/stored-zones.ts";
 import { createControlTransfer, type TransferHandlers } from "../../src/desired/transfer.ts";
 import { createWants } from "../../src/desired/wanted-transfers.ts";
 import { nameFromText, nameToText } from "../../src/dns/names.ts";
 import { eventOfReport } from "../../src/failover/runner.ts";
+import { service as telemetryService } from "../../src/features/opentelemetry/service.ts";
 import { readHistory } from "../../src/features/overview/saved-history.ts";
+import { service as probeService } from "../../src/features/probes/service.ts";
 import type { ProberReport } from "../../src/health/types.ts";
 import { createExplainer, type Explainer } from "../../src/host/explainer.ts";
 import { createNodeSettings, createZoneKinds } from "../../src/host/node-settings.ts";
@@ -39,6 +38,8 @@ import {
   type Host,
   type ServiceDefinition,
   type Services,
+  type Sources,
+  type Thread,
 } from "../../src/host/service.ts";
 import { reloadAll } from "../../src/host/settled.ts";
 import { createTransferHandlers } from "../../src/host/transfer-reports.ts";
@@ -55,7 +56,6 @@ import {
 import { createKeyring } from "../../src/reload/keyring.ts";
 import { createReloads } from "../../src/reload/reloads.ts";
 import { plannedEnds } from "../../src/resource/periods.ts";
-import type { DesiredState } from "../../src/resource/types.ts";
 import { nowMs as now } from "../../src/system/clock.ts";
 import { makeFolder } from "../../src/system/folder.ts";
 import { apexAt, hasData, headerWord } from "../../src/table/find-zone.ts";
@@ -77,61 +77,30 @@ export interface ControlHost extends Host {
   readonly checkCatalogs: () => void;
 }
 
-const canHold = ({ node }: ControlData, { control }: Host["memory"]): boolean =>
-  Boolean(node.cluster) && currentRoot(control) !== 0;
+/** What exists before the sources, and with them before the loop. */
+type Basics = Thread & Pick<ControlHost, "memory" | "transitions" | "servesSaved">;
+type WithSources = Basics & Sources & Pick<ControlHost, "files" | "checkCatalogs">;
 
 /** Also creates the services; nothing is compiled or watched yet. */
 export function openHost(
-  { data, entries, post }: Pick<Host, "data" | "entries" | "post">,
+  thread: Pick<Thread, "data" | "entries" | "post">,
   definitions: readonly ServiceDefinition[],
   known: KnownHealth | null = null,
 ): ControlHost {
-  const { stateFolder, logLevel, watch, udpPayloadSizeMax } = data.node;
+  const { data } = thread;
+  const { stateFolder, logLevel, udpPayloadSizeMax } = data.node;
   const log = createLog({ thread: "control", level: logLevel });
   const memory = mapMemory(data.memory);
   const services = createServices();
   const { transitions, earlierPoints, sinceStart } = openTransitions(data, log, services);
   const servesSaved = currentRoot(memory.control) !== 0;
-  const savedZonesFolder = join(stateFolder, SAVED_ZONES_FOLDER);
-  const catalogs = createCatalogs({ state: stateFolder, zones: savedZonesFolder }, log);
-  const storedZones = openStoredZones(() => host, log, stateFolder);
-  const basics = {
-    data,
-    entries,
-    post,
-    stateFolder,
-    log,
-    memory,
-    services,
-    transitions,
-    catalogs,
-    storedZones,
-    joining: createJoining({ stateFolder, now, canHold: () => canHold(data, memory) }),
-    servesSaved,
-    now,
-  };
-  const configuration = openTraced(basics, (loaded, keep) => apply(loaded, keep));
-  const checkCatalogs = (): void => {
-    if (configuration.state.isConfigured && haveOtherMembers(host)) configuration.apply();
-  };
-  const files = createChangedFiles({
-    configFile: data.configFile,
-    active: watch,
-    savedZonesFolder,
-    now,
-    configuration: () => configuration,
-    loop: () => loop,
-  });
-  const handlers = createTransferHandlers(
+  const timeText = (instant: number) => new Date(Date.now() - now() + instant).toISOString();
+  const parts = openSources(
+    { ...thread, stateFolder, log, memory, services, transitions, servesSaved, now, timeText },
     () => host,
-    now,
-    () => post({ kind: "transfers" }),
+    (loaded, keep) => apply(loaded, keep),
   );
-  const transfer = openTransfer(configuration, log, handlers);
-  const store = openStore({ ...basics, configuration, transfer });
-  const parts = { ...basics, configuration, checkCatalogs, files, transfer, store };
   const { loop, saver, rules, firstTable } = openLoop(parts);
-  const reloadFiles = createReloads(() => reloadAll(host));
   let explainer: Explainer | undefined;
   const host: ControlHost = {
     ...parts,
@@ -139,11 +108,8 @@ export function openHost(
     saver,
     firstTable,
     earlierPoints,
-    timeText: (instant) => new Date(Date.now() - now() + instant).toISOString(),
     explainer: () => (explainer ??= createExplainer(memory, loop.core, udpPayloadSizeMax)),
     unsaved: saver.problem,
-    reloadFiles,
-    reload: () => reloadConfirming(host),
     reportProbes: (report) => reportProbes(host, report),
   };
   services.open(definitions, host);
@@ -152,40 +118,62 @@ export function openHost(
   return host;
 }
 
-function openStore(
-  host: Pick<
-    Host,
-    | "data"
-    | "stateFolder"
-    | "log"
-    | "services"
-    | "post"
-    | "configuration"
-    | "transfer"
-    | "storedZones"
-    | "joining"
-  >,
-): ControlStore {
-  const { data, transfer, post, configuration, services, storedZones } = host;
+/** `host` is for what they report later. */
+function openSources(
+  basics: Basics,
+  host: () => ControlHost,
+  onApply: ConfigurationOptions["onApply"],
+): WithSources {
+  const { data, stateFolder, log, memory, services, post } = basics;
+  const savedZonesFolder = join(stateFolder, SAVED_ZONES_FOLDER);
+  const catalogs = createCatalogs({ state: stateFolder, zones: savedZonesFolder }, log);
+  const storedZones = openStoredZones(host, log, stateFolder);
+  const composer = createComposer();
+  composer.use("zones of the API", { extend: storedZones.extend, read: storedZones.take });
+  composer.use("members of catalogs", { extend: catalogs.extend });
+  const canHold = (): boolean => Boolean(data.node.cluster) && currentRoot(memory.control) !== 0;
+  const joining = createJoining({ stateFolder, now, canHold });
+  const configuration = traced(
+    openConfiguration({ ...basics, composer, joining, onApply }),
+    basics,
+  );
+  const handlers = createTransferHandlers(host, now, () => post({ kind: "transfers" }));
+  const transfer = openTransfer(configuration, log, handlers);
   const toCluster = withoutPassingLags((progress) => post({ kind: "store-progress", progress }));
-  return createControlStore({
-    ...host,
-    services: {
-      ...services,
-      onStore(changes) {
-        services.readStore(changes);
-        // Zones first: their records may have come in the same transaction.
-        if (storedZones.take(changes) && configuration.state.isConfigured) configuration.apply();
-        services.onStore(changes);
+  const sources = { ...basics, catalogs, storedZones, composer, joining, configuration, transfer };
+  return {
+    ...sources,
+    reloadFiles: createReloads(() => reloadAll(host())),
+    reload: () => reloadConfirming(host()),
+    checkCatalogs() {
+      if (configuration.state.isConfigured && haveOtherMembers(host())) configuration.apply();
+    },
+    files: createChangedFiles({
+      configFile: data.configFile,
+      active: data.node.watch,
+      savedZonesFolder,
+      now,
+      configuration: () => configuration,
+      loop: () => host().loop,
+    }),
+    store: createControlStore({
+      ...sources,
+      services: {
+        storeLags: services.storeLags,
+        onStore(changes) {
+          // Zones first: their records may have come in the same transaction.
+          if (composer.read(changes)) configuration.apply();
+          services.onStore(changes);
+        },
       },
-    },
-    transfer: () => transfer,
-    isServing: () => configuration.state.isConfigured,
-    onProgress(progress) {
-      transfer.progressed(progress);
-      if (data.node.cluster) toCluster(progress);
-    },
-  });
+      transfer: () => transfer,
+      isServing: () => configuration.state.isConfigured,
+      onProgress(progress) {
+        transfer.progressed(progress);
+        if (data.node.cluster) toCluster(progress);
+      },
+    }),
+  };
 }
 
 /** Reads the catalogs in the table. */
@@ -220,31 +208,12 @@ function openTransitions(data: ControlData, log: Log, services: Services) {
   return { transitions, earlierPoints: points, sinceStart: () => transitions.list({ after }) };
 }
 
-/** The configuration as zones of the store, catalogs and services extend it. Its reloads are traced. */
-function openTraced(
-  host: Pick<
-    ControlHost,
-    | "data"
-    | "log"
-    | "transitions"
-    | "servesSaved"
-    | "catalogs"
-    | "storedZones"
-    | "services"
-    | "joining"
-  >,
-  onApply: ConfigurationOptions["onApply"],
-): Configuration {
-  const { catalogs, storedZones, services } = host;
-  const extend = (state: DesiredState): DesiredState =>
-    services.extend(catalogs.extend(storedZones.extend(state)));
-  const opened = openConfiguration({ ...host, catalogs: { extend }, onApply });
+function traced(opened: Configuration, { services }: Thread): Configuration {
   return {
     ...opened,
     reload(asked, members) {
-      const tracer = services.tracer();
       const work = (): boolean => opened.reload(asked, members);
-      return tracer === null ? work() : tracer.reload(work);
+      return services.get(telemetryService).tracer?.reload(work) ?? work();
     },
   };
 }
@@ -264,24 +233,7 @@ function openTransfer({ state, desired }: Configuration, log: Log, handlers: Tra
 }
 
 /** The loop that compiles and publishes, and the saver of its tables. */
-function openLoop(
-  host: Pick<
-    ControlHost,
-    | "data"
-    | "entries"
-    | "post"
-    | "log"
-    | "memory"
-    | "services"
-    | "transitions"
-    | "servesSaved"
-    | "configuration"
-    | "checkCatalogs"
-    | "files"
-    | "transfer"
-    | "store"
-  >,
-) {
+function openLoop(host: WithSources) {
   const { data, entries, post, log, services, transitions, configuration, transfer } = host;
   const { stateFolder, historyMiB } = data.node;
   const publisher = createPublisher(host.memory);
@@ -311,7 +263,7 @@ function openLoop(
     revision: () => (data.node.cluster ? (configuration.state.loaded.revision ?? 0) : undefined),
     places: () => configuration.placeOf,
     known,
-    tracer: services.tracer,
+    tracer: () => services.get(telemetryService).tracer,
     onTableChanged: () => {
       onFirstTable();
       saver.soon();
@@ -336,7 +288,7 @@ function resumeSteering(host: ControlHost, known: KnownHealth | null): () => Res
   const { configuration, data, loop, services, servesSaved, stateFolder } = host;
   const { publisher } = loop;
   if (known !== null) loop.feed({ kind: "delays", now: now(), delays: known.delays });
-  const restored = (): Restored => ({ ...services.restored(), ...known });
+  const restored = (): Restored => ({ ...services.get(probeService).restored(), ...known });
   const saved = servesSaved ? adoptSteering(publisher, savedRules(stateFolder)) : null;
   if (saved !== null) {
     const { state } = saved;

@@ -74,7 +74,6 @@ export async function runControl(
     tick(host);
     if (failover.silentMs() < FAILOVER_SILENCE_MS_MAX) showLife();
   });
-  services.started();
   post({ kind: "ready", api: api.addresses, task: ownTask() });
 
   await new Promise<void>((stop) => {

@@ -25,18 +25,20 @@ export const service = defineService("catalogs", (host): Service => {
   const writer = createWriter(host, producer);
   const served = createServed(host);
   const own = (): DesiredState => storedZones.extend(configuration.state.loaded.state);
-  return {
+  host.composer.use("produced catalogs", {
     extend: served.extend,
+    read(changes) {
+      if (changes === null) producer.doubt();
+      else if (!changes.some(({ scope }) => scope === CATALOGS_SCOPE)) return false;
+      served.read();
+      return true;
+    },
+  });
+  return {
     configured() {
       producer.want(own());
       // Without any catalog there is only one to be removed, at most.
       if (own().catalogs !== undefined || served.hasRows()) writer.wake();
-    },
-    onStore(changes) {
-      if (changes === null) producer.doubt();
-      else if (!changes.some(({ scope }) => scope === CATALOGS_SCOPE)) return;
-      served.read();
-      if (configuration.state.isConfigured) configuration.apply();
     },
     tick: writer.retry,
     stopping: writer.stop,

@@ -43,9 +43,10 @@ export const service = defineService("cluster", (host): ClusterAccess => {
     serving: loop.serving,
     apply: configuration.apply,
     report: (loaded) => post({ kind: "stage-loaded", ...loaded }),
-    expand: services.expand,
+    expand: host.composer.preview,
     withOverrides: services.get(resourceService).stage,
   });
+  host.composer.use("rollout", { extend: staged.extend });
   const drains = services.get(drainService);
   const cluster = createClusterService({
     ...data,
@@ -72,7 +73,6 @@ export const service = defineService("cluster", (host): ClusterAccess => {
   let pool: ReturnType<typeof createPool> | undefined;
   const ofFleet = fleetSymptoms(host, cluster.ask);
   return {
-    extend: staged.extend,
     onCommand(command) {
       if (command.kind === "revision") void revisions.load(command.revision);
       else if (command.kind === "load-news") load.take(command);

@@ -43,10 +43,18 @@ export const service = defineService("discovery", (host): Discovery => {
     running?.looker.want(wanted);
   };
   const served: FindLookup = (lookup) => expander.found(lookupKey(lookup));
+  host.composer.use("lookups", {
+    extend: expander.extend,
+    preview: expander.preview,
+    read(changes) {
+      const changed = answers.take(changes);
+      running?.looker.stored(changed);
+      // `answers` applies them at its own pace.
+      return false;
+    },
+  });
   return {
     use: expander.use,
-    extend: expander.extend,
-    expand: expander.preview,
     refresh: () => answers.apply(true),
     find: (lookup) => onlyAllowed(served, expander.state()?.allowAddresses)(lookup),
     failureOf: (lookup) => answers.known(lookupKey(lookup))?.state.failure ?? null,
@@ -56,10 +64,6 @@ export const service = defineService("discovery", (host): Discovery => {
       wanted = expander.wanted();
       if (wanted.size + sources.length + answers.book().lookups.size > 0) loading ??= load();
       running?.looker.want(wanted);
-    },
-    readStore(changes) {
-      const changed = answers.take(changes);
-      running?.looker.stored(changed);
     },
     onStore: () => answers.apply(),
     storeLags: () => answers.lags(running?.signed.isLate() === true),

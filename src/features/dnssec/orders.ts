@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Tells the signing stage what to do with each zone (src/loop/signing.ts).
+ * Says how each zone is to be signed (src/reconcile/next-signing.ts).
  *
  * Invariants
  *   O1  A zone with a row is signed by that row, whatever the configuration says.
@@ -40,6 +40,8 @@ export interface OrderSources {
   readonly isSigned: (apex: string) => boolean;
   /** On a server without keys: its signer serves the zone unsigned, by O3. */
   readonly isUnsignedThere: (apex: string) => boolean;
+  /** Of a catalog. */
+  readonly isMember: (apex: string) => boolean;
   readonly variantsMax: () => number;
   /** Milliseconds of the monotonic clock. */
   readonly now: () => number;
@@ -77,7 +79,7 @@ export function createOrders(sources: OrderSources): Orders {
     if (waiting.has(apex)) return WAIT;
     waiting.set(apex, now());
     // No reload or revision has brought it.
-    if (!isFromApi) expected.set(apex, now() + KEYS_PATIENCE_MS);
+    if (!isFromApi && keyring.isSigner()) expected.set(apex, now() + KEYS_PATIENCE_MS);
     return WAIT;
   };
   const forget = (apex: string): void => {
@@ -96,8 +98,11 @@ export function createOrders(sources: OrderSources): Orders {
       // O5
       const isOff = isKeyState(state) && state.phase === "off" && !wantsSigning(zone);
       const isMoving = typeof zone.dnssec === "object" && zone.dnssec.awaitsImport;
-      if (!isOff && !keyring.isSigner())
-        return !isOurs && !isMoving && sources.isUnsignedThere(apex) ? PLAIN : RECEIVE;
+      if (!isOff && !keyring.isSigner()) {
+        if (isOurs || isMoving || !sources.isUnsignedThere(apex)) return RECEIVE;
+        // No report of a signer says whether it knows a member yet, so its keys get their time here too.
+        return sources.isMember(apex) && waitOr(zone, PLAIN) === WAIT ? RECEIVE : PLAIN;
+      }
       if (isKeyState(state)) {
         const order = signOrder(sources, apex, state);
         const isAwaited = order.kind === "blocked" && order.fault.key === "DNSSEC_KEY_AWAITED";

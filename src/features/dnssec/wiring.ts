@@ -148,15 +148,14 @@ function openParts(host: Host): Parts {
   const isSigned = (apex: string): boolean =>
     signed.has(apex) && (signing.factsOf(apex)?.windows.length ?? 0) > 0;
   const variantsMax = (): number => signingOf(configuration.state.loaded.node).variantsMax;
-  // No report of a signer says whether it knows a member of a catalog yet.
-  const isUnsignedThere = (apex: string): boolean =>
-    loop.received.isUnsigned(apex) && !host.catalogs.memberOf(apex);
+  const isUnsignedThere = loop.received.isUnsigned;
   const orders = createOrders({
     stepper,
     keyring,
     clock,
     isSigned,
     isUnsignedThere,
+    isMember: (apex) => Boolean(host.catalogs.memberOf(apex)),
     variantsMax,
     now,
   });

@@ -14,24 +14,27 @@ import { createTracer, type Tracer } from "../../telemetry/tracer.ts";
 
 export interface OtlpService {
   readonly tracer: Tracer;
-  /** Sends the metrics now and then. */
+  /** Sends the metrics now and then, from the first call on. */
   start(metrics: () => readonly Family[]): void;
   metrics(): readonly Family[];
   close(): void;
 }
 
-export const service = defineService("opentelemetry", ({ data, log, services }): Service => {
-  const settings = otlpOf(data.node);
-  if (settings === null) return {};
-  const { tracer, start, metrics, close } = createOtlpService(settings, log);
-  return {
-    tracer,
-    metrics,
-    close,
-    onTransition: tracer.turned,
-    started: () => start(services.metrics),
-  };
-});
+export const service = defineService(
+  "opentelemetry",
+  ({ data, log, services }): Service & { readonly tracer: Tracer | null } => {
+    const settings = otlpOf(data.node);
+    if (settings === null) return { tracer: null };
+    const { tracer, start, metrics, close } = createOtlpService(settings, log);
+    return {
+      tracer,
+      metrics,
+      close,
+      onTransition: tracer.turned,
+      tick: () => start(services.metrics),
+    };
+  },
+);
 
 export function createOtlpService(
   settings: OtlpSettings,
@@ -55,7 +58,7 @@ export function createOtlpService(
   return {
     tracer: createTracer(sender.span),
     start(metrics) {
-      timer = setInterval(() => void send(metrics), settings.intervalMs);
+      timer ??= setInterval(() => void send(metrics), settings.intervalMs);
     },
     metrics: () =>
       Object.entries(results).map(([result, value]) =>

@@ -4,6 +4,7 @@
 import type { EndpointStatus } from "../../control/documents.ts";
 import { downForOf } from "../../control/endpoint-status.ts";
 import { type DoubtedSite, doubtedSites, doubtText } from "../../control/estimate.ts";
+import type { Restored } from "../../control/event.ts";
 import { subjectText } from "../../control/forced.ts";
 import { loadOf, resourcesOf } from "../../control/loads.ts";
 import { served } from "../../control/state.ts";
@@ -35,6 +36,8 @@ export interface EndpointFilter {
 }
 
 export interface ProbeService extends Service {
+  /** Saved health for the core, which takes it with the first configuration. */
+  restored(): Pick<Restored, "earlier" | "recalled">;
   listEndpoints(filter: EndpointFilter): readonly Ranked<EndpointStatus>[];
   /** Takes the load that an endpoint pushes; false if it is not configured to push any. */
   reportLoad(endpoint: string, figures: LoadFigures): boolean;

@@ -51,7 +51,7 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
   ): (Checked & PreparedChange) | Refused => {
     const now = present();
     if (now === null) return refused(503, `Nothing can be changed: ${NOT_COMBINED}.`);
-    const checked = prepareChange({ ...now, expand: host.services.expand }, changes, options);
+    const checked = prepareChange({ ...now, expand: host.composer.preview }, changes, options);
     if ("refusal" in checked) return checked;
     const revision = data.node.cluster ? { revision: now.revision ?? 0 } : {};
     return { ...checked, base: store.head().version, ...revision };

@@ -40,25 +40,22 @@ export const service = defineService("resources", (host): Resources => {
   const existing = (merged: Readable, keys: readonly ResourceKey[]): Resource[] =>
     keys.map((key) => resourceIn(merged, key)).filter(({ value }) => value !== null);
   let hasNews = false;
-  const readStore = (rows: StoreChanges): void => {
-    hasNews = stored.take(rows) || hasNews;
-  };
+  const read = (rows: StoreChanges): boolean => (hasNews = stored.take(rows));
   const onStore = (): void => {
     if (!hasNews) return;
     hasNews = false;
     arrival.resolve();
     arrival = Promise.withResolvers();
-    if (!configuration.state.isConfigured) return;
-    configuration.apply();
     // A drain changes plans alone, which would wait for the next tick.
-    if (!loop.serving.hasNewSteering()) loop.feed({ kind: "tick", now: host.now() });
+    if (configuration.state.isConfigured && !loop.serving.hasNewSteering())
+      loop.feed({ kind: "tick", now: host.now() });
   };
+  host.composer.use("steering of the API", { extend: stored.extend, read });
   return {
-    extend: stored.extend,
     stage: stored.stage,
     configured: upkeep.changed,
     tick() {
-      if (stored.trouble() !== null) readStore(null);
+      if (stored.trouble() !== null && read(null)) configuration.apply();
       onStore();
       upkeep.tick();
       lastRows.tick();
@@ -68,7 +65,6 @@ export const service = defineService("resources", (host): Resources => {
     symptoms() {
       return warned("stored-changes", this.warnings!());
     },
-    readStore,
     onStore,
     storeLags: stored.lags,
     previewRevision(next) {

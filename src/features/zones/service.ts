@@ -115,7 +115,7 @@ export const service = defineService("zones", (host): ZoneService => {
     tick() {
       rebase();
       // A failed reading is repeated.
-      if (host.storedZones.take([]) && configuration.state.isConfigured) configuration.apply();
+      if (host.storedZones.take([])) configuration.apply();
       handOver();
     },
     onTransfer(report) {

@@ -22,7 +22,6 @@ test("hooks are called in the order of the list, and their results are joined", 
       tick: () => void calls.push(name),
       warnings: () => [`${name} warns`],
       statusPart: () => ({ [name]: 1 }),
-      extend: (state) => `${state}${name}` as never,
     }));
   const services = open(
     named("b"),
@@ -33,7 +32,6 @@ test("hooks are called in the order of the list, and their results are joined", 
   assert.deepEqual(calls, ["b", "a"]);
   assert.deepEqual(services.warnings(), ["b warns", "a warns"]);
   assert.deepEqual(services.statusPart(), { a: 1, b: 1 });
-  assert.equal(services.extend("" as never), "ba");
   assert.deepEqual(services.metrics(), []);
 });
 

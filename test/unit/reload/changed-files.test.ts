@@ -18,7 +18,7 @@ function readConfiguration(t: TestContext, configFile: string) {
   const { node } = loadConfig(configFile, { defaultCountryFile: "" }).value!;
   const configuration = openConfiguration({
     data: { configFile, lastGood: null, node },
-    catalogs: { extend: (state) => state },
+    composer: { extend: (state) => state },
     log: createLog({ thread: "control", level: "error" }),
     transitions: { record: () => null as never },
     servesSaved: false,

@@ -107,7 +107,7 @@ function openAlone(t: TestContext, more = "") {
   const transitions = createTransitionRing();
   const configuration = openConfiguration({
     data: { configFile, lastGood: null, node: { ...node, stateFolder } },
-    catalogs: { extend: (state) => state },
+    composer: { extend: (state) => state },
     log: createLog({ thread: "test", level: "silent" }),
     transitions,
     servesSaved: false,

@@ -119,9 +119,12 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
     },
     async order(order) {
       const number = ++orders;
+      // A saved table stays as it is until there is a configuration.
+      const isNothing = order === null && current === null;
+      const isApplied = (): boolean => isNothing || options.core().isConfigured;
       /** Also ends with the next order. */
       const settled = (isOver: (serving: Serving) => boolean) =>
-        waitUntil(() => orders !== number || isOver(options.serving.ofSteering()), UNLIMITED);
+        waitUntil(() => orders !== number || (isApplied() && isOver(options.serving.ofSteering())), UNLIMITED);
       if (order === null) {
         if (current !== null) put(null);
         await settled((serving) => serving.kind === "served");

@@ -21,6 +21,7 @@ function createWorld() {
     stepper: { stateOf: () => world.state, obstacleOf: () => world.obstacle },
     keyring: { isSigner: () => world.isSigner, privateKeysOf: () => world.keyFault ?? new Map() },
     clock: { nowSecs: () => NOW, aheadSecs: () => world.aheadSecs },
+    isMember: () => false,
     isUnsignedThere: () => world.isUnsignedThere,
     ...{ isSigned: () => world.isSigned, variantsMax: () => 10, now: () => world.ms },
   });
