@@ -92,7 +92,7 @@ function countUnreceived({ core: { zones }, received }: ZoneReadinessInput["loop
 /** A signer has no version of them, and fetches their keys from the cluster. */
 function countKeyless({ zones }: CoreView): number {
   const isAwaited = (record: ZoneRecord): boolean => !record.inForce && lackOf(record) === "keys";
-  return [...zones.unsettled.values()].filter(isAwaited).length;
+  return [...zones.faulty.values()].filter(isAwaited).length;
 }
 
 /** A server that is cut off from its signers. Resolvers reject all that it serves, and others may be well. */

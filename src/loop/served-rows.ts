@@ -39,6 +39,8 @@ export interface ServedRows {
 const BASIS_MS_MAX = 25_000;
 /** A journal is taken over, or a revision loaded, within some ticks. Else it may take long. Milliseconds. */
 const AWAITED_MS_MAX = 3000;
+/** A larger zone may be found unchanged sooner than it is built. */
+const QUICK_OWNERS_MAX = 5000;
 
 export function createServedRows(s: RowParts): ServedRows {
   const behind = () => s.queue.works.values().filter(({ rows }) => rows !== null);
@@ -90,8 +92,7 @@ function failureOf(s: RowParts, { apex, rows }: Work): string | null {
 function askBasis(s: RowParts, apex: string): Promise<ZoneBasis | string> {
   const questions = s.questions.get(apex) ?? new Set();
   s.questions.set(apex, questions);
-  // Takes the zone out of the backlog, if it is there.
-  if (s.queue.isWorking(apex)) s.queue.want([apex], () => {});
+  if (s.core.zones.compiling.has(apex) && !s.received.has(apex)) expedite(s, apex);
   return new Promise((resolve) => {
     const since = s.now();
     const answer = (): void => {
@@ -106,6 +107,12 @@ function askBasis(s: RowParts, apex: string): Promise<ZoneBasis | string> {
     questions.add(answer);
     answer();
   });
+}
+
+/** The zone may wait behind a million others: in the backlog, or for the comparison with the saved table. */
+function expedite(s: RowParts, apex: string): void {
+  if (s.queue.isReplaced(apex)) s.queue.want([apex], () => {});
+  else if ((s.table.zoneOf(apex)?.header.ownerCount ?? 0) < QUICK_OWNERS_MAX) reloadZone(s, apex);
 }
 
 /** Null while it has to be waited for. */

@@ -96,9 +96,7 @@ export function* uncoveredZones(
   core: CoreView,
   state = core.desired,
 ): Generator<string, undefined> {
-  // At a start all zones wait, and few of them are signed.
-  const signed = core.zones.waiting.values().filter(({ waiting }) => waiting!.signing);
-  for (const apex of [...core.signedVersions.keys(), ...signed.map(({ zone }) => zone.apex)]) {
+  for (const apex of [...core.signedVersions.keys(), ...core.zones.signed.keys()]) {
     const record = core.zones.get(apex);
     if (record === undefined || record.expired) continue;
     if (!covers(latestVersions(core, record), state)) yield apex;

@@ -65,6 +65,10 @@ export interface ZoneTable extends ZoneList {
   readonly awaited: ZoneList;
   /** Those of `waiting` that do not belong to new steering. */
   readonly independent: ZoneList;
+  /** Those of `waiting` that Azimuth has signed. */
+  readonly signed: ZoneList;
+  /** With errors or warnings. */
+  readonly faulty: ZoneList;
   /** Neither data nor a placeholder of them is in the table. */
   readonly absent: ZoneList;
   /** All but those that are loaded and served in their last version. Forwarded zones are here too. */

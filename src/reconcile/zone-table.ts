@@ -27,13 +27,14 @@ const UNSETTLED = 16;
 const TOUCHED = 32;
 const AWAITED = 64;
 const INDEPENDENT = 128;
-const LIST_COUNT = 8;
-const IN_FORCE = 256;
-const HELD = 512;
-const EXPIRED = 1024;
-const HAS_FAULTS = 2048;
-const WITH_STEERING = 4096;
-const PHASE_SHIFT = 13;
+const SIGNED = 256;
+const HAS_FAULTS = 512;
+const LIST_COUNT = 10;
+const IN_FORCE = 1024;
+const HELD = 2048;
+const EXPIRED = 4096;
+const WITH_STEERING = 8192;
+const PHASE_SHIFT = 14;
 const PHASES: readonly ZonePhase[] = ["loading", "loaded", "stale", "failed", "expired"];
 
 /** The members of each list are counted for blocks of 2^this rows, so that empty ones are skipped. */
@@ -41,7 +42,7 @@ const BLOCK_BITS = 10;
 const NO_FAULTS: readonly Fault[] = [];
 
 interface Block {
-  readonly bits: Uint16Array;
+  readonly bits: Uint32Array;
   readonly serials: Uint32Array;
   readonly owners: Uint32Array;
   /** NaN for null. */
@@ -143,6 +144,8 @@ export function createZoneTable(): ZoneTable {
     waiting: new List(columns, WAITING),
     awaited: new List(columns, AWAITED),
     independent: new List(columns, INDEPENDENT),
+    signed: new List(columns, SIGNED),
+    faulty: new List(columns, HAS_FAULTS),
     absent: new List(columns, ABSENT),
     unsettled: new List(columns, UNSETTLED),
     touched: new List(columns, TOUCHED),
@@ -178,6 +181,7 @@ function bitsOf(record: ZoneRecord): number {
     (isWithSteering ? WITH_STEERING : 0) |
     (isWithSteering && compiling ? AWAITED : 0) |
     (isWithSteering || waiting === null ? 0 : INDEPENDENT) |
+    (waiting?.signing ? SIGNED : 0) |
     (inForce || held ? 0 : ABSENT) |
     (isSettled ? 0 : UNSETTLED) |
     (inForce ? IN_FORCE : 0) |
@@ -212,7 +216,7 @@ function addRow({ rows, blocks, freeRows }: Columns, apex: string): number {
   rows.set(apex, row);
   const size = 1 << BLOCK_BITS;
   blocks[row >> BLOCK_BITS] ??= {
-    bits: new Uint16Array(size),
+    bits: new Uint32Array(size),
     serials: new Uint32Array(size),
     owners: new Uint32Array(size),
     loadedAt: new Float64Array(size),

@@ -3,6 +3,7 @@
 import { dirname, resolve, sep } from "node:path";
 import type { Fault } from "../base/faults.ts";
 import { isTransient, TRANSIENT_RETRY_MS } from "../base/reason.ts";
+import { sameValue } from "../base/same-value.ts";
 import { type FileStamp, hasGrown, stampOf } from "../compile/zone.ts";
 import { credentialFiles } from "../config/load.ts";
 import type { Loop } from "../loop/loop.ts";
@@ -91,9 +92,18 @@ export function createChangedFiles(options: ChangedFilesOptions): ChangedFiles {
     isChecking: watcher.isChecking,
     configured() {
       const { loaded } = options.configuration().state;
-      // After an edit of a few rows. The files of a removed zone are reported when it leaves the table.
-      if (watched?.files !== loaded.files) return watchAll();
-      watcher.addFiles(awaitedFiles(zoneChanges(watched.state, loaded.state).put));
+      const before = watched;
+      if (
+        before === null ||
+        !sameValue([before.files, before.folders], [loaded.files, loaded.folders])
+      )
+        return watchAll();
+      // The files of a removed zone are reported when it leaves the table.
+      const { zones } = options.loop().filesRead;
+      const { put } = zoneChanges(before.state, loaded.state);
+      watcher.addFiles(
+        awaitedFiles(put.filter(({ apex, file }) => zones.get(apex)?.[0]?.file !== file)),
+      );
       watched = loaded;
     },
     read(files, before) {

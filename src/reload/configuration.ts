@@ -53,7 +53,9 @@ export interface Configuration {
   /** What the operator wants, and what the catalogs among it list. */
   desired(): DesiredState;
   readonly placeOf: PlaceOf;
-  /** Applies what was read when it was opened, if that was good. */
+  /** Reads the file, unless that was done when it was opened. */
+  readFirst(): void;
+  /** Applies what was read first, if that was good. */
   begin(): void;
   /** Reads the file and applies it; false if it was refused. `asked`: by a person. */
   reload(asked: boolean, members?: Members): boolean;
@@ -85,17 +87,24 @@ const RETRY_MS = 10_000;
 
 export const NEEDS_RESTART = "changes of section node take effect at the next start";
 
-/** Reads the file; throws if there is nothing at all that could be served. */
+/** Throws if there is nothing at all that could be served. */
 export function openConfiguration(options: ConfigurationOptions): Configuration {
   const { data, composer, log } = options;
   const before = lastGoodOf(data);
   const read = createConfigReader(data.configFile, AS_SERVED, before);
-  const readAt = Date.now();
-  const chosen = chooseFirst(options, before, read());
-  const { good, unasked } = chosen;
-  const state = firstState(options, chosen, readAt);
-  const { isRefused: firstRefused, faults: firstFaults } = state;
-  const keep = createKeeper(options, firstRefused ? good : null);
+  const state = unreadState(data);
+  let keep = createKeeper(options, null);
+  let unasked: Fault | null = null;
+  const readFirst = (): void => {
+    if (state.readAt > 0) return;
+    const readAt = Date.now();
+    const chosen = chooseFirst(options, before, read());
+    Object.assign(state, firstState(options, chosen, readAt));
+    unasked = chosen.unasked;
+    if (state.isRefused) keep = createKeeper(options, chosen.good);
+  };
+  // Large folders take seconds to read, and the saved table is to follow health meanwhile.
+  if (before !== null || !options.servesSaved) readFirst();
   const notes = createNotes(options);
   const wanted = (): DesiredState => composer.extend(state.loaded.state);
   const { desired, check } = createPeriods(wanted, () => apply());
@@ -112,12 +121,14 @@ export function openConfiguration(options: ConfigurationOptions): Configuration 
       apply();
     },
     placeOf: (path, part) => placesOf(state.loaded, data.configFile)(path, part),
+    readFirst,
     begin() {
+      readFirst();
       for (const fault of state.credentialFaults) log.error(faultLine(fault));
       // With large folders no other thread has read all of it, and printed its warnings.
-      const isUnreported = firstRefused || before === null;
-      if (isUnreported) for (const fault of firstFaults) log.warn(faultLine(fault));
-      if (firstRefused) notes.refused(state, unasked);
+      const isUnreported = state.isRefused || before === null;
+      if (isUnreported) for (const fault of state.faults) log.warn(faultLine(fault));
+      if (state.isRefused) notes.refused(state, unasked);
       apply();
     },
     reload(asked, members) {
@@ -166,12 +177,27 @@ function refuseExtended(
     : null;
 }
 
+function unreadState({ node, configFile }: ConfigurationOptions["data"]): {
+  -readonly [K in keyof ConfigurationState]: ConfigurationState[K];
+} {
+  return {
+    loaded: { node, state: NOTHING_DESIRED, digest: "", files: [resolve(configFile)], folders: [] },
+    isConfigured: false,
+    faults: [],
+    credentialFaults: [],
+    isRefused: false,
+    isHeld: false,
+    unapplied: [],
+    readAt: 0,
+  };
+}
+
 function firstState(
   options: ConfigurationOptions,
   { good, first, unasked }: ReturnType<typeof chooseFirst>,
   readAt: number,
-): { -readonly [K in keyof ConfigurationState]: ConfigurationState[K] } {
-  const loaded = good ?? nothingLoaded(options.data.node, options.data.configFile);
+): ConfigurationState {
+  const loaded = good ?? unreadState(options.data).loaded;
   const isHeld = good !== null && mustWait(options, good);
   return {
     loaded,
@@ -223,16 +249,6 @@ function lastGoodOf({ lastGood, configFile }: ConfigurationOptions["data"]): Las
 /** The last good configuration of a thread before this one has lost its lines. */
 function placesOf(loaded: LastGood & Partial<Pick<Loaded, "placeOf">>, file: string): PlaceOf {
   return loaded.placeOf ?? placeNowhere(file);
-}
-
-function nothingLoaded(node: NodeConfig, configFile: string): LastGood {
-  return {
-    node,
-    state: NOTHING_DESIRED,
-    digest: "",
-    files: [resolve(configFile)],
-    folders: [],
-  };
 }
 
 /**

@@ -304,9 +304,12 @@ function resumeSteering(host: ControlHost, known: KnownHealth | null): () => Res
     });
     return () => ({});
   }
-  const states = servesSaved ? statesOf(configuration.desired(), stateFolder, data.configFile) : [];
-  const found = adoptSteering(publisher, states);
-  return () => ({ ...restored(), saved: found });
+  return () => {
+    const states = servesSaved
+      ? statesOf(configuration.desired(), stateFolder, data.configFile)
+      : [];
+    return { ...restored(), saved: adoptSteering(publisher, states) };
+  };
 }
 
 /** Returns the function that brings a configuration into force. */

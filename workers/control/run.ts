@@ -92,6 +92,7 @@ export async function runControl(
 }
 
 function beginCompiling({ data, files, configuration, saver }: ControlHost): void {
+  configuration.readFirst();
   // From here on no change of a file is missed.
   files.configured();
   configuration.begin();
