@@ -61,5 +61,8 @@ await inFolder(async (folder) => {
   const title = `${ZONES.toLocaleString("en")} zones`;
   const table = { title, head: ["", "files", "API", "API ÷ files"], rows };
   console.log(tableText(table));
-  storeResults("api-zones", `node bench/api-zones.ts ${ZONES} ${ROUNDS}`, { table, rounds });
+  storeResults("api-zones", `node bench/api-zones.ts ${ZONES} ${ROUNDS}`, {
+    tables: [table],
+    rounds,
+  });
 });

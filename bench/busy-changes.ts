@@ -227,6 +227,6 @@ await inFolder(async (folder) => {
   const table = { title: "Longest time until the answer, ms", head: ["during", ...KINDS], rows };
   console.log(tableText(table));
   storeResults("busy-changes", `node bench/busy-changes.ts ${ROUNDS} ${RECORDS} ${ZONES}`, {
-    table,
+    tables: [table],
   });
 });

@@ -138,9 +138,8 @@ export function measureZones({ folder, program, sizes, count }: SizeOptions): Pr
   return tableOf(["Number of zones", "zones"], sizes, async (zones) => {
     const place = { folder: join(folder, `zones-${zones}`), program, resources: TRANSFERRED };
     fillStore(place.folder, 1, zones - REQUESTED_ZONES);
-    const cold = await measureColdStart(place);
-    const [restart, made, costs] = await withServer(place, async (one) => [
-      await restartFigures(one),
+    const [, made, costs] = await withServer(place, async (one) => [
+      await untilIdle(one.server.pid),
       await createZones(one, zones),
       await costsWithZones(one, zones, count),
     ]);
@@ -158,7 +157,7 @@ export function measureZones({ folder, program, sizes, count }: SizeOptions): Pr
       `with a catalog: ${label}`,
       ms,
     ]);
-    return { ...made, ...costs, ...Object.fromEntries(withCatalog), ...cold, ...restart };
+    return { ...made, ...costs, ...Object.fromEntries(withCatalog) };
   });
 }
 

@@ -98,7 +98,10 @@ function blocksOf(results: Results): Readonly<Record<string, string>> {
     signing: signingTable(results) ?? notMeasured("signing"),
     discovery: discoveryTable(results) ?? notMeasured("discovery"),
     console: consoleTable(results) ?? notMeasured("console"),
-    store: storeText(results),
+    store: ownTables(results, "store"),
+    "api-zones": ownTables(results, "api-zones"),
+    "million-api-zones": ownTables(results, "million-api-zones"),
+    busy: ownTables(results, "busy"),
     lost: lostText(results),
     failover: failoverTable(results),
     load: loadTable(results),
@@ -183,9 +186,10 @@ function loadTable(results: Results): string {
   return markdownTable(table.head, table.rows);
 }
 
-function storeText(results: Results): string {
-  if (results.store === undefined) return notMeasured("store");
-  const { tables } = results.store.results as { tables: readonly Table[] };
+/** Of a benchmark that makes its tables itself. */
+function ownTables(results: Results, part: keyof Results): string {
+  if (!(part in results)) return notMeasured(part);
+  const { tables } = results[part].results as { tables: readonly Table[] };
   const cellOf = (cell: string | number) => (typeof cell === "number" ? figureText(cell) : cell);
   const texts = tables.map(({ title, head, rows }) =>
     markdownTable(

@@ -21,6 +21,7 @@ import { uncompiledText } from "../desired/unserved-text.ts";
 import { TICK_MS } from "../failover/runner.ts";
 import { lackOf } from "../reconcile/serving.ts";
 import { isAwaited } from "../reconcile/state.ts";
+import { isSameZone } from "../reconcile/zone-table.ts";
 import { type Blocked, NEVER } from "../reconcile/zone-work.ts";
 import { isPrimary, isSecondary } from "../resource/roles.ts";
 import { updatesFinder } from "../state/updates-file.ts";
@@ -58,6 +59,8 @@ export interface Builds {
 
 /** How long a first build has taken when a change ends it. Milliseconds. */
 const PATIENCE_MS = 3000;
+/** A zone whose settings change all the time must not hold back new steering for ever. */
+const SUPERSEDED_MAX = 3;
 
 export function createBuilds(s: RowParts, edits: Edits): Builds {
   const checked = createCheckedZones();
@@ -69,7 +72,13 @@ export function createBuilds(s: RowParts, edits: Edits): Builds {
   };
   const take = (work: Work, zone: Wanted, result: CompiledZone): void => {
     edits.keep(result, zone);
-    takeResult(s, work, result, result.built && builds.admit(work.apex, result.built.policies));
+    takeResult(
+      s,
+      work,
+      zone,
+      result,
+      result.built && builds.admit(work.apex, result.built.policies),
+    );
   };
   const builds: Builds = {
     unsaved: new Map(),
@@ -152,11 +161,22 @@ function jobOf(s: RowParts, zone: Wanted, updates: string | null): ZoneJob {
   };
 }
 
-function takeResult(s: RowParts, work: Work, result: CompiledZone, refusal: Fault | null): void {
-  const { built } = result;
+function takeResult(
+  s: RowParts,
+  work: Work,
+  zone: Wanted,
+  result: CompiledZone,
+  refusal: Fault | null,
+): void {
+  const { apex, built } = result;
   work.blocked = built === null ? blockedBy(s, work, result) : null;
-  const pass = (signed: ReadyZone | null, faults: readonly Fault[]): void =>
-    deliver(s, work, result, signed, faults);
+  const pass = (signed: ReadyZone | null, more: readonly Fault[]): void => {
+    const faults = noteResult(s, work, result, signed, more);
+    const wanted = work.isOutdated ? s.core.zones.get(apex)?.zone : undefined;
+    const isSuperseded = !!wanted && !isSameZone(wanted, zone) && work.superseded < SUPERSEDED_MAX;
+    work.superseded = isSuperseded ? work.superseded + 1 : 0;
+    s.feed({ kind: "zone-compiled", now: s.now(), apex, built: signed, faults, isSuperseded });
+  };
   if (built !== null && refusal === null) putDraft(work, { built, deliver: pass });
   else pass(null, refusal === null ? [] : [refusal]);
 }
@@ -174,13 +194,13 @@ function blockedBy({ now }: RowParts, { blocked }: Work, result: CompiledZone): 
 }
 
 /** `built`: that of the result, signed if it is to be. `more`: the findings since it was compiled. */
-function deliver(
+function noteResult(
   s: RowParts,
   work: Work,
   result: CompiledZone,
   built: ReadyZone | null,
   more: readonly Fault[],
-): void {
+): readonly Fault[] {
   const { core, log, bases } = s;
   const { apex, files, basis } = result;
   s.last.compilations += 1;
@@ -199,5 +219,5 @@ function deliver(
   if (built && basis?.rebase && s.revision?.() === undefined) bases.floors.note(apex, basis);
   const hasFailed = built === null && work.blocked?.by !== "revision";
   if (work.rows !== null) work.rows.failure = hasFailed ? uncompiledText(faults) : null;
-  s.feed({ kind: "zone-compiled", now: s.now(), apex, built, faults });
+  return faults;
 }

@@ -8,12 +8,13 @@
  *   rows-need-the-file   A zone with rows is not edited by its text, since they must be compared with the file.
  */
 
+import { Breach } from "../base/assert.ts";
 import type { CompiledZone } from "../compile/batches.ts";
 import { textOf, type Wanted } from "../compile/batches.ts";
 import { editRows, isQuickEdit, type RowEdit } from "../compile/row-edit.ts";
-import { createSteeringEditor } from "../compile/steering-edit.ts";
+import { createSteeringEditor, type SteeringEditor } from "../compile/steering-edit.ts";
 import { digestOfFiles, stampOf, type ZoneResult } from "../compile/zone.ts";
-import { createSources } from "../compile/zone-source.ts";
+import { createSources, type Sources } from "../compile/zone-source.ts";
 import { mayBeOfRows, uncompiledText } from "../desired/unserved-text.ts";
 import type { Zone } from "../resource/types.ts";
 import { updatesFinder } from "../state/updates-file.ts";
@@ -50,19 +51,14 @@ export function createEdits(s: RowParts): Edits {
       steering.retain(isWanted);
     },
     ofFiles(zone) {
-      const [{ apex, file }, text] = [zone, textOf(zone)];
-      if (typeof text !== "string" || updatesFinder(s.stateFolder)(zone) !== null) return null;
-      const inForce = () => sourceInForce(s, apex);
-      // rows-need-the-file
-      if (mayHaveRows(s, zone)) return steering.edit(zone, inForce, settledBasis(s));
-      const files = [{ file, stamp: stampOf(text) }];
-      const edit = sources.edit({ ...zone, text }, inForce);
-      if (edit === null) return null;
-      const result = { apex, ...edit, faults: [], files, recordCount: edit.source.recordCount };
-      if (storeJobOf(s, zone).updatable !== true) return result;
-      const digest = digestOfFiles([sha256(edit.source.text.octets)]);
-      const { serial } = edit.built;
-      return { ...result, basis: { file: digest, version: 0, resets: 0, counter: null, serial } };
+      try {
+        return editByFiles(s, sources, steering, zone);
+      } catch (error) {
+        if (error instanceof Breach) throw error;
+        // Such as a lack of memory. The build reports it if it lasts.
+        sources.keep(zone.apex, null);
+        return null;
+      }
     },
     ofRows(work) {
       sources.keep(work.apex, null);
@@ -73,6 +69,27 @@ export function createEdits(s: RowParts): Edits {
       s.queue.want([apex], (work) => putEdited(s, work, built, () => {}));
     },
   };
+}
+
+function editByFiles(
+  s: RowParts,
+  sources: Sources,
+  steering: SteeringEditor,
+  zone: Wanted,
+): ZoneResult | null {
+  const [{ apex, file }, text] = [zone, textOf(zone)];
+  if (typeof text !== "string" || updatesFinder(s.stateFolder)(zone) !== null) return null;
+  const inForce = () => sourceInForce(s, apex);
+  // rows-need-the-file
+  if (mayHaveRows(s, zone)) return steering.edit(zone, inForce, settledBasis(s));
+  const files = [{ file, stamp: stampOf(text) }];
+  const edit = sources.edit({ ...zone, text }, inForce);
+  if (edit === null) return null;
+  const result = { apex, ...edit, faults: [], files, recordCount: edit.source.recordCount };
+  if (storeJobOf(s, zone).updatable !== true) return result;
+  const digest = digestOfFiles([sha256(edit.source.text.octets)]);
+  const { serial } = edit.built;
+  return { ...result, basis: { file: digest, version: 0, resets: 0, counter: null, serial } };
 }
 
 function editByRows(s: RowParts, work: Work): void {
@@ -93,6 +110,7 @@ function editByRows(s: RowParts, work: Work): void {
     // The build reports the damaged row.
   }
   if (edit !== undefined) return void take(edit);
+  rows.failure = null;
   s.queue.begin(work, "edit-rows");
   const copy = { ...job, rows: new Map(job.rows) };
   void withHold(s, () => s.compilers.editRows(copy, work.isUrgent))

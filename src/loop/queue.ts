@@ -35,6 +35,8 @@ export interface Work extends ZoneWork {
   isUrgent: boolean;
   /** Builds in a row that were ended for a later change. */
   restarts: number;
+  /** Results in a row whose settings were outdated. */
+  superseded: number;
 }
 
 export interface ChangedRows extends WantedRows {
@@ -202,6 +204,7 @@ function workOf({ works, backlog }: State, apex: string): Work {
     blocked: null,
     isUrgent: false,
     restarts: 0,
+    superseded: 0,
   };
   works.set(apex, work);
   backlog.delete(apex);

@@ -8,7 +8,7 @@
  *   N2  A change comes into force whole or not at all, and waits for no other. New steering waits for
  *       the maps, for the zones that were changed with it, and for those whose steered names have
  *       changed. All other zones neither delay it nor wait for it. A start is one change of everything,
- *       unless it finds a table with the steering that is wanted.
+ *       unless it finds a table with the zones and the steering that are wanted.
  *   N3  The reason why a publication was refused stays visible until one succeeds. The previous
  *       version stays in service.
  *   N4  Steering that was refused, or lacks a map that was never valid, delays only steered names.
@@ -146,16 +146,26 @@ function onConfigured(
     core.settleBy = settleTime(core, now);
     core.policiesInForce = new Set(event.policiesInForce);
     core.revision = event.revisionInForce ?? 0;
-    core.hasStarted =
-      core.policiesInForce.size + state.policies.length === 0 || isSameSteering(before, state);
   }
   core.steeringDirty ||= isOther;
   core.steeringRefusal = [];
   effects.push(...wantMaps(core));
   if (isConfigured) effects.push(...noteEffect(noteRemovals(before, state)));
-  const isWithSteering = isOther && (isConfigured || !core.hasStarted);
+  const isWithSteering = isOther && isConfigured;
   effects.push(...wantZones(core, zoneChanges(before, state), event.zonesInForce, isWithSteering));
+  if (!isConfigured) core.hasStarted = isResumed(core, before, event);
   return [...effects, ...publishIfReady(core, now, steer)];
+}
+
+/** N2. `saved`: the rules of the table. A zone that came or went meanwhile may have traded names with another. */
+function isResumed(
+  { zones, policiesInForce }: ControlCore,
+  saved: DesiredState,
+  { state, apexesInForce }: Configured,
+): boolean {
+  if (apexesInForce?.size !== zones.size || zones.absent.size === zones.size) return false;
+  if (!zones.absent.keys().every((apex) => apexesInForce.has(apex))) return false;
+  return policiesInForce.size + state.policies.length === 0 || isSameSteering(saved, state);
 }
 
 function differsInZonesOnly(before: DesiredState, state: DesiredState): boolean {

@@ -18,6 +18,8 @@ export interface Configured extends Restored {
   readonly tableInForce: boolean;
   /** Serials of the zones in that table by apex; a zone among them serves though its file is bad. */
   readonly zonesInForce?: Pick<ReadonlyMap<string, number>, "get">;
+  /** All zones in that table, with its placeholders. */
+  readonly apexesInForce?: Pick<ReadonlySet<string>, "size" | "has">;
   /** Ids of the policies in that table: zones may name them before the new steering is published. */
   readonly policiesInForce?: Iterable<string>;
   /** As in `Wanted`. */
@@ -35,6 +37,8 @@ export interface ZoneCompiled {
   readonly faults: readonly Fault[];
   /** It is what was served, with updates on top: its file is as good or bad as before. */
   readonly updated?: boolean;
+  /** It was made with earlier settings, so the zone is still being compiled. */
+  readonly isSuperseded?: boolean;
 }
 
 /** These zones need no compiling: what serves was compiled from their files as they are. */

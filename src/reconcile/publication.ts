@@ -41,8 +41,14 @@ export function areZonesOthers({ zonesDirty, removed }: ControlCore): boolean {
 }
 
 /** core.ts N2: zones that belong to the new steering are still compiled. */
-export function isSteeringHeldBack({ hasStarted, zones }: ControlCore): boolean {
-  return (hasStarted ? zones.awaited : zones.compiling).size > 0;
+export function isSteeringHeldBack(core: ControlCore): boolean {
+  const { awaited, compiling } = core.zones;
+  if (compiling.size === 0) return false;
+  if (!core.hasStarted || awaited.size > 0) return true;
+  // Any zone of the saved table may name a policy, until it has been read.
+  return (
+    dropsPolicy(core) && compiling.values().some((one) => one.inForce && one.phase === "loading")
+  );
 }
 
 export function mapsCompiling(core: CoreView): boolean {

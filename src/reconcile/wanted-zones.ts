@@ -85,16 +85,17 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
     putZone(core.zones, event.apex, { ...old, faults, compiling: false });
     return callAgain(core);
   }
+  // An edit is not the answer to a later change of the files.
+  const compiling = old.compiling && (updated || event.isSuperseded === true);
   const next: ZoneRecord =
     built === null
-      ? { ...old, phase: servesOld(old) ? "stale" : "failed", faults, compiling: false }
+      ? { ...old, phase: servesOld(old) ? "stale" : "failed", faults, compiling }
       : {
           ...old,
           phase: updated && old.phase === "stale" ? "stale" : "loaded",
           faults,
           waiting: built,
-          // An edit is not the answer to a later change of the files.
-          compiling: updated && old.compiling,
+          compiling,
           loadedAt: now,
         };
   putZone(core.zones, event.apex, next);

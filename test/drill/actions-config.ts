@@ -44,6 +44,10 @@ export const configActions: readonly Row[] = [
     name: "edit a weight",
     run: (world, dice) => change(world, dice, { hasStandby: !latest(world.model).hasStandby }),
   },
+  {
+    name: "grow or shrink a zone",
+    run: (world, dice) => change(world, dice, { isLarge: !latest(world.model).isLarge }),
+  },
   { name: "edit a TTL", run: (world, dice) => change(world, dice, { ttl: dice.pick(TTLS) }) },
   {
     name: "edit several times",

@@ -47,8 +47,9 @@ export function fillerZones(world: World, kind: "parked" | "fetched" | "hosted")
 export function zoneFiles(config: Config): Record<string, string> {
   const zone = (serial: number, record: string) =>
     `$TTL 60\n@ SOA ns.invalid. admin.invalid. ${serial} 3600 600 86400 60\n@ NS ns.invalid.\n${record}\n`;
+  const more = config.isLarge ? `\n$GENERATE 1-400 more$ TXT ${config.version}` : "";
   return {
-    "example.org.zone": zone(config.version, `version TXT "${config.version}"`),
+    "example.org.zone": zone(config.version, `version TXT "${config.version}"${more}`),
     "hosted.zone": zone(config.version, `version TXT "${config.version}"`),
     "calm.zone": zone(config.calmVersion, `version TXT "${config.calmVersion}"`),
     "dynamic.zone": zone(1, `source TXT "file"\nedited TXT "${config.edition ?? "first"}"`),

@@ -15,6 +15,8 @@ export const ROLE_ZONES = ["one.example", "two.example"] as const;
 
 /** What the operator has written into the configuration and the zone files. */
 export interface Config {
+  /** example.org has so many names that the pool builds and signs it. */
+  readonly isLarge?: boolean;
   /** Serial of example.org, and its record `version`. */
   readonly version: number;
   /** The same for the bystander calm.example. */

@@ -1,9 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Mocks of what servers look up: a source of endpoints, and a resolver for the names of a CDN. */
 import { createSocket, type Socket } from "node:dgram";
-import { writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import { join } from "node:path";
 import packet from "dns-packet";
 import { FIXED, type OutsideModel } from "./model.ts";
 import { FORBIDDEN, OUTSIDE } from "./network.ts";
@@ -23,8 +21,6 @@ export interface Mock {
 }
 
 export const SOURCE_PORT = 8500;
-/** Files in the folder of a world: a change of `order` ends the threads, and each adds to `done`. */
-export const KILL_FILES = { order: "kill-discovery", done: "killed-discovery" };
 
 const SERVFAIL = 2;
 const NXDOMAIN = 3;
@@ -106,20 +102,4 @@ function answerTo({ moving }: OutsideModel, fault: Fault | null, { id, questions
   if (fault === "private") records.A.push(FORBIDDEN);
   const answers = (records[type] ?? []).map((data) => ({ name, type, ttl: 1, data }));
   return answers.length > 0 ? { ...reply, answers } : { ...reply, authorities };
-}
-
-/** No signal ends a single thread. So Node.js loads this script into all threads of all servers. */
-export function prepareKilling(folder: string): void {
-  const [order, done] = [KILL_FILES.order, KILL_FILES.done].map((name) => join(folder, name));
-  const script = `if (require("node:worker_threads").threadName === "discovery") {
-  const fs = require("node:fs");
-  fs.watchFile(${JSON.stringify(order)}, { interval: 250, persistent: false }, () => {
-    fs.appendFileSync(${JSON.stringify(done)}, process.pid + "\\n");
-    process.exit(1);
-  });
-}
-`;
-  for (const file of [order!, done!]) writeFileSync(file, "");
-  writeFileSync(join(folder, "killer.cjs"), script);
-  process.env["NODE_OPTIONS"] = `--require ${join(folder, "killer.cjs")}`;
 }

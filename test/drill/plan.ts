@@ -26,6 +26,7 @@ import { otherTroubles } from "./troubles-others.ts";
 import { outsideTroubles } from "./troubles-outside.ts";
 import { processTroubles } from "./troubles-process.ts";
 import { storeTroubles } from "./troubles-store.ts";
+import { threadTroubles } from "./troubles-threads.ts";
 
 export const ACTIONS: readonly Row[] = [
   ...configActions,
@@ -47,6 +48,7 @@ export const TROUBLES: readonly Row[] = [
   ...machineTroubles,
   ...otherTroubles,
   ...storeTroubles,
+  ...threadTroubles,
   ...outsideTroubles,
 ];
 

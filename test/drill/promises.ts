@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 /** The promises that must come to hold: some while the troubles last, all when they have ended. */
+
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { catalogListsTheZones } from "./actions-catalog.ts";
@@ -10,6 +11,7 @@ import { apply, edit, nextConfig, reload } from "./change.ts";
 import { deadInAnswers } from "./decisions.ts";
 import { ask, askText, show, transfer } from "./dns.ts";
 import { CALM, LHR_CAPACITY, lhrLoad } from "./endpoints.ts";
+import { killsOf } from "./killer.ts";
 import {
   allowedAnswers,
   CLIENTS,
@@ -307,7 +309,9 @@ async function noThreadHasEnded(world: World): Promise<void> {
   await eventually("D6", "a server reports its state", () =>
     forAll(asked, async (server) => {
       const { status, text } = await api(server, "GET", "/metrics");
-      const ended = /^azimuth_thread_restarts_total\S+ [1-9].*/m.exec(text);
+      const ended = text
+        .matchAll(/^azimuth_thread_restarts_total\S*?"(.*?)"\S* (\d+)/gm)
+        .find(([, name, count]) => Number(count) > killsOf(world.folder, name!));
       if (ended) throw new Broken("D6", "no thread ends by itself", `${server.name}: ${ended[0]}`);
       const unhandled = /^azimuth_unhandled_errors_total\S* [1-9].*/m.exec(text);
       if (unhandled)

@@ -1,20 +1,14 @@
-// SPDX-License-Identifier: Apache-2.0
-/** Troubles of lookups: of the source, of the resolver, of the way to them, and of their thread. */
-import { appendFileSync, readFileSync } from "node:fs";
-import { join } from "node:path";
-import { setTimeout as pause } from "node:timers/promises";
 import { listEndpoint } from "./actions-outside.ts";
 import type { Dice } from "./dice.ts";
 import { dropPackets, OUTSIDE } from "./network.ts";
-import { FAULTS, KILL_FILES } from "./outside.ts";
-import { slowdown } from "./patience.ts";
+import { FAULTS } from "./outside.ts";
 import { breaks, hasOutside, isCluster, type Row } from "./row.ts";
 import { api } from "./server.ts";
+import { killThread } from "./troubles-threads.ts";
 import { deciders, type World } from "./world.ts";
 
 /** Names are asked for every ten seconds. */
 const NEXT_QUESTION_MS = 12_000;
-const KILL_MS = 1000;
 
 function failing(id: "source" | "resolver"): Row["run"] {
   return (world, dice) => {
@@ -40,18 +34,6 @@ async function cutOffLeader(world: World, dice: Dice): Promise<boolean> {
   return listEndpoint(world, dice);
 }
 
-/** On all servers that have one. False if none has. */
-async function killThread(world: World): Promise<boolean> {
-  const killed = () => readFileSync(join(world.folder, KILL_FILES.done), "utf8");
-  const before = killed();
-  world.broken.add("outside thread");
-  appendFileSync(join(world.folder, KILL_FILES.order), "\n");
-  const end = performance.now() + KILL_MS * slowdown();
-  while (killed() === before && performance.now() < end) await pause(100);
-  world.note(`killed in the processes: ${killed().slice(before.length)}`);
-  return killed() !== before;
-}
-
 export const outsideTroubles: readonly Row[] = [
   { name: "source fails", fits: hasOutside, run: failing("source"), lastsMs: 4000 },
   {
@@ -65,5 +47,9 @@ export const outsideTroubles: readonly Row[] = [
     fits: (shape) => hasOutside(shape) && isCluster(shape),
     run: cutOffLeader,
   },
-  { name: "discovery thread killed", fits: hasOutside, run: killThread },
+  {
+    name: "discovery thread killed",
+    fits: hasOutside,
+    run: killThread("discovery", "outside thread"),
+  },
 ];

@@ -6,9 +6,10 @@ import { join } from "node:path";
 import { type Endpoints, startEndpoints } from "./endpoints.ts";
 import { type Etcd, startEtcd } from "./etcd.ts";
 import { API_TOKEN, ETCD_PASSWORD, nodeSection, sharedSections, zoneFiles } from "./files.ts";
+import { prepareKilling } from "./killer.ts";
 import { createModel, latest, type Model } from "./model.ts";
 import { addAnycast, createNetwork, PEERS } from "./network.ts";
-import { type Mock, prepareKilling, startResolver, startSource } from "./outside.ts";
+import { type Mock, startResolver, startSource } from "./outside.ts";
 import { type Peer, startPeer } from "./peer.ts";
 import type { Shape } from "./plan.ts";
 import { publishCatalog, publishPrimaries, publishSteady, stockPeers } from "./primaries.ts";
@@ -79,7 +80,7 @@ export async function createWorld(
     world.servers.push(createServer(world, name, kind));
   }
   if (shape.hasAnycast) addAnycast(world.servers[0]!.host);
-  if (shape.outside) prepareKilling(folder);
+  prepareKilling(folder);
   writeCredentials(world);
   const script = `#!/bin/sh\necho "$@" >>${join(folder, "routes")}\n`;
   writeFileSync(join(folder, "route.sh"), script, { mode: 0o755 });

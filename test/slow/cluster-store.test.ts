@@ -15,10 +15,10 @@ import { changeFiles, createCluster, isWhole } from "../support/cluster.ts";
 import { compactedUpTo, useClusterStore } from "../support/cluster-store.ts";
 import { createSite, httpRequest, until, zoneText } from "../support/daemon.ts";
 import { ask } from "../support/daemon-client.ts";
-import { earlierProgram, lacksCommit } from "../support/earlier-version.ts";
+import { earlierProgram, lacksCommit, RELEASES } from "../support/earlier-version.ts";
 import { LAUNCHER } from "../support/program.ts";
 
-const RELEASE = "9f1ebea6";
+const RELEASE = RELEASES["0.2.0"];
 const NAMES = ["ns1", "ns2", "ns3"];
 const ADDRESS = "192.0.2.7";
 const filesOf = (serial: number) => ({
@@ -72,7 +72,7 @@ async function prepare(t: TestContext) {
   };
 }
 
-test("a cluster of the released version is upgraded server by server under changes", {
+test("a cluster of 0.2.0 is upgraded server by server under changes", {
   skip: lacksCommit(RELEASE),
 }, async (t) => {
   const { site, cluster, stateOf, write, written, allServe } = await prepare(t);
@@ -126,6 +126,32 @@ test("a cluster of the released version is upgraded server by server under chang
   try {
     await upgrade(last);
     await written(last);
+  } finally {
+    isWriting = false;
+    await Promise.all(writers);
+  }
+  await allServe();
+});
+
+test("a cluster of 0.3.0 is upgraded server by server, and loses no write", {
+  skip: lacksCommit(RELEASES["0.3.0"]),
+}, async (t) => {
+  const { site, cluster, write, written, allServe } = await prepare(t);
+  site.atEnd(cluster.endAll);
+  const released = earlierProgram(RELEASES["0.3.0"], site.path("released"));
+  for (const name of NAMES) cluster.start(name, released);
+  await changeFiles(cluster, (await cluster.until("ns1", isWhole)).leader, 0, filesOf(1));
+  for (const name of NAMES) await written(name);
+  let isWriting = true;
+  const writers = NAMES.map(async (name) => {
+    for (; isWriting; await pause(200)) await write(name).catch(() => {});
+  });
+  try {
+    for (const name of NAMES) {
+      await cluster.end(name, "SIGTERM");
+      cluster.start(name);
+      for (const one of NAMES) await written(one);
+    }
   } finally {
     isWriting = false;
     await Promise.all(writers);

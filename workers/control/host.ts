@@ -340,6 +340,10 @@ function createApply(
       ends: plannedEnds(state, Date.now(), now()),
       tableInForce: root !== 0,
       zonesInForce: { get: (apex: string) => servedSerial(image, apex) },
+      apexesInForce: {
+        size: image.zoneCount,
+        has: (apex) => headerOf(image, nameFromText(apex)!) !== 0,
+      },
       policiesInForce: image.steering?.policyIndex.keys() ?? [],
       revisionInForce: image.revision,
       ...(!loop.core.isConfigured && restored()),

@@ -38,7 +38,7 @@ const WAIT = `const pause = new Int32Array(new SharedArrayBuffer(4));
 export const wait = (ms) => void Atomics.wait(pause, 0, 0, ms);
 export const nothing = () => {};`;
 
-test("T1: one thread does all until the pool may grow", async (t) => {
+test("one-thread: one thread does all until the pool may grow", async (t) => {
   const pool = createPool(pathToFileURL(createFolder(t).write("wait.mjs", WAIT)));
   t.after(() => pool.destroy());
   wakePool(pool);
@@ -49,7 +49,7 @@ test("T1: one thread does all until the pool may grow", async (t) => {
   await Promise.all(jobs);
 });
 
-test("T2: no thread stays without work, and the next job finds one", async (t) => {
+test("idle-ends: no thread stays without work, and the next job finds one", async (t) => {
   const entry = pathToFileURL(createFolder(t).write("wait.mjs", WAIT));
   // Its first thread can end only if piscina follows a change of `minThreads`.
   const pool = createPool(entry, { idleMs: 10, minThreads: 1 });

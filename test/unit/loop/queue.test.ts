@@ -8,7 +8,7 @@ import { fault } from "../../../src/base/faults.ts";
 import { PACK_ZONES_MAX } from "../../../src/compile/bulk.ts";
 import { THREADS } from "../../../src/compile/pool.ts";
 import { createChangeWorld } from "../../support/change-world.ts";
-import { createFolder } from "../../support/control.ts";
+import { CONFIG, createFolder } from "../../support/control.ts";
 import { until, zoneText } from "../../support/daemon.ts";
 
 const APEX = "plain.example.";
@@ -92,6 +92,25 @@ test("the job of a zone that was removed meanwhile leaves nothing out of its suc
   configure(configOf());
   await drain();
   assert.deepEqual([serial(), loop.last.refused], [2, 0]);
+});
+
+test("steering waits for the zone that was changed with it, not for an earlier job of that zone", async (t) => {
+  const { loop, configure, touch, end, drain } = await start(t);
+  configure(CONFIG);
+  await drain();
+  touch(APEX);
+  await turn();
+  configure(
+    CONFIG.replace("192.0.2.1 ", "192.0.2.9 ").replace(
+      "example.zone",
+      "$&, steer: { www: nearest }",
+    ),
+  );
+  end(APEX);
+  await drain(APEX);
+  assert.equal(loop.serving.ofSteering().kind, "pending");
+  await drain();
+  assert.equal(loop.serving.ofSteering().kind, "served");
 });
 
 test("edit-if-possible: an edit of a large zone needs no build, unless it is refused", async (t) => {

@@ -149,17 +149,26 @@ test("N2: a policy stays until the zone that an earlier change took it from is c
   assert.deepEqual(release(), [{ serials: [1], others: [], hasSteering: true }]);
 });
 
-test("after a restart a slow zone holds up the rest only if the steering has changed meanwhile", (t) => {
+test("after a restart a slow zone holds up the rest only if zones or steering have changed meanwhile", (t) => {
   const { folder } = createFolder(t);
-  const saved = desiredState(folder);
-  const published = [CONFIG, CONFIG.replace("192.0.2.1 ", "192.0.2.9 ")].map((text) => {
+  const rules = { ...desiredState(folder), zones: [] };
+  const apexesInForce = new Set(["example.org.", "plain.example."]);
+  const publishes = (text: string, hasData = true): boolean => {
     const core = createCore();
-    const rules = { ...saved, zones: [] };
     step(core, { kind: "wanted", now: 0, state: rules, ends: new Map(), change: "structure" });
-    const table = { tableInForce: true, policiesInForce: ["nearest"], zonesInForce: { get: () => 1 } };
-    const events = [{ ...configured(desiredState(folder, text)), ...table }, { kind: "tick", now: 6000 }];
-    const all = publications(events.flatMap((one) => drive(core, one, { held: "example.org." })));
-    return [all.flatMap(({ put }) => put).length, all.some(({ steering }) => steering !== null)];
-  });
-  assert.deepEqual(published, [[1, true], [0, false]]);
+    const zonesInForce = new Map(hasData ? apexesInForce.values().map((apex) => [apex, 1]) : []);
+    const table = { tableInForce: true, policiesInForce: ["nearest"], zonesInForce, apexesInForce };
+    const events = [
+      { ...configured(desiredState(folder, text)), ...table },
+      { kind: "tick", now: 6000 },
+    ];
+    return (
+      publications(events.flatMap((one) => drive(core, one, { held: "example.org." }))).length > 0
+    );
+  };
+  assert.equal(publishes(CONFIG), true);
+  assert.equal(publishes(CONFIG, false), false);
+  assert.equal(publishes(CONFIG.replace("192.0.2.1 ", "192.0.2.9 ")), false);
+  assert.equal(publishes(CONFIG.replace("plain.example:", "sub.example.org:")), false);
+  assert.equal(publishes(CONFIG.replace("plain.example:", "#")), false);
 });
