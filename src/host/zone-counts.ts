@@ -2,16 +2,7 @@
 /** The states of zones as the status, the metrics and the list of zones show them. */
 
 import type { Loop } from "../loop/loop.ts";
-import type { ZoneRecord } from "../reconcile/state.ts";
-
-/** A version that the table refuses, as for want of room, leaves an older one in force, or none. */
-export function phaseOf(
-  { core }: Loop,
-  { phase, waiting, inForce }: ZoneRecord,
-): ZoneRecord["phase"] {
-  if (phase !== "loaded" || waiting === null || core.refusal.length === 0) return phase;
-  return inForce ? "stale" : "failed";
-}
+import { phaseOf } from "../reconcile/serving.ts";
 
 /**
  * Zones with data in the table, and those that are configured and have none there. `saved`: those
@@ -24,7 +15,7 @@ export function zoneCounts(loop: Loop) {
   let failed = 0;
   let saved = 0;
   for (const zone of unsettled.values()) {
-    const phase = phaseOf(loop, zone);
+    const phase = phaseOf(loop.core, zone);
     if (zone.inForce) served += 1;
     if (phase === "failed" || phase === "expired") failed += 1;
     if (phase === "stale") stale += 1;

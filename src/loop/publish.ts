@@ -1,8 +1,9 @@
-import type { Fault } from "../base/faults.ts";
+// SPDX-License-Identifier: Apache-2.0
+/** Puts what the core wants published into the table. */
 import type { PlanLayout } from "../dataplane/plan-layout.ts";
-import { publish } from "../dataplane/publisher.ts";
+import { type Publisher, publish } from "../dataplane/publisher.ts";
 import { nameFromText } from "../dns/names.ts";
-import type { PublishEffect, SteeringChange } from "../reconcile/effect.ts";
+import type { PublishEffect } from "../reconcile/effect.ts";
 import type { PublicationDone } from "../reconcile/event.ts";
 import { sha256 } from "../system/digest.ts";
 import { buildSteering } from "../table/build-steering.ts";
@@ -22,24 +23,13 @@ export function publishTable(
 ): PublicationReport {
   const { publisher, log, onTableChanged } = s;
   const { steering, revision, put } = effect;
-  const refused = (faults: readonly Fault[]): PublicationReport => {
-    s.last.refused += 1;
-    logFaults(log, "publication refused", faults);
-    return { faults };
-  };
-  const remove = zonesToRemove(s, effect);
-  const built = steering === null ? null : builtSteering(steering);
-  if (built !== null && !("steering" in built)) return refused(built);
   const epochBefore = currentEpoch(publisher.memory.control);
-  const done = publish(publisher, {
-    revision,
-    put,
-    hold: effect.hold.flatMap((apex) => nameFromText(apex) ?? []),
-    remove,
-    ...built,
-    fill,
-  });
-  if (!("epoch" in done)) return refused(done);
+  const done = publishEffect(publisher, effect, { remove: zonesToRemove(s, effect), fill });
+  if (!("epoch" in done)) {
+    s.last.refused += 1;
+    logFaults(log, "publication refused", done);
+    return { faults: done };
+  }
   if (done.epoch === epochBefore) {
     // Rows that were kept may have other plans.
     if (steering !== null) onTableChanged();
@@ -55,10 +45,18 @@ export function publishTable(
   return { faults: [] };
 }
 
-/** The segment of all policies, with its maps and plans; or why there is none. */
-function builtSteering({ state, maps, groups, policies }: SteeringChange) {
-  const { value: steering, faults } = buildSteering(state, maps, sha256);
-  return steering === null ? faults : { maps, steering, plans: { groups, policies } };
+/** Also for commands without a server. */
+export function publishEffect(
+  publisher: Publisher,
+  { steering, revision, put, hold }: PublishEffect,
+  more: Pick<Parameters<typeof publish>[1], "remove" | "fill"> = {},
+): ReturnType<typeof publish> {
+  const zones = { ...more, revision, put, hold: hold.flatMap((apex) => nameFromText(apex) ?? []) };
+  if (steering === null) return publish(publisher, zones);
+  const { state, maps, groups, policies } = steering;
+  const { value, faults } = buildSteering(state, maps, sha256);
+  if (value === null) return faults;
+  return publish(publisher, { ...zones, maps, steering: value, plans: { groups, policies } });
 }
 
 /** Their apexes in wire form. */

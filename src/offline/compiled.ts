@@ -15,12 +15,12 @@ import { type Loaded, loadConfig } from "../config/load.ts";
 import { signingOf } from "../config/node/section.ts";
 import { createMemory, type Memory } from "../dataplane/memory.ts";
 import { writePlans } from "../dataplane/plan-writer.ts";
-import { createPublisher, type Publisher, publish } from "../dataplane/publisher.ts";
+import { createPublisher, type Publisher } from "../dataplane/publisher.ts";
 import { storedLookups, withLookups } from "../desired/stored-lookups.ts";
 import { withStored } from "../desired/stored-steering.ts";
 import { onlyAllowed } from "../discovery/addresses.ts";
-import { nameFromText } from "../dns/names.ts";
 import { type Aliases, createAliases } from "../loop/aliases.ts";
+import { publishEffect } from "../loop/publish.ts";
 import { createCore, step } from "../reconcile/core.ts";
 import type { ControlEffect } from "../reconcile/effect.ts";
 import type { ControlEvent } from "../reconcile/event.ts";
@@ -35,9 +35,7 @@ import { budgetFaults } from "../sign/budget.ts";
 import { type UpdatesFinder, updatesFinder } from "../state/updates-file.ts";
 import { STORE_FILE } from "../store/database.ts";
 import { defaultCountryFile } from "../system/default-country.ts";
-import { sha256 } from "../system/digest.ts";
 import { sizeOf } from "../system/file.ts";
-import { buildSteering } from "../table/build-steering.ts";
 
 export interface Compiled {
   readonly loaded: Loaded;
@@ -222,7 +220,8 @@ function carryOut(
   if (effect.kind === "write-plans") writePlans(publisher, effect.groups, effect.rows);
   if (effect.kind === "call-again") return [{ kind: "turn-ended", now: 0 }];
   if (effect.kind !== "publish") return [];
-  const found = publishNow(publisher, effect);
+  const done = publishEffect(publisher, effect);
+  const found = "epoch" in done ? [] : done;
   append(faults, found);
   return [{ kind: "publication-done", now: 0, faults: found }];
 }
@@ -247,22 +246,4 @@ function withDatabases(map: GeoMap, databases: ReadonlyMap<string, string>): Geo
     countryFile: fileOf(countryFile),
     asnFile: fileOf(asnFile),
   };
-}
-
-function publishNow(
-  publisher: Publisher,
-  effect: ControlEffect & { kind: "publish" },
-): readonly Fault[] {
-  const { steering, revision, put } = effect;
-  const hold = effect.hold.flatMap((apex) => nameFromText(apex) ?? []);
-  if (steering === null) {
-    const done = publish(publisher, { revision, put, hold });
-    return "epoch" in done ? [] : done;
-  }
-  const { maps, groups, policies } = steering;
-  const built = buildSteering(steering.state, maps, sha256);
-  if (built.value === null) return built.faults;
-  const plans = { groups, policies };
-  const done = publish(publisher, { revision, put, hold, maps, steering: built.value, plans });
-  return "epoch" in done ? [] : done;
 }

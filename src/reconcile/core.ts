@@ -4,29 +4,30 @@
  * passed on to src/control/core.ts.
  *
  * Invariants
- *   N1  The result depends on the core and the event alone: no clock, no I/O, no randomness.
- *   N2  A change comes into force whole or not at all, and waits for no other. New steering waits for
- *       the maps, for the zones that were changed with it, and for those whose steered names have
- *       changed. All other zones neither delay it nor wait for it. A start is one change of everything,
- *       unless it finds a table with the zones and the steering that are wanted.
- *   N3  The reason why a publication was refused stays visible until one succeeds. The previous
- *       version stays in service.
- *   N4  Steering that was refused, or lacks a map that was never valid, delays only steered names.
- *   N6  While a good table serves, new plans wait for the first outcomes, at most as long as a round
- *       of probes can take and never longer than five seconds: a restart must not answer with
- *       endpoints it knows nothing of. Zones wait only if they name a policy that is not in force.
- *   N7  Results that arrive together are published together: the first one schedules a call for the
- *       end of the turn, and while more are expected, publications are at least PUBLISH_INTERVAL_MS
- *       apart. A single result is published at the end of its turn.
- *   N8  Every publication contains every zone of the changes in force. A zone that is not loaded yet,
- *       or was never valid, is a placeholder that answers SERVFAIL. Otherwise an enclosing zone
- *       would deny its names with authority.
- *   N9  An expired zone is also a placeholder, even if it is compiled meanwhile, until it is
- *       reported valid again, or is no secondary any more. Then it is compiled again.
- *   N13 A zone with a new ALIAS waits until the desired state has the hidden policies of that record.
- *   N14 If a policy in force gets a pool whose source or host name has not answered yet, the new steering
- *       waits for that, at most SOURCES_MS_MAX. So a pool changes over to discovery without a gap, and
- *       a saved table serves on while a lost store is fetched.
+ *   no-io                The result depends on the core and the event alone: no clock, no I/O, no randomness.
+ *   whole-changes        A change comes into force whole or not at all, and waits for no other. New steering waits
+ *                        for the maps, for the zones that were changed with it, and for those whose steered names
+ *                        have changed. All other zones neither delay it nor wait for it. A start is one change of
+ *                        everything, unless it finds a table with the zones and the steering that are wanted.
+ *   refusal-visible      The reason why a publication was refused stays visible until one succeeds. The previous
+ *                        version stays in service.
+ *   unsteered-goes-on    Steering that was refused, or lacks a map that was never valid, delays only steered names.
+ *   outcomes-first       While a good table serves, new plans wait for the first outcomes, at most as long as a round
+ *                        of probes can take and never longer than five seconds: a restart must not answer with
+ *                        endpoints it knows nothing of. Zones wait only if they name a policy that is not in force.
+ *   one-publication      Results that arrive together are published together: the first one schedules a call for the
+ *                        end of the turn, and while more are expected, publications are at least PUBLISH_INTERVAL_MS
+ *                        apart. A single result is published at the end of its turn.
+ *   placeholders         Every publication contains every zone of the changes in force. A zone that is not loaded
+ *                        yet, or was never valid, is a placeholder that answers SERVFAIL. Otherwise an enclosing zone
+ *                        would deny its names with authority.
+ *   expired-has-no-data  An expired zone is also a placeholder, even if it is compiled meanwhile, until it is
+ *                        reported valid again, or is no secondary any more. Then it is compiled again.
+ *   alias-needs-policy   A zone with a new ALIAS waits until the desired state has the hidden policies of that
+ *                        record.
+ *   sources-first        If a policy in force gets a pool whose source or host name has not answered yet, the new
+ *                        steering waits for that, at most SOURCES_MS_MAX. So a pool changes over to discovery without
+ *                        a gap, and a saved table serves on while a lost store is fetched.
  */
 
 import { createSteeringCore, isSameSteering, settleTime, stepSteering } from "../control/core.ts";
@@ -157,7 +158,7 @@ function onConfigured(
   return [...effects, ...publishIfReady(core, now, steer)];
 }
 
-/** N2. `saved`: the rules of the table. A zone that came or went meanwhile may have traded names with another. */
+/** whole-changes. `saved`: the rules of the table. A zone that came or went meanwhile may have traded names with another. */
 function isResumed(
   { zones, policiesInForce }: ControlCore,
   saved: DesiredState,
@@ -236,7 +237,7 @@ function onPublicationDone(core: ControlCore, event: PublicationDone): readonly 
   if (core.zonesDirty || ofSteering) core.mayHaveUnwanted = false;
   core.zonesDirty = false;
   core.removed.clear();
-  // N3: those that were left out get their refusal again.
+  // refusal-visible: those that were left out get their refusal again.
   const isDue = wasRefused && core.refusal.length === 0 && core.zones.waiting.size > 0;
   return isDue && !ofSteering ? callAgain(core) : [];
 }

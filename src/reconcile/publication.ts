@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-/** Decides when to publish, and what: N2, N4, N6, N8 and N9 of core.ts. */
+/** Decides when to publish, and what, by the invariants of core.ts. */
 import { isHidden } from "../base/alias-id.ts";
 import { type Fault, fault } from "../base/faults.ts";
 import { isAwaitingOutcomes } from "../control/plan.ts";
@@ -40,7 +40,7 @@ export function areZonesOthers({ zonesDirty, removed }: ControlCore): boolean {
   return zonesDirty || removed.size > 0;
 }
 
-/** core.ts N2: zones that belong to the new steering are still compiled. */
+/** whole-changes: zones that belong to the new steering are still compiled. */
 export function isSteeringHeldBack(core: ControlCore): boolean {
   const { awaited, compiling } = core.zones;
   if (compiling.size === 0) return false;
@@ -57,7 +57,7 @@ export function mapsCompiling(core: CoreView): boolean {
 }
 
 /**
- * core.ts N2, N4, N6: asks for a publication if there is something to publish and nothing to wait
+ * whole-changes, unsteered-goes-on, outcomes-first: asks for a publication if there is something to publish and nothing to wait
  * for.
  */
 export function publishIfReady(core: ControlCore, now: number, steer: Steer): ControlEffect[] {
@@ -94,7 +94,7 @@ export function isUnknownPool({ isPending, endpoints }: Pool): boolean {
   return isPending === true && endpoints.every(({ v4, v6 }) => v4 === null && v6 === null);
 }
 
-/** core.ts N14 */
+/** sources-first */
 function awaitsSources(core: ControlCore, now: number): boolean {
   const { pools, policies } = core.desired;
   const wasKnown = ({ id, isPending }: Policy): boolean => {
@@ -106,7 +106,7 @@ function awaitsSources(core: ControlCore, now: number): boolean {
   return core.sourcesBy !== null && now < core.sourcesBy;
 }
 
-/** core.ts N13 */
+/** alias-needs-policy */
 function hasAliases({ desired }: ControlCore, { waiting }: ZoneRecord): boolean {
   return waiting!.policies.every((id) => !isHidden(id) || hasPolicy(desired, id));
 }
@@ -158,7 +158,7 @@ function publishSteering(
   return [...effects, publishEffect(core, now, put, steering)];
 }
 
-/** core.ts N4: the zones that can be served without new steering. */
+/** unsteered-goes-on: the zones that can be served without new steering. */
 export function publishUnsteered(core: ControlCore, now: number): ControlEffect[] {
   const able = [...core.zones.waiting.values()].filter((zone) => isSteeringInForce(core, zone));
   const nothing = able.length === 0 && wantHeld(core, able).length === 0;
@@ -166,7 +166,7 @@ export function publishUnsteered(core: ControlCore, now: number): ControlEffect[
   return [publishEffect(core, now, able, null)];
 }
 
-/** core.ts N2: these zones alone. Removals and placeholders belong to the steering that still waits. */
+/** whole-changes: these zones alone. Removals and placeholders belong to the steering that still waits. */
 function publishAhead(core: ControlCore, now: number, put: readonly ZoneRecord[]): ControlEffect[] {
   if (put.length === 0) return [];
   core.revision += 1;
@@ -177,7 +177,7 @@ function publishAhead(core: ControlCore, now: number, put: readonly ZoneRecord[]
   return [{ kind: "publish", revision: core.revision, put: zones, ...nothingElse }];
 }
 
-/** Z4 of signed-zones.ts */
+/** room-for-renewals of signed-zones.ts */
 export function publishFewer(
   core: ControlCore,
   now: number,
@@ -200,7 +200,7 @@ function isSteeringInForce(core: ControlCore, record: ZoneRecord): boolean {
   return hasPolicies && coversServed(core, record);
 }
 
-/** core.ts N8: apexes of the zones that are neither in the table nor in `put`. */
+/** placeholders: apexes of the zones that are neither in the table nor in `put`. */
 function wantHeld(core: ControlCore, put: readonly ZoneRecord[]): string[] {
   const { absent, waiting } = core.zones;
   const coming = put.length === waiting.size ? waiting : new Set(put.map(({ zone }) => zone.apex));
@@ -232,13 +232,13 @@ function publishEffect(
   };
 }
 
-/** All zones but those whose data must go: their placeholders come when nothing is there (core.ts N9). */
+/** All zones but those whose data must go: their placeholders come when nothing is there (expired-has-no-data). */
 function zonesToKeep(core: ControlCore): string[] {
   const zones = core.zones.values().filter(({ expired, held }) => !expired || held);
   return zones.map(({ zone }) => zone.apex).toArray();
 }
 
-/** core.ts N6 */
+/** outcomes-first */
 function settled(core: ControlCore, now: number): boolean {
   if (core.settleBy !== null && now < core.settleBy && isAwaitingOutcomes(core)) return false;
   core.settleBy = null;
@@ -248,7 +248,7 @@ function settled(core: ControlCore, now: number): boolean {
 /** Between two publications while results keep coming. Milliseconds. */
 const PUBLISH_INTERVAL_MS = 50;
 
-/** N7: once for all results of a turn. */
+/** one-publication: once for all results of a turn. */
 export function callAgain(core: ControlCore, afterMs = 0): ControlEffect[] {
   if (core.isPublishScheduled) return [];
   core.isPublishScheduled = true;

@@ -83,6 +83,15 @@ export function refusalOf(core: ControlCore, apex: string): readonly Fault[] {
   return core.zones.waiting.has(apex) && !core.isPublishScheduled ? core.refusal : [];
 }
 
+/** For the status and the console. A version that the table refuses, as for want of room, leaves an older one in force, or none. */
+export function phaseOf(
+  core: CoreView,
+  { phase, waiting, inForce }: ZoneRecord,
+): ZoneRecord["phase"] {
+  if (phase !== "loaded" || waiting === null || core.refusal.length === 0) return phase;
+  return inForce ? "stale" : "failed";
+}
+
 export function lackOf({ faults }: Pick<ZoneRecord, "faults">): Lack | undefined {
   return faults.map(({ key }) => LACKS[key]).find((lack) => lack !== undefined);
 }

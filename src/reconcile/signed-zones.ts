@@ -4,10 +4,11 @@
  * never have a policy that can give an answer which one of its zones has not signed.
  *
  * Invariants
- *   Z1  New steering is published only when every signed zone covers it, as it is in force or waits.
- *   Z2  Without new steering, a signed zone is published only if it covers the steering in force.
- *   Z3  A zone that cannot be signed for new steering refuses it. One that is being signed delays it.
- *   Z4  A zone for which the table has no room does not let the signatures of others expire.
+ *   covers-new           New steering is published only when every signed zone covers it, as it is in force or waits.
+ *   covers-served        Without new steering, a signed zone is published only if it covers the steering in force.
+ *   unsignable-refuses   A zone that cannot be signed for new steering refuses it. One that is being signed delays
+ *                        it.
+ *   room-for-renewals    A zone for which the table has no room does not let the signatures of others expire.
  */
 import { isHidden } from "../base/alias-id.ts";
 import type { Fault } from "../base/faults.ts";
@@ -43,7 +44,7 @@ export function hasPolicy({ policies }: Pick<DesiredState, "policies">, id: stri
   return ids.has(id);
 }
 
-/** Z2 */
+/** covers-served */
 export function coversServed(core: CoreView, { zone, waiting }: ZoneRecord): boolean {
   const versions = versionsOf(waiting);
   if (versions === null) return true;
@@ -69,7 +70,7 @@ export function canBeServed(
   );
 }
 
-/** Z1, Z3: what keeps the wanted steering from the table; null if nothing does. */
+/** covers-new, unsignable-refuses: what keeps the wanted steering from the table; null if nothing does. */
 export function unsignedSteering(core: CoreView): Fault | "signing" | null {
   let found: "signing" | null = null;
   for (const apex of uncoveredZones(core)) {
@@ -80,7 +81,7 @@ export function unsignedSteering(core: CoreView): Fault | "signing" | null {
   return found;
 }
 
-/** Z4: what is tried after these zones were refused together: the signed ones, then their smaller half. */
+/** room-for-renewals: what is tried after these zones were refused together: the signed ones, then their smaller half. */
 export function fewerZones(refused: readonly ZoneRecord[]): ZoneRecord[] {
   const signed = refused.flatMap((record) => {
     const zone = record.waiting!;

@@ -23,7 +23,7 @@ export interface ZoneRecord {
   readonly waiting: ReadyZone | null;
   /** Asked for and not yet reported. */
   readonly compiling: boolean;
-  /** What is compiled or waits is published together with new steering (core.ts N2). */
+  /** What is compiled or waits is published together with new steering (whole-changes). */
   readonly isWithSteering: boolean;
   /** A version of it is in the table: compiled by this core, or by one before it. */
   readonly inForce: boolean;
@@ -111,7 +111,7 @@ export interface ControlCore extends SteeringCore {
   readonly removed: Set<string>;
   /** Until then plans wait for the first outcomes, because a good table serves; null: no wait. */
   settleBy: number | null;
-  /** core.ts N14: the end of the wait; null without one. */
+  /** sources-first: the end of the wait; null without one. */
   sourcesBy: number | null;
   /** Policies that a zone may name without new steering. */
   policiesInForce: ReadonlySet<string>;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
  * The zones of the configuration: which must be compiled, and what results and expiry do to their
- * records. The invariants N8 and N9 are those of core.ts.
+ * records. The invariants are those of core.ts.
  */
 
 import { mainFault } from "../base/faults.ts";
@@ -39,7 +39,7 @@ export function wantZones(
     return false;
   });
   const own = wanted.filter((zone) => !putForwarded(core, zone));
-  // N2: the version in force may name a policy that a later change removes.
+  // whole-changes: the version in force may name a policy that a later change removes.
   const isWithSteering = (old?: ZoneRecord): boolean =>
     hasOtherSteering || (old !== undefined && old.zone.steered.length > 0);
   return compileZones(core, own, inForce, isWithSteering);
@@ -55,7 +55,7 @@ export function compileZones(
   for (const zone of zones) {
     const old = core.zones.get(zone.apex);
     const served = old === undefined ? inForce?.get(zone.apex) : undefined;
-    // N9
+    // expired-has-no-data
     const expired = old?.expired === true && isSecondary(zone);
     putZone(core.zones, zone.apex, {
       zone,
@@ -80,7 +80,7 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
   if (old === undefined || old.zone.forward !== undefined) return [];
   const { built, now, updated = false } = event;
   const faults = updated ? old.faults : event.faults;
-  // N9
+  // expired-has-no-data
   if (old.expired) {
     putZone(core.zones, event.apex, { ...old, faults, compiling: false });
     return callAgain(core);
@@ -99,7 +99,7 @@ export function onZoneCompiled(core: ControlCore, event: ZoneCompiled): readonly
           loadedAt: now,
         };
   putZone(core.zones, event.apex, next);
-  // One that came without data is news for the table as well (N8).
+  // One that came without data is news for the table as well (placeholders).
   if (next.phase === "failed" && !next.held) core.zonesDirty = true;
   const notes: TransitionNote[] =
     old.phase === next.phase && compiledSerial(old) === compiledSerial(next)
@@ -135,7 +135,7 @@ export function onZonesKnown(
     const old = core.zones.get(apex);
     if (old === undefined || !old.compiling) continue;
     const found = { ...old, owners, faults, compiling: false };
-    // N9
+    // expired-has-no-data
     putZone(core.zones, apex, old.expired ? found : { ...found, phase: "loaded", loadedAt: now });
   }
   return callAgain(core);
@@ -151,7 +151,7 @@ function servesOld(zone: ZoneRecord): boolean {
   return zone.inForce || zone.waiting !== null;
 }
 
-/** N9. */
+/** expired-has-no-data. */
 export function onZoneExpired(core: ControlCore, event: ZoneExpired): readonly ControlEffect[] {
   const { apex, expired } = event;
   const old = core.zones.get(apex);

@@ -7,7 +7,7 @@
  * a zone has a row number and no object of its own, and each list is a bit of the row.
  *
  * Invariant
- *   Z1  Each list contains exactly the zones in the state that `ZoneTable` describes for it.
+ *   exact-lists          Each list contains exactly the zones in the state that `ZoneTable` describes for it.
  */
 
 import type { Fault } from "../base/faults.ts";

@@ -10,11 +10,11 @@ import { countingReaders, queriesOf } from "../../dataplane/reader-counts.ts";
 import type { ThreadReport } from "../../dataplane/threads.ts";
 import { faultLine } from "../../desired/unserved-text.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
-import { phaseOf } from "../../host/zone-counts.ts";
 import { createZoneReadiness } from "../../host/zone-readiness.ts";
 import { COUNTER_DROPPED_LATE } from "../../layout/gen/counters.ts";
 import { EPOCH_MAX } from "../../layout/limits.ts";
 import type { Loop } from "../../loop/loop.ts";
+import { phaseOf } from "../../reconcile/serving.ts";
 import { watchCertificates } from "../../reload/expiries.ts";
 import { shownEndpoints } from "../../steer/endpoints.ts";
 import { socketDrops } from "../../system/socket-drops.ts";
@@ -176,7 +176,7 @@ function statusOf(host: Host, { listen, threads, xdp }: Reported, seen: Seen): S
     listen,
     zones: servedZones(host),
     staleZones: [...loop.core.zones.unsettled.values()].flatMap((zone) =>
-      phaseOf(loop, zone) === "stale" ? [zone.zone.apex] : [],
+      phaseOf(loop.core, zone) === "stale" ? [zone.zone.apex] : [],
     ),
     endpoints: endpointCounts(loop),
     tableOctetsUsed: use.total - use.free,

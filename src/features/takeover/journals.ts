@@ -62,7 +62,7 @@ export interface Takeover {
 export async function takeJournal(t: Takeover, apex: string): Promise<boolean> {
   const { host } = t;
   const found = host.loop.rows.served(apex)?.journal;
-  if (found === undefined || !isInForce(host, apex)) return false;
+  if (found === undefined || host.loop.serving.ofZone(apex).kind !== "served") return false;
   const { mark, rest } = found;
   if (rest !== null && !(await (t.isFollower ? compare : commit)(t, mark, rest))) return false;
   host.store.poll();
@@ -76,12 +76,6 @@ export async function takeJournal(t: Takeover, apex: string): Promise<boolean> {
   if (rest !== null)
     host.loop.feed({ kind: "files-changed", now: host.now(), zones: [apex], maps: [] });
   return true;
-}
-
-/** What is served was made from the present files. */
-function isInForce({ loop }: Host, apex: string): boolean {
-  const record = loop.core.zones.get(apex);
-  return record?.phase === "loaded" && !record.compiling && record.waiting === null;
 }
 
 async function commit(t: Takeover, mark: JournalMark, rest: JournalRest): Promise<boolean> {

@@ -51,7 +51,7 @@ function dueZones({ storedZones, loop }: Host): readonly string[] {
     const record = loop.core.zones.get(apex);
     const settings = storedZones.rowOf(apex)?.settings;
     if (!record || !settings || record.zone.isFromApi) continue;
-    if (record.phase !== "loaded" || record.compiling || record.waiting !== null) continue;
+    if (loop.serving.ofZone(apex).kind !== "served") continue;
     if (hasOwnFile(record.zone) || hasPrimaries(settings)) due.push(apex);
     if (due.length === BATCH_MAX) break;
   }

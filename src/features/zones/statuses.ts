@@ -10,7 +10,7 @@ import type { CatalogStatus } from "../../desired/catalogs.ts";
 import { faultLine } from "../../desired/unserved-text.ts";
 import { nameToText } from "../../dns/names.ts";
 import type { Host } from "../../host/service.ts";
-import { phaseOf } from "../../host/zone-counts.ts";
+import { phaseOf } from "../../reconcile/serving.ts";
 import { countNames, namesIn } from "../../resource/steered-names.ts";
 import type { Zone } from "../../resource/types.ts";
 import { originOf } from "./resource.ts";
@@ -40,7 +40,7 @@ export function createStatuses(
       serial: record.serial,
       owners: record.owners,
       file: zone.file,
-      state: phaseOf(loop, record),
+      state: phaseOf(loop.core, record),
       faults: errorsFirst(record.faults).map(faultLine),
       loadedAt: record.loadedAt === null ? null : host.timeText(record.loadedAt),
       answers: answers.get(apex) ?? null,

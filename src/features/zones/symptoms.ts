@@ -5,7 +5,7 @@ import { type Symptoms, warned } from "../../control/symptom.ts";
 import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
 import { faultText } from "../../desired/unserved-text.ts";
 import type { Host } from "../../host/service.ts";
-import { phaseOf } from "../../host/zone-counts.ts";
+import { phaseOf } from "../../reconcile/serving.ts";
 import { isAwaited } from "../../reconcile/state.ts";
 
 /** Zones between two pauses. The number of pauses also decides how soon the next look begins. */
@@ -22,7 +22,7 @@ export function* zoneSymptoms(
   const { unsettled } = loop.core.zones;
   let count = 0;
   for (const record of unsettled.values()) {
-    const [subject, phase] = [record.zone.apex, phaseOf(loop, record)];
+    const [subject, phase] = [record.zone.apex, phaseOf(loop.core, record)];
     if (record.zone.forward !== undefined || phase === "loaded") continue;
     const { lastError = null, expiresAt = null } = secondaries.get(subject) ?? {};
     const isFirstTransfer =

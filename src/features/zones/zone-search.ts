@@ -11,7 +11,7 @@ import type { ZoneStatus } from "../../control/documents.ts";
 import type { SecondaryStatus } from "../../dataplane/transfer-link.ts";
 import { faultLine } from "../../desired/unserved-text.ts";
 import type { Host, ZoneTrouble } from "../../host/service.ts";
-import { phaseOf } from "../../host/zone-counts.ts";
+import { phaseOf } from "../../reconcile/serving.ts";
 import { isPrimary, isSecondary } from "../../resource/roles.ts";
 import { isToBeSigned } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
@@ -99,7 +99,7 @@ function isInState(
   if (state === undefined) return true;
   if (state === "trouble") return trouble !== null;
   const record = loop.core.zones.unsettled.get(apex);
-  return state === (record === undefined ? "loaded" : phaseOf(loop, record));
+  return state === (record === undefined ? "loaded" : phaseOf(loop.core, record));
 }
 
 /** The worst that is wrong with a zone. */
@@ -112,7 +112,7 @@ function troubleOf(host: Host, secondaries: Secondaries, zone: Zone): ZoneTroubl
 
 function ownTrouble({ loop, catalogs }: Host, secondaries: Secondaries, zone: Zone) {
   const record = loop.core.zones.unsettled.get(zone.apex);
-  const phase = record === undefined ? "loaded" : phaseOf(loop, record);
+  const phase = record === undefined ? "loaded" : phaseOf(loop.core, record);
   const transfer = isSecondary(zone) ? secondaries.get(zone.apex)?.lastError : null;
   const failure = transfer && `the transfer fails: ${transfer}`;
   if (phase === "loaded" || phase === "loading") {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { phaseOf, zoneCounts } from "../../../src/host/zone-counts.ts";
+import { zoneCounts } from "../../../src/host/zone-counts.ts";
+import { phaseOf } from "../../../src/reconcile/serving.ts";
 import { createZoneTable, putZone } from "../../../src/reconcile/zone-table.ts";
 
 test("a version that the table refuses is not called loaded", () => {
@@ -15,7 +16,7 @@ test("a version that the table refuses is not called loaded", () => {
     putZone(zones, `z${i}.`, { ...record, faults: [] } as never);
   const loopWith = (refusal: readonly unknown[]) => ({ core: { zones, refusal } }) as never;
   const phasesWith = (refusal: readonly unknown[]) =>
-    records.map((one) => phaseOf(loopWith(refusal), one as never));
+    records.map((one) => phaseOf(loopWith(refusal).core, one as never));
   assert.deepEqual(phasesWith([]), ["loaded", "loaded", "loaded"]);
   assert.deepEqual(phasesWith([{}]), ["stale", "failed", "loaded"]);
   assert.deepEqual(zoneCounts(loopWith([{}])), { served: 2, failed: 1, stale: 1, saved: 0 });

@@ -25,7 +25,7 @@ function outcomes(core: ControlCore, passed: boolean, now: number): Outcome[] {
   }));
 }
 
-test("N2: a configuration is published whole, when everything is compiled", (t) => {
+test("whole-changes: a configuration is published whole, when everything is compiled", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const asked = step(core, configured(desiredState(folder)));
@@ -73,7 +73,7 @@ test("a removal that was refused is asked for again, unless the zone is back", (
   assert.deepEqual(removals(desiredState(folder), 3), [[]]);
 });
 
-test("N3: what was refused stays visible and is not tried again and again", (t) => {
+test("refusal-visible: what was refused stays visible and is not tried again and again", (t) => {
   const { folder, write } = createFolder(t);
   const core = createCore();
   drive(core, configured(desiredState(folder)), { refuse: () => true });
@@ -101,7 +101,7 @@ test("a broken database at the first start leaves the rules of the map in force"
   assert.deepEqual(core.maps.get("world")!.faults, []);
 });
 
-test("N4: a map that never was good holds back what is steered, and nothing else", (t) => {
+test("unsteered-goes-on: a map that never was good holds back what is steered, and nothing else", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const effects = drive(core, configured(desiredState(folder)), { mapsFail: true });
@@ -170,7 +170,7 @@ test("saved-table-follows: a saved table follows verdicts while everything else 
     const core = createCore();
     // Compilation is asked for and never reported.
     step(core, configured(desiredState(folder, text), 0, more));
-    assert.deepEqual(publications([...step(core, { kind: "tick", now: 1 })]), [], "N6");
+    assert.deepEqual(publications([...step(core, { kind: "tick", now: 1 })]), [], "outcomes-first");
     const fails = [...core.probed.keys()].map((key, i) => {
       return { key, at: 2, passed: i > 0, rttMs: 1, reason: "refused" };
     });
@@ -253,7 +253,7 @@ test("an edited probe keeps what is believed until its first outcome", (t) => {
   assert.deepEqual(statuses(), ["up", "up"]);
 });
 
-test("N6: with a table in force, new plans wait for the first outcomes", (t) => {
+test("outcomes-first: with a table in force, new plans wait for the first outcomes", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const slow = desiredState(folder, CONFIG.replace("timeoutMs: 500", "timeoutMs: 2900"));
@@ -275,7 +275,7 @@ test("N6: with a table in force, new plans wait for the first outcomes", (t) => 
   assert.equal(withSteering(drive(mute, { kind: "tick", now: 20 })), 1);
 });
 
-test("N6: meanwhile zones are published, unless they name a policy that is not in force", (t) => {
+test("outcomes-first: meanwhile zones are published, unless they name a policy that is not in force", (t) => {
   const { folder, write } = createFolder(t);
   const serials = (effects: readonly ControlEffect[]) =>
     publications(effects).map(({ put, steering }) => [put.map((one) => one.serial), steering]);
@@ -294,7 +294,7 @@ test("N6: meanwhile zones are published, unless they name a policy that is not i
   assert.equal(core.steeringDirty, true);
 });
 
-test("N7: results of one turn are one publication, and a stream of them one in 50 ms", (t) => {
+test("one-publication: results of one turn are one publication, and a stream of them one in 50 ms", (t) => {
   const { folder } = createFolder(t);
   const names = Array.from({ length: 200 }, (_, i) => `z${i}.example`);
   const rows = names.map((name) => `  ${name}: { file: plain.example.zone }`).join("\n");

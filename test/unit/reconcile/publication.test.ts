@@ -12,7 +12,7 @@ import { CONFIG, createFolder, desiredState, drive, publications } from "../../s
 const configured = (state: ReturnType<typeof desiredState>) =>
   ({ kind: "configured", now: 0, state, tableInForce: false }) as const;
 
-test("N4: steering that is refused, or has too many plans, leaves unsteered zones their answers", (t) => {
+test("unsteered-goes-on: steering that is refused, or has too many plans, leaves unsteered zones their answers", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const refuse = (one: { steering: unknown }) => one.steering !== null;
@@ -42,7 +42,7 @@ test("N4: steering that is refused, or has too many plans, leaves unsteered zone
   assert.equal(many.refusal[0]?.key, "TABLE_TOO_MANY", "it stays visible");
 });
 
-test("N14: a pool that changes over to a source waits for its answer, but not for ever", (t) => {
+test("sources-first: a pool that changes over to a source waits for its answer, but not for ever", (t) => {
   const written = desiredState(createFolder(t).folder);
   const pending = {
     ...written,
@@ -116,7 +116,7 @@ const moved = (text: string) => text.replace("192.0.2.1", "192.0.2.9");
 const STEERING_ALONE = [{ serials: [], others: [], hasSteering: true }];
 const THIRD_ALONE = [{ serials: [3], others: [], hasSteering: false }];
 
-test("N2: a zone whose file is compiled delays neither new endpoints nor other zones", (t) => {
+test("whole-changes: a zone whose file is compiled delays neither new endpoints nor other zones", (t) => {
   const { text, configure, edit, release } = startHeld(t, "plain.example.");
   assert.deepEqual(edit("plain.example."), []);
   assert.deepEqual(configure(moved(text)), STEERING_ALONE);
@@ -124,14 +124,14 @@ test("N2: a zone whose file is compiled delays neither new endpoints nor other z
   assert.deepEqual(release(), [{ serials: [2], others: [], hasSteering: false }]);
 });
 
-test("N2: nor does a zone that an earlier change has added", (t) => {
+test("whole-changes: nor does a zone that an earlier change has added", (t) => {
   const { text, configure } = startHeld(t, "new.example.");
   const added = `${text}  new.example: { file: third.zone }\n`;
   configure(added);
   assert.deepEqual(configure(moved(added)), [{ ...STEERING_ALONE[0], others: ["new.example."] }]);
 });
 
-test("N2: a reload that waits for one of its zones stays whole, and other zones pass it", (t) => {
+test("whole-changes: a reload that waits for one of its zones stays whole, and other zones pass it", (t) => {
   const { text, configure, edit, release } = startHeld(t, "new.example.");
   const next = moved(text)
     .replace("plain.example: { file: plain.example.zone }", "new.example: { file: third.zone }")
@@ -141,7 +141,7 @@ test("N2: a reload that waits for one of its zones stays whole, and other zones 
   assert.deepEqual(release(), [{ serials: [1, 3], others: ["plain.example."], hasSteering: true }]);
 });
 
-test("N2: a policy stays until the zone that an earlier change took it from is compiled", (t) => {
+test("whole-changes: a policy stays until the zone that an earlier change took it from is compiled", (t) => {
   const { text, configure, release } = startHeld(t, "example.org.");
   const unsteered = text.replace(", steer: { www: nearest }", "");
   assert.deepEqual(configure(unsteered), []);

@@ -44,7 +44,7 @@ test("a faulty zone is failed, or stale if an older version serves; the others a
   assert.equal(cold.zones.get("plain.example.")!.phase, "loaded");
 });
 
-test("N8: a zone without data has a placeholder, until it is good", (t) => {
+test("placeholders: a zone without data has a placeholder, until it is good", (t) => {
   const { folder, write } = createFolder(t);
   write("plain.example.zone", "broken\n");
   const core = createCore();
@@ -62,7 +62,7 @@ test("N8: a zone without data has a placeholder, until it is good", (t) => {
   assert.equal(core.zones.get("plain.example.")!.held, false);
 });
 
-test("N8: a zone that is added and faulty is published as a placeholder by itself", (t) => {
+test("placeholders: a zone that is added and faulty is published as a placeholder by itself", (t) => {
   const { folder, write } = createFolder(t);
   const less = CONFIG.replace(/ {2}plain\.example: .*\n/, "");
   const core = createCore();
@@ -73,7 +73,7 @@ test("N8: a zone that is added and faulty is published as a placeholder by itsel
   assert.deepEqual([only!.put, only!.hold], [[], ["plain.example."]]);
 });
 
-test("N8: what is published while a new zone loads brings its placeholder along", (t) => {
+test("placeholders: what is published while a new zone loads brings its placeholder along", (t) => {
   const { folder, write } = createFolder(t);
   const less = CONFIG.replace(/ {2}plain\.example: .*\n/, "");
   const core = createCore();
@@ -113,7 +113,7 @@ test("a zone that leaves the configuration leaves the table", (t) => {
   assert.deepEqual(publications(drive(core, { kind: "tick", now: 2 })), []);
 });
 
-test("N9: an expired secondary that gets a file is served, and expires no more", (t) => {
+test("expired-has-no-data: an expired secondary that gets a file is served, and expires no more", (t) => {
   const { folder } = createFolder(t);
   const core = createCore();
   const apex = "plain.example.";
@@ -125,7 +125,7 @@ test("N9: an expired secondary that gets a file is served, and expires no more",
   assert.deepEqual([phase, inForce], ["loaded", true]);
 });
 
-test("N9: a zone that expires is a placeholder, whatever is compiled, until it is good again", (t) => {
+test("expired-has-no-data: a zone that expires is a placeholder, whatever is compiled, until it is good again", (t) => {
   const { folder, write } = createFolder(t);
   const core = createCore();
   drive(core, configured(withSecondary(desiredState(folder))));

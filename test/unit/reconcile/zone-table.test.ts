@@ -26,7 +26,7 @@ function coreWithZones(folder: string) {
   return core;
 }
 
-test("Z1: a zone is found by what is true of it, and by nothing else", (t) => {
+test("exact-lists: a zone is found by what is true of it, and by nothing else", (t) => {
   const { folder } = createFolder(t);
   const record = coreWithZones(folder).zones.get("z0.example.")!;
   const table = createZoneTable();
@@ -41,7 +41,7 @@ test("Z1: a zone is found by what is true of it, and by nothing else", (t) => {
   assert.deepEqual(sizes(), [0, 0, 0, 0]);
 });
 
-test("Z1: after any changes the table gives what a map of records would", () => {
+test("exact-lists: after any changes the table gives what a map of records would", () => {
   const record = fc.record({
     phase: fc.constantFrom("loading", "loaded", "stale", "failed", "expired"),
     serial: fc.constantFrom(0, 7, 2 ** 32 - 1),

@@ -39,8 +39,8 @@ const RETRY_SECS_MAX = 600;
 /** Between two attempts at the first keys, after a failure on this machine. */
 const REPAIR_SECS = 15;
 
-/** Returns the seconds until the next look. A changed row causes one by itself. */
-export async function look(t: Tools, apex: string): Promise<number> {
+/** Returns the seconds until the next check. A changed row causes one by itself. */
+export async function advanceKeyState(t: Tools, apex: string): Promise<number> {
   const { host, book, clock } = t.s;
   const [base, zone, state] = [baseOf(host), t.s.zoneOf(apex), book.states.get(apex) ?? null];
   if (zone === undefined || (state !== null && !isKeyState(state))) {

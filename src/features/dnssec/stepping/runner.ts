@@ -7,7 +7,7 @@ import type { Rollover } from "../../../sign/key-rollovers.ts";
 import { isKeyState, type KeyState } from "../../../sign/key-state.ts";
 import type { KeyImport } from "../import/adopt.ts";
 import { baseOf, type Confirmation, type Outcome, type Shared, submit } from "./context.ts";
-import { look } from "./look.ts";
+import { advanceKeyState } from "./look.ts";
 import { beyondServed } from "./new-keys.ts";
 import { adopting, type Change, changeState, confirming, dismiss, rolling } from "./requests.ts";
 import { askFleet, type RosterEntry, readRoster, rosterChanges, stepperOf } from "./roster.ts";
@@ -142,7 +142,7 @@ async function turn(r: State): Promise<number> {
 
 async function lookAndPlan(r: State, apex: string): Promise<void> {
   const { alarms } = r.t.s;
-  const secs = await look(r.t, apex).catch((error) => failed(r, error) ?? RETRY_SECS);
+  const secs = await advanceKeyState(r.t, apex).catch((error) => failed(r, error) ?? RETRY_SECS);
   if (!Number.isFinite(secs)) return alarms.clear(apex);
   // Far alarms ring together, since each ringing visits all of them. The clock counts whole seconds.
   const unitMs = secs > 600 ? 60_000 : 1000;
