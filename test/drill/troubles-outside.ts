@@ -1,3 +1,5 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Troubles of lookups: of the source, of the resolver, of the way to them, and of their thread. */
 import { listEndpoint } from "./actions-outside.ts";
 import type { Dice } from "./dice.ts";
 import { dropPackets, OUTSIDE } from "./network.ts";

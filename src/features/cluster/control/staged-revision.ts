@@ -124,7 +124,10 @@ export function createStagedRevision(options: StagedRevisionOptions): StagedRevi
       const isApplied = (): boolean => isNothing || options.core().isConfigured;
       /** Also ends with the next order. */
       const settled = (isOver: (serving: Serving) => boolean) =>
-        waitUntil(() => orders !== number || (isApplied() && isOver(options.serving.ofSteering())), UNLIMITED);
+        waitUntil(
+          () => orders !== number || (isApplied() && isOver(options.serving.ofSteering())),
+          UNLIMITED,
+        );
       if (order === null) {
         if (current !== null) put(null);
         await settled((serving) => serving.kind === "served");
