@@ -3,6 +3,7 @@
  * The folder `unmerged` of the state folder: what could not be taken over, as text for the operator. Each
  * file is reported until somebody removes it.
  */
+import { hash } from "node:crypto";
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { typeText } from "../../dns/iana.ts";
@@ -39,6 +40,8 @@ export function openUnmerged(stateFolder: string, log: Log): Unmerged {
     }
   };
   let paths = list();
+  /** By name: the digest of the last text. */
+  const written = new Map<string, string>();
   for (const path of paths) log.warn(warningOf(path));
   return {
     write(name, comment, lines) {
@@ -46,10 +49,16 @@ export function openUnmerged(stateFolder: string, log: Log): Unmerged {
       if (lines.length === 0) {
         if (paths.includes(path)) rmSync(path, { force: true });
         paths = paths.filter((one) => one !== path);
+        written.delete(name);
         return;
       }
+      const text = [...comment.map((one) => `; ${one}\n`), ...lines].join("");
+      const digest = hash("sha256", text);
+      // The operator may be removing the file, and it would come back.
+      if (written.get(name) === digest) return;
       makeFolder(folder, 0o700);
-      writePieces(path, [Buffer.from([...comment.map((one) => `; ${one}\n`), ...lines].join(""))]);
+      writePieces(path, [Buffer.from(text)]);
+      written.set(name, digest);
       if (paths.includes(path)) return;
       paths = [...paths, path];
       log.warn(warningOf(path));
