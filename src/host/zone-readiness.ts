@@ -23,7 +23,7 @@ interface ZoneReadinessInput {
     readonly core: CoreView;
     readonly serving: Pick<ServingView, "countComing">;
     readonly publisher: { readonly image: TableImage };
-    readonly received?: Pick<ReceivedZones, "any" | "has" | "isSigned">;
+    readonly received?: Pick<ReceivedZones, "any" | "has" | "isSigned" | "isUnsigned">;
     readonly signing?: Pick<Signing, "factsOf">;
   };
   readonly isConfigured: () => boolean;
@@ -40,7 +40,8 @@ export function createZoneReadiness(input: ZoneReadinessInput): () => string | n
   let isStarting = true;
   let hasAwaitedStore = input.awaitsStore();
   // A table that serves already gets no better by waiting.
-  let lookupsBy = currentRoot(input.memory.control) === 0 ? null : Number.NEGATIVE_INFINITY;
+  const isFirstTable = currentRoot(input.memory.control) === 0;
+  let lookupsBy = isFirstTable ? null : Number.NEGATIVE_INFINITY;
   return () => {
     hasAwaitedStore ||= input.awaitsStore();
     const { core, publisher } = input.loop;
@@ -54,7 +55,7 @@ export function createZoneReadiness(input: ZoneReadinessInput): () => string | n
     if (unsigned > 0) return `zones that wait for their signatures: ${unsigned}`;
     const keyless = isStarting ? countKeyless(core) : 0;
     if (keyless > 0) return `zones that wait for their keys: ${keyless}`;
-    const unpublished = isStarting ? input.loop.serving.countComing() : 0;
+    const unpublished = isStarting ? countUnpublished(input.loop, isFirstTable) : 0;
     if (unpublished > 0) return `zones that wait for their first publication: ${unpublished}`;
     const wanted = isConfigured ? core.zones.size : publisher.image.zoneCount;
     if (!isServing && wanted > 0) return `none of the ${wanted} zones could be loaded`;
@@ -87,6 +88,14 @@ function countUnreceived({ core: { zones }, received }: ZoneReadinessInput["loop
     !received.isSigned(record.zone.apex);
   const records = new Set([...zones.compiling.values(), ...zones.unsettled.values()]);
   return [...records].filter(isAwaited).length;
+}
+
+/** Zones that are published ahead of these, such as secondaries, do not make the server ready. */
+function countUnpublished(loop: ZoneReadinessInput["loop"], isFirstTable: boolean): number {
+  const { core, serving, received } = loop;
+  const isAwaited = ({ zone, inForce, waiting }: ZoneRecord): boolean =>
+    !inForce && !waiting && (isFirstTable ? isPrimary(zone) : !!received?.isUnsigned(zone.apex));
+  return serving.countComing() + [...core.zones.compiling.values().filter(isAwaited)].length;
 }
 
 /** A signer has no version of them, and fetches their keys from the cluster. */

@@ -110,6 +110,17 @@ test("a start is not ready before the first lookups, and does not wait long for 
   }
 });
 
+test("a start is not ready while it builds a zone that its signer has turned out to serve unsigned", () => {
+  const { core, record, whyNot } = createStart();
+  const apex = "signed.example.";
+  record(apex, false, [{ key: "DNSSEC_NOT_RECEIVED" }]);
+  const zone = { apex, steered: [], transfer: { primaries: [] } };
+  putZone(core.zones, apex, { ...core.zones.get(apex)!, zone, compiling: true });
+  assert.equal(whyNot(), "zones that wait for their first publication: 1");
+  record(apex, true, []);
+  assert.equal(whyNot(), null);
+});
+
 test("a signer that starts is not ready while it fetches the key of a zone", () => {
   const { record, whyNot } = createStart();
   record("signed.example.", false, [{ key: "DNSSEC_KEY_AWAITED" }]);
