@@ -16,6 +16,11 @@ export function refusedText(hasLastGood: boolean): string {
     : "the configuration was refused and there is no last good one: only the saved table is served, without transfers";
 }
 
+export function missedKeysLines([first, ...more]: readonly string[]): string[] {
+  const zones = more.length === 0 ? `${first} has` : `${first} and ${more.length} more zones have`;
+  return first === undefined ? [] : [`${zones} no keys yet: see azimuth dnssec status`];
+}
+
 /** `file:line:column severity CODE detail`, on one line. */
 export function faultLine({ key, place, detail }: Fault): string {
   const { severity } = catalogue[key];

@@ -3,7 +3,13 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { errorsOf, type Fault } from "../base/faults.ts";
 import type { ReloadResult } from "../control/documents.ts";
-import { faultLine, JOINING, ONLY_SAVED, STILL_COMPILING } from "../desired/unserved-text.ts";
+import {
+  faultLine,
+  JOINING,
+  missedKeysLines,
+  ONLY_SAVED,
+  STILL_COMPILING,
+} from "../desired/unserved-text.ts";
 import type { Loop } from "../loop/loop.ts";
 import { isCompiling } from "../reconcile/publication.ts";
 import { errorsOfAll } from "../reconcile/serving.ts";
@@ -33,7 +39,7 @@ export async function waitUntil(
 interface Reloading {
   readonly configuration: Pick<Configuration, "state" | "reload">;
   readonly files: Pick<ChangedFiles, "check" | "isChecking">;
-  readonly loop: Pick<Loop, "core" | "serving">;
+  readonly loop: Pick<Loop, "core" | "serving" | "signing">;
 }
 
 /** Reads all files again. The result is `ok` only if all of them are served. */
@@ -62,7 +68,8 @@ export async function reloadAll({ configuration, files, loop }: Reloading): Prom
     isDone = await waitUntil(isSettled);
   }
   const errors = errorsOf([...faults, ...credentialFaults, ...errorsOfAll(core, isOfFiles)]);
-  const reasons = [...(isDone ? [] : [STILL_COMPILING]), ...errors.map(faultLine)];
+  const keyless = loaded.node.cluster ? [] : missedKeysLines(loop.signing.keys.missed());
+  const reasons = [...(isDone ? [] : [STILL_COMPILING]), ...keyless, ...errors.map(faultLine)];
   const warnings = [
     ...(unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`]),
     ...revisionNotes(loaded.revision, faults),

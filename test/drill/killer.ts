@@ -27,5 +27,7 @@ if (${JSON.stringify(THREADS)}.includes(name)) {
 
 /** How often the threads of this name were ordered to end. */
 export function killsOf(folder: string, name: string): number {
+  // It ends with the thread that has its port, and again if the next port comes too early.
+  if (name === "prober") return 2 * (killsOf(folder, "failover") + killsOf(folder, "control"));
   return THREADS.includes(name) ? readFileSync(killFile(folder, "kill", name)).length : 0;
 }

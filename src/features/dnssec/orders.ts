@@ -118,7 +118,7 @@ export function createOrders(sources: OrderSources): Orders {
         ? { kind: "blocked", fault: obstacle ?? notImported(apex) }
         : PLAIN;
       const order = obstacle === null ? waitOr(zone, meanwhile) : meanwhile;
-      if (obstacle !== null || isMoving) expected.delete(apex);
+      if (obstacle !== null || isMoving) for (const list of [expected, missed]) list.delete(apex);
       return order;
     },
     overdue() {

@@ -16,7 +16,7 @@ import { sameValue } from "../../../base/same-value.ts";
 import { isStagedId } from "../../../base/staged-id.ts";
 import { sharedCredentialFiles } from "../../../config/load.ts";
 import { localForcedOf } from "../../../control/forced.ts";
-import { faultLine } from "../../../desired/unserved-text.ts";
+import { faultLine, missedKeysLines } from "../../../desired/unserved-text.ts";
 import type { Loop } from "../../../loop/loop.ts";
 import type { FirstKeys } from "../../../loop/signing.ts";
 import { lackOf } from "../../../reconcile/serving.ts";
@@ -134,9 +134,7 @@ export function createRevisions(parts: RevisionsParts, reload: () => Promise<unk
 function keylessLines({ whyUnsaved, missed }: FirstKeys): readonly string[] {
   const unsaved = whyUnsaved();
   if (unsaved !== null) return [faultLine(unsaved)];
-  const [first, ...more] = missed();
-  const zones = more.length === 0 ? `${first} has` : `${first} and ${more.length} more zones have`;
-  return first === undefined ? [] : [`${zones} no keys yet: see azimuth dnssec status`];
+  return missedKeysLines(missed());
 }
 
 const storePart = (storeVersion: number | null) => (storeVersion ? { storeVersion } : {});
