@@ -2,7 +2,7 @@
 /**
  * The same small zones as files and as zones of the API: the first start, a restart, and memory.
  *
- *     node bench/api-zones.ts [zones] [rounds]
+ *     node bench/api-zones.ts [zones] [rounds] [--without-files]
  */
 import { cpSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
@@ -16,6 +16,7 @@ import { compileProgram } from "./server.ts";
 import { zoneText } from "./writers.ts";
 
 const [ZONES = 100_000, ROUNDS = 3] = process.argv.slice(2).map(Number);
+const HAS_FILES = !process.argv.includes("--without-files");
 /** The garbage of a large start is collected some seconds later. Milliseconds. */
 const SETTLE_MS = 7000;
 
@@ -44,7 +45,7 @@ function measure(template: string, rest: Omit<Place, "folder">): Promise<Figures
 await inFolder(async (folder) => {
   const program = compileProgram(join(folder, "program"));
   const apexes = Array.from({ length: ZONES }, (_, i) => zoneName(i).slice(0, -1));
-  const { path } = keptZones(apexes, () => zoneText(1));
+  const path = HAS_FILES ? keptZones(apexes, () => zoneText(1)).path : "";
   const [empty, stored] = [join(folder, "empty"), join(folder, "stored")];
   mkdirSync(empty);
   logLine("writing the store");
@@ -53,16 +54,25 @@ await inFolder(async (folder) => {
     files: () => measure(empty, { program, resources: `zoneFolders: [${path}]` }),
     api: () => measure(stored, { program, resources: "zones: {}" }),
   };
-  const rounds = await interleave(sides, ROUNDS);
+  const rounds = await interleave(HAS_FILES ? sides : { api: sides.api }, ROUNDS);
   const rows = Object.keys(rounds["api"]![0]!).map((label) => {
     const of = (side: string): number => median(rounds[side]!.map((one) => one[label]!));
+    if (!HAS_FILES) return [label, round(of("api"))];
     return [label, round(of("files")), round(of("api")), (of("api") / of("files")).toFixed(2)];
   });
   const title = `${ZONES.toLocaleString("en")} zones`;
-  const table = { title, head: ["", "files", "API", "API ÷ files"], rows };
+  const table = {
+    title,
+    head: HAS_FILES ? ["", "files", "API", "API ÷ files"] : ["", "API"],
+    rows,
+  };
   console.log(tableText(table));
-  storeResults("api-zones", `node bench/api-zones.ts ${ZONES} ${ROUNDS}`, {
-    tables: [table],
-    rounds,
-  });
+  storeResults(
+    "api-zones",
+    `node bench/api-zones.ts ${ZONES} ${ROUNDS}${HAS_FILES ? "" : " --without-files"}`,
+    {
+      tables: [table],
+      rounds,
+    },
+  );
 });

@@ -129,7 +129,12 @@ export const PARTS = {
     seconds: 60,
   },
   "api-zones": { command: "api-zones.ts", full: "100000 1", smoke: "300 1", seconds: 150 },
-  "million-api-zones": { command: "api-zones.ts", full: "1000000 1", smoke: "300 1", seconds: 900 },
+  "million-api-zones": {
+    command: "api-zones.ts",
+    full: "1000000 1 --without-files",
+    smoke: "300 1 --without-files",
+    seconds: 900,
+  },
   busy: { command: "busy-changes.ts", full: "1", smoke: "1 1000 300", seconds: 400 },
   secondaries: {
     command: "many-secondaries.ts",
