@@ -114,6 +114,8 @@ interface LoopState extends RowParts, Pick<LoopOptions, "known" | "transitions">
   readonly adviser: Adviser;
   readonly failover: Failover;
   onZone?: (apex: string, policies: readonly string[]) => void;
+  /** Maps that are about to be read again. */
+  readonly retriedMaps: Set<string>;
   hasReadZones: boolean;
   isClosed: boolean;
 }
@@ -203,6 +205,7 @@ function createState(options: LoopOptions): LoopState {
         s.onTableChanged();
       },
     }),
+    retriedMaps: new Set(),
     hasReadZones: false,
     isClosed: false,
   };
@@ -321,10 +324,11 @@ async function compileMap(s: LoopState, job: MapJob): Promise<void> {
   s.tracer?.()?.compiled(`map ${id}`, built === null ? (faults[0]?.detail ?? "refused") : "");
   feed(s, { kind: "map-compiled", now: s.now(), id, built, regions, latencies, faults });
   // The watcher does not report a file again that met, say, a lack of descriptors.
-  if (!faults.some(({ detail }) => isTransient(detail))) return;
+  if (s.retriedMaps.has(id) || !faults.some(({ detail }) => isTransient(detail))) return;
+  s.retriedMaps.add(id);
   await pause(TRANSIENT_RETRY_MS, null, { ref: false });
-  const isLatest = s.filesRead.maps.get(id) === files || s.core.maps.get(id)?.bare;
-  if (isLatest) feed(s, { kind: "files-changed", now: s.now(), zones: [], maps: [id] });
+  s.retriedMaps.delete(id);
+  feed(s, { kind: "files-changed", now: s.now(), zones: [], maps: [id] });
 }
 
 function publishAndReport(s: LoopState, effect: PublishEffect): void {

@@ -41,7 +41,15 @@ function createHeldCompilers(jobs: Jobs, patience: Map<string, number>) {
         );
       }
     },
-    map: (job) => new Promise((done) => hold(`map ${job.map.id}`, () => done(compileMap(job)))),
+    map: (job) =>
+      new Promise((done) =>
+        hold(`map ${job.map.id}`, (why) =>
+          done({
+            ...compileMap(job),
+            ...(typeof why === "object" && { built: null, faults: [why] }),
+          }),
+        ),
+      ),
     sign: (job) =>
       new Promise((done, fail) => {
         const apex = nameToText((job.source ?? job.inForce.header).apex);

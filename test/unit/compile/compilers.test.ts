@@ -127,13 +127,13 @@ function fakeZones(t: TestContext, texts: readonly string[], jobMs?: number) {
 }
 
 test("deadlines, lost-thread: a zone that never ends or dies costs itself alone", async (t) => {
-  const { zones, buildAll } = fakeZones(t, ["a", "hang", "b", "die", "c"], 1000);
+  const { zones, buildAll } = fakeZones(t, ["a", "hang", "b", "die", "c"], 300);
   const results = await buildAll(zones);
   assert.deepEqual(
     results.map(({ faults }) => faults[0]?.key ?? ""),
     ["", "COMPILER_FAILED", "", "COMPILER_FAILED", ""],
   );
-  assert.match(results[1]!.faults[0]!.detail, /longer than 1001 ms/);
+  assert.match(results[1]!.faults[0]!.detail, /longer than 301 ms/);
 });
 
 test("an interrupted build has no result, and the rest of its batch goes on", async (t) => {

@@ -69,6 +69,16 @@ for (const [key, detail, attempts] of [
   });
 }
 
+test("a map of one file is read again after a lack of descriptors", async (t) => {
+  const { loop, configure, drain, end, jobs } = await start(t);
+  configure(CONFIG);
+  await drain();
+  assert.equal(loop.filesRead.maps.get("world")!.length, 1);
+  loop.feed({ kind: "files-changed", now: 0, zones: [], maps: ["world"] });
+  end("map world", fault("FILE_UNREADABLE", { file: "", line: 0, column: 0 }, "EMFILE"));
+  await until("it has another job", () => jobs.has("map world"));
+});
+
 test("repair-passes: a change interrupts the build, each time with more patience", async (t) => {
   const { edit, end, drain, serial, patience } = await start(t);
   await edit(zoneText(3));
