@@ -5,7 +5,7 @@
  */
 import { parentPort } from "node:worker_threads";
 import { openSession, type Session } from "../src/failover/thread.ts";
-import { collectAfterStart } from "../src/system/garbage.ts";
+import { collectAfterStartIfIdle } from "../src/system/garbage.ts";
 import { guardThread } from "../src/telemetry/guard.ts";
 import type { FailoverCommand, FailoverReport } from "../src/threads/messages.ts";
 
@@ -24,4 +24,4 @@ port.on("message", (command: FailoverCommand) => {
   post({ kind: "ready" });
 });
 post({ kind: "ready" });
-collectAfterStart();
+collectAfterStartIfIdle();

@@ -7,7 +7,7 @@
  * collection takes some milliseconds, in threads that serve no clients.
  */
 
-import { availableParallelism } from "node:os";
+import { availableParallelism, cpus } from "node:os";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
@@ -67,6 +67,23 @@ export function collectAfterStart(done: () => void = () => {}): void {
     stopIdleCollections();
     collectWhenCalm(done);
   }, START_MS).unref();
+}
+
+/**
+ * The same for a thread that must not be late. A collection waits for the engine's helpers, which have a low
+ * priority. On a busy processor that takes seconds, also if other programs keep it busy.
+ */
+export function collectAfterStartIfIdle(): void {
+  const idleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle, 0);
+  const watch = (): void => {
+    const [idleBefore, since] = [idleMs(), performance.now()];
+    whenCalm(() => {
+      const idleProcessors = (idleMs() - idleBefore) / (performance.now() - since);
+      if (idleProcessors > (1 - CALM_RATIO) * cpus().length) collectGarbage();
+      else setTimeout(watch, WATCH_MS.max).unref();
+    });
+  };
+  setTimeout(watch, START_MS).unref();
 }
 
 let awaitingCalm: (() => void)[] = [];

@@ -5,14 +5,14 @@
  */
 import { parentPort, workerData } from "node:worker_threads";
 import { runRaft } from "../../src/features/cluster/raft/run.ts";
-import { collectAfterStart } from "../../src/system/garbage.ts";
+import { collectAfterStartIfIdle } from "../../src/system/garbage.ts";
 import { guardThread } from "../../src/telemetry/guard.ts";
 import type { RaftCommand, RaftData, RaftReport } from "../../src/threads/messages.ts";
 
 guardThread("raft");
 
 const port = parentPort!;
-collectAfterStart();
+collectAfterStartIfIdle();
 const data = workerData as RaftData;
 const { cluster } = data;
 const post = (report: RaftReport): void => port.postMessage(report);

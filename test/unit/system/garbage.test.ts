@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 import assert from "node:assert/strict";
+import { syncBuiltinESMExports } from "node:module";
+import os from "node:os";
 import { test } from "node:test";
-import { collectGarbage, whenCalm } from "../../../src/system/garbage.ts";
+import { setImmediate as turn } from "node:timers/promises";
+import { collectAfterStartIfIdle, collectGarbage, whenCalm } from "../../../src/system/garbage.ts";
 
 test("unused memory is returned to the system", () => {
   const size = 64 * 1024 * 1024;
@@ -29,4 +32,31 @@ test("work that can wait is done once, when the process is no longer busy", (t) 
   micros = 1000;
   wait();
   assert.equal(calls, 1);
+});
+
+test("a thread with deadlines collects only when other programs are calm too", async (t) => {
+  const old = [{}];
+  const garbage = new WeakRef(old[0]);
+  await turn();
+  collectGarbage();
+  old.pop();
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  t.mock.method(process, "cpuUsage", () => ({ user: 0, system: 0 }));
+  let [idle, step] = [0, 0];
+  const { mock } = t.mock.method(os, "cpus", () => [{ times: { idle: (idle += step) } }]);
+  syncBuiltinESMExports();
+  const looksWithin = (ticks: number): number => {
+    mock.resetCalls();
+    for (let i = 0; i < ticks; i += 1) t.mock.timers.tick(4000);
+    return mock.callCount();
+  };
+  collectAfterStartIfIdle();
+  looksWithin(10);
+  const whileBusy = looksWithin(10);
+  step = 1e9;
+  looksWithin(10);
+  const afterwards = looksWithin(10);
+  mock.restore();
+  syncBuiltinESMExports();
+  assert.deepEqual([whileBusy > 0, afterwards, garbage.deref()], [true, 0, undefined]);
 });
