@@ -37,6 +37,8 @@ const SLICE_SIZE = 512 * 1024;
  * that hangs must not fill the table.
  */
 const HOLD_MS_MAX = 20_000;
+/** Added for each slice: it waits for a turn of the thread, which is long beside a start with many zones. */
+const SLICE_MS_MAX = 100;
 
 export interface SavedTable {
   readonly octets: number;
@@ -60,7 +62,8 @@ export async function saveTable(
   if (outline === null) return null;
   const hold = takeHold(publisher);
   const release = (): void => releaseHold(publisher, hold);
-  const timer = setTimeout(release, HOLD_MS_MAX);
+  const slices = Math.floor(imageSize(outline) / SLICE_SIZE);
+  const timer = setTimeout(release, HOLD_MS_MAX + slices * SLICE_MS_MAX);
   const mayRead = (): boolean => isHeld(publisher, hold);
   const { table, rows } = partsOf(publisher.memory, outline);
   try {
