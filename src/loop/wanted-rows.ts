@@ -19,6 +19,7 @@ import {
   type ZoneHead,
   zoneScope,
 } from "../store/zone-rows.ts";
+import { serialNewer } from "../zone/serial.ts";
 import { type LoopParts, sourceInForce } from "./parts.ts";
 import type { ChangedRows, Work } from "./queue.ts";
 import type { ReceivedZones } from "./received-zones.ts";
@@ -210,12 +211,33 @@ export const settledBasis =
     }
   };
 
-/** For a start beside a file with errors. One serial stands for one content, so the saved table may do. */
+/**
+ * For a start beside a file with errors. One serial stands for one content, so the saved table may do. After a
+ * crash it lacks the latest rows. Each row is a whole RRset, so all of them are put into it again.
+ */
 export function adoptSavedBasis(s: RowParts, apex: string): void {
   const record = s.core.zones.get(apex);
   if (s.bases.served.has(apex) || !record?.inForce || !isPrimary(record.zone) || isEmpty(s)) return;
-  const { file = null, serial = 0, version = 0 } = headOf(s, apex) ?? {};
-  if (file === null || sourceInForce(s, apex)?.header.serial !== serial) return;
-  const { resets } = s.store.head();
-  s.bases.serve(apex, { file: file.digest, version, resets, counter: serial, serial });
+  const [head, serial] = [headOf(s, apex), sourceInForce(s, apex)?.header.serial];
+  if (!head?.file || serial === undefined) return;
+  const basis = { file: head.file.digest, resets: s.store.head().resets, counter: serial, serial };
+  if (serial === head.serial) return void s.bases.serve(apex, { ...basis, version: head.version });
+  // A server of a cluster may have missed whole files.
+  const isOfFile = s.revision?.() === undefined && !serialNewer(head.file.serial, serial);
+  if (!isOfFile || !serialNewer(head.serial, serial)) return;
+  const rows = rowsOnFile(s, apex, head);
+  if (rows.length === 0) return;
+  s.bases.serve(apex, { ...basis, version: 0 });
+  s.queue.want([apex], (work) => void (work.rows = null));
+  takeRows(s, rows);
+}
+
+/** Without those that have given way to the file. None if the store cannot be read. */
+function rowsOnFile({ store }: RowParts, apex: string, { fileVersion }: ZoneHead): Row[] {
+  try {
+    const rows = store.reader.range(zoneScope(apex), "");
+    return rows.filter(({ value, version }) => value !== null || version > fileVersion);
+  } catch {
+    return [];
+  }
 }

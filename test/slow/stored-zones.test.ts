@@ -123,6 +123,20 @@ test("records of a single server", async (t) => {
     site.write("plain.zone", zoneText(1, "www A 192.0.2.1"));
   });
 
+  await t.test("also after a crash, whose saved table lacks the last changes", async () => {
+    await server.stop();
+    const table = readFileSync(site.path("state/table.azimuth"));
+    server = await startTestDaemon(site);
+    const { serial } = (await put("plain", "late.", "A", "192.0.2.6")).body;
+    await server.stop();
+    site.replace("state/table.azimuth", table);
+    site.write("plain.zone", "broken");
+    server = await startTestDaemon(site);
+    await dynamicZone(server.v4, "plain").serves("late", ["192.0.2.6"]);
+    assert.equal((await put("plain", "later.", "A", "192.0.2.7")).body.serial, serial + 1);
+    site.write("plain.zone", zoneText(1, "www A 192.0.2.1"));
+  });
+
   await t.test("with a damaged store the saved table serves, and never the bare file", async () => {
     await server.stop();
     const good = readFileSync(site.path("state/store.db"));
