@@ -278,7 +278,7 @@ function takeFailure(s: State, work: Work, { of, states }: Sign, faults: readonl
   const isOfDraft = of === "draft" && states.length < 2;
   setFault(s, work, found, isOfDraft ? null : found);
   // The next attempt leaves the wanted steering out.
-  if (states.length > 1) trouble.refused = states[1]!;
+  if (states.length > 1) trouble.refused = states.at(-1)!;
   else if (!isOfDraft) trouble.notBefore = s.now() + RETRY_MS;
   else {
     // The wanted steering was not the cause, so the served version may be signed for it.

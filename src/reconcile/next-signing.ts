@@ -140,7 +140,9 @@ function isSourceOf({ header, policies }: ZoneInTable, source: BuiltZone): boole
 
 /** both-steerings. One that the zone cannot be served with is left out, and so is a refused one. */
 function statesOf(core: ControlCore, work: ZoneWork, policies: readonly string[]): DesiredState[] {
-  const wanted = work.signing?.refused === core.desired ? [] : [core.desired];
+  const wanted = [core.desired, ...core.heldBack.slice(0, 1)];
+  const refused = work.signing?.refused;
+  if (refused && wanted.includes(refused)) wanted.length = wanted.indexOf(refused);
   const states = [...new Set([served(core).desired, ...wanted])];
   const fitting = states.filter((state) => policies.every((id) => hasPolicy(state, id)));
   return fitting.length > 0 ? fitting : [core.desired];

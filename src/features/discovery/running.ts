@@ -58,6 +58,8 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
     hasNewSteering: loop.serving.hasNewSteering,
     holdBack: (states) => loop.feed({ kind: "held-back", now: now(), states }),
     isReceived: loop.received.has,
+    isBusy: (apex) =>
+      (loop.core.zones.get(apex)?.owners ?? 0) >= LARGE_OWNERS_MIN && loop.serving.isRunning(apex),
     isCutOff: (apex) => loop.received.lagOf(apex, 0) !== null,
     now,
   });
@@ -111,6 +113,9 @@ export function createRunning(host: Host, answers: Answers, duty: () => Duty): R
     },
   };
 }
+
+/** A smaller zone is signed within a second or two. */
+const LARGE_OWNERS_MIN = 5000;
 
 function warningsOf(whyOwn: string | null, signed: SignedKeeper): readonly string[] {
   const own = `this server serves the results of its own lookups, because ${whyOwn}`;

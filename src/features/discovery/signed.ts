@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 /**
- * Keeps the endpoints from outside of signed names as they are signed, while this server gets no
- * signatures for others. Steering is published as a whole, so all of it would wait otherwise.
+ * Keeps the endpoints from outside of signed names as they are signed, while signatures for
+ * others take long or do not come. Steering is published as a whole, so all of it would wait otherwise.
  *
  * Invariants
  *   S1  Only what was looked up is kept. A change of the configuration waits or is refused, as always.
- *   S2  The states that are held back stay known to the core, so that zones signed for them are taken.
+ *   S2  The states that are held back stay known to the core, so that zones are signed for them, and taken.
  */
 
 import { isHidden } from "../../base/alias-id.ts";
@@ -40,6 +40,8 @@ export interface SignedKeeperOptions {
   readonly holdBack: (states: readonly DesiredState[]) => void;
   /** Another server signs the zone. */
   readonly isReceived: (apex: string) => boolean;
+  /** It has a job that may take many seconds. */
+  readonly isBusy: (apex: string) => boolean;
   /** Its signatures are known not to come. */
   readonly isCutOff: (apex: string) => boolean;
   readonly now: () => number;
@@ -47,20 +49,23 @@ export interface SignedKeeperOptions {
 
 /** Signatures usually come sooner, and new endpoints are probed meanwhile. Milliseconds. */
 export const SIGNATURES_WAIT_MS = 10_000;
+/** A job that signs only the new endpoints has ended by then. Milliseconds. */
+const BUSY_WAIT_MS = 400;
 /** A signer may be some changes behind this server. */
 const HELD_BACK_MAX = 4;
 
 export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
-  const { core, isReceived, hasNewSteering, holdBack, now } = options;
+  const { core, isReceived, isBusy, hasNewSteering, holdBack, now } = options;
   const isHopeless = (apex: string) => core.signingFaults.has(apex) || options.isCutOff(apex);
   let waitsSince: number | null = null;
   let isKeeping = false;
   let zones: readonly string[] = [];
   let sharing: readonly string[] = [];
   let seen = "";
-  // A signer signs only for the wanted state, so it must not keep what it could sign.
   const isOutOfReach = (apex: string): boolean =>
-    isReceived(apex) || core.signingFaults.get(apex)?.key.startsWith("DNSSEC_KEY_") === true;
+    isReceived(apex) ||
+    isBusy(apex) ||
+    core.signingFaults.get(apex)?.key.startsWith("DNSSEC_KEY_") === true;
   const lacking = (state: DesiredState): string[] => [
     ...new Set(uncoveredZones(core, state).filter(isOutOfReach)),
   ];
@@ -89,7 +94,8 @@ export function createSignedKeeper(options: SignedKeeperOptions): SignedKeeper {
       const apex = hasNewSteering() ? uncoveredZones(core).find(isOutOfReach) : undefined;
       waitsSince = apex === undefined ? null : (waitsSince ?? now());
       if (apex === undefined) return false;
-      isKeeping = isHopeless(apex) || now() >= waitsSince! + SIGNATURES_WAIT_MS;
+      const waitMs = isBusy(apex) ? BUSY_WAIT_MS : SIGNATURES_WAIT_MS;
+      isKeeping = isHopeless(apex) || now() >= waitsSince! + waitMs;
       if (isKeeping) waitsSince = null;
       return isKeeping;
     },
