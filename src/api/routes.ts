@@ -9,6 +9,7 @@
 
 import * as z from "zod";
 import { includesRole } from "../control/roles.ts";
+import { STILL_COMPILING } from "../desired/unserved-text.ts";
 import { routes as featureRoutes } from "../features/gen/routes.ts";
 import { jsonReply, problemReply, type Reply } from "../http/problem.ts";
 import { list, noQuery, one, type RouteRow, route } from "../http/route.ts";
@@ -138,6 +139,8 @@ export const routes: readonly RouteRow[] = [
     handle: async (view) => {
       const done = await view.reload();
       if (done.ok) return jsonReply(done);
+      if (done.reasons.includes(STILL_COMPILING))
+        return problemReply(422, "The reload has not ended yet, and goes on.", done.reasons);
       const detail = done.inForce
         ? "The configuration is in force, but some of its files cannot be used. Their previous versions stay in service."
         : "The configuration was refused. The previous one stays in service.";
