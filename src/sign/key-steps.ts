@@ -250,3 +250,23 @@ export function beyond(
   const schedule = { ...state.schedule, since: at.now, serialOffset };
   return { ...state, step: Math.max(state.step, earlier.step) + 1, schedule };
 }
+
+/** The last time that a signer has written into the state. */
+export function writtenAt({ since, servedAt, ds }: KeyState): number {
+  return Math.max(since, servedAt ?? 0, ds.changedAt ?? 0);
+}
+
+/** A state that was written by a clock which was ahead: its waits begin again. */
+export function rewound(state: KeyState, now: number): KeyState {
+  const left = (until: number, leastSecs: number): number =>
+    Math.min(until, now + Math.max(leastSecs, until - writtenAt(state)));
+  const cached = ({ ttlSecs, until }: Cached): Cached => ({ ttlSecs, until: left(until, ttlSecs) });
+  return unobserved({
+    ...state,
+    since: Math.min(state.since, now),
+    keys: state.keys.map((key) => ({ ...key, since: Math.min(key.since, now) })),
+    staleUntil: left(state.staleUntil, state.schedule.validitySecs),
+    zoneTtl: cached(state.zoneTtl),
+    dnskeyTtl: cached(state.dnskeyTtl),
+  });
+}

@@ -46,6 +46,8 @@ export interface SigningSpec {
   readonly dnskeyTtlSecs: number;
   readonly denial: "nsec" | "nsec3";
   readonly schedule: Schedule;
+  /** Signatures begin so much earlier, while the clock is in doubt. */
+  readonly backdatedSecs?: number;
 }
 
 /** PKCS #8 in DER, by the id of the key. */

@@ -56,7 +56,7 @@ function floorTo(value: number, step: number): number {
 
 /** One for each slice; none without keys. */
 export function windowsAt(
-  { keys, schedule }: SigningSpec,
+  { keys, schedule, backdatedSecs = 0 }: SigningSpec,
   apex: Uint8Array,
   ownerCount: number,
   nowSecs: number,
@@ -64,7 +64,7 @@ export function windowsAt(
   if (keys.length === 0) return [];
   const length = sliceCount(ownerCount);
   const now = tickAt(schedule, apex, nowSecs);
-  const early = Math.min(EARLY_SECS, Math.ceil(schedule.validitySecs / 4));
+  const early = backdatedSecs + Math.min(EARLY_SECS, Math.ceil(schedule.validitySecs / 4));
   return Array.from({ length }, (_, slice) => {
     const own = (slice * TICKS) / length;
     const renewed = timeOfTick(schedule, apex, own + floorTo(now - own, TICKS));

@@ -166,6 +166,9 @@ export const processTroubles: readonly Row[] = [
         await start(world, server);
       };
       await restartWith(shiftedClock(dice.pick(["-2h", "+2h"])));
+      const isOutvoting = [...world.broken].filter((one) => one.endsWith(" clock")).length === 2;
+      // A majority with a wrong clock has been believed. Only the operator can say which time is right.
+      if (isOutvoting) world.endings.unshift(() => confirmClocks(world));
       world.endings.push(() => restartWith({}));
       return true;
     }),
@@ -209,3 +212,7 @@ export const processTroubles: readonly Row[] = [
     },
   },
 ];
+
+async function confirmClocks(world: World): Promise<void> {
+  for (const server of world.servers) await command(world, server, ["dnssec", "confirm", "clock"]);
+}

@@ -18,6 +18,9 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { credentials, loadPackageDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
+import { writtenAt } from "../../src/sign/key-steps.ts";
+import { readKeyRow } from "../../src/store/key-rows.ts";
+import { openStoreReader } from "../../src/store/reader.ts";
 import { canShiftClock, shiftedClock } from "../drill/system.ts";
 import {
   createSite,
@@ -477,20 +480,23 @@ test("signing does not follow a clock that jumps", { skip: noClock }, async (t) 
   const first = await soa();
 
   await t.test("signatures stay as they are, also over a restart", async () => {
-    for (const [days, words] of [
-      [-30, "30 days behind"],
-      [400, "400 days ahead"],
-    ] as const) {
-      setClock(days);
-      await warns(site, new RegExp(`the clock is ${words}.*confirm clock`));
-      assert.deepEqual(await soa(), first);
-    }
+    setClock(400);
+    await warns(site, /the clock is 400 days ahead.*confirm clock/);
+    assert.deepEqual(await soa(), first);
     await restart(400);
     await warns(site, /400 days ahead/);
     assert.equal((await runVerb(site, "dnssec", "roll", "file.test", "ksk")).code, 1);
     const metrics = parseMetrics((await get(site, "/metrics")).text);
     assert.ok(metrics.get("azimuth_dnssec_clock_offset_seconds")! > 399 * 86_400);
     assert.deepEqual(await soa(), first);
+    setClock(0);
+    await isSigned(site);
+  });
+
+  await t.test("they hold by both clocks when one is set back", async () => {
+    setClock(-30);
+    await warns(site, /the clock is 30 days behind.*confirm clock/);
+    await until("they begin earlier", () => isValidAt(-30, 0));
     setClock(0);
     await isSigned(site);
   });
@@ -512,8 +518,20 @@ test("signing does not follow a clock that jumps", { skip: noClock }, async (t) 
     await restart(40);
     await until("they are renewed", () => isValidAt(40));
     await isSigned(site);
+    const roll = () => runVerb(site, "dnssec", "roll", "file.test", "ksk");
+    await until("a rollover has begun", async () => (await roll()).code === 0);
     await restart(0);
     await warns(site, /40 days behind the last run/);
-    assert.ok(await isValidAt(40));
+    await until("they hold by both clocks", () => isValidAt(0, 40));
+  });
+
+  await t.test("waits of keys that began in the future begin again", async () => {
+    const store = openStoreReader(site.path("state"));
+    t.after(store.close);
+    const isAhead = () => writtenAt(readKeyRow(store, "file.test.").state) > Date.now() / 1000 + 60;
+    assert.ok(isAhead());
+    assert.equal((await runVerb(site, "dnssec", "confirm", "clock")).code, 0);
+    await until("the state is of today", () => !isAhead());
+    await until("signing follows the clock", async () => !(await isValidAt(40)) && isValidAt(0));
   });
 });

@@ -7,8 +7,8 @@
  *   C1  While they differ by more than an hour, the time goes on from the last one that was trusted.
  *   C2  Time that passes while the server is stopped or the machine sleeps is no jump. Nor is a step
  *       soon after a boot, when the clock is first set.
- *   C3  The doubt may be wrong, as after the pause of a virtual machine. So `aheadSecs` says how much
- *       later it may be, and signatures are made to last until then too (orders.ts).
+ *   C3  The doubt may be wrong, as after the pause of a virtual machine, or when a wrong clock is corrected.
+ *       So signatures are made to hold by the other time too (orders.ts).
  *   C4  A restart does not end a doubt. A boot does, unless the clock is behind the last run.
  */
 
@@ -50,8 +50,9 @@ export interface SigningClock {
   /** If not, keys make no steps. */
   isTrusted(): boolean;
   doubt(): Doubt | null;
-  /** C3. */
+  /** C3: how much later, and how much earlier, it may be. */
   aheadSecs(): number;
+  behindSecs(): number;
   /** What the clock of the cluster is ahead of the wall clock. */
   setCluster(offsetSecs: number): void;
   /** The wall clock is right. */
@@ -93,6 +94,10 @@ export function createSigningClock(sources: ClockSources): SigningClock {
     doubt: () => poll().doubt,
     aheadSecs: () =>
       poll().doubt === null ? 0 : Math.max(s.time, wall - uptime, s.cluster ?? 0) - s.time,
+    behindSecs: () =>
+      poll().doubt === null || uptime < s.awaitsCluster
+        ? 0
+        : Math.max(0, s.time - (s.cluster ?? wall - uptime)),
     setCluster(offsetSecs) {
       const own = sources.wallSecs() - sources.uptimeSecs();
       s.cluster = Math.abs(offsetSecs) > JUMP_SECS ? own + offsetSecs : null;

@@ -20,7 +20,7 @@ import { DAY_SECS } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
 import { isKeyState, type KeyState, signingKeyIds, specOf } from "../../sign/key-state.ts";
 import type { Schedule, SigningSpec } from "../../sign/types.ts";
-import type { SigningClock } from "./clock.ts";
+import { JUMP_SECS, type SigningClock } from "./clock.ts";
 import { notImported } from "./key-book.ts";
 import type { Keyring } from "./keyring.ts";
 import type { Stepper } from "./stepper.ts";
@@ -32,10 +32,13 @@ export const KEYS_PATIENCE_MS = 25_000;
 /** A clock that is further ahead is wrong. Signatures for so long could be replayed for as long. Seconds. */
 const PROLONG_SECS_MAX = 90 * DAY_SECS;
 
+/** A clock that is further behind was never set. Seconds. */
+const BACKDATE_SECS_MAX = 20 * 365 * DAY_SECS;
+
 export interface OrderSources {
   readonly stepper: Pick<Stepper, "stateOf" | "obstacleOf">;
   readonly keyring: Pick<Keyring, "isSigner" | "privateKeysOf">;
-  readonly clock: Pick<SigningClock, "nowSecs" | "aheadSecs">;
+  readonly clock: Pick<SigningClock, "nowSecs" | "aheadSecs" | "behindSecs">;
   /** The version in force has signatures of ours. */
   readonly isSigned: (apex: string) => boolean;
   /** On a server without keys: its signer serves the zone unsigned, by O3. */
@@ -152,7 +155,7 @@ function signOrder(sources: OrderSources, apex: string, state: KeyState): Signin
   const { keyring, clock } = sources;
   const privateKeys = keyring.privateKeysOf(apex, signingKeyIds(state));
   if ("detail" in privateKeys) return { kind: "blocked", fault: privateKeys };
-  const spec = prolonged(specOf(state), clock.aheadSecs());
+  const spec = backdated(prolonged(specOf(state), clock.aheadSecs()), clock.behindSecs());
   const variantsMax = sources.variantsMax();
   return { kind: "sign", spec, privateKeys, nowSecs: clock.nowSecs(), variantsMax };
 }
@@ -161,8 +164,7 @@ function signOrder(sources: OrderSources, apex: string, state: KeyState): Signin
 function prolongation({ validitySecs, renewSecs }: Schedule, aheadSecs: number): number {
   const isHarmless = aheadSecs <= (validitySecs - renewSecs) / 2;
   if (isHarmless || aheadSecs > Math.max(PROLONG_SECS_MAX, validitySecs)) return 0;
-  // Jumps of whole days are measured with an error in both directions.
-  return (Math.round(aheadSecs / DAY_SECS) + 1) * DAY_SECS;
+  return wholeDaysAbove(aheadSecs);
 }
 
 function prolonged(spec: SigningSpec, aheadSecs: number): SigningSpec {
@@ -171,3 +173,11 @@ function prolonged(spec: SigningSpec, aheadSecs: number): SigningSpec {
   if (added === 0) return spec;
   return { ...spec, schedule: { ...schedule, validitySecs: schedule.validitySecs + added } };
 }
+
+function backdated(spec: SigningSpec, behindSecs: number): SigningSpec {
+  if (behindSecs <= JUMP_SECS || behindSecs > BACKDATE_SECS_MAX) return spec;
+  return { ...spec, backdatedSecs: wholeDaysAbove(behindSecs) };
+}
+
+/** Jumps of whole days are measured with an error in both directions. */
+const wholeDaysAbove = (secs: number): number => (Math.round(secs / DAY_SECS) + 1) * DAY_SECS;

@@ -231,16 +231,17 @@ function createFollower(parts: Parts, wanted: Wanted) {
 
 /** Gives the function that notices when the clock comes into doubt, or is trusted again. */
 function createClockFollower({ host, clock, watch, changed }: Parts): () => void {
-  let last = { word: "trusted", isTrusted: true, aheadSecs: 0 };
+  let last = { word: "trusted", isTrusted: true, spanSecs: 0 };
   return () => {
-    const [doubt, isTrusted, aheadSecs] = [clock.doubt(), clock.isTrusted(), clock.aheadSecs()];
+    const [doubt, isTrusted] = [clock.doubt(), clock.isTrusted()];
+    const spanSecs = clock.aheadSecs() - clock.behindSecs();
     const word = doubt === null ? "trusted" : "doubted";
     const isSame = word === last.word && isTrusted === last.isTrusted;
-    if (isSame && Math.abs(aheadSecs - last.aheadSecs) < 60) return void clock.save();
+    if (isSame && Math.abs(spanSecs - last.spanSecs) < 60) return void clock.save();
     const reason = doubt === null ? "signing follows the clock again" : doubtText(doubt);
     const turn = { from: last.word, to: word, reason };
     host.transitions.record({ atMs: Date.now(), kind: "dnssec", subject: "clock", ...turn });
-    last = { word, isTrusted, aheadSecs };
+    last = { word, isTrusted, spanSecs };
     changed([...watch.zones.keys()]);
     void clock.save(true);
   };

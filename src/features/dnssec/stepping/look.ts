@@ -10,13 +10,16 @@ import {
   advanced,
   awaitsServers,
   beyond,
+  rewound,
   unobserved,
   whenServed,
   withParent,
   withSetting,
   withZoneTtl,
+  writtenAt,
 } from "../../../sign/key-steps.ts";
 import { keyRowWrite } from "../../../store/key-rows.ts";
+import { JUMP_SECS } from "../clock.ts";
 import { baseOf, submit } from "./context.ts";
 import { findHolders } from "./holders.ts";
 import {
@@ -98,6 +101,7 @@ async function nextOf(t: Tools, { apex, dnssec }: Zone, stored: KeyState): Promi
   const facts = host.loop.signing.factsOf(apex);
   // The store is from a backup. Without a higher step, all servers would seem to serve it.
   if (facts !== null && facts.step > stored.step) return beyond(facts, unobserved(stored), at());
+  if (writtenAt(stored) > at().now + JUMP_SECS) return rewound(stored, at().now);
   if (stored.phase === "off") {
     if (typeof dnssec !== "object") return withObstacle(stored, { keys: "" });
     const next = await startingState(t, apex, dnssec, stored);

@@ -20,7 +20,7 @@ function createWorld() {
   const orders = createOrders({
     stepper: { stateOf: () => world.state, obstacleOf: () => world.obstacle },
     keyring: { isSigner: () => world.isSigner, privateKeysOf: () => world.keyFault ?? new Map() },
-    clock: { nowSecs: () => NOW, aheadSecs: () => world.aheadSecs },
+    clock: { nowSecs: () => NOW, aheadSecs: () => world.aheadSecs, behindSecs: () => 0 },
     isMember: () => false,
     isUnsignedThere: () => world.isUnsignedThere,
     ...{ isSigned: () => world.isSigned, variantsMax: () => 10, now: () => world.ms },
