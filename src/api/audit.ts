@@ -52,7 +52,7 @@ export function auditEntry(request: AuditedRequest, reply: Reply, at: Date): Aud
     operation,
     parameters: Object.fromEntries(parameters),
     status: reply.status,
-    detail: reply.status < 400 ? "" : detailOf(reply),
+    detail: reply.status < 400 ? warningsOf(reply) : detailOf(reply),
   };
 }
 
@@ -66,6 +66,11 @@ function decoded(text: string): string {
   } catch {
     return "?";
   }
+}
+
+function warningsOf({ document, warnings }: Reply): string {
+  const found = warnings ?? (document as Pick<Reply, "warnings"> | null | undefined)?.warnings;
+  return (found ?? []).join("; ").slice(0, VALUE_MAX);
 }
 
 function detailOf({ body }: Reply): string {

@@ -47,6 +47,7 @@ export interface NodeConfig {
   readonly streamWorkers: number;
   /** Missing if it is false, as in what a version without it has kept. */
   readonly keepPriorities?: true;
+  readonly requireForce?: true;
   /** Absolute path. */
   readonly stateFolder: string;
   /** Null if the API is off. */
@@ -168,6 +169,7 @@ export function decodeNode(
     udp: fields.udp,
     streamWorkers: fields.streamWorkers,
     ...(fields.keepPriorities && { keepPriorities: true }),
+    ...(fields.requireForce && { requireForce: true }),
     stateFolder: resolvePath(fields.state),
     api: decodeApi(fields.api),
     apiAccess: decodeApiAccess(fields, resolvePath, placeOf, faults),

@@ -246,6 +246,9 @@ export const nodeFields = z
       max: 16,
       doc: "Number of threads for TCP, TLS and HTTPS.",
     }).default(1),
+    requireForce: flag(
+      "Refuse changes by API and command that end zones, names or addresses, hide names, cut off secondaries or stop signing, unless they have `force`.",
+    ).default(false),
     keepPriorities: flag(
       "Do not lower the priority of the threads that compile, transfer and control. For a machine that other programs keep busy.",
     ).default(false),

@@ -188,7 +188,7 @@ export interface ChangeResult {
   readonly serial: number;
   /** What it has changed, or would in a dry run; the SOA only if more than its serial differs. */
   readonly diff?: ZoneDiff;
-  /** It was done, but is probably a mistake. */
+  /** It is probably a mistake. With "refused": the harms that need force. */
   readonly warnings?: readonly string[];
   /** Servers and followers that do not serve it. If it was done, all of them are absent. */
   readonly unserved?: readonly {

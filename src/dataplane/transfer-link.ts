@@ -26,6 +26,7 @@ import type {
   Zone,
   ZoneTransfer,
 } from "../resource/types.ts";
+import type { Author } from "../store/history-rows.ts";
 import type { FoundJournal } from "../store/journal-rows.ts";
 import type { Made, Progress, Unserved } from "../store/progress.ts";
 import type { Result, Transaction } from "../store/transaction.ts";
@@ -109,6 +110,10 @@ export interface ZoneChange {
   readonly by: string;
   /** A set that no query would get, as below a delegation, is stored with a warning. */
   readonly allowsHidden?: boolean;
+  /** Of a change by a person or a client, which is reviewed and can be undone. */
+  readonly author?: Author;
+  /** It is refused if the review finds a harm. */
+  readonly refusesHarm?: boolean;
   /** It is only checked. */
   readonly dryRun?: boolean;
   /** Other rows of the store, written in the same transaction, also if no record changes. */

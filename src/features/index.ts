@@ -28,6 +28,7 @@ export const features = [
   "discovery",
   "alias",
   "zones",
+  "undo",
   "dnssec",
   "takeover",
   "catalogs",

@@ -48,6 +48,7 @@ export async function reloadAll({ configuration, files, loop }: Reloading): Prom
   const { core } = loop;
   const members = hasLargeFolders(state.loaded) ? await changedMembers(state.loaded) : null;
   const isGood = configuration.reload(true, members);
+  const { harms = [] } = state;
   // The watcher cannot tell whether a job that runs now has read a file before or after its edit.
   const wasCompiling = isCompiling(core);
   files.check();
@@ -72,6 +73,7 @@ export async function reloadAll({ configuration, files, loop }: Reloading): Prom
   const reasons = [...(isDone ? [] : [STILL_COMPILING]), ...keyless, ...errors.map(faultLine)];
   const warnings = [
     ...(unapplied.length === 0 ? [] : [`${unapplied.join(", ")}: ${NEEDS_RESTART}`]),
+    ...harms,
     ...revisionNotes(loaded.revision, faults),
   ];
   return { ok: reasons.length === 0, inForce: core.refusal.length === 0, reasons, warnings };

@@ -26,6 +26,8 @@ export interface Reply {
   readonly release?: () => void;
   /** For the audit log, of a route that has read the body by itself: what was asked for. */
   readonly audited?: Readonly<Record<string, unknown>>;
+  /** For the audit log, if `document` cannot have them. */
+  readonly warnings?: readonly string[] | undefined;
   /** The request has changed nothing and is repeated all the time: no log has it. */
   readonly isRoutine?: true;
   /** The value of `body`, if that is JSON. */

@@ -45,6 +45,9 @@ const report = z
       ),
     signedUntil: text.optional().describe("When the first of its signatures expires. ISO 8601."),
     cannotAddKeys: z.boolean().optional().describe("It has failed to save a new key."),
+    ownZones: texts
+      .optional()
+      .describe("Before the first revision: up to 100 zones of its own files."),
   })
   .optional()
   .describe("Not given by earlier versions.");
@@ -207,6 +210,11 @@ export const filePartShape = z.looseObject({
 export const previewShape = z.looseObject({
   overridden: texts.describe("Changes that were made at run time, and give way to the new files."),
   broken: texts.describe("Changes that were made at run time, and cannot be served with them."),
+  harms: texts
+    .optional()
+    .describe(
+      "What clients, secondaries and validators lose. With `node.requireForce` it is in `broken`.",
+    ),
   missing: texts.describe(
     "Digests of files that the server needs first. Send them, and ask again; until then the other lists are empty.",
   ),
@@ -257,6 +265,7 @@ export const rollbackShape = z.looseObject({
     .describe("The revision that is being rolled out, and has to be withdrawn first."),
   overridden: previewShape.shape.overridden,
   broken: previewShape.shape.broken,
+  harms: previewShape.shape.harms,
   losses: texts.describe("Names that would lose addresses, with the present health."),
   doubts: texts.describe("Checks that could not be made, with the reason."),
 });

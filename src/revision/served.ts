@@ -49,6 +49,8 @@ export interface ServerReport {
   readonly signedUntil?: string | undefined;
   /** It has failed to save a new key, so another signer is to make them. */
   readonly cannotAddKeys?: boolean | undefined;
+  /** Before the first revision: the first zones of its own files. */
+  readonly ownZones?: readonly string[] | undefined;
 }
 
 export interface ZoneSerial {

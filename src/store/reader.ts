@@ -34,6 +34,8 @@ export interface StoreReader {
   range(scope: string, prefix: string): Row[];
   /** The keys that were written last, the latest first. */
   latest(limit: number): Omit<Row, "value">[];
+  /** The keys of `list`, the latest first. */
+  newest(scope: string, prefix: string): Omit<Row, "value">[];
   /** Rows in the order in which they were written, deleted ones too. */
   changes(after: Cursor, limit: number): Row[];
   /** The scopes that begin with `prefix` and have rows, deleted ones too. */
@@ -60,6 +62,9 @@ export const endOf = (prefix: string): string => `${prefix}\u{10ffff}`;
 const COLUMNS = "SELECT scope, key, value, version FROM rows";
 const CHANGES = `${COLUMNS} WHERE (version, scope, key) > (?, ?, ?)
   ORDER BY version, scope, key LIMIT ?`;
+
+const NEWEST = `SELECT scope, key, version FROM rows
+  WHERE scope = ? AND key >= ? AND key < ? AND value IS NOT NULL ORDER BY +version DESC`;
 
 /** How often the file is compared with the one that is open. Milliseconds. */
 const REPLACED_CHECK_MS = 100;
@@ -165,6 +170,7 @@ function createReader(
       select(`${COLUMNS} WHERE scope = ? AND key >= ? AND key < ?`, scope, prefix, endOf(prefix)),
     latest: (limit) =>
       select("SELECT scope, key, version FROM rows ORDER BY version DESC LIMIT ?", limit),
+    newest: (scope, prefix) => select(NEWEST, scope, prefix, endOf(prefix)),
     changes(after, limit) {
       const { version, scope, key } =
         typeof after === "number" ? { version: after, scope: endOf(""), key: "" } : after;

@@ -92,3 +92,10 @@ export function isColoured(
   const isTTY = stream === "out" ? terminal.outIsTerminal : terminal.errIsTerminal;
   return wantsColour({ isTTY }, terminal.environment);
 }
+
+export async function isConfirmed(terminal: Terminal, question: string): Promise<boolean> {
+  const reply = await terminal.ask?.(`${question} [y/N] `);
+  if (reply === undefined)
+    terminal.err("azimuth: there is no terminal to ask for confirmation; use --yes\n");
+  return /^y(es)?$/i.test(reply?.trim() ?? "");
+}

@@ -71,6 +71,23 @@ test("the view Activity", { skip: skipBrowser }, async (t) => {
 
   await t.test("the audit log", () => auditLog(page, cdn));
 
+  await t.test("a deleted zone is restored under Undo", async () => {
+    const [path, audit] = ["/api/v1/zones/gone.example", page.url()];
+    await cdn.api("/api/v1/zones", "POST", { zone: "gone.example", nameservers: ["ns.invalid"] });
+    await cdn.api(path, "DELETE");
+    await page.getByRole("link", { name: "Undo" }).click();
+    await view(page)
+      .getByRole("row", { name: /Deleted zone gone/ })
+      .getByRole("button")
+      .click();
+    await sees(page.getByRole("dialog"), /Add zone gone\.example/);
+    await page.getByRole("dialog").getByRole("button", { name: "Undo" }).click();
+    await page.getByRole("dialog").waitFor({ state: "hidden" });
+    await sees(view(page), /undone by/);
+    assert.equal((await cdn.api(path)).status, 200);
+    await page.goto(audit);
+  });
+
   await t.test("a token that only reads gets no audit log", async () => {
     await page.setExtraHTTPHeaders({ authorization: "Bearer read-secret" });
     await page.reload();

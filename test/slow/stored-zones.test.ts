@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Records in the store of whole servers: beside steering and secondaries, at starts, and in a cluster. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -215,8 +215,23 @@ test("records of a cluster", { skip: skipTls }, async (t) => {
       assert.deepEqual([await zone.ask(owner), await zone.serial()], [[address], serial]);
     }
   };
+  site.write("zone", zoneText(1));
+  appendFileSync(cluster.config("ns2"), `zones: { own.example: { file: ${site.path("zone")} } }\n`);
   for (const name of names) cluster.start(name);
   await cluster.until("ns1", isWhole);
+
+  await t.test("the first revision names the zones that other servers lose", async () => {
+    await cluster.until("ns1", ({ members }) => members.some(({ report }) => report?.ownZones));
+    const { err } = await runVerb(
+      site,
+      "apply",
+      "azimuth.yaml",
+      "--dry-run",
+      "-c",
+      cluster.config("ns1"),
+    );
+    assert.match(err, /warning: own.example.: the zone is no longer served by ns2/);
+  });
   await apply(1, "www A 192.0.2.1");
 
   await t.test("a change on any server is served by all when the reply comes", async () => {
@@ -250,5 +265,11 @@ test("records of a cluster", { skip: skipTls }, async (t) => {
     await allServe("app", "192.0.2.5", await put("ns3", "app", "192.0.2.5"));
     await verb("ns1", "rollout", "abort");
     await allServe("app", "192.0.2.6", await put("ns1", "app", "192.0.2.6"));
+  });
+
+  await t.test("any server undoes the change of another one", async () => {
+    const serial = await put("ns1", "app", "192.0.2.7");
+    await verb("ns3", "undo", "--yes");
+    await allServe("app", "192.0.2.6", serial + 1);
   });
 });

@@ -41,6 +41,8 @@ export const featureImports: Readonly<Record<string, readonly string[]>> = {
   "features/powerdns": ["features/acme", "features/resources", "features/zones"],
   // Dynamic records of octoDNS become the same policies as by the API.
   "features/import": ["features/powerdns"],
+  // An undo is an ordinary change of these.
+  "features/undo": ["features/resources", "features/zones"],
   // A new database is refused if it moves too many clients.
   "features/databases": ["features/what-if"],
   // The zones and challenges of a server that joins a cluster are made again there.

@@ -14,7 +14,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["table"],
   ["answer", "transfer", "forward", "sign"],
   ["control", "alias"],
-  ["reconcile"],
+  ["reconcile", "review"],
   ["plugins"],
   ["system", "agent"],
   ["net", "mmdb", "state", "store"],

@@ -26,6 +26,7 @@ import { service as probeService } from "../../src/features/probes/service.ts";
 import type { ProberReport } from "../../src/health/types.ts";
 import { createExplainer, type Explainer } from "../../src/host/explainer.ts";
 import { createNodeSettings, createZoneKinds } from "../../src/host/node-settings.ts";
+import { reviewFiles } from "../../src/host/review-files.ts";
 import {
   adoptSteering,
   createRulesKeeper,
@@ -133,8 +134,9 @@ function openSources(
   composer.use("members of catalogs", { extend: catalogs.extend });
   const canHold = (): boolean => Boolean(data.node.cluster) && currentRoot(memory.control) !== 0;
   const joining = createJoining({ stateFolder, now, canHold });
+  const review = reviewFiles.bind(null, { memory, storedZones });
   const configuration = traced(
-    openConfiguration({ ...basics, composer, joining, onApply }),
+    openConfiguration({ ...basics, composer, joining, review, onApply }),
     basics,
   );
   const handlers = createTransferHandlers(host, now, () => post({ kind: "transfers" }));

@@ -44,6 +44,7 @@ const DEEDS: Readonly<Record<string, string>> = {
   update: "Update {zone} by DNS",
   putZoneSettings: "Set the settings of {zone}",
   editZoneSettings: "Change the settings of {zone}",
+  undoChange: "Undo change {change}",
   rollKey: "Roll a key of {zone}",
   confirmDs: "Confirm the DS record of {zone}",
   importKeys: "Import keys for {zone}",

@@ -102,6 +102,7 @@ function Effects({ plan }: { plan: RollbackDocument }) {
         </Notice>
       )}
       <Findings tone="bad" title="Names that would lose addresses" lines={plan.losses} />
+      <Findings tone="bad" title="What zones would lose" lines={plan.harms ?? []} />
       <Findings tone="bad" title="Changes by API that would stop working" lines={broken} />
       {broken.length > 0 && <Check name="force" label="Roll back although they stop working" />}
       <Findings

@@ -10,6 +10,7 @@
 import { useEffect, useReducer, useRef } from "preact/hooks";
 import {
   type Answer,
+  apiPath,
   type Method,
   type Refusal,
   type RequestOptions,
@@ -118,6 +119,15 @@ export async function change<T>(
 ): Promise<Answer<T>> {
   try {
     return await request<T>(method, path, options);
+  } catch (error) {
+    // Steering and revisions ask in their own dialogs.
+    const harms = refusalOf(error).errors.flatMap(({ field, detail }) =>
+      field === "force" ? detail : [],
+    );
+    const question = `${harms.join("\n")}\n\nMake the change all the same?`;
+    if (harms.length === 0 || !path.startsWith(apiPath(["zones"])) || !confirm(question))
+      throw error;
+    return await request<T>(method, `${path}${path.includes("?") ? "&" : "?"}force=true`, options);
   } finally {
     void refresh();
   }

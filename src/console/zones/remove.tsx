@@ -33,7 +33,11 @@ function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
   const remove = async (): Promise<void> => {
     try {
       const ifMatch = `"${serial}"`;
-      const { data } = await change<ResourceDocument>("DELETE", zonePath(zone), { ifMatch });
+      const { data } = await change<ResourceDocument>(
+        "DELETE",
+        zonePath(zone, [], { force: true }),
+        { ifMatch },
+      );
       tell(`${name} is deleted.${absentText(data.absent)}`);
       go(["zones"]);
     } catch (thrown) {
@@ -50,8 +54,8 @@ function Remove({ first, close }: { first: ZoneStatus; close: () => void }) {
       <Problem error={error} />
       <p>
         The records of {countText(owners, "name")} are deleted
-        {steeredCount > 0 && `, with ${countText(steeredCount, "steered name")}`}. This cannot be
-        undone: export the zone first if you may need it again.
+        {steeredCount > 0 && `, with ${countText(steeredCount, "steered name")}`}. Activity can undo
+        this for a while, unless the zone is very large. Export it first if you may need it again.
       </p>
       {dnssec && dnssec.phase !== "off" && (
         <Notice tone="warn">

@@ -197,6 +197,7 @@ async function planRollback(
     withdraws: percent > 0 && percent < 100 ? { revision: number, percent } : null,
     overridden: effects?.overridden ?? [],
     broken: effects?.broken ?? [],
+    ...(effects?.harms && { harms: effects.harms }),
     losses,
     doubts,
   };

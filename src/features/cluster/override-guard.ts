@@ -28,12 +28,12 @@ export async function guardOverrides(
   if (typeof preview === "string") warn(`cannot tell what the new files override: ${preview}`);
   if (preview === null || typeof preview === "string")
     return force && preview !== null ? { force } : {};
-  const { overridden, broken } = preview;
+  const { overridden, broken, harms = [] } = preview;
   if (overridden.length > 0) {
     const lines = overridden.map((line) => `  ${printable(line)}\n`).join("");
     (json ? terminal.err : terminal.out)(`The files override changes made at run time:\n${lines}`);
   }
-  for (const line of broken) warn(`warning: ${line}`);
+  for (const line of [...harms, ...broken]) warn(`warning: ${line}`);
   if (broken.length === 0) return {};
   if (force) return { force };
   warn("nothing was changed. Change these resources first, or use --force");

@@ -83,7 +83,8 @@ export function resultReply(base: number, result: ChangeResult): Reply {
   return { ...jsonReply(revisionOf(revision)), headers: { etag: `"${revision.number}"` } };
 }
 
-const BREAKS = "The files would break changes by API. Change these resources first, or use force.";
+const BREAKS =
+  "The files would break changes by API, or do harm. Change these resources first, or use force.";
 
 export function breaksReply(broken: readonly string[]): Reply {
   const errors = broken.map((detail) => ({ field: "force", detail }));

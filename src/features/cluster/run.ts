@@ -20,7 +20,7 @@ import { type FileDigest, treeText } from "../../revision/revision.ts";
 import { busyText } from "../../revision/rollout.ts";
 import { jsonText, printDocument, printFaults } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
-import { isColoured } from "../../terminal/terminal.ts";
+import { isColoured, isConfirmed } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import { type GuardOptions, guardAddresses } from "./address-guard.ts";
 import { guardOverrides } from "./override-guard.ts";
@@ -243,7 +243,8 @@ async function propose(
   const forced = await guardOverrides(context, revisions, guards);
   if (forced === null) return exitCodes.NEGATIVE;
   if (dryRun) return exitCodes.GOOD;
-  if (!yes && !(await isWanted(context, staged !== undefined))) return exitCodes.NEGATIVE;
+  const question = staged ? "Give this to some of the clients now?" : "Apply this to all servers?";
+  if (!yes && !(await isConfirmed(terminal, question))) return exitCodes.NEGATIVE;
   const author = terminal.user();
   if (ends !== null) await ask(context, { kind: "move", percent: 0, author, reason });
   if (!isChange) {
@@ -291,14 +292,6 @@ function isOutdated(
     `azimuth: revision ${number} is in force, not ${base}. Nothing was changed.${hint}\n`,
   );
   return true;
-}
-
-async function isWanted({ terminal }: ClusterContext, isStaged: boolean): Promise<boolean> {
-  const what = isStaged ? "Give this to some of the clients now?" : "Apply this to all servers?";
-  const reply = await terminal.ask?.(`${what} [y/N] `);
-  if (reply === undefined)
-    terminal.err("azimuth: there is no terminal to ask for confirmation; use --yes\n");
-  return /^y(es)?$/i.test(reply?.trim() ?? "");
 }
 
 /**

@@ -7,6 +7,7 @@ import { defineService, type Host, type Service } from "../../host/service.ts";
 import { watchCertificates } from "../../reload/expiries.ts";
 import type { ClusterQuestion, ClusterReply } from "../../revision/documents.ts";
 import type { Tree, TreeChanges } from "../../revision/revision.ts";
+import type { ServerReport } from "../../revision/served.ts";
 import { service as drainService } from "../drain/service.ts";
 import { service as resourceService } from "../resources/service.ts";
 import { service as strategyService } from "../strategies/service.ts";
@@ -109,13 +110,26 @@ export const service = defineService("cluster", (host): ClusterAccess => {
       ...warned("cluster", [...(signedZones?.warnings() ?? []), ...load.warnings()]),
       ...(await ofFleet()),
     ],
+    reportPart: () => ownZones(host),
     standing: cluster.standing,
     ask: cluster.ask,
-    preview: async (changes) => (await import("./control/preview.ts")).preview(host, changes),
+    preview: async (changes) =>
+      (await import("./control/preview.ts")).preview({ ...host, ask: cluster.ask }, changes),
     brokenBy: async (files) =>
-      data.node.cluster ? (await import("./control/preview.ts")).brokenBy(host, files) : [],
+      data.node.cluster
+        ? (await import("./control/preview.ts")).brokenBy({ ...host, ask: cluster.ask }, files)
+        : [],
   };
 });
+
+const OWN_ZONES_MAX = 100;
+
+/** For the review of the first revision, which any server may make. */
+function ownZones({ configuration }: Host): Partial<ServerReport> {
+  const { revision, state } = configuration.state.loaded;
+  if (revision !== undefined || state.zones.length === 0) return {};
+  return { ownZones: state.zones.slice(0, OWN_ZONES_MAX).map(({ apex }) => apex) };
+}
 
 /** A server without a cluster, or without sources of load, does not load its code. */
 function exchangeLoad(host: Host): LoadExchange {

@@ -9,6 +9,7 @@ import { commands as resources_commands } from "../resources/commands.ts";
 import { commands as cluster_commands } from "../cluster/commands.ts";
 import { commands as discovery_commands } from "../discovery/commands.ts";
 import { commands as zones_commands } from "../zones/commands.ts";
+import { commands as undo_commands } from "../undo/commands.ts";
 import { commands as dnssec_commands } from "../dnssec/commands.ts";
 import { commands as redirect_commands } from "../redirect/commands.ts";
 import { commands as overview_commands } from "../overview/commands.ts";
@@ -29,6 +30,7 @@ export const commands = [
   cluster_commands,
   discovery_commands,
   zones_commands,
+  undo_commands,
   dnssec_commands,
   redirect_commands,
   overview_commands,

@@ -17,6 +17,7 @@ import { service as cluster_service } from "../cluster/service.ts";
 import { service as discovery_service } from "../discovery/service.ts";
 import { service as alias_service } from "../alias/service.ts";
 import { service as zones_service } from "../zones/service.ts";
+import { service as undo_service } from "../undo/service.ts";
 import { service as dnssec_service } from "../dnssec/service.ts";
 import { service as takeover_service } from "../takeover/service.ts";
 import { service as catalogs_service } from "../catalogs/service.ts";
@@ -49,6 +50,7 @@ export const services = [
   discovery_service,
   alias_service,
   zones_service,
+  undo_service,
   dnssec_service,
   takeover_service,
   catalogs_service,

@@ -54,7 +54,11 @@ export async function createZone(call: Call): Promise<Reply> {
   const also = rowsOf(async () =>
     first.also.base === host.store.head().version ? first.also : (await plan()).also,
   );
-  return zoneReply(call, resourceOf(await zones.createZone(apex, zone, { also })), 201);
+  return zoneReply(
+    call,
+    resourceOf(await zones.createZone(apex, zone, { also, holder: request })),
+    201,
+  );
 }
 
 function nameserversOf(document: Fields): readonly string[] {
@@ -113,7 +117,14 @@ function rowsOf(plan: () => Promise<Rows>): () => Promise<Rows | ZoneFailure> {
     });
 }
 
-const STATUSES = { missing: 404, exists: 409, conflict: 409, refused: 422, unavailable: 503 };
+const STATUSES = {
+  forbidden: 403,
+  missing: 404,
+  exists: 409,
+  conflict: 409,
+  refused: 422,
+  unavailable: 503,
+};
 
 function resourceOf(result: ZoneOutcome): ZoneResource {
   if (result.outcome === "done") return result.resource;

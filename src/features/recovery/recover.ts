@@ -10,6 +10,7 @@ import { numberAbove } from "../../revision/recovery.ts";
 import { defaultCountryFile } from "../../system/default-country.ts";
 import { jsonText, refuse, type VerbContext } from "../../terminal/context.ts";
 import { printable } from "../../terminal/table.ts";
+import { isConfirmed } from "../../terminal/terminal.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import { askCluster } from "../cluster/client.ts";
 import type { RecoveryPlan } from "../cluster/raft/recover.ts";
@@ -50,7 +51,11 @@ export async function runRecover(context: VerbContext, options: RecoverOptions):
   if (!json) terminal.out(planText(plan, raises.length));
   const document = { ...plan, raised: raises.length, warnings };
   if (!options.isDryRun) {
-    if (!options.isConfirmed && !(await isWanted(context))) return exitCodes.NEGATIVE;
+    if (
+      !options.isConfirmed &&
+      !(await isConfirmed(context.terminal, "Are the other servers lost for good?"))
+    )
+      return exitCodes.NEGATIVE;
     const order = { author: terminal.user(), raises };
     const { term } = (await clusterAt(socket)) ?? { term: 0 };
     const made = planOf(context, await askCluster(socket, { ...question, order }));
@@ -77,14 +82,6 @@ function planOf(
   const advice = isRefused ? "" : ". The server has to run for this command";
   terminal.err(`azimuth: ${printable(reply.detail)}${advice}\n`);
   return isRefused ? exitCodes.NEGATIVE : exitCodes.UNREACHABLE;
-}
-
-async function isWanted({ terminal }: VerbContext): Promise<boolean> {
-  const reply = await terminal.ask?.("Are the other servers lost for good? [y/N] ");
-  if (reply === undefined) {
-    terminal.err("azimuth: there is no terminal to ask for confirmation; use --yes\n");
-  }
-  return /^y(es)?$/i.test(reply?.trim() ?? "");
 }
 
 async function clusterAt(socket: string): Promise<ClusterDocument | null> {

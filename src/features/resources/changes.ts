@@ -1,16 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Makes or tries changes of steering resources. It is imported at the first one. */
 
+import { listText } from "../../base/list-text.ts";
 import { reflattenedZones } from "../../desired/wanted-transfers.ts";
 import type { Host } from "../../host/service.ts";
 import { createTurns } from "../../http/turns.ts";
 import { namesAt } from "../../resource/steered-names.ts";
+import { type FormerResource, historyWrite } from "../../store/history-rows.ts";
+import { rrsetText } from "../../store/zone-rule.ts";
 import { attempts } from "../../system/attempts.ts";
+import type { RRset } from "../../zone/records.ts";
 import { service as impact } from "../impact/service.ts";
 import { runTrial, trialJob } from "./dry-run.ts";
 import { setsInTheWay } from "./fit.ts";
 import { NOT_COMBINED } from "./lags.ts";
 import { type Checked, type Present, prepareChange } from "./prepare.ts";
+import { resourceIn } from "./read.ts";
 import {
   type Changed,
   type ChangeOptions,
@@ -48,13 +53,28 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
   const prepare = (
     changes: readonly ResourceChange[],
     options: ChangeOptions = {},
+    isDryRun = false,
   ): (Checked & PreparedChange) | Refused => {
     const now = present();
     if (now === null) return refused(503, `Nothing can be changed: ${NOT_COMBINED}.`);
-    const checked = prepareChange({ ...now, expand: host.composer.preview }, changes, options);
+    const refusesHarm = host.configuration.state.loaded.node.requireForce === true;
+    const checked = prepareChange({ ...now, expand: host.composer.preview }, changes, {
+      ...options,
+      refusesHarm,
+    });
     if ("refusal" in checked) return checked;
     const revision = data.node.cluster ? { revision: now.revision ?? 0 } : {};
-    return { ...checked, base: store.head().version, ...revision };
+    const isKept = !isDryRun && checked.writes.length > 0;
+    const entry = { by: "", ...options.author, resources: formerResources(now, checked) };
+    const history = isKept
+      ? [historyWrite(store.reader, `${data.node.name} steering`, [entry])]
+      : [];
+    return {
+      ...checked,
+      writes: [...checked.writes, ...history],
+      base: store.head().version,
+      ...revision,
+    };
   };
   return {
     prepare: async (changes, options) => prepare(changes, options),
@@ -82,11 +102,20 @@ export function createChanges(host: Host, { present, nextRows, stop }: ChangesOp
     dryRun: (changes, options) =>
       inTurn("dry run", async () => {
         store.poll();
-        const prepared = prepare(changes, options);
+        const prepared = prepare(changes, options, true);
         if ("refusal" in prepared) return prepared;
-        return tryChange(host, prepared, stop);
+        const deleted = options?.replacesRecords ? inTheWay(host, changes, prepared) : [];
+        const warnings = [...prepared.warnings, ...deleted.flatMap(deletionText)];
+        return tryChange(host, { ...prepared, warnings }, stop);
       }),
   };
+}
+
+function formerResources({ merged }: Present, { resources }: Checked): FormerResource[] {
+  return resources.map((after) => {
+    const { kind, parent, id, value, note } = resourceIn(merged, after);
+    return { kind, parent, id, value, note, etag: after.value === null ? null : after.etag };
+  });
 }
 
 async function tryChange(
@@ -159,30 +188,47 @@ async function commitReplacing(
   changes: readonly ResourceChange[],
   prepare: Prepare,
 ): Promise<Changed | Refused> {
-  const owners = new Set(changes.flatMap(({ kind, id }) => (kind === "names" ? id : [])));
   for await (const _ of attempts({ count: TRIES_MAX })) {
     host.store.poll();
     const prepared = prepare();
     if ("refusal" in prepared) return prepared;
     const { base, reads, writes, resources, warnings } = prepared;
-    const [zone, other] = [...prepared.steered].flatMap(([apex, steered]) => {
-      const own = [...owners].flatMap((owner) => namesAt(steered, owner));
-      const sets = setsInTheWay(host.memory, apex, own);
-      return sets.length === 0 ? [] : { apex, steered, sets };
-    });
+    const [zone, other] = inTheWay(host, changes, prepared);
     if (zone === undefined) return commit(host, prepare);
     if (other !== undefined)
       return replaceRefusal("One change can replace records of one zone only.");
     const { apex, ...own } = zone;
-    const change = { ...own, serial: null, records: [], by: "API", also: { base, reads, writes } };
+    const change = {
+      ...own,
+      serial: null,
+      records: [],
+      by: "API",
+      author: { by: "" },
+      also: { base, reads, writes },
+    };
     const { outcome, reason, isSaved, unserved = [] } = await host.transfer.change(apex, change);
     if (outcome === "done" || (isSaved && unserved.length > 0))
-      return { resources, warnings, unserved };
+      return { resources, warnings: [...warnings, deletionText(zone)], unserved };
     if (outcome === "refused") return replaceRefusal(`The records cannot be replaced: ${reason}.`);
     if (outcome === "unavailable") return refused(503, `The change failed: ${reason}.`);
   }
   return refused(503, "Other changes were faster every time: try again.");
 }
+
+/** For each zone with records that the steered names replace. */
+function inTheWay({ memory }: Host, changes: readonly ResourceChange[], prepared: PreparedChange) {
+  const owners = new Set(changes.flatMap(({ kind, id }) => (kind === "names" ? id : [])));
+  return [...prepared.steered].flatMap(([apex, steered]) => {
+    const own = [...owners].flatMap((owner) => namesAt(steered, owner));
+    const sets = setsInTheWay(memory, apex, own);
+    return sets.length === 0 ? [] : { apex, steered, sets };
+  });
+}
+
+const NAMED_MAX = 10;
+
+const deletionText = ({ sets }: { readonly sets: readonly RRset[] }): string =>
+  `these records are deleted: ${listText(sets.map(rrsetText), NAMED_MAX)}`;
 
 const replaceRefusal = (detail: string): Refused =>
   refused(422, detail, [{ field: "replace", detail }]);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** Checks a change of steering resources as a whole, and gives its transaction. */
 import { forcedTable } from "../../control/forced.ts";
-import { lostAddresses, type PresentHealth } from "../../control/lost-addresses.ts";
+import { lostAddresses, type PresentHealth, type Version } from "../../control/lost-addresses.ts";
 import { believedTracks } from "../../control/plan.ts";
 import type { Memory } from "../../dataplane/memory.ts";
 import type { CoreView } from "../../reconcile/state.ts";
@@ -13,6 +13,9 @@ import { type View, withOverrides } from "../../resource/overlay/view.ts";
 import { applyPeriods } from "../../resource/periods.ts";
 import { pathText } from "../../resource/place.ts";
 import type { DesiredState, Zone } from "../../resource/types.ts";
+import { NEEDS_FORCE } from "../../review/records.ts";
+import { type ServedNames, servedNames } from "../../review/served-names.ts";
+import { reviewZones } from "../../review/zones.ts";
 import { STEERING_SCOPE, steeringWrites, withRows } from "../../store/steering-rows.ts";
 import type { Range } from "../../store/transaction.ts";
 import { type Edit, type EditInput, editResources } from "./edit.ts";
@@ -70,9 +73,21 @@ export function prepareChange(
     ...budgetErrors(states, present.variantsMax),
   ];
   if (errors.length > 0) return refused(422, NOT_VALID, errors);
-  const losses = lossesOf(core, states);
+  const served = servedNames(present.memory);
+  const apexes = [...new Set(names.map(({ parent }) => parent))];
+  const harms = harmsOf(
+    files,
+    states,
+    apexes.filter((one) => !options.newZones?.includes(one)),
+    served,
+  );
+  const lost = lossesOf(core, states, served.hasAddress);
+  const losses = options.refusesHarm ? [...lost, ...harms] : lost;
   if (losses.length > 0 && !options.force) {
-    const detail = "Names would lose addresses. If this is intended, use force.";
+    const detail =
+      lost.length > 0
+        ? "Names would lose addresses. If this is intended, use force."
+        : `${NEEDS_FORCE}.`;
     return refused(
       422,
       detail,
@@ -80,7 +95,6 @@ export function prepareChange(
     );
   }
   const rows = new Map([...merged.updates, ...edit.rows]);
-  const apexes = [...new Set(names.map(({ parent }) => parent))];
   // A zone that is deleted at the same time must not keep its names.
   const zones = apexes.map((key): Range => ({ scope: "zones", key }));
   const known = new Set(merged.warnings.map(({ detail }) => detail));
@@ -91,10 +105,24 @@ export function prepareChange(
     steered: new Map(apexes.map((apex) => [apex, zoneAt(states[1], apex)?.steered ?? []])),
     resources: changes.map((key) => resourceIn(next, key)),
     warnings: [
-      ...losses,
+      ...lost,
+      ...harms,
       ...next.warnings.map(({ detail }) => detail).filter((one) => !known.has(one)),
     ],
   };
+}
+
+/** A zone that a state lacks has no steered names there. */
+function harmsOf(
+  files: View,
+  states: Checked["states"],
+  apexes: readonly string[],
+  served: ServedNames,
+): readonly string[] {
+  const [zones, put] = states.map((state) =>
+    apexes.toSorted().flatMap((apex) => zoneAt(state, apex) ?? zoneAt(files.state, apex) ?? []),
+  );
+  return reviewZones({ zones: zones! }, { removed: [], put: put! }, served);
 }
 
 /** Steering needs no more of a zone than its name. */
@@ -141,7 +169,11 @@ export function steeredPart(merged: Merged): DesiredState {
 }
 
 /** As for `apply`. A name or type that the request itself removes is no accident. */
-export function lossesOf(core: CoreView, states: Checked["states"]): readonly string[] {
+export function lossesOf(
+  core: CoreView,
+  states: Checked["states"],
+  hadRecords: Version["hasRecords"] = () => false,
+): readonly string[] {
   const tracks = believedTracks(core);
   const forced = [...forcedTable(core.desired, core.forced, core.drains).values()];
   const health: PresentHealth = {
@@ -150,7 +182,7 @@ export function lossesOf(core: CoreView, states: Checked["states"]): readonly st
   };
   const [before, after] = states.map((state) => applyPeriods(state, Date.now()).state);
   const losses = lostAddresses(
-    { state: before!, hasRecords: () => false },
+    { state: before!, hasRecords: hadRecords },
     { state: after!, hasRecords: () => true },
     health,
   );

@@ -280,7 +280,7 @@ function changeReply(
   resources: Resources,
   asked: readonly ChangeDocument[],
   query: z.infer<typeof changeQuery>,
-  { role }: RouteRequest,
+  { role, caller }: RouteRequest,
   prefixOf: (index: number) => string,
 ): Reply | Promise<Reply> {
   return withServed(resources, async (served) => {
@@ -293,6 +293,7 @@ function changeReply(
     const method = query.dryRun === "true" ? resources.dryRun : resources.change;
     const options = {
       role,
+      author: { by: caller },
       force: query.force === "true",
       replacesRecords: query.replace === "true",
     };

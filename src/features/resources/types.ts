@@ -7,6 +7,7 @@ import type { FieldError } from "../../http/problem.ts";
 import type { ResourceKey } from "../../resource/overlay/keys.ts";
 import type { SteeredNames } from "../../resource/types.ts";
 import type { Written } from "../../resource/written.ts";
+import type { Author } from "../../store/history-rows.ts";
 import type { Unserved } from "../../store/progress.ts";
 import type { Transaction } from "../../store/transaction.ts";
 
@@ -41,6 +42,9 @@ export interface ResourceChange extends ResourceKey {
 export interface ChangeOptions {
   /** Names may lose their addresses. */
   readonly force?: boolean;
+  /** Other harms need `force` too. */
+  readonly refusesHarm?: boolean;
+  readonly author?: Author;
   /** Of the caller; `operate` unless given. */
   readonly role?: Role;
   /** Apexes of zones that the same transaction creates. */

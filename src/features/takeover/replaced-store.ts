@@ -16,6 +16,7 @@ import { AS_SERVED } from "../../reload/config-reader.ts";
 import { merge } from "../../resource/overlay/merge.ts";
 import { viewOfFiles } from "../../resource/overlay/view.ts";
 import type { DesiredState } from "../../resource/types.ts";
+import { HISTORY_SCOPE } from "../../store/history-rows.ts";
 import { MARK_SCOPE } from "../../store/journal-rows.ts";
 import { KEY_SCOPES } from "../../store/key-rows.ts";
 import { LOOKUP_SCOPE } from "../../store/lookup-rows.ts";
@@ -77,7 +78,8 @@ async function takeAll(m: Merge): Promise<void> {
   // Lookups are no changes of an operator, and the cluster makes its own.
   const done = [ZONES_SCOPE, STEERING_SCOPE, CATALOGS_SCOPE, LAST_SERIALS_SCOPE, LOOKUP_SCOPE];
   for (const scope of old.scopes("")) {
-    const isDone = scope.startsWith(ZONE_SCOPES) || scope.startsWith(KEY_SCOPES);
+    const isDone =
+      scope.startsWith(ZONE_SCOPES) || scope.startsWith(KEY_SCOPES) || scope === HISTORY_SCOPE;
     if (!isDone && !done.includes(scope)) await takeRows(m, scope);
   }
   // A follower cannot raise serials: its reports ask the cluster to.

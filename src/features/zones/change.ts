@@ -20,6 +20,7 @@ import { equalName, lowerName, nameToText, parentName } from "../../dns/names.ts
 import { equalRdata, rdataNames } from "../../dns/rdata.ts";
 import { namesAt, ownersBelow } from "../../resource/steered-names.ts";
 import type { SteeredNames } from "../../resource/types.ts";
+import { NEEDS_FORCE, reviewRecords } from "../../review/records.ts";
 import { nextCount } from "../../store/transaction.ts";
 import { baseOf } from "../../store/zone-rows.ts";
 import { isSteeredAway, rrsetText } from "../../store/zone-rule.ts";
@@ -103,12 +104,19 @@ export function evaluateChange(
   const hidden = request.isStrict ? findHidden(after, sets, setting.isZone) : null;
   if (hidden !== null && !request.allowsHidden) return hidden;
   const soa = diff.added.find(({ type }) => type === Type.SOA);
-  const warned = hidden && { warnings: [hidden.reason] };
+  const changed = withoutSerial(diff);
+  const typesAfter = (owner: Uint8Array) => [...after.types(owner), ...steering.typesOf(owner)];
+  const harms =
+    request.author && changed.removed.length > 0 ? reviewRecords(changed, typesAfter) : [];
+  if (harms.length > 0 && request.refusesHarm && !request.dryRun)
+    return { ...refuse(Rcode.REFUSED, NEEDS_FORCE), warnings: harms };
+  const warnings = [...(hidden ? [hidden.reason] : []), ...harms];
+  const warned = warnings.length > 0 && { warnings };
   const done = {
     rcode,
     outcome: "done",
     reason: "",
-    diff: withoutSerial(diff),
+    diff: changed,
     ...warned,
   } as const;
   if (soa === undefined) return { ...done, serial, isChange: false };

@@ -115,7 +115,10 @@ async function commitAll(context: TransferContext, apex: string, all: Waiting[])
     const result = results[i]!;
     if (result.isChange) {
       context.count(COUNTER_UPDATE_APPENDED);
-      context.log.info({ zone: apex, serial: result.serial, ...request.by }, "zone updated");
+      context.log.info(
+        { zone: apex, serial: result.serial, ...request.by, warnings: result.warnings },
+        "zone updated",
+      );
     }
     const isPin = request.pin === true && !result.isChange;
     if (made === null || result.outcome !== "done" || request.dryRun || isPin) resolve(result);

@@ -12,6 +12,12 @@
 import type { WantedZone, ZoneBasis } from "../../dataplane/transfer-link.ts";
 import { Rcode } from "../../dns/iana.ts";
 import { nameFromText } from "../../dns/names.ts";
+import {
+  formerNotes,
+  formerSets,
+  type HistoryEntry,
+  historyWrite,
+} from "../../store/history-rows.ts";
 import type { StoreReader } from "../../store/reader.ts";
 import { horizonOf, type Range, type Transaction, type Write } from "../../store/transaction.ts";
 import {
@@ -64,7 +70,7 @@ export function prepare(
 }
 
 function prepareAt(
-  { store, memory: { table }, log }: TransferContext,
+  { store, storeLog, memory: { table }, log }: TransferContext,
   { zone, basis, root }: { zone: WantedZone; basis: ZoneBasis; root: number },
   requests: readonly ChangeRequest[],
 ): Prepared {
@@ -101,12 +107,30 @@ function prepareAt(
     writes.push(file, putSerial(scope, stored.serial()));
   } else if (raises > 0) writes.push(...raiseSerial(scope, stored, raises, writes.length));
   const others = made.flatMap(({ also }) => also ?? []);
+  const entries = historyOf(store, zone.apex, requests, results);
+  if (entries.length > 0) writes.push(historyWrite(store, `${storeLog.name} records`, entries));
   const transaction = {
     ...against,
     reads: [...stored.reads(), ...others.flatMap(({ reads }) => reads)],
     writes: [...writes, ...others.flatMap((one) => one.writes)],
   };
   return { kind: "changes", results, transaction, head };
+}
+
+/** Only the last request can have other rows, whose own entry then belongs to it. */
+function historyOf(
+  store: StoreReader,
+  apex: string,
+  requests: readonly ChangeRequest[],
+  results: readonly Applied[],
+): HistoryEntry[] {
+  return requests.flatMap(({ author, also, dryRun }, i) => {
+    const { diff, isChange } = results[i]!;
+    if (author === undefined || dryRun || diff === undefined || !(isChange || also)) return [];
+    const part = also || requests.length === 1 ? undefined : i + 1;
+    const notes = also && formerNotes(store, apex, also.writes);
+    return { ...author, part, apex, sets: formerSets(diff), ...notes };
+  });
 }
 
 const OUTDATED: Applied = {

@@ -3,7 +3,7 @@
 import { must, typeCheck } from "../../terminal/checks.ts";
 import { lazy, type Verb } from "../../terminal/command.ts";
 import { type ArgumentRow, type GroupRow, ofServer } from "../../terminal/verb-rows.ts";
-import { apex, dryRun } from "./resource-commands.ts";
+import { apex, dryRun, force } from "./resource-commands.ts";
 
 export const recordGroup: GroupRow = {
   name: "record",
@@ -93,7 +93,7 @@ export const recordVerbs: readonly Verb[] = [
     summary: "remove records of a name and type",
     doc: "Without data, all of them are removed.",
     arguments: [apex, name, type, { ...data, required: false }],
-    options: [dryRun, ...ofServer],
+    options: [dryRun, force, ...ofServer],
     negative: "there is no such zone or record, or the change was refused",
     examples: [{ line: "azimuth record remove example.org www A 192.0.2.1", doc: "one address" }],
     run: lazy(async () => (await handlers()).runRecordRemove),

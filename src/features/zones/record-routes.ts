@@ -44,7 +44,7 @@ import {
   typeName,
 } from "./record-sets.ts";
 import { setOf } from "./records.ts";
-import { apexIn, dryRunQuery, NO_ZONE, serialOf, withApex, zoneParam } from "./requests.ts";
+import { apexIn, changeQuery, NO_ZONE, serialOf, withApex, zoneParam } from "./requests.ts";
 import { type RecordsChange, service, type ZoneService } from "./service.ts";
 
 const route = routeOf(service);
@@ -105,7 +105,7 @@ const changing = {
   role: "operate",
   rights: "read",
   tagOf: "own",
-  query: dryRunQuery,
+  query: changeQuery,
   replies: [
     one("ZoneVersion", "The change is served. `serial` and the header ETag have the new serial."),
     NO_ZONE,
@@ -238,7 +238,7 @@ export const recordRoutes: readonly RouteRow[] = [
 
 interface Asked {
   readonly zones: ZoneService;
-  readonly query: z.infer<typeof dryRunQuery>;
+  readonly query: z.infer<typeof changeQuery>;
   readonly request: RouteRequest;
 }
 
@@ -306,6 +306,7 @@ function change(
       by: request.caller,
       dryRun,
       allowsHidden: isLenient,
+      refusesHarm: zones.refusesHarm(query.force === "true"),
     });
     if (done === null) return problemReply(404, `There is no zone ${request.params["zone"]}.`);
     const hasTags = expected.length > 0 && (done.outcome === "done" || done.isSaved);
@@ -315,6 +316,8 @@ function change(
       const warnings = [...doubts, ...(done.warnings ?? [])];
       return doneReply(zones, apex, { ...done, tags, warnings }, dryRun);
     }
+    const harms = done.warnings?.map((detail) => ({ field: "force", detail }));
+    if (harms !== undefined) return errorsReply(`${done.reason}.`, harms, 422);
     const errors = errorsOf(done, changes, fieldOf);
     return problemReply(STATUSES[done.outcome], `${done.reason}.`, undefined, errors, tags);
   });

@@ -17,13 +17,14 @@ import {
 import { paint, printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import { zonePath } from "./run.ts";
-import { absentText, DRY_RUN_TEXT } from "./text.ts";
+import { absentText, changePath, DRY_RUN_TEXT, warningsText } from "./text.ts";
 
 type RecordCall = Call<{
   readonly type?: string;
   readonly find?: string;
   readonly ttl?: string;
   readonly dryRun?: true;
+  readonly force?: true;
 }>;
 type Version = z.infer<typeof zoneVersionShape>;
 
@@ -122,10 +123,11 @@ function change(
 ): Promise<number> {
   return ask(server, {
     ...question,
-    path: options.dryRun ? `${question.path}?dryRun=true` : question.path,
+    path: changePath(question.path, options),
     read: () => (value) => zoneVersionShape.safeParse(value).data ?? null,
     print(version, colour) {
       const { zone, serial, servedSerial = serial, unchanged, absent } = version;
+      server.terminal.err(warningsText(version.warnings));
       const isRemoval = question.code !== undefined;
       if (unchanged)
         return isRemoval ? "There is no such record.\n" : "The records are so already.\n";

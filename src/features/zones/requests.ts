@@ -10,11 +10,15 @@ export const zoneParam = { zone: "Name of the zone; the final dot may be left ou
 
 export const NO_ZONE = one("Problem", "There is no such zone.", 404);
 
-export const dryRunQuery = z.strictObject({
+export const changeQuery = z.strictObject({
   dryRun: z
     .enum(["true", "false"])
     .default("false")
     .describe("Change nothing, only check the change and return its result."),
+  force: z
+    .enum(["true", "false"])
+    .default("false")
+    .describe("Make the change even if it does harm and `node.requireForce` is set."),
 });
 
 /** Absolute and in lower case; null if `text` is no name. */

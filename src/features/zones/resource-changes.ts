@@ -25,6 +25,7 @@ import { isToBeSigned } from "../../resource/signing.ts";
 import type { Zone } from "../../resource/types.ts";
 import { decodeSettings, hasPrimaries } from "../../resource/zone-settings.ts";
 import { budgetExcess, budgetOf } from "../../sign/budget.ts";
+import { canKeep, historyWrite } from "../../store/history-rows.ts";
 import { STEERING_SCOPE } from "../../store/steering-rows.ts";
 import { decodeCounter, encodeCounter, type Range, type Write } from "../../store/transaction.ts";
 import {
@@ -49,6 +50,7 @@ import {
   type ZoneProperties,
   type ZoneResource,
 } from "./resource.ts";
+import { historyOfTurn, reviewTurn } from "./resource-effects.ts";
 import { propertiesShape } from "./schemas.ts";
 
 /** C1. By apex: the last serial of a zone whose records were removed. */
@@ -59,6 +61,8 @@ const TEXT_AT_ONCE_MAX = 65_536;
 
 /** A change that is checked and not made yet. */
 interface Plan {
+  /** As it is to be; not given if it is deleted. */
+  readonly zone?: Zone;
   readonly resource: ZoneResource;
   readonly writes: readonly Write[];
   /** Beside the row of the zone. */
@@ -106,7 +110,7 @@ export function changeZone(
     if ("outcome" in checked) return checked;
     const { settings, attributes } = checked.row;
     const isSame = sameValue(settings, now.settings);
-    if (isSame && sameValue(attributes, now.attributes)) return { resource: now, writes: [] };
+    if (isSame && sameValue(attributes, now.attributes)) return { zone, resource: now, writes: [] };
     const before = host.storedZones.rowOf(apex);
     // C2
     if (!zone.isFromApi) {
@@ -120,7 +124,7 @@ export function changeZone(
       return checked.zone.strict && !zone.strict ? checkStrict(host, checked.zone, plan) : plan;
     }
     if (hasPrimaries(settings!)) return planSecondary(host, checked);
-    const sets = servedRecords(host, apex);
+    const sets = options.sets ?? servedRecords(host, apex);
     return "outcome" in sets ? sets : planPrimary(host, checked, { sets });
   });
 }
@@ -148,6 +152,7 @@ export function deleteZone(
   });
 }
 
+const FINAL = "the zone is too large for the history, so this cannot be undone";
 const INVALID = "The settings of the zone are not valid";
 
 const missing = (apex: string): ZoneFailure => ({
@@ -207,6 +212,7 @@ function planRow(host: Host, { zone, row }: Checked): Plan {
   const isEmpty = row.settings === null && Object.keys(row.attributes).length === 0;
   const value = isEmpty ? null : encodeStoredZone(row);
   return {
+    zone,
     resource: describeZone(host, zone, row),
     writes: [{ kind: "put", scope: ZONES_SCOPE, key: zone.apex, value }],
   };
@@ -230,13 +236,21 @@ async function planPrimary(
   const { resource, writes } = planRow(host, checked);
   const all = [...writes, ...writesOfNewZone(apex, sets)];
   const reads = [serialRow(apex)];
-  return { resource: { ...resource, serial }, writes: all, reads, warnings, sets };
+  return {
+    zone: checked.zone,
+    resource: { ...resource, serial },
+    writes: all,
+    reads,
+    warnings,
+    sets,
+  };
 }
 
 function planSecondary(host: Host, { zone, row }: Checked): Plan {
   const copy = randomBytes(4).toString("hex");
   const { resource, writes } = planRow(host, { zone, row: { ...row, copy } });
   return {
+    zone,
     resource,
     writes: [...writes, ...removeRecords(host, zone.apex)],
     reads: [serialRow(zone.apex)],
@@ -299,23 +313,31 @@ function lastSerialOf({ store: { reader }, loop }: Host, apex: string): number |
 async function carryOut(
   host: Host,
   apex: string,
-  { dryRun, also }: ZoneOptions,
+  options: ZoneOptions,
   plan: (present: Zone | undefined) => Plan | ZoneFailure | Promise<Plan | ZoneFailure>,
 ): Promise<ZoneOutcome> {
   const { configuration, store, data } = host;
+  const { dryRun, also } = options;
   let made: Extract<ZoneOutcome, { outcome: "done" }> | undefined;
   const result = await store.commit(async (): Promise<Prepared<ZoneOutcome>> => {
     const { isConfigured, loaded } = configuration.state;
     if (!isConfigured) return { declined: unavailable("the server has no configuration") };
-    const planned = await plan(zoneAt(configuration.desired(), apex));
+    const before = zoneAt(configuration.desired(), apex);
+    const planned = await plan(before);
     if ("outcome" in planned) return { declined: planned };
+    const turn = { before, after: planned.zone, resource: planned.resource };
+    const harms = reviewTurn(host, turn, options);
+    if ("outcome" in harms) return { declined: harms };
     const others = (await also?.()) ?? { reads: [], writes: [] };
     if ("outcome" in others) return { declined: others };
-    const { resource, warnings = [], sets } = planned;
+    const { resource, sets } = planned;
+    const writes = [...planned.writes, ...others.writes];
+    const entry = historyOfTurn(host, turn, options, writes);
+    const warnings = [...(planned.warnings ?? []), ...harms, ...(canKeep(entry) ? [] : [FINAL])];
     made = { outcome: "done", resource, absent: [], warnings };
     if (dryRun && sets) made = { ...made, contents: contentsOf(resource.zone, sets) };
-    const writes = [...planned.writes, ...others.writes];
     if (dryRun || writes.length === 0) return { declined: made };
+    writes.push(historyWrite(store.reader, `${data.node.name} zones`, [entry]));
     const reads = [{ scope: ZONES_SCOPE, key: apex }, ...(planned.reads ?? []), ...others.reads];
     const revision = data.node.cluster ? { revision: loaded.revision ?? 0 } : {};
     return { transaction: { reads, writes, ...revision } };

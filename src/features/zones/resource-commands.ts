@@ -13,6 +13,10 @@ export const apex: ArgumentRow = {
 };
 
 export const dryRun: OptionRow = { flags: "--dry-run", doc: "Only check the change, and show it." };
+export const force: OptionRow = {
+  flags: "--force",
+  doc: "Make a harmful change, under `node.requireForce`.",
+};
 
 const SERVERS = "ids of remotes or addresses, separated by commas";
 const CLIENTS = "`any`, addresses, networks, ids of remotes or `key:NAME`, separated by commas";
@@ -52,6 +56,7 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
       { flags: "--nameservers <list>", doc: "Names for its NS records, separated by commas." },
       ...settings,
       dryRun,
+      force,
       ...ofServer,
     ],
     negative: "the zone exists already, or was refused",
@@ -74,6 +79,7 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
         doc: "Settings that are to come from `zoneDefaults` again, such as `notify,allowTransfer`.",
       },
       dryRun,
+      force,
       ...ofServer,
     ],
     negative: "there is no such zone, it is one of the configuration, or the change was refused",
@@ -100,7 +106,7 @@ export const resourceVerbs: readonly Verb<ZoneActions>[] = [
     summary: "delete a zone that was added",
     doc: "Deletes its records too. A zone of the configuration is removed there instead.",
     arguments: [apex],
-    options: [dryRun, ...ofServer],
+    options: [dryRun, force, ...ofServer],
     negative: "there is no such zone, or it is one of the configuration",
     examples: [{ line: "azimuth zone remove example.net", doc: "stop serving the zone" }],
     run: lazy(async () => (await handlers()).runZoneRemove),

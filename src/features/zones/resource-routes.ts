@@ -24,8 +24,8 @@ import { NAMESERVERS_MAX } from "../../resource/schema-template.ts";
 import type { ZoneSettings } from "../../resource/zone-settings.ts";
 import { isAscii, notAscii } from "./record-data.ts";
 import { dataShape, domainName, namedShape, readSets } from "./record-sets.ts";
-import { apexIn, dryRunQuery, NO_ZONE, serialOf, withApex, zoneParam } from "./requests.ts";
-import type { ZoneOutcome, ZoneProperties, ZoneResource } from "./resource.ts";
+import { apexIn, changeQuery, NO_ZONE, serialOf, withApex, zoneParam } from "./requests.ts";
+import type { ZoneOptions, ZoneOutcome, ZoneProperties, ZoneResource } from "./resource.ts";
 import { attributesShape, resourceDocument, settingsShape } from "./schemas.ts";
 import { service, type ZoneService } from "./service.ts";
 
@@ -77,7 +77,7 @@ const changingRoute = {
   ...settingsRoute,
   role: "operate",
   rights: "manage",
-  query: dryRunQuery,
+  query: changeQuery,
   replies: [one(resourceDocument, "The settings are in force."), NO_ZONE, CHANGED, ...FAILURES],
 } as const;
 
@@ -91,7 +91,7 @@ export const resourceRoutes: readonly RouteRow[] = [
     path: "/api/v1/zones",
     doc: "Creates a zone: a secondary if it has `settings.primaries`. A missing SOA or NS set is made from `zoneTemplate`. The reply is sent when the zone is served.",
     canCreateOnly: true,
-    query: dryRunQuery,
+    query: changeQuery,
     body: newBody,
     bodyMax: NEW_ZONE_BODY_MAX,
     replies: [
@@ -99,7 +99,8 @@ export const resourceRoutes: readonly RouteRow[] = [
       one("Problem", "The zone exists already. With `If-None-Match: *` the status is 412.", 409),
       ...FAILURES,
     ],
-    handle: (zones, { dryRun }, request, body) => create(zones, request, body, dryRun === "true"),
+    handle: (zones, query, request, body) =>
+      create(zones, request, body, optionsOf(zones, query, request)),
   }),
   route({
     id: "deleteZone",
@@ -111,15 +112,15 @@ export const resourceRoutes: readonly RouteRow[] = [
     doc: "Deletes a zone that was made by API, with its records. `If-Match` is compared with its serial.",
     params: zoneParam,
     tagOf: "own",
-    query: dryRunQuery,
+    query: changeQuery,
     replies: [one(resourceDocument, "The zone as it was."), NO_ZONE, CHANGED, ...FAILURES],
-    handle: (zones, { dryRun }, request) =>
+    handle: (zones, query, request) =>
       withApex(request, async (apex) => {
         const serial = serialOf(request.ifMatch);
         if (typeof serial === "object") return serial;
         return outcomeReply(
           zones,
-          await zones.deleteZone(apex, { serial, dryRun: dryRun === "true" }),
+          await zones.deleteZone(apex, { serial, ...optionsOf(zones, query, request) }),
         );
       }),
   }),
@@ -164,11 +165,19 @@ export const resourceRoutes: readonly RouteRow[] = [
   }),
 ];
 
+function optionsOf(
+  zones: ZoneService,
+  { dryRun, force }: z.infer<typeof changeQuery>,
+  holder: RouteRequest,
+): ZoneOptions {
+  return { holder, dryRun: dryRun === "true", refusesHarm: zones.refusesHarm(force === "true") };
+}
+
 async function create(
   zones: ZoneService,
   request: RouteRequest,
   { zone, records = [], ...rest }: z.infer<typeof newBody>,
-  dryRun: boolean,
+  options: ZoneOptions,
 ): Promise<Reply> {
   const forbidden = refuseManage(request, zone);
   if (forbidden !== null) return forbidden;
@@ -178,12 +187,12 @@ async function create(
   const given = records.map((set) => ({ ...set, ttl: set.ttl ?? ttl }));
   const read = await readSets(given, nameFromText(apex)!, (i, field) => `records.${i}.${field}`);
   if ("errors" in read) return errorsReply("A record is not valid.", read.errors);
-  const done = await zones.createZone(apex, { ...rest, sets: read.sets }, { dryRun });
+  const done = await zones.createZone(apex, { ...rest, sets: read.sets }, options);
   if (done.outcome === "exists" && request.ifNoneMatch !== undefined) {
     return problemReply(412, done.reason);
   }
   const reply = outcomeReply(zones, done);
-  if (done.outcome !== "done" || dryRun) return reply;
+  if (done.outcome !== "done" || options.dryRun) return reply;
   const location = `/api/v1/zones/${encodeURIComponent(apex)}`;
   const headers = { location, etag: `"${done.resource.serial}"` };
   return { ...reply, status: 201, headers };
@@ -192,18 +201,18 @@ async function create(
 function change(
   zones: ZoneService,
   request: RouteRequest,
-  query: z.infer<typeof dryRunQuery>,
+  query: z.infer<typeof changeQuery>,
   edit: (now: ZoneProperties) => ZoneProperties,
 ): Reply | Promise<Reply> {
   const { ifMatch: header = "*" } = request;
   const ifMatch = header.trim() === "*" ? undefined : tagsIn(header);
   if (ifMatch === null)
     return fieldReply("If-Match", "If-Match must be the ETag of the settings, or *.");
-  const dryRun = query.dryRun === "true";
+  const options = { ...optionsOf(zones, query, request), ifMatch };
   return withApex(request, async (apex) => {
-    const done = await zones.changeZone(apex, edit, { ifMatch, dryRun });
+    const done = await zones.changeZone(apex, edit, options);
     const reply = outcomeReply(zones, done);
-    return done.outcome === "done" && !dryRun ? withTag(reply, done.resource) : reply;
+    return done.outcome === "done" && !options.dryRun ? withTag(reply, done.resource) : reply;
   });
 }
 
@@ -229,7 +238,13 @@ const withTag = (reply: Reply, { tag }: ZoneResource): Reply => ({
   headers: { etag: tag },
 });
 
-const STATUSES = { missing: 404, exists: 409, conflict: 412, unavailable: 503 } as const;
+const STATUSES = {
+  forbidden: 403,
+  missing: 404,
+  exists: 409,
+  conflict: 412,
+  unavailable: 503,
+} as const;
 
 function outcomeReply(zones: ZoneService, done: ZoneOutcome): Reply {
   if (done.outcome === "done") {

@@ -7,11 +7,12 @@ import { cell, listText, printable } from "../../terminal/table.ts";
 import { exitCodes } from "../../terminal/verb-rows.ts";
 import { type ZoneActions, zonePath } from "./run.ts";
 import { type ResourceDocument, resourceDocument } from "./schemas.ts";
-import { absentText, DRY_RUN_TEXT } from "./text.ts";
+import { absentText, changePath, DRY_RUN_TEXT, warningsText } from "./text.ts";
 
 type Lists = "primaries" | "notify" | "allowTransfer" | "allowUpdate" | "nameservers" | "unset";
 type Options = Partial<Record<Lists | "key" | "dnssec" | "settings" | "file", string>> & {
   dryRun?: true;
+  force?: true;
 };
 
 export async function runZoneAdd(call: Call<Options, ZoneActions>): Promise<Outcome> {
@@ -70,11 +71,10 @@ function change(
 ): Promise<Outcome> {
   const isDry = call.options.dryRun === true;
   const print = (document: ResourceDocument): string => {
-    const warnings = (document.warnings ?? []).map((one) => `warning: ${printable(one)}\n`);
     const last = isDry ? DRY_RUN_TEXT : absentText(document.absent);
-    return `${warnings.join("")}${textOf(document, isDry)}\n${last}`;
+    return `${warningsText(document.warnings)}${textOf(document, isDry)}\n${last}`;
   };
-  const path = isDry ? `${request.path}?dryRun=true` : request.path;
+  const path = changePath(request.path, call.options);
   return withServer(call, (server) => ask(server, { ...request, path, read, print }));
 }
 

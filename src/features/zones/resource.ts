@@ -3,6 +3,7 @@
 import { hash } from "node:crypto";
 import type { StoredZone } from "../../desired/stored-zones.ts";
 import type { Host } from "../../host/service.ts";
+import type { Holder } from "../../http/rights.ts";
 import { remoteAt } from "../../resource/address-remote.ts";
 import { resourceOf } from "../../resource/changes.ts";
 import { isSecondary } from "../../resource/roles.ts";
@@ -57,7 +58,10 @@ export interface FieldProblem {
 
 export type ZoneFailure =
   /** `conflict`: a condition does not hold. */
-  | { readonly outcome: "missing" | "exists" | "conflict" | "unavailable"; readonly reason: string }
+  | {
+      readonly outcome: "forbidden" | "missing" | "exists" | "conflict" | "unavailable";
+      readonly reason: string;
+    }
   | {
       readonly outcome: "refused";
       readonly reason: string;
@@ -79,6 +83,13 @@ export type ZoneOutcome =
 type Rows = Pick<Transaction, "reads" | "writes">;
 
 export interface ZoneOptions {
+  /** The caller, for its rights and for the history. */
+  readonly holder?: Holder;
+  /** The id of the change that this one takes back. */
+  readonly undoes?: string;
+  /** For a secondary that becomes a primary: its records, in the place of the served ones. */
+  readonly sets?: readonly RRset[] | undefined;
+  readonly refusesHarm?: boolean;
   readonly dryRun?: boolean | undefined;
   /** Other rows of the same transaction, written after those of the zone. Called for each attempt. */
   readonly also?: (() => Rows | ZoneFailure | Promise<Rows | ZoneFailure>) | undefined;

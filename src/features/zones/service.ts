@@ -66,6 +66,8 @@ export interface ZoneService extends Service {
     options?: ZoneOptions,
   ): Promise<ZoneOutcome>;
   deleteZone(zone: string, options?: ZoneOptions): Promise<ZoneOutcome>;
+  /** For a caller that can give `force`. */
+  refusesHarm(force: boolean): boolean;
   /** Of records that are given none. Seconds. */
   defaultTtl(): number;
   /**
@@ -151,10 +153,13 @@ export const service = defineService("zones", (host): ZoneService => {
     createZone: async (...given) => (await changes()).createZone(host, ...given),
     changeZone: async (...given) => (await changes()).changeZone(host, ...given),
     deleteZone: async (...given) => (await changes()).deleteZone(host, ...given),
+    refusesHarm: (force) => !force && configuration.state.loaded.node.requireForce === true,
     zoneAction: actions.order,
     ...recordReaders(host),
     changeRecords: async (zone, change) =>
-      loop.core.zones.has(zone) ? transfer.change(zone, { records: [], ...change }) : null,
+      loop.core.zones.has(zone)
+        ? transfer.change(zone, { records: [], author: { by: change.by }, ...change })
+        : null,
     servedSerial(zone, serial) {
       const offset = loop.signing.factsOf(zone)?.serialOffset;
       return offset ? serialAdd(serial, offset) : undefined;

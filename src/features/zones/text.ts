@@ -158,3 +158,15 @@ export function absentText(absent: readonly string[] = []): string {
   if (absent.length === 0) return "";
   return `Not reached: ${printable(absent.join(", "))}. They get the change when they are back.\n`;
 }
+
+export function warningsText(warnings: readonly string[] = []): string {
+  return warnings.map((one) => `warning: ${printable(one)}\n`).join("");
+}
+
+/** Only what is given is sent, since earlier versions refuse parameters that they do not know. */
+export function changePath(
+  path: string,
+  { dryRun, force }: { dryRun?: true; force?: true },
+): string {
+  return path + (dryRun ? "?dryRun=true" : force ? "?force=true" : "");
+}

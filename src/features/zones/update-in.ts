@@ -78,7 +78,7 @@ function createUpdateHandler(context: TransferContext, { commit }: Commits): Han
 function requestOf(context: TransferContext, asked: Asked): ChangeRequest {
   const { answers, authorities } = asked.message;
   const by = { key: askerOf(context, asked).key, from: addressOf(asked) };
-  const any = { serial: null, sets: [], isStrict: false };
+  const any = { serial: null, sets: [], isStrict: false, author: { by: `key ${by.key}` } };
   const ofSource = (record: ResourceRecord) => withSourceSerial(context, record);
   return { ...any, prerequisites: answers.map(ofSource), records: authorities.map(ofSource), by };
 }

@@ -28,6 +28,8 @@ export interface StoreBackend {
 }
 
 export interface StoreLog extends Omit<StoreBackend, "apply"> {
+  /** Of this server. */
+  readonly name: string;
   submit(transaction: Transaction): Promise<Result>;
   /** Waits for this server too. */
   served(change: Made): Promise<readonly Unserved[]>;
@@ -80,6 +82,7 @@ export function createStoreLog(name: string, backend: StoreBackend): StoreLog {
       check();
     });
   return {
+    name,
     submit: createBatcher(backend),
     confirm: backend.confirm,
     served: async (change) =>

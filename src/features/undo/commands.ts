@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+/** `azimuth changes` and `azimuth undo`. Their handlers are in run.ts. */
+import { must, nameCheck } from "../../terminal/checks.ts";
+import { type Commands, lazy } from "../../terminal/command.ts";
+import { ofServer } from "../../terminal/verb-rows.ts";
+
+const handlers = () => import("./run.ts");
+
+export const commands: Commands = {
+  heading: "Zones",
+  verbs: [
+    {
+      name: "changes",
+      summary: "list the changes that can be undone",
+      doc: "Lists the last changes of records, zones and steering by API, UPDATE or command, the latest first. `azimuth history` has the revisions of the files.",
+      arguments: [],
+      options: [
+        { flags: "--zone <apex>", doc: "Only the changes of this zone.", check: nameCheck },
+        {
+          flags: "--limit <count>",
+          doc: "Changes at most; 50 unless given.",
+          check: must((text) => /^([1-9]\d{0,2}|1000)$/.test(text), "It must be from 1 to 1000."),
+        },
+        ...ofServer,
+      ],
+      negative: null,
+      examples: [
+        { line: "azimuth changes --zone example.org", doc: "what has happened to a zone" },
+      ],
+      run: lazy(async () => (await handlers()).runChanges),
+    },
+    {
+      name: "undo",
+      summary: "take back a change by API, UPDATE or command",
+      doc: "Shows what the change has replaced, asks, and restores it on all servers. Each further call goes one change back.",
+      arguments: [
+        {
+          name: "change",
+          required: false,
+          doc: "Its id in `azimuth changes`; the last one unless given.",
+          check: must((text) => /^\d+(\.\d+)?$/.test(text), "It is not the id of a change."),
+        },
+      ],
+      options: [
+        { flags: "--yes", doc: "Do not ask." },
+        { flags: "--dry-run", doc: "Only show what it would do." },
+        { flags: "--force", doc: "Overwrite what was changed again since." },
+        ...ofServer,
+      ],
+      negative: "there is no such change, or its undo was refused",
+      examples: [
+        { line: "azimuth undo", doc: "the last change" },
+        { line: "azimuth undo 42 --yes", doc: "that change alone" },
+      ],
+      run: lazy(async () => (await handlers()).runUndo),
+    },
+  ],
+};

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The changes of the history in words, and which of them are undone. */
+import { listText } from "../../base/list-text.ts";
+import { rdataToText } from "../../dns/rdata.ts";
+import { resourceText } from "../../resource/overlay/keys.ts";
+import {
+  type FormerResource,
+  type FormerSet,
+  type FormerZone,
+  type PastChange,
+  readHistory,
+  rrsetOf,
+} from "../../store/history-rows.ts";
+import type { StoreReader } from "../../store/reader.ts";
+import { nameOfKey } from "../../store/zone-rows.ts";
+import { rrsetText } from "../../store/zone-rule.ts";
+import type { PastChangeDocument } from "./schemas.ts";
+
+export interface Listed extends PastChange {
+  readonly undoneBy: string | undefined;
+}
+
+const [NAMED_MAX, LINES_MAX, WIDTH_MAX] = [3, 20, 300];
+
+/** The latest first. An undo that was undone itself does not count. */
+export function* listChanges(reader: StoreReader): Generator<Listed> {
+  const undone = new Map<string, string>();
+  for (const change of readHistory(reader)) {
+    const undoneBy = undone.get(change.id);
+    if (change.undoes !== undefined && undoneBy === undefined) undone.set(change.undoes, change.id);
+    yield { ...change, undoneBy };
+  }
+}
+
+/** So repeated undos go back step by step. */
+export const isInEffect = ({ undoes, undoneBy }: Listed): boolean =>
+  (undoes ?? undoneBy) === undefined;
+
+export function concerns({ apex, resources = [] }: PastChange, zone: string): boolean {
+  return apex === zone || resources.some(({ kind, parent }) => kind === "names" && parent === zone);
+}
+
+export function documentOf(change: Listed): PastChangeDocument {
+  const { id, atMs, by, undoes, undoneBy, isTooLarge } = change;
+  const restores = isTooLarge ? [] : linesOf(change);
+  return {
+    id,
+    at: new Date(atMs).toISOString(),
+    by,
+    summary: summaryOf(change),
+    restores,
+    undoes,
+    undoneBy,
+  };
+}
+
+const verbOf = (was: boolean, is: boolean): string =>
+  was ? (is ? "changed" : "deleted") : "added";
+
+function summaryOf({ apex, zone, sets = [], resources = [] }: PastChange): string {
+  if (zone !== undefined)
+    return `${verbOf(zone.properties !== null, zone.tag !== null)} zone ${apex}`;
+  const parts = [
+    ...resources.map(
+      (one) => `${verbOf(one.value !== null, one.etag !== null)} ${resourceText(one)}`,
+    ),
+    ...sets.map(
+      ([key, tag, , first]) =>
+        `${verbOf(first !== undefined, tag !== "")} ${rrsetText(nameOfKey(key))}`,
+    ),
+  ];
+  return listText(parts, NAMED_MAX) || `changed ${apex ?? "steering"}`;
+}
+
+function linesOf({ apex = "", zone, sets = [], resources = [], notes = [] }: PastChange): string[] {
+  const own = [
+    ...(zone ? [zoneLine(apex, zone)] : []),
+    ...(notes.length > 0 ? [`restore the comments of ${apex}`] : []),
+  ];
+  const lines = [
+    ...own,
+    ...resources.slice(0, LINES_MAX).map(resourceLine),
+    ...sets.slice(0, LINES_MAX).map(setLine),
+  ];
+  const more = own.length + resources.length + sets.length - LINES_MAX;
+  const shown = lines
+    .slice(0, LINES_MAX)
+    .map((line) => (line.length > WIDTH_MAX ? `${line.slice(0, WIDTH_MAX)} …` : line));
+  return more > 0 ? [...shown, `and ${more} more`] : shown;
+}
+
+function zoneLine(apex: string, { properties, tag }: FormerZone): string {
+  if (properties === null) return `delete zone ${apex}`;
+  return `${tag === null ? "add" : "set"} zone ${apex} with ${JSON.stringify(properties)}`;
+}
+
+function resourceLine(former: FormerResource): string {
+  const name = resourceText(former);
+  return former.value === null
+    ? `delete ${name}`
+    : `set ${name} to ${JSON.stringify(former.value)}`;
+}
+
+function setLine(former: FormerSet): string {
+  const set = rrsetOf(former);
+  if (set.rdatas.length === 0) return `delete ${rrsetText(set)}`;
+  const data = set.rdatas.map((rdata) => rdataToText(set.type, rdata));
+  return `set ${rrsetText(set)} to ${data.join(", ")} (TTL ${set.ttl})`;
+}

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+/** Routes that list the last changes, and take one back. */
+import * as z from "zod";
+import type { Host } from "../../host/service.ts";
+import { jsonReply, problemReply, type Reply } from "../../http/problem.ts";
+import {
+  list,
+  one,
+  questionName,
+  type RouteRequest,
+  type RouteRow,
+  routeOf,
+} from "../../http/route.ts";
+import { apexIn } from "../zones/requests.ts";
+import { concerns, documentOf, isInEffect, listChanges } from "./history.ts";
+import { pastChangeShape } from "./schemas.ts";
+import { service } from "./service.ts";
+import { undo } from "./undo.ts";
+
+const route = routeOf(service);
+const PAST_CHANGE = { name: "PastChange", shape: pastChangeShape };
+
+const flag = z.enum(["true", "false"]).default("false");
+const undoQuery = z.strictObject({
+  dryRun: flag.describe("Change nothing, only check the undo."),
+  force: flag.describe("Overwrite what was changed again since."),
+});
+
+export const routes: readonly RouteRow[] = [
+  route({
+    id: "listChanges",
+    method: "GET",
+    role: "operate",
+    path: "/api/v1/changes",
+    doc: "The last changes of records, zones and steering by API, UPDATE or command, the latest first.",
+    query: z.strictObject({
+      zone: questionName.optional().describe("Only the changes of this zone."),
+      limit: z.coerce.number().int().min(1).max(1000).default(50).describe("Changes at most."),
+    }),
+    replies: [list(PAST_CHANGE, "The changes."), one("Problem", "The store cannot be read.", 503)],
+    handle({ host: { store } }, { zone, limit }) {
+      if (store.trouble() !== "")
+        return problemReply(503, `The store cannot be read: ${store.trouble()}.`);
+      const apex = zone && apexIn(zone);
+      const found = listChanges(store.reader).filter((change) => !apex || concerns(change, apex));
+      return jsonReply(Array.from(found.take(limit), documentOf));
+    },
+  }),
+  route({
+    id: "undoChange",
+    needsMember: true,
+    method: "POST",
+    role: "operate",
+    path: "/api/v1/changes/:change/undo",
+    doc: "Restores what a change has replaced. The reply is sent when that is served.",
+    params: { change: "Its id, or `latest` for the last one that is in effect and is no undo." },
+    query: undoQuery,
+    replies: [
+      one(PAST_CHANGE, "The change that is undone."),
+      one("Problem", "The history has no such change.", 404),
+      one("Problem", "It is undone already, or a later change would be overwritten.", 409),
+      one("Problem", "The earlier state does not fit any more, see `reasons`.", 422),
+      one("Problem", "The undo cannot be stored, or a server does not serve it.", 503),
+    ],
+    handle: ({ host }, query, request) => undoReply(host, query, request),
+  }),
+];
+
+async function undoReply(
+  host: Host,
+  query: z.infer<typeof undoQuery>,
+  request: RouteRequest,
+): Promise<Reply> {
+  const id = request.params["change"]!;
+  // As for a change, so that those of other servers are known.
+  const found = await host.store.commit(() => ({
+    declined: listChanges(host.store.reader).find((change) =>
+      id === "latest" ? isInEffect(change) : change.id === id,
+    ),
+  }));
+  if (found.kind === "unavailable")
+    return problemReply(503, `Nothing can be undone now: ${found.reason}.`);
+  const change = found.kind === "declined" ? found.value : undefined;
+  if (change === undefined)
+    return problemReply(
+      404,
+      id === "latest" ? "There is nothing to undo." : `The history has no change ${id}.`,
+    );
+  const [force, dryRun] = [query.force === "true", query.dryRun === "true"];
+  if (change.undoneBy !== undefined && !force)
+    return problemReply(409, `Change ${change.id} was undone by change ${change.undoneBy}.`);
+  const done = await undo({ host, change, request, force, dryRun });
+  if ("warnings" in done) return jsonReply({ ...documentOf(change), warnings: done.warnings });
+  const advice = done.status === 409 ? " Undo the later change first, or use force." : "";
+  return problemReply(
+    done.status,
+    `The undo of change ${change.id} has failed.${advice}`,
+    done.reasons,
+  );
+}

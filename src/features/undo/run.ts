@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The handlers of `azimuth changes` and `azimuth undo`. */
+import { type Call, type Outcome, withServer } from "../../terminal/command.ts";
+import { jsonText } from "../../terminal/context.ts";
+import { ask, fetchDocument, printUnreadable } from "../../terminal/request.ts";
+import { cell, printable, tableText } from "../../terminal/table.ts";
+import { isConfirmed } from "../../terminal/terminal.ts";
+import { exitCodes } from "../../terminal/verb-rows.ts";
+import { type PastChangeDocument, pastChangeShape } from "./schemas.ts";
+
+const COLUMNS = ["id", "time", "by", "change", "note"].map((heading) => ({ heading }));
+
+export function runChanges(call: Call<{ zone?: string; limit?: string }>): Promise<Outcome> {
+  const { zone, limit } = call.options;
+  const query = new URLSearchParams({ ...(zone && { zone }), ...(limit && { limit }) });
+  return withServer(call, (server) =>
+    ask(server, {
+      path: `/api/v1/changes?${query}`,
+      read: () => (value) => pastChangeShape.array().safeParse(value).data ?? null,
+      print: (changes, colour) =>
+        changes.length === 0
+          ? "There are no changes.\n"
+          : tableText(COLUMNS, changes.map(cellsOf), colour),
+    }),
+  );
+}
+
+function cellsOf({ id, at, by, summary, undoes, undoneBy }: PastChangeDocument) {
+  const note = [undoes && `undoes ${undoes}`, undoneBy && `undone by ${undoneBy}`].filter(Boolean);
+  return [id, at.replace(/\.\d+/, ""), by, summary, note.join(", ")].map((text) => cell(text));
+}
+
+const read = (value: unknown) => pastChangeShape.safeParse(value).data ?? null;
+
+/** The change that was shown is undone, also if a later one has come meanwhile. */
+export function runUndo(call: Call<{ yes?: true; dryRun?: true; force?: true }>): Promise<Outcome> {
+  const { yes, dryRun, force = false } = call.options;
+  const pathOf = (id: string): string => `/api/v1/changes/${id}/undo?force=${force}`;
+  return withServer(call, async (server) => {
+    const { terminal, json } = server;
+    const tried = await fetchDocument(
+      server,
+      `${pathOf(call.args[0] ?? "latest")}&dryRun=true`,
+      "POST",
+    );
+    if ("code" in tried) return tried.code;
+    const change = read(tried.document);
+    if (change === null) return printUnreadable(server);
+    (json ? terminal.err : terminal.out)(previewText(change));
+    if (dryRun && json) terminal.out(jsonText(change));
+    if (dryRun) return exitCodes.GOOD;
+    if (!yes && !(await isConfirmed(terminal, "Undo it?"))) return exitCodes.NEGATIVE;
+    const print = (): string => `Change ${printable(change.id)} is undone.\n`;
+    return ask(server, { method: "POST", path: pathOf(change.id), read: () => read, print });
+  });
+}
+
+function previewText({ id, at, by, summary, restores, warnings = [] }: PastChangeDocument): string {
+  const lines = [
+    `Change ${id} of ${at}${by && `, by ${by}`}: ${summary}`,
+    "Its undo will:",
+    ...restores.map((line) => `  ${line}`),
+    ...warnings.map((line) => `warning: ${line}`),
+  ];
+  return lines.map((line) => `${printable(line)}\n`).join("");
+}

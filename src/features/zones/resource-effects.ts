@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+/** What the creation, change or deletion of a zone does beyond its own rows: its harms, and its entry in the history. */
+import { Type } from "../../dns/iana.ts";
+import { nameFromText } from "../../dns/names.ts";
+import type { Host } from "../../host/service.ts";
+import { refuseWrite } from "../../http/rights.ts";
+import { keyOf, keyText, NO_OVERRIDES } from "../../resource/overlay/keys.ts";
+import { isPrimary } from "../../resource/roles.ts";
+import type { Zone } from "../../resource/types.ts";
+import { NEEDS_FORCE } from "../../review/records.ts";
+import { servedNames } from "../../review/served-names.ts";
+import { reviewZones } from "../../review/zones.ts";
+import {
+  FORMER_SETS_MAX,
+  type FormerResource,
+  formerNotes,
+  formerSets,
+  type HistoryEntry,
+} from "../../store/history-rows.ts";
+import { STEERING_SCOPE, withRows } from "../../store/steering-rows.ts";
+import type { Write } from "../../store/transaction.ts";
+import { readRRsetRows, zoneScope } from "../../store/zone-rows.ts";
+import { currentRoot } from "../../table/publish.ts";
+import { sourceZone, zoneRRsets } from "../../table/zone-records.ts";
+import type { RRset } from "../../zone/records.ts";
+import { soaWithSerial } from "../../zone/serial.ts";
+import {
+  describeZone,
+  refused,
+  type ZoneFailure,
+  type ZoneOptions,
+  type ZoneResource,
+} from "./resource.ts";
+
+export interface ZoneTurn {
+  /** Undefined before a creation, and after a deletion. */
+  readonly before: Zone | undefined;
+  readonly after: Zone | undefined;
+  readonly resource: ZoneResource;
+}
+
+/** Its harms, or its refusal. */
+export function reviewTurn(
+  { memory }: Host,
+  { before, after, resource: { zone: apex } }: ZoneTurn,
+  { holder, refusesHarm, dryRun }: ZoneOptions,
+): readonly string[] | ZoneFailure {
+  const served = servedNames(memory);
+  const hidden = before === undefined && holder?.rights ? served.hiddenBy(apex) : null;
+  // The caller may not be allowed to know these names.
+  if (hidden !== null && refuseWrite(holder!, hidden.parent, hidden.sets) !== null) {
+    const reason = `The zone ${apex} would hide records of another zone, which the ${holder!.caller} may not change`;
+    return { outcome: "forbidden", reason };
+  }
+  const changes = after
+    ? { removed: [], put: [{ ...after, steered: before?.steered ?? [] }] }
+    : { removed: [apex], put: [] };
+  const harms = reviewZones({ zones: before ? [before] : [] }, changes, served);
+  if (harms.length === 0 || !refusesHarm || dryRun) return harms;
+  return refused(
+    NEEDS_FORCE,
+    harms.map((detail) => ({ field: "force", detail })),
+  );
+}
+
+export function historyOfTurn(
+  host: Host,
+  { before, after, resource: { zone: apex, tag, serial } }: ZoneTurn,
+  { holder, undoes }: ZoneOptions,
+  writes: readonly Write[],
+): HistoryEntry {
+  const old = before && describeZone(host, before);
+  const properties = old ? { settings: old.settings, attributes: old.attributes } : null;
+  const zone = { properties, tag: after ? tag : null, serial };
+  const entry = { by: holder?.caller ?? "", undoes, apex, zone };
+  if (before === undefined) return entry;
+  const losesRecords = isPrimary(before) && !(after && isPrimary(after));
+  const removed = losesRecords ? recordsOf(host, before, old!.serial) : [];
+  if (removed.length > FORMER_SETS_MAX) return { ...entry, isTooLarge: true };
+  return {
+    ...entry,
+    ...formerNotes(host.store.reader, apex, writes),
+    sets: formerSets({ removed, added: [] }),
+    resources: after ? [] : steeredNames(host, apex),
+  };
+}
+
+/** The table may lack the latest rows. */
+function recordsOf({ store, memory }: Host, { apex, isFromStore }: Zone, serial: number): RRset[] {
+  const header = sourceZone(memory.table, currentRoot(memory.control), nameFromText(apex)!);
+  const all: Iterable<RRset> =
+    isFromStore || header === null
+      ? readRRsetRows(store.reader, zoneScope(apex))
+      : zoneRRsets(memory.table, header);
+  const withSerial = (set: RRset): RRset =>
+    set.type === Type.SOA ? { ...set, rdatas: [soaWithSerial(set.rdatas[0]!, serial)] } : set;
+  const sets = Iterator.from(all).filter(({ rdatas }) => rdatas.length > 0);
+  return Array.from(sets.take(FORMER_SETS_MAX + 1), withSerial);
+}
+
+function steeredNames({ store }: Host, parent: string): FormerResource[] {
+  const page = { after: "", limit: FORMER_SETS_MAX };
+  const stored = store.reader.list(
+    STEERING_SCOPE,
+    keyText({ kind: "names", parent, id: "" }),
+    page,
+  );
+  return [...withRows(NO_OVERRIDES, stored).rows].flatMap(([text, { value, note }]) =>
+    value === null ? [] : { ...keyOf(text), value, note, etag: null },
+  );
+}

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+/** The harms of a change to the list of zones, to their settings or to their steered names. */
+
+import { addressFromText } from "../base/address.ts";
+import { listText } from "../base/list-text.ts";
+import type { ListChanges } from "../base/sorted-list.ts";
+import { nameToText } from "../dns/names.ts";
+import { zoneAt } from "../resource/changes.ts";
+import type { AccessRule, DesiredState, Zone } from "../resource/types.ts";
+import type { ServedNames } from "./served-names.ts";
+
+/** Zones or names in one line. */
+const NAMED_MAX = 5;
+/** Each search for hidden names reads all names of the parent. */
+const HIDING_MAX = 20;
+
+/** `changes.put` may have unchanged zones. Zones with the same harm share a line. */
+export function reviewZones(
+  before: Pick<DesiredState, "zones">,
+  { removed, put }: ListChanges<Zone>,
+  served: ServedNames,
+): string[] {
+  const zonesBy = new Map<string, string[]>();
+  const hiding: string[] = [];
+  for (const zone of put) {
+    const old = zoneAt(before, zone.apex);
+    if (old === undefined && hiding.length < HIDING_MAX) hiding.push(...hiddenBy(zone, served));
+    for (const harm of [...transferHarms(old, zone), ...signingHarms(old, zone, served)]) {
+      if (!zonesBy.has(harm)) zonesBy.set(harm, []);
+      zonesBy.get(harm)!.push(zone.apex);
+    }
+  }
+  const others = [...zonesBy].map(([harm, zones]) => `${listText(zones, NAMED_MAX)}: ${harm}`);
+  return [...endedZones(removed), ...hiding, ...others];
+}
+
+export function endedZones(apexes: readonly string[]): string[] {
+  if (apexes.length === 0) return [];
+  const what = apexes.length === 1 ? "the zone is" : "these zones are";
+  return [`${listText(apexes, NAMED_MAX)}: ${what} no longer served`];
+}
+
+function hiddenBy({ apex }: Zone, served: ServedNames): string[] {
+  const hidden = served.hiddenBy(apex);
+  if (hidden === null) return [];
+  const names = [...new Set(hidden.sets.map(({ owner }) => nameToText(owner)))].sort();
+  return [`${listText(names, NAMED_MAX)}: hidden in ${hidden.parent} by the new zone ${apex}`];
+}
+
+const refusesAll = ({ steered, transfer }: Zone): boolean =>
+  steered.length > 0 && transfer.steered === "refuse";
+
+function transferHarms(old: Zone | undefined, zone: Zone): string[] {
+  if (old === undefined || old.transfer.allowTransfer.length === 0 || refusesAll(old)) return [];
+  const rules = zone.transfer.allowTransfer;
+  if (refusesAll(zone) && rules.length > 0)
+    return ["secondaries are refused, because steered names need `transferSteered: flatten`"];
+  const lost = old.transfer.allowTransfer.filter((rule) => !rules.some((by) => covers(by, rule)));
+  if (lost.length === 0) return [];
+  return [`transfers are no longer allowed to ${listText(lost.map(ruleText), NAMED_MAX)}`];
+}
+
+/** Whether `wide` allows every client of `rule`. */
+function covers(wide: AccessRule, rule: AccessRule): boolean {
+  if ((wide.tls && !rule.tls) || (wide.key !== null && wide.key !== rule.key)) return false;
+  if (wide.prefix === null || wide.prefix === rule.prefix) return true;
+  return rule.prefix !== null && bitsOf(rule.prefix).startsWith(bitsOf(wide.prefix));
+}
+
+/** The size of its addresses, and its bits. */
+function bitsOf(prefix: string): string {
+  const [address = "", length = "128"] = prefix.split("/");
+  const octets = [...(addressFromText(address) ?? [])];
+  const bits = octets.map((one) => one.toString(2).padStart(8, "0")).join("");
+  return `${octets.length} ${bits.slice(0, Number(length))}`;
+}
+
+function ruleText({ prefix, key }: AccessRule): string {
+  return `${prefix ?? "any address"}${key === null ? "" : ` with the key ${key}`}`;
+}
+
+function signingHarms(old: Zone | undefined, zone: Zone, served: ServedNames): string[] {
+  if (zone.dnssec !== "off" || old?.dnssec === "off" || !served.isSigned(zone.apex)) return [];
+  return ["the parent is asked to remove the DS, and the zone then stops validating"];
+}
