@@ -27,6 +27,7 @@ import { outsideTroubles } from "./troubles-outside.ts";
 import { processTroubles } from "./troubles-process.ts";
 import { storeTroubles } from "./troubles-store.ts";
 import { threadTroubles } from "./troubles-threads.ts";
+import { WEEK_STEPS } from "./week-steps.ts";
 
 export const ACTIONS: readonly Row[] = [
   ...configActions,
@@ -87,6 +88,8 @@ export interface Step {
 
 export interface Plan {
   readonly shape: Shape;
+  /** Its steps are those of an ordinary week. */
+  readonly isWeek?: boolean;
   /** After each scene its troubles end, and all promises are tested. */
   readonly scenes: readonly (readonly Step[])[];
 }
@@ -119,6 +122,22 @@ export function drawPlan(seed: number, outsideRatio: number): Plan {
   return { shape, scenes };
 }
 
+const WEEK_LENGTH = 20;
+
+export function drawWeek(seed: number): Plan {
+  const dice = createDice(seed);
+  const kind = dice.pick(["raft", "raft", "etcd"] as const);
+  const shape = {
+    ...drawShape(dice, 0),
+    kind,
+    hasAnycast: false,
+    hasStrategies: false,
+    hasManyZones: false,
+  };
+  const step = () => ({ row: dice.pick(Object.keys(WEEK_STEPS)), seed: dice.seed() });
+  return { shape, isWeek: true, scenes: [Array.from({ length: WEEK_LENGTH }, step)] };
+}
+
 function drawShape(dice: Dice, outsideRatio: number): Shape {
   const load = {
     preset: dice.pick(["nearest", "fastest"] as const),
@@ -143,11 +162,11 @@ function drawShape(dice: Dice, outsideRatio: number): Shape {
 }
 
 /** Plans with one scene or one step less: first those that save the most. */
-export function* smallerPlans({ shape, scenes }: Plan): Generator<Plan> {
-  for (let i = 0; i < scenes.length; i++) yield { shape, scenes: scenes.toSpliced(i, 1) };
+export function* smallerPlans({ scenes, ...rest }: Plan): Generator<Plan> {
+  for (let i = 0; i < scenes.length; i++) yield { ...rest, scenes: scenes.toSpliced(i, 1) };
   for (const [i, steps] of scenes.entries()) {
     for (let k = 0; k < steps.length; k++) {
-      yield { shape, scenes: scenes.with(i, steps.toSpliced(k, 1)) };
+      yield { ...rest, scenes: scenes.with(i, steps.toSpliced(k, 1)) };
     }
   }
 }

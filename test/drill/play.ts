@@ -14,6 +14,8 @@ import type { Row } from "./row.ts";
 import { type Server, spawnVerb, start } from "./server.ts";
 import { trustKeys } from "./signatures.ts";
 import { watch } from "./watch.ts";
+import { playWeek } from "./week.ts";
+import { WEEK_STEPS } from "./week-steps.ts";
 import { createWorld, type World } from "./world.ts";
 import { startWriters } from "./writers.ts";
 
@@ -22,7 +24,7 @@ const TROUBLE_MS = 1500;
 const folder = process.argv[2]!;
 const { plan, programs }: Job = JSON.parse(readFileSync(join(folder, "job.json"), "utf8"));
 const result: Result = { pairs: [], failures: [] };
-let scenes = 0;
+let scenes = plan.isWeek ? plan.scenes.length : 0;
 
 function note(line: string): void {
   appendFileSync(
@@ -132,7 +134,8 @@ async function play(world: World): Promise<void> {
 
 const world = await createWorld({ shape: plan.shape, folder, programs, note });
 try {
-  await Promise.race([play(world), watch(world, report)]);
+  if (plan.isWeek) await playWeek(world, WEEK_STEPS, plan.scenes.flat(), report);
+  else await Promise.race([play(world), watch(world, report)]);
 } catch (error) {
   if (!(error instanceof Broken)) throw error;
   report(error);

@@ -4,8 +4,9 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Command, InvalidArgumentError } from "commander";
+import { createDice } from "./dice.ts";
 import { buildPrograms, drillReason, type Failure, playIsolated } from "./isolate.ts";
-import { ACTIONS, drawPlan, type Plan, smallerPlans, TROUBLES } from "./plan.ts";
+import { ACTIONS, drawPlan, drawWeek, type Plan, smallerPlans, TROUBLES } from "./plan.ts";
 import { canShiftClock, isInstalled } from "./system.ts";
 
 function number(text: string): number {
@@ -25,6 +26,7 @@ const options = new Command("npm run drill --")
   .option("--shrink <n>", "most repetitions to cut a failure down to its steps", number, 20)
   .option("--kinds <kinds>", "kinds of worlds; seeds of others are passed over", "single,raft,etcd")
   .option("--outside <ratio>", "part of the worlds with discovery, hosts and ALIAS", number, 0.25)
+  .option("--weeks <ratio>", "part of the worlds that are an ordinary week", number, 0.5)
   .option("--replay <file>", "play this plan, and no drawn ones")
   .parse()
   .opts();
@@ -36,7 +38,7 @@ if (reason) {
 }
 const hasEtcd = isInstalled("etcd") && isInstalled("etcdctl");
 if (!hasEtcd) console.log("Without etcd and etcdctl, worlds with etcd are left out.");
-const known = ["single", "raft", ...(hasEtcd ? ["etcd"] : [])];
+const known = [...(options.weeks < 1 ? ["single"] : []), "raft", ...(hasEtcd ? ["etcd"] : [])];
 const kinds = known.filter((kind) => options.kinds.split(",").includes(kind));
 if (kinds.length === 0) {
   console.error(`--kinds needs one of ${known.join(", ")}`);
@@ -46,7 +48,10 @@ if (!isInstalled("nsupdate")) console.log("Without nsupdate, UPDATE is left out.
 if (!canShiftClock) console.log("Without libfaketime, wrong clocks are left out.");
 const canDiscover = existsSync(join(options.program, "src/discovery"));
 if (!canDiscover) console.log("The program has no discovery, so outside.example is left out.");
-const draw = (seed: number): Plan => drawPlan(seed, canDiscover ? options.outside : 0);
+const draw = (seed: number): Plan =>
+  createDice(seed ^ 0x5555_5555).chance(options.weeks)
+    ? drawWeek(seed)
+    : drawPlan(seed, canDiscover ? options.outside : 0);
 
 const build = mkdtempSync(join(tmpdir(), "azimuth-drill-program-"));
 process.once("exit", () => rmSync(build, { recursive: true }));
@@ -75,7 +80,7 @@ async function playAndReport(label: string, plan: Plan): Promise<void> {
   worlds += 1;
   for (const pair of met) pairs.add(pair);
   const seconds = Math.round((performance.now() - start) / 1000);
-  const head = `${label}, ${plan.shape.kind}, ${seconds} s:`;
+  const head = `${label}, ${plan.shape.kind}${plan.isWeek ? " week" : ""}, ${seconds} s:`;
   if (failures.length === 0) return console.log(`${head} all promises kept`);
   failed += 1;
   for (const [i, failure] of failures.entries()) {
