@@ -66,8 +66,9 @@ function signChanged(draft: Draft, plan: EditPlan, { signer }: Tools): Changes {
   const { apex } = source.built;
   const links = new Map<string, { hash: Uint8Array; record: RRset }>();
   for (const hash of plan.relinked) {
-    const bitmap = hashedInForce(draft, hash)[0]!.rdatas[0]!.subarray(NSEC3_BITMAP_AT);
-    links.set(apexKey(hash), { hash, record: linkRecord(draft, hash, bitmap) });
+    const { ttl, rdatas } = hashedInForce(draft, hash)[0]!;
+    const bitmap = rdatas[0]!.subarray(NSEC3_BITMAP_AT);
+    links.set(apexKey(hash), { hash, record: { ...linkRecord(draft, hash, bitmap), ttl } });
   }
   for (const name of plan.names.values().flatMap((names) => names.values())) {
     const node = sourceNode(source, name);
@@ -80,7 +81,7 @@ function signChanged(draft: Draft, plan: EditPlan, { signer }: Tools): Changes {
   const after: RRset[] = [];
   for (const { hash, record } of links.values()) {
     const old = hashedInForce(draft, hash);
-    if (old.length > 0 && sameOctets(old[0]!.rdatas[0]!, record.rdatas[0]!)) continue;
+    if (old[0]?.ttl === record.ttl && sameOctets(old[0].rdatas[0]!, record.rdatas[0]!)) continue;
     before.push(...old);
     after.push(record, signHashed(draft, batch, hash, record, old));
   }

@@ -7,6 +7,7 @@
  *   N2  A name's record in the chain lists each type that the name can answer with. The NODATA record
  *       of a steered type lacks that one type and no other, or resolvers would deny the others from
  *       their caches (RFC 8198).
+ *   N3  The chain denies the types of a policy without endpoints only for its `negativeTtlSecs`.
  */
 
 import { isHidden } from "../base/alias-id.ts";
@@ -27,6 +28,7 @@ import { type Batch, type SignedRecords, signRRset } from "./batch.ts";
 import { denialRdata, denialType, isLink, keyAfter, keyOfName, typeBitmap } from "./chain.ts";
 import type { Basis, Draft } from "./draft.ts";
 import { hintVariantsOf } from "./hint-variants.ts";
+import { offersOf, policiesOf } from "./offers.ts";
 import { finding, refuse } from "./refusal.ts";
 import { isAuthoritative } from "./source.ts";
 import { blockOf, hasHints, hintSourceOf, signVariants } from "./steered.ts";
@@ -42,7 +44,8 @@ export interface ShardWork {
 }
 
 export function refuseSignedSource(apex: Uint8Array, found: string): never {
-  const advice = "remove these records, or have its primary send the zone unsigned";
+  const advice =
+    "remove these records, or have its primary send the zone unsigned. If another signer takes over, run `azimuth dnssec forget`";
   refuse("DNSSEC_SOURCE_SIGNED", `${nameToText(apex)} has ${found}; ${advice}`);
 }
 
@@ -64,7 +67,7 @@ export function signNode(work: ShardWork, node: ShardNode, before: ShardNode | n
   }
   let { rrsets } = node;
   if (draft.denial === "nsec") {
-    const nsec = denialRecord(draft, name, listedTypes(draft, node));
+    const nsec = chainRecord(draft, keyOfName("nsec", name, apex), node);
     rrsets = new Map(rrsets).set(Type.NSEC, nsec);
     signatures.push(signStatic(work, nsec, flags, before));
   }
@@ -107,25 +110,50 @@ export function signedRecords(node: ShardNode | null, type: number): SignedRecor
 }
 
 /**
- * N2, ascending. A steered type without a variant is never answered, and so not listed. The target of an
- * ALIAS may get addresses at any time, so both families are, unless a secondary has to deny one by the chain.
+ * A steered type without a variant is never answered, and so not listed. What is looked up may get records at
+ * any time, so its types are, unless a secondary has to deny one by the chain.
  */
-export function listedTypes(basis: Basis, node: ShardNode): number[] {
-  const { denial, source, states, flattened } = basis;
+function isListed({ source, states, flattened }: Basis, { type, policy }: SteeredType): boolean {
+  const id = source.built.policies[policy]!;
+  if (variantsOf(states, id, type).ends.length > 0) return true;
+  if (flattened !== undefined || type === Type.CNAME) return false;
+  return isHidden(id) || offersOf(states, id).some(({ isLookedUp }) => isLookedUp);
+}
+
+/** N2, ascending. */
+function listedTypes(basis: Basis, node: ShardNode): number[] {
+  const { denial } = basis;
   const { flags } = node;
   const types: number[] = [];
   for (const type of node.rrsets.keys()) if (isAuthoritative(flags, type)) types.push(type);
-  for (const { type, policy } of node.steered) {
-    if (!isAuthoritative(flags, type)) continue;
-    const id = source.built.policies[policy]!;
-    const isAlways = isHidden(id) && flattened === undefined;
-    if (isAlways || variantsOf(states, id, type).ends.length > 0) types.push(type);
+  for (const one of node.steered) {
+    if (isAuthoritative(flags, one.type) && isListed(basis, one)) types.push(one.type);
   }
   if (denial === "nsec") types.push(Type.NSEC);
   if (types.length > 0) types.push(Type.RRSIG);
   if (!isAuthoritative(flags, Type.NS)) types.push(Type.NS);
   return types.sort((a, b) => a - b);
 }
+
+/** The record of a node in the chain. */
+export function chainRecord(draft: Draft, key: Uint8Array, node: ShardNode): RRset {
+  const record = linkRecord(draft, key, typeBitmap(listedTypes(draft, node)), node.name);
+  return node.steered.length === 0 ? record : { ...record, ttl: steeredLinkTtl(draft, node) };
+}
+
+/** N3. One missing family is usually for good, and a short TTL would shorten the denials of other names too. */
+function steeredLinkTtl(basis: Basis, { steered }: ShardNode): number {
+  const { source, states, denialTtl } = basis;
+  const listed = steered.filter((one) => isListed(basis, one));
+  const hasAddresses = listed.some(isAddress);
+  const ttls = steered
+    .filter((one) => !listed.includes(one) && !(hasAddresses && isAddress(one)))
+    .map(({ policy }) => source.built.policies[policy]!)
+    .flatMap((id) => states.flatMap((state) => policiesOf(state).get(id)?.negativeTtlSecs ?? []));
+  return Math.min(denialTtl, ...ttls);
+}
+
+const isAddress = ({ type }: SteeredType): boolean => type === Type.A || type === Type.AAAA;
 
 /** The NSEC or NSEC3 of a name with these types. */
 function denialRecord(draft: Draft, name: Uint8Array, types: readonly number[]): RRset {

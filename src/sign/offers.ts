@@ -32,6 +32,8 @@ export interface Offer {
   readonly highestTtl: number;
   readonly endpoints: readonly Endpoint[];
   readonly isBundled: boolean;
+  /** Endpoints come from sources or host names. No part of `version`, which all releases must agree on. */
+  readonly isLookedUp: boolean;
   /** By mnemonic; distinct and sorted. */
   cliques(type: string): readonly Clique[];
   /** Variants of the type at most. */
@@ -118,6 +120,9 @@ function makeOffer(candidates: Candidates, highestTtl: number): Offer {
     highestTtl,
     endpoints,
     isBundled: candidates.bundled !== 0,
+    isLookedUp:
+      candidates.pools.some(({ discover }) => discover?.length) ||
+      endpoints.some(({ host }) => host),
     cliques: (type) => cliques.get(type) ?? [],
     count: (type) => counts.get(type) ?? 0,
   };

@@ -19,7 +19,7 @@ import { type BuiltSegment, put16, put32 } from "../table/writer.ts";
 import { wholeNode } from "../table/zone-records.ts";
 import type { RRset } from "../zone/records.ts";
 import { type Batch, createBatch, signBatch, signRRset } from "./batch.ts";
-import { keyNumbered, typeBitmap } from "./chain.ts";
+import { keyNumbered } from "./chain.ts";
 import {
   type Basis,
   type Draft,
@@ -28,7 +28,7 @@ import {
   sliceOfShard,
   type Tools,
 } from "./draft.ts";
-import { linkRecord, listedTypes, signNode } from "./node.ts";
+import { chainRecord, signNode } from "./node.ts";
 import { orFault, Refusal } from "./refusal.ts";
 import { type Place, type Source, shardAt, sourceNode } from "./source.ts";
 import { countSigned } from "./steered.ts";
@@ -135,7 +135,7 @@ function signLinks({ draft, nodes }: SignWork, from: number, to: number, tools: 
 
 /** The NSEC3 of a node of the source. */
 export function hashedRecord(draft: Draft, hash: Uint8Array, node: ShardNode): RRset {
-  return linkRecord(draft, hash, typeBitmap(listedTypes(draft, servedNode(draft, node))));
+  return chainRecord(draft, hash, servedNode(draft, node));
 }
 
 function renewLinks(draft: Draft, { views, ref }: Place, tools: Tools): Written {

@@ -13,6 +13,7 @@ import {
   type SignedTable,
   signedTable,
   sourceWith,
+  specWith,
 } from "../../support/signed-table.ts";
 import { name } from "../../support/tables.ts";
 import { numbered, stateOf } from "./offered.ts";
@@ -37,6 +38,39 @@ test("the chain lists steered types, and the NODATA record of each lacks only th
   assert.equal(table.facts().variants, 2 * (3 + 1));
   table.sign({ states: [stateOf(numbered(3))] });
   assert.equal(linesOf(table, "NSEC")[1], "www 120 @ A TXT RRSIG NSEC", "no endpoint has IPv6");
+});
+
+test("the chain lists both families of pools with sources or host names", () => {
+  const empty = stateOf([]);
+  const discovered = { ...empty, pools: [{ ...empty.pools[0]!, discover: ["source"] }] };
+  for (const state of [discovered, stateOf(numbered(1, () => ({ v4: null, host: "a.test." })))]) {
+    const table = signedTable();
+    table.sign({ source: sourceWith("", WWW), states: [state] });
+    assert.equal(linesOf(table, "NSEC")[1], "www 120 @ A AAAA RRSIG NSEC");
+    table.sign({ states: [state], isFlattened: true });
+    assert.match(linesOf(table, "NSEC")[1]!, / @ RRSIG NSEC$/);
+  }
+});
+
+test("N3: the link of a name without endpoints has the short TTL, also with a new successor", () => {
+  for (const denial of ["nsec", "nsec3"] as const) {
+    const table = signedTable();
+    const shortLinks = (endpoints: number, names: number): number => {
+      const text = Array.from({ length: names }, (_, i) => `x${i} 60 TXT a\n`).join("");
+      const states = [stateOf(numbered(endpoints), { negativeTtlSecs: 7 })];
+      table.sign({
+        source: sourceWith(text, WWW),
+        spec: specWith({ denial }),
+        states,
+        isFlattened: true,
+      });
+      return linesOf(table, denial.toUpperCase()).filter((line) => /^\S+ 7 /.test(line)).length;
+    };
+    assert.deepEqual(
+      [shortLinks(1, 0), shortLinks(0, 0), shortLinks(0, 20), shortLinks(1, 20)],
+      [0, 1, 1, 0],
+    );
+  }
 });
 
 test("a changed pool signs only its new variants, and leaves the serial alone", () => {
