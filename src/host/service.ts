@@ -49,6 +49,8 @@ export type OtherRows = Pick<Transaction, "reads" | "writes">;
 export interface Lifecycle {
   /** A configuration has come into force. `state` has the zones of the store and of catalogs too. */
   configured?(loaded: LastGood, state: DesiredState): void;
+  /** An operator has reloaded, and thereby confirms removals that were held back. */
+  confirmed?(): void;
   /** Called four times a second, from when the API listens. */
   tick?(): void;
   /** The thread begins to stop. The core still takes events, and the API requests. */
@@ -201,6 +203,7 @@ export function createServices(): Services {
       return found as S;
     },
     configured: (loaded, state) => each((one) => one.configured?.(loaded, state)),
+    confirmed: () => each((one) => one.confirmed?.()),
     tick: () => each((one) => one.tick?.()),
     onCommand: (command) => each((one) => one.onCommand?.(command)),
     onProbes: (report) => each((one) => one.onProbes?.(report)),

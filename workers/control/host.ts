@@ -373,6 +373,7 @@ async function reloadConfirming(host: ControlHost): Promise<ReloadResult> {
   const result = await host.reloadFiles();
   host.checkCatalogs();
   host.catalogs.confirm();
+  if (result.ok) host.services.confirmed();
   host.checkCatalogs();
   return result;
 }

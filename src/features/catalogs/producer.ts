@@ -63,7 +63,11 @@ interface Work {
   cursor: string | null;
 }
 
-export function createProducer(unixNow = Date.now): Producer {
+/** `isHeld`: a catalog that the store lacks may not be made yet. */
+export function createProducer(
+  unixNow = Date.now,
+  isHeld: (apex: string) => boolean = () => false,
+): Producer {
   let state: Zones = { zones: [] };
   let works = new Map<string, Work>();
   const whole = (catalog: ProducedCatalog): Work => {
@@ -95,6 +99,7 @@ export function createProducer(unixNow = Date.now): Producer {
       for (const [apex, work] of works) {
         if (!isWanted(apex)) continue;
         const known = states.get(apex);
+        if (known === undefined && isHeld(apex)) continue;
         if (known === undefined || known.phase === "removed") {
           works.set(apex, whole(work.catalog));
           return creation(apex, known, unixSecs);

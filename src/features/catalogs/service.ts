@@ -13,18 +13,25 @@ import { warned } from "../../control/symptom.ts";
 import { defineService, type Host, type Service } from "../../host/service.ts";
 import { apexOf, zoneAt, zoneChanges } from "../../resource/changes.ts";
 import type { DesiredState, ProducedCatalog, Zone } from "../../resource/types.ts";
+import { openLossGuard } from "./loss.ts";
 import { createProducer, type Producer } from "./producer.ts";
 import { CATALOGS_SCOPE, readStates } from "./rows.ts";
 
 /** From a failure to the next attempt. Milliseconds. */
 const RETRY_MS = 2000;
 
+const HELD =
+  "is held back: the store was lost, so secondaries would drop the zones of the API. Restore a backup, or add these zones again and confirm with `azimuth reload`";
+
 export const service = defineService("catalogs", (host): Service => {
   const { configuration, storedZones } = host;
-  const producer = createProducer();
+  const loss = openLossGuard(host);
+  const producer = createProducer(Date.now, loss.isLost);
   const writer = createWriter(host, producer);
   const served = createServed(host);
   const own = (): DesiredState => storedZones.extend(configuration.state.loaded.state);
+  const held = (): string[] =>
+    (configuration.state.loaded.state.catalogs ?? []).map(({ apex }) => apex).filter(loss.isLost);
   host.composer.use("produced catalogs", {
     extend: served.extend,
     read(changes) {
@@ -38,7 +45,15 @@ export const service = defineService("catalogs", (host): Service => {
     configured() {
       producer.want(own());
       // Without any catalog there is only one to be removed, at most.
-      if (own().catalogs !== undefined || served.hasRows()) writer.wake();
+      if (own().catalogs === undefined && !served.hasRows()) return;
+      loss.update();
+      writer.wake();
+      for (const catalog of held()) host.log.warn({ catalog }, `a catalog ${HELD}`);
+    },
+    confirmed() {
+      if (held().length === 0) return;
+      loss.confirm();
+      writer.wake();
     },
     tick: writer.retry,
     stopping: writer.stop,
@@ -51,7 +66,11 @@ export const service = defineService("catalogs", (host): Service => {
       const texts = taken.map(
         ({ apex }) => `the catalog ${apex} is not produced: a zone has its name`,
       );
-      return [...texts, ...writer.troubles()];
+      return [
+        ...texts,
+        ...held().map((apex) => `the catalog ${apex} ${HELD}`),
+        ...writer.troubles(),
+      ];
     },
   };
 });

@@ -93,6 +93,8 @@ async function findSerials(
   const known = new Map<string, number>();
   const onSerial = (apex: string, serial: number): void =>
     void known.set(apex, laterSerial(serial, known.get(apex) ?? serial));
+  // Secondaries may refuse queries for a catalog. Its serial follows the time.
+  for (const { apex } of state.catalogs ?? []) onSerial(apex, Math.floor(Date.now() / 1000));
   const all = [...zones.keys()];
   for (const folder of replacedFolders(node.stateFolder)) {
     readSerials(folder, all, node.limits.tableMiB, onSerial);

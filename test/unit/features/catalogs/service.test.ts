@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 /** A produced catalog on a real server. Secondaries and clusters: test/slow/catalog-produced.test.ts. */
 import assert from "node:assert/strict";
+import { globSync, rmSync } from "node:fs";
 import { test } from "node:test";
 import { createSite, startTestDaemon, until, zoneText } from "../../../support/daemon.ts";
 
@@ -10,7 +11,7 @@ test("it follows the API and the files, refuses changes, and goes with its row",
   const zones = { "example.org": { file: "zone" } };
   const site = createSite(t, { zones, catalogs: { "catalog.example": {} } });
   site.write("zone", zoneText(1));
-  const { api } = await startTestDaemon(site);
+  let { api, stop } = await startTestDaemon(site);
   const lists = (...wanted: string[]) =>
     until(`it lists ${wanted}`, async () => {
       const sets: { type: string; data: string[] }[] = (await api(`${CATALOG}/records`)).body;
@@ -34,6 +35,18 @@ test("it follows the API and the files, refuses changes, and goes with its row",
     (await api("/api/v1/zones", "POST", { ...made, zone: "catalog.example" })).status,
     409,
   );
+
+  await t.test("after the loss of the store it waits for a reload", async () => {
+    await stop();
+    for (const file of globSync(site.path("state/store.db*"))) rmSync(file);
+    ({ api, stop } = await startTestDaemon(site));
+    assert.equal((await api("/api/v1/zones", "POST", { ...made, zone: "c.test" })).status, 201);
+    assert.match((await api("/readyz")).text, /catalog.example. is held back/);
+    assert.equal((await api(CATALOG)).status, 404);
+    await api("/api/v1/reload", "POST");
+    await lists('"blue"', "c.test.", "example.org.");
+    assert.doesNotMatch((await api("/readyz")).text, /held back/);
+  });
 
   site.configure({ zones: { ...zones, "b.test": { file: "zone" } } });
   assert.equal((await api("/api/v1/reload", "POST")).status, 200);

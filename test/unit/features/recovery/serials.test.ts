@@ -39,3 +39,14 @@ test("a serial rises above a later one that is known, or by a step; what is not 
   );
   assert.deepEqual((await plan(100)).raises, ["api.103", "behind.110", "same.110", "wraps.84"]);
 });
+
+test("a catalog rises to the present time, since secondaries may not give its serial", async (t) => {
+  const site = createSite(t, { zones: {}, catalogs: { "catalog.example": {} } });
+  const now = Math.floor(Date.now() / 1000);
+  site.write("state/restored", "");
+  const file = { digest: NO_FILE, serial: 1 };
+  raiseSerials(site.path("state"), [{ apex: "catalog.example.", serial: now - 500, file }]);
+  const loaded = loadConfig(site.configFile, { defaultCountryFile: "" }).value!;
+  const { raises } = await planSerials(loaded, { servers: [], step: 0 });
+  assert.ok(raises[0]!.serial > now);
+});
